@@ -26,10 +26,10 @@ const difference = named('ReplicationDifference', {
   key: text,
   version_id: text,
   kind: z
-    .enum(['pending', 'failed', 'missing', 'attributes', 'content', 'hidden', 'extra'])
+    .enum(['pending', 'failed', 'missing', 'attributes', 'content', 'hidden', 'extra', 'newer'])
     .describe(
       '`pending`, `failed`: in the queue. `missing`: only here. `attributes`: other tags or lock. `content`: other bytes. ' +
-        '`hidden`: current here, but not there. `extra`: only there.',
+        '`hidden`: current here, but not there. `extra`: only there. `newer`: current here, but a later version is only there.',
     ),
   is_queued: z.boolean().describe('Whether this call queued the version.'),
 });
@@ -54,6 +54,7 @@ export const replication = {
     summary: "Compares one page of a bucket's versions with its destinations. It never deletes.",
     body: z.strictObject({
       mend: z.boolean().optional().describe('Queues what a destination lacks.'),
+      force: z.boolean().optional().describe('Lets `mend` hide newer versions in a store that is no s3d.'),
       cursor: text.optional().describe('`next` of the previous page.'),
     }),
     maxBodyBytes: 64 * 1024,

@@ -14,18 +14,27 @@ export function replicationRoutes(replication: ReplicationControl): Hono<AdminEn
     await replication.retry(path.bucket);
     return { status: 'done' } as const;
   });
-  router.serve('POST /replication/{bucket}/compare', async ({ path, body: { mend = false, cursor } }, c) => {
-    c.set('subject', { mend });
-    const page = await replication.compare({ bucket: path.bucket, mend, cursor, signal: c.req.raw.signal });
-    const differences = page.differences.map(({ destination, key, versionId, kind, isQueued }) => ({
-      destination,
-      key,
-      version_id: versionId,
-      kind,
-      is_queued: isQueued,
-    }));
-    return { compared: page.compared, differences, next: page.next ?? null };
-  });
+  router.serve(
+    'POST /replication/{bucket}/compare',
+    async ({ path, body: { mend = false, force, cursor } }, c) => {
+      c.set('subject', { mend, ...(force === true ? { force } : {}) });
+      const page = await replication.compare({
+        bucket: path.bucket,
+        mend,
+        force,
+        cursor,
+        signal: c.req.raw.signal,
+      });
+      const differences = page.differences.map(({ destination, key, versionId, kind, isQueued }) => ({
+        destination,
+        key,
+        version_id: versionId,
+        kind,
+        is_queued: isQueued,
+      }));
+      return { compared: page.compared, differences, next: page.next ?? null };
+    },
+  );
   return router;
 }
 

@@ -9,7 +9,7 @@ import { ContentMismatchError, ContentMissingError } from '../data_store.ts';
 import { RemoteError } from '../remotes/remote.ts';
 import { ruleFor, rulesOf, type Route } from '../replication_configuration.ts';
 import { unchanged, type Row } from '../state/state_rows.ts';
-import type { Destination } from './destination.ts';
+import { ConflictError, type Destination } from './destination.ts';
 import type { LocalVersion } from './local_versions.ts';
 import type { Result } from './results.ts';
 import { sendToOther } from './send_to_other.ts';
@@ -62,7 +62,7 @@ export async function attemptToSend(context: EngineContext, attempt: Attempt): P
   try {
     const content = await contentToSend(context, row);
     if (destination instanceof RemoteError) throw destination;
-    const rule = ruleFor(rulesOf(local.bucket.row, route), { key, row });
+    const rules = rulesOf(local.bucket.row, route);
     const entry = queueEntries.decode(stored.value);
     const transfer: Transfer = {
       ...destination,
@@ -70,7 +70,8 @@ export async function attemptToSend(context: EngineContext, attempt: Attempt): P
       route,
       key,
       row,
-      rule,
+      rules,
+      rule: ruleFor(rules, { key, row }),
       content,
       entry,
       remember,
@@ -101,9 +102,10 @@ function failureOf(error: unknown, { stored, destination, epoch }: Attempt): Omi
   const isPermanent = error instanceof CustomerKeyError;
   const isUnreadable =
     isPermanent || error instanceof ContentMismatchError || error instanceof ContentMissingError;
-  const isRefusal = isUnreadable || (error instanceof RemoteError && !error.isTransient);
+  const isLeftOut = isUnreadable || error instanceof ConflictError;
+  const isRefusal = isLeftOut || (error instanceof RemoteError && !error.isTransient);
   // Another s3d puts a late version at its place, so the newer ones needn't wait long for it.
-  const mayBeOvertaken = isUnreadable || (isRefusal && 'isS3d' in destination && destination.isS3d);
+  const mayBeOvertaken = isLeftOut || (isRefusal && 'isS3d' in destination && destination.isS3d);
   const before = queueEntries.decode(stored.value).failure;
   return {
     message: messageOf(error),

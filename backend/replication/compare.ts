@@ -3,9 +3,9 @@ import { given } from '../../base/given.ts';
 import { mapConcurrently } from '../../base/async/concurrently.ts';
 import { refuse, type EngineContext } from '../engine/context.ts';
 import { orderedPrefix } from '../engine/rows/row_keys.ts';
-import { copyOn } from '../engine/versions/replication_queue.ts';
+import { copyOn, type VersionToQueue } from '../engine/versions/replication_queue.ts';
 import { headOf, readTarget } from '../engine/versions/targets.ts';
-import type { RemoteName, RemotePage, RemoteVersion } from '../remotes/remote.ts';
+import type { RemotePage, RemoteVersion } from '../remotes/remote.ts';
 import {
   routesOf,
   ruleFor,
@@ -16,13 +16,17 @@ import {
 import type { Bucket } from '../requests/buckets.ts';
 import type { ComparePage, CompareRequest, Difference } from './control.ts';
 import {
+  copyIdOf,
   differingAttributes,
-  isSameVersion,
+  findCopy,
+  isIntact,
   lookAt,
   openDestination,
   type Destination,
+  type Subject,
 } from './destination.ts';
-import { asStore, findLocal, queueVersions, versionsIn, type KeyVersion } from './local_versions.ts';
+import { asStore, findLocal, queueVersions, versionsIn } from './local_versions.ts';
+import { topOf } from './newer_side.ts';
 
 const pageRows = 250;
 const callsAtOnce = 16;
@@ -34,10 +38,16 @@ interface Cursor {
   readonly listing?: NonNullable<RemotePage['next']>;
 }
 
-interface Comparison extends Destination, Pick<CompareRequest, 'mend' | 'signal'> {
+interface Comparison extends Destination, Pick<CompareRequest, 'mend' | 'force' | 'signal'> {
   readonly context: EngineContext;
   readonly route: Route;
   readonly rules: readonly ReplicationRule[];
+}
+
+interface Finding {
+  readonly kind: Difference['kind'];
+  /** How mending queues the version. Absent if it must not. */
+  readonly remedy?: Omit<VersionToQueue, 'key' | 'row'>;
 }
 
 type Step = Omit<ComparePage, 'next'> & { readonly next: Cursor };
@@ -48,19 +58,19 @@ export async function comparePage(
   source: Bucket,
   request: CompareRequest,
 ): Promise<ComparePage> {
-  const { mend, signal } = request;
+  const { mend, force, signal } = request;
   const routes = routesOf(source);
   const cursor = request.cursor === undefined ? { route: 0 } : decodeCursor(request.cursor);
   const route = routes[cursor.route] ?? refuseCursor();
   const destination = await openDestination(context, { route, source, signal });
-  const comparison = { ...destination, context, route, rules: rulesOf(source, route), mend, signal };
+  const comparison = { ...destination, context, route, rules: rulesOf(source, route), mend, force, signal };
   const { next, ...page } = await ('listing' in cursor ? walkTheirs : walkOurs)(comparison, cursor);
   if (next.route === routes.length) return page;
   return { ...page, next: Buffer.from(encodeRecord(1, { ...next })).toString('base64url') };
 }
 
 async function walkOurs(comparison: Comparison, cursor: Cursor): Promise<Step> {
-  const { context, route, rules, mend, isS3d } = comparison;
+  const { context, route, rules, mend } = comparison;
   const { items, next } = await context.state.scan({
     table: 'versions',
     prefix: orderedPrefix(route.bucket, ''),
@@ -69,12 +79,11 @@ async function walkOurs(comparison: Comparison, cursor: Cursor): Promise<Step> {
   });
   const versions = versionsIn(route.bucket, items).filter((version) => ruleFor(rules, version) !== undefined);
   const found = await mapConcurrently(versions, callsAtOnce, async (version) => {
-    const kind = await differenceOf(comparison, version);
-    if (kind === undefined) return [];
-    // A replica never replaces a version in another s3d.
-    const canMend = kind !== 'pending' && kind !== 'failed' && !(kind === 'content' && isS3d);
-    const copyId = kind === 'attributes' ? copyIdOf(comparison, version) : undefined;
-    return [{ ...version, kind, copyId, isQueued: mend && canMend }];
+    const subject = { ...comparison, ...version };
+    const difference = await differenceOf(subject);
+    if (difference === undefined) return [];
+    const { kind, remedy } = await findingOf(subject, difference);
+    return [{ ...version, ...remedy, kind, isQueued: mend && remedy !== undefined }];
   });
   await queueVersions(
     context,
@@ -95,62 +104,49 @@ async function walkOurs(comparison: Comparison, cursor: Cursor): Promise<Step> {
   };
 }
 
-function copyIdOf({ route, isS3d }: Comparison, { row }: KeyVersion): string {
-  return (isS3d ? undefined : copyOn(route, row)?.versionId) ?? row.versionId;
-}
-
-async function differenceOf(
-  comparison: Comparison,
-  version: KeyVersion,
-): Promise<Difference['kind'] | undefined> {
-  const { context, route, remote, isS3d, signal } = comparison;
-  const { key, row } = version;
-  const status = copyOn(route, row)?.status;
-  if (status === 'PENDING') return 'pending';
-  if (status === 'FAILED') return 'failed';
-  const name = { key, versionId: copyIdOf(comparison, version), signal };
-  let head = await lookAt(remote, name);
-  if (row.deleteMarker === true && !isS3d) head ??= await listedMarker(comparison, name);
+async function differenceOf(subject: Subject): Promise<Difference['kind'] | undefined> {
+  const { context, route, remote, isS3d, key, row, signal } = subject;
+  const copy = copyOn(route, row);
+  if (copy?.status === 'PENDING') return 'pending';
+  if (copy?.status === 'FAILED') return 'failed';
+  const head = await findCopy(subject);
   if (head === undefined) return 'missing';
-  // Another store computes its own ETags.
-  const isSame =
-    head === 'marker' || name.versionId === row.versionId
-      ? isSameVersion(head, row)
-      : head.sizeBytes === row.sizeBytes;
-  if (!isSame) return 'content';
-  if (!isS3d && (await isHidden(comparison, version))) return 'hidden';
-  if (head === 'marker') return undefined;
-  return (await differingAttributes(context, { remote, name, head, row })).length > 0
-    ? 'attributes'
-    : undefined;
+  if (!isIntact(subject, head)) return 'content';
+  const name = { key, versionId: copyIdOf(subject), signal };
+  let isBelowWrite = false;
+  if ((await newestIdHere(subject, key)) === row.versionId) {
+    const current = await lookAt(remote, { key, signal });
+    if (typeof current !== 'object' && row.deleteMarker !== true) return 'hidden';
+    isBelowWrite = typeof current === 'object' && (current.versionId ?? 'null') !== name.versionId;
+    if (isBelowWrite && !isS3d) return 'hidden';
+  }
+  if (head !== 'marker' && (await differingAttributes(context, { remote, name, head, row })).length > 0)
+    return 'attributes';
+  // Another s3d orders versions by their times.
+  return isBelowWrite ? 'newer' : undefined;
 }
 
-/** Looks for a marker in the key's listing, because SeaweedFS answers HEAD for it as for a missing version. */
-async function listedMarker(
-  { remote, signal }: Comparison,
-  { key, versionId }: RemoteName,
-): Promise<'marker' | undefined> {
-  let markers: RemotePage['next'];
-  do {
-    const { versions, next } = await remote.listVersions({
-      ...markers,
-      prefix: key,
-      maxKeys: pageRows,
-      signal,
-    });
-    if (versions.some((version) => version.key === key && version.versionId === versionId)) return 'marker';
-    markers = versions.at(-1)?.key === key ? next : undefined;
-  } while (markers !== undefined);
-  return undefined;
-}
-
-async function isHidden(comparison: Comparison, version: KeyVersion): Promise<boolean> {
-  const { remote, signal } = comparison;
-  const { key, row } = version;
-  if ((await newestIdHere(comparison, key)) !== row.versionId) return false;
-  const current = await lookAt(remote, { key, signal });
-  if (typeof current !== 'object') return row.deleteMarker !== true;
-  return (current.versionId ?? 'null') !== copyIdOf(comparison, version);
+/** Decides whether a difference can be mended without hiding what only the destination knows. */
+async function findingOf(subject: Subject & Comparison, kind: Difference['kind']): Promise<Finding> {
+  const { route, isS3d, force = false, key, row } = subject;
+  if (kind === 'attributes') return { kind, remedy: { copyId: copyIdOf(subject) } };
+  // A replica never replaces a version in another s3d, and takes its place by its time.
+  if (isS3d)
+    return kind === 'missing' || kind === 'hidden'
+      ? { kind, remedy: { isRepeat: kind === 'hidden' } }
+      : { kind };
+  const isInQueue = kind === 'pending' || kind === 'failed';
+  if (isInQueue && (!force || copyOn(route, row)?.versionId !== undefined)) return { kind };
+  const { topId, isNewerThere, candidates } = await topOf(subject);
+  if (!isNewerThere) return isInQueue ? { kind } : { kind, remedy: { isRepeat: true } };
+  const twin = candidates.find(({ etag, deleteMarker }) => deleteMarker || etag === row.etag);
+  // The sender takes such a version as the copy, and writes nothing.
+  if (!force && twin !== undefined && (kind === 'missing' || twin.versionId === topId))
+    return { kind, remedy: { isRepeat: true } };
+  return {
+    kind: (await newestIdHere(subject, key)) === row.versionId ? 'newer' : kind,
+    ...(force ? { remedy: { isRepeat: true, mayCover: topId } } : {}),
+  };
 }
 
 async function walkTheirs(comparison: Comparison, cursor: Cursor): Promise<Step> {
@@ -177,7 +173,10 @@ async function isExtra(comparison: Comparison, { key, versionId }: RemoteVersion
   return here === undefined;
 }
 
-async function newestIdHere({ context, route }: Comparison, key: string): Promise<string | undefined> {
+async function newestIdHere(
+  { context, route }: Comparison | Subject,
+  key: string,
+): Promise<string | undefined> {
   return headOf(await readTarget(context, { ...asStore, bucket: route.bucket, key }))?.row.versionId;
 }
 

@@ -41,6 +41,8 @@ export interface CompareRequest {
   readonly bucket: string;
   /** Whether to queue what the destination lacks. Nothing is ever deleted. */
   readonly mend: boolean;
+  /** Whether mending may hide newer versions in a store that makes its own IDs. Default: false. */
+  readonly force?: boolean | undefined;
   /** `next` of the previous page. */
   readonly cursor?: string | undefined;
   readonly signal?: AbortSignal | undefined;
@@ -61,9 +63,9 @@ export interface Difference {
   /**
    * `pending` and `failed`: it is in the queue. `missing`: the destination lacks it. `attributes`: tags or lock differ.
    * `content`: the destination has other bytes under its ID. `hidden`: it is current here, but not there. `extra`: only
-   * the destination has it.
+   * the destination has it. `newer`: it is current here, and the destination has a later version that this store doesn't know.
    */
-  readonly kind: 'pending' | 'failed' | 'missing' | 'attributes' | 'content' | 'hidden' | 'extra';
+  readonly kind: 'pending' | 'failed' | 'missing' | 'attributes' | 'content' | 'hidden' | 'extra' | 'newer';
   /** Whether this call queued the version. */
   readonly isQueued: boolean;
 }

@@ -2,18 +2,44 @@ import { isDeepStrictEqual } from 'node:util';
 import type { EngineContext } from '../engine/context.ts';
 import type { VersionRow } from '../engine/rows/version_row.ts';
 import { inForce } from '../engine/versions/object_lock.ts';
-import { RemoteError, type RemoteBucket, type RemoteHead, type RemoteName } from '../remotes/remote.ts';
+import { copyOn } from '../engine/versions/replication_queue.ts';
+import { NULL_VERSION } from '../engine/versions/versioning.ts';
+import {
+  RemoteError,
+  type RemoteBucket,
+  type RemoteHead,
+  type RemoteHeaders,
+  type RemoteName,
+  type RemotePage,
+  type RemoteVersion,
+} from '../remotes/remote.ts';
 import type { Route } from '../replication_configuration.ts';
 import type { Bucket, Retention } from '../requests/buckets.ts';
 import type { ChangeTimes } from '../requests/foreign.ts';
 import { PROBE_HEADER, probeAnswer } from './protocol.ts';
+
+const pageVersions = 250;
 
 /** The bucket at the far end of a route. */
 export interface Destination {
   readonly remote: RemoteBucket;
   /** Whether it keeps the IDs and times of replicas. */
   readonly isS3d: boolean;
+  /** The store's program, if it is known to differ from S3. */
+  readonly product: 'MinIO' | 'SeaweedFS' | undefined;
 }
+
+/** A version here, and the destination that is asked about it. */
+export interface Subject extends Destination {
+  readonly context: EngineContext;
+  readonly route: Route;
+  readonly key: string;
+  readonly row: VersionRow;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** A version isn't sent because of what the destination has. The key's newer versions needn't wait for it. */
+export class ConflictError extends Error {}
 
 /**
  * Learns what kind of store the destination is, without writing to it.
@@ -33,7 +59,16 @@ export async function openDestination(
   const name = `bucket '${route.destination}' of remote '${route.remote}'`;
   if (!text.includes('<Status>Enabled</Status>')) throw unfit(`${name} needs versioning; enable it there`);
   if (headers[PROBE_HEADER] === probeAnswer(source)) throw unfit(`${name} is the source bucket itself`);
-  return { remote, isS3d: headers[PROBE_HEADER] !== undefined };
+  return { remote, isS3d: headers[PROBE_HEADER] !== undefined, product: productOf(headers) };
+}
+
+/** A proxy may replace the header `Server`, so the form of the request's IDs counts too. */
+function productOf(headers: RemoteHeaders): Destination['product'] {
+  const { server = '', 'x-amz-request-id': requestId = '', 'x-amz-id-2': hostId = '' } = headers;
+  const ids = `${requestId} ${hostId}`;
+  if (headers[PROBE_HEADER] !== undefined) return undefined;
+  if (server.startsWith('SeaweedFS') || /^[\dA-F]{24} $/.test(ids)) return 'SeaweedFS';
+  return server.startsWith('MinIO') || /^[\dA-F]{16} [\da-f]{64}$/.test(ids) ? 'MinIO' : undefined;
 }
 
 /** Returns the error for a destination that answers, but can't take a replica. */
@@ -55,6 +90,55 @@ export async function lookAt(
     if (error.status === 404 || (error.status === 400 && name.versionId !== undefined)) return undefined;
     throw error;
   }
+}
+
+/** Yields the versions that the destination lists under exactly this key, from the newest to the oldest. */
+export async function* historyThere(
+  remote: RemoteBucket,
+  { key, signal }: RemoteName,
+): AsyncGenerator<RemoteVersion> {
+  let markers: RemotePage['next'];
+  do {
+    const { versions, next } = await remote.listVersions({
+      ...markers,
+      prefix: key,
+      maxKeys: pageVersions,
+      signal,
+    });
+    yield* versions.filter((version) => version.key === key);
+    markers = versions.at(-1)?.key === key ? next : undefined;
+  } while (markers !== undefined);
+}
+
+export async function isListed(remote: RemoteBucket, name: RemoteName): Promise<boolean> {
+  for await (const { versionId } of historyThere(remote, name)) if (versionId === name.versionId) return true;
+  return false;
+}
+
+/** Returns the ID that the version has at the destination, if it is there. */
+export function copyIdOf({ route, isS3d, row }: Subject): string {
+  return (isS3d ? undefined : copyOn(route, row)?.versionId) ?? row.versionId;
+}
+
+/** Returns what the destination has under the ID of the version's copy. */
+export async function findCopy(subject: Subject): Promise<RemoteHead | 'marker' | undefined> {
+  const { remote, route, isS3d, key, row, signal } = subject;
+  const name = { key, versionId: copyIdOf(subject), signal };
+  if (isS3d || row.deleteMarker !== true) return lookAt(remote, name);
+  // MinIO makes no marker where there is nothing to hide.
+  if (copyOn(route, row)?.versionId === NULL_VERSION) return 'marker';
+  // SeaweedFS answers HEAD for a marker as for a missing version.
+  return (await lookAt(remote, name)) ?? ((await isListed(remote, name)) ? 'marker' : undefined);
+}
+
+/** Returns whether what `findCopy` found is the version. */
+export function isIntact(subject: Subject, found: RemoteHead | 'marker' | undefined): boolean {
+  const { row } = subject;
+  if (found === undefined) return false;
+  // Another store computes its own ETags.
+  return found === 'marker' || copyIdOf(subject) === row.versionId
+    ? isSameVersion(found, row)
+    : found.sizeBytes === row.sizeBytes;
 }
 
 /** Returns whether what was found has the version's kind, size and ETag. */

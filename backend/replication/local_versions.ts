@@ -3,15 +3,15 @@ import { commitMany } from '../engine/commit_many.ts';
 import type { Proposal } from '../engine/commit.ts';
 import type { EngineContext } from '../engine/context.ts';
 import { bucketUnchanged, rowUnchanged, type ReadRow } from '../engine/read_bucket.ts';
-import { keyOfOrdered, versionKey } from '../engine/rows/row_keys.ts';
+import { keyOfOrdered, versionKey, versionsOfKey } from '../engine/rows/row_keys.ts';
 import { decodeVersion, type VersionRow } from '../engine/rows/version_row.ts';
 import { rewriteVersion } from '../engine/versions/heads.ts';
-import { copyOn, enqueue, type Queued } from '../engine/versions/replication_queue.ts';
+import { copyOn, enqueue, type Queued, type VersionToQueue } from '../engine/versions/replication_queue.ts';
 import { headOf, readVersionTarget, unchanged, type Target } from '../engine/versions/targets.ts';
 import { BackendError } from '../errors.ts';
 import type { BucketRequest } from '../requests/buckets.ts';
 import type { Route } from '../replication_configuration.ts';
-import type { Row } from '../state/state_rows.ts';
+import { scanPages, type Row } from '../state/state_rows.ts';
 
 export interface KeyVersion {
   readonly key: string;
@@ -50,6 +50,18 @@ export function versionsIn(bucket: string, rows: readonly Row[]): KeyVersion[] {
   return rows.map(({ key, value }) => ({ key: keyOfOrdered(bucket, key), row: decodeVersion(value) }));
 }
 
+/** Yields the versions of a key, from the newest to the oldest. */
+export async function* historyHere(
+  { state }: EngineContext,
+  bucket: string,
+  key: string,
+): AsyncGenerator<VersionRow> {
+  const prefix = versionsOfKey(bucket, key);
+  for await (const { items } of scanPages(state, { table: 'versions', prefix, limit: 32 })) {
+    for (const { value } of items) yield decodeVersion(value);
+  }
+}
+
 /** Returns the batch that stores another row for the version, together with the changes to the queue. */
 export function rewrite(local: LocalVersion, { row, operations }: Queued): Proposal<undefined> {
   return {
@@ -71,11 +83,6 @@ function headConditions(local: LocalVersion): Condition[] {
   return [bucketUnchanged(bucket), { table: 'versions', key: newer, exists: true }];
 }
 
-interface VersionToQueue extends KeyVersion {
-  /** As for `enqueue`. */
-  readonly copyId?: string | undefined;
-}
-
 /** Queues stored versions. It skips those whose copy has changed since they were read, because they are on their way. */
 export async function queueVersions(
   context: EngineContext,
@@ -83,13 +90,13 @@ export async function queueVersions(
   versions: readonly VersionToQueue[],
 ): Promise<void> {
   // Scans return the newest version first, but the sender must not see it before the older ones.
-  const changes = versions.toReversed().map(({ key, row, copyId }) => ({
+  const changes = versions.toReversed().map(({ key, row, ...how }) => ({
     object: key,
     attempt: async (current: EngineContext): Promise<Proposal<undefined>> => {
       const local = await findLocal(current, { bucket: route.bucket, key, versionId: row.versionId });
       if (local === undefined) return noChange;
       if (copyOn(route, local.version.row)?.versionId !== copyOn(route, row)?.versionId) return noChange;
-      return rewrite(local, enqueue(current, { route, key, row: local.version.row, copyId }));
+      return rewrite(local, enqueue(current, { ...how, route, key, row: local.version.row }));
     },
   }));
   for (const outcome of await commitMany(context, changes)) {

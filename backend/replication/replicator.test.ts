@@ -489,12 +489,12 @@ test('mending refills a lost site, also with the versions that came from it', as
   ).rejects.toMatchObject({ code: 'InvalidArgument' });
 });
 
-test('mending puts a hidden current version on top again', async () => {
+test('forced mending puts a hidden current version on top again', async () => {
   const [near, far] = await openPair('other');
   await near.put('k', 'ours');
   await near.send();
   await far.engine.deleteObject({ ...inBucket, key: 'k' });
-  expect(await near.compare({ mend: true })).toEqual(['k: hidden']);
+  expect(await near.compare({ mend: true, force: true })).toEqual(['k: newer']);
   await near.send();
   expect(await far.contents()).toEqual(['k=ours', 'k=(marker)', 'k=ours']);
 });

@@ -21,6 +21,7 @@ import { backfillKeyNow, backfillPage } from './backfill.ts';
 import type { ClientPriority } from './client_priority.ts';
 import { openDestination, type Destination } from './destination.ts';
 import { isWanted, Results, versionOfEntry } from './results.ts';
+import { handOver } from './newer_side.ts';
 import { updateProgress } from './status.ts';
 
 const keysPerRoute = 16;
@@ -209,7 +210,10 @@ export class RouteSender {
         limit: pageRows,
       })) {
         for (const stored of items) {
-          const outcome = await this.#sendEntry(stored, isFirst);
+          // Sending an older version can change the entries after it.
+          const value = isFirst ? stored.value : await this.#context.state.get('state', stored.key);
+          if (value === undefined) continue;
+          const outcome = await this.#sendEntry({ key: stored.key, value }, isFirst);
           isFirst = false;
           if (outcome === 'blocked') return;
           hasSent = outcome === 'sent below newest';
@@ -230,6 +234,7 @@ export class RouteSender {
     const epoch = this.#epoch;
     const local = await versionOfEntry(context, route, stored);
     if (local === undefined || !isWanted(route, local)) {
+      await handOver(context, route, { stored });
       await this.#results.commit({ stored }, 0);
       return 'passed';
     }
@@ -239,7 +244,8 @@ export class RouteSender {
     const destination = await this.#destination(local.bucket.row);
     if (destination instanceof RemoteError && destination.isTransient) return 'blocked';
     const result = await attemptToSend(context, { route, stored, local, destination, epoch, signal });
-    const { failure } = result;
+    const { failure, sent } = result;
+    if (sent !== undefined && sent.copyId !== entry.versionId) await handOver(context, route, result);
     const isNewest = headOf(local)?.row.versionId === entry.versionId;
     this.#count(entry, failure);
     // A key's next version waits for this commit, so only the newest one waits for a fuller batch.

@@ -1,11 +1,20 @@
+import { isDeepStrictEqual } from 'node:util';
 import { given } from '../../base/given.ts';
-import { compareVersions, versionsOfKey } from '../engine/rows/row_keys.ts';
+import { compareVersions } from '../engine/rows/row_keys.ts';
 import { inForce } from '../engine/versions/object_lock.ts';
 import { copyOn } from '../engine/versions/replication_queue.ts';
 import { NULL_VERSION } from '../engine/versions/versioning.ts';
-import { scanPages } from '../state/state_rows.ts';
-import { differingAttributes, isSameVersion, lookAt } from './destination.ts';
-import { queueVersions, versionsIn } from './local_versions.ts';
+import { ruleFor } from '../replication_configuration.ts';
+import {
+  ConflictError,
+  differingAttributes,
+  findCopy,
+  isIntact,
+  lookAt,
+  type Subject,
+} from './destination.ts';
+import { historyHere, queueVersions } from './local_versions.ts';
+import { topOf } from './newer_side.ts';
 import { md5Of, readSection, upload, type Transfer } from './upload.ts';
 
 /**
@@ -14,14 +23,23 @@ import { md5Of, readSection, upload, type Transfer } from './upload.ts';
  */
 export async function sendToOther(transfer: Transfer): Promise<string> {
   const { route, row, entry } = transfer;
-  const known = copyOn(route, row)?.versionId ?? (entry.isRepeat ? undefined : await originalId(transfer));
+  const known = copyOn(route, row)?.versionId;
+  if (known === undefined && !entry.isRepeat && (await hasOriginal(transfer)))
+    return updateCopy(transfer, row.versionId);
   if (known !== undefined) return updateCopy(transfer, known);
-  const newest = await newestId(transfer);
-  const mayHaveArrived = entry.sentAbove !== undefined && newest !== entry.sentAbove && newest !== '';
-  if (mayHaveArrived && (await isCopy(transfer, newest))) return updateCopy(transfer, newest);
-  await requeueNewest(transfer);
-  await transfer.remember({ sentAbove: newest });
-  return (await createCopy(transfer)) ?? ((await newestId(transfer)) || NULL_VERSION);
+  const { topId, isNewerThere, candidates } = await topOf(transfer, entry);
+  for (const { versionId } of candidates) {
+    if (await isCopy(transfer, versionId)) return updateCopy(transfer, versionId);
+  }
+  if (isNewerThere) {
+    throw new ConflictError(
+      `the destination has a newer version (${topId}) that this store doesn't know; copy it here, ` +
+        `or hide it with 's3d admin replication compare ${route.bucket} -mend -force'`,
+    );
+  }
+  await requeueNewest(transfer, topId);
+  await transfer.remember({ sentAbove: topId });
+  return (await createCopy(transfer)) ?? ((await topOf(transfer)).topId || NULL_VERSION);
 }
 
 async function createCopy(transfer: Transfer): Promise<string | undefined> {
@@ -33,32 +51,26 @@ async function createCopy(transfer: Transfer): Promise<string | undefined> {
   return (await upload(transfer, { lock })).versionId;
 }
 
-/** Returns the version's own ID if it was imported from the destination, which still has it. */
-async function originalId({ remote, key, row, signal }: Transfer): Promise<string | undefined> {
-  const { versionId } = row;
-  if (row.sequence === undefined && versionId !== NULL_VERSION) return undefined;
-  const found = await lookAt(remote, { key, versionId, signal });
-  return found !== undefined && isSameVersion(found, row) ? versionId : undefined;
-}
-
-/** Returns the ID of the key's newest version at the destination if it is of the kind that is sent, or else ''. */
-async function newestId({ remote, key, row, signal }: Transfer): Promise<string> {
-  const current = await lookAt(remote, { key, signal });
-  const isObject = typeof current === 'object';
-  if (row.deleteMarker !== true) return isObject ? (current.versionId ?? NULL_VERSION) : '';
-  if (isObject) return '';
-  // Not every store names the marker in its answer to HEAD.
-  const { versions } = await remote.listVersions({ prefix: key, maxKeys: 100, signal });
-  return versions.find((version) => version.key === key)?.versionId ?? '';
+/** Returns whether the version was imported from the destination, which still has it. */
+async function hasOriginal(subject: Subject): Promise<boolean> {
+  const { sequence, versionId, isImported } = subject.row;
+  if ((sequence ?? isImported) === undefined && versionId !== NULL_VERSION) return false;
+  return isIntact(subject, await findCopy(subject));
 }
 
 /** Returns whether a version at the destination is the result of an earlier attempt, and not another client's write. */
 async function isCopy(transfer: Transfer, versionId: string): Promise<boolean> {
-  const { remote, key, row, signal } = transfer;
-  if (row.deleteMarker === true) return true;
+  const { remote, key, row, content, entry, signal } = transfer;
+  if (content === undefined) return true;
   const name = { key, versionId, signal };
-  const { etag, sizeBytes } = await remote.head(name);
+  const { etag, sizeBytes, metadata } = await remote.head(name);
   if (sizeBytes !== row.sizeBytes) return false;
+  // Stores may respell metadata, so it isn't held against a write that is known to have been sent.
+  const { user, system } = content.metadata;
+  const isAlike =
+    isDeepStrictEqual({ ...metadata.user }, { ...user }) &&
+    isDeepStrictEqual({ ...metadata.system, ...system }, { ...metadata.system });
+  if (!isAlike && entry.sentAbove === undefined) return false;
   if (etag === row.etag) return true;
   // The ETags of encrypted objects differ between stores.
   const theirs = await md5Of((await remote.get(name)).body);
@@ -66,17 +78,22 @@ async function isCopy(transfer: Transfer, versionId: string): Promise<boolean> {
 }
 
 /**
- * If a newer version was sent before this one, queues it again, so that it ends on top. That is committed before the
+ * If the destination already has a newer version, queues it again, so that it ends on top. That is committed before the
  * older one is sent, so no crash can leave the older one as the current object.
  */
-async function requeueNewest({ context, route, key, row }: Transfer): Promise<void> {
-  const prefix = versionsOfKey(route.bucket, key);
-  for await (const { items } of scanPages(context.state, { table: 'versions', prefix, limit: 16 })) {
-    for (const newer of versionsIn(route.bucket, items)) {
-      if (compareVersions(newer.row, row) <= 0) return;
-      const copy = copyOn(route, newer.row);
-      if (copy?.versionId !== undefined) return queueVersions(context, route, [newer]);
+async function requeueNewest(transfer: Transfer, topId: string): Promise<void> {
+  const { context, route, rules, key } = transfer;
+  for await (const row of historyHere(context, route.bucket, key)) {
+    if (compareVersions(row, transfer.row) <= 0) return;
+    const copy = copyOn(route, row);
+    const isThere = copy?.versionId !== undefined || (await hasOriginal({ ...transfer, row }));
+    if (ruleFor(rules, { key, row }) !== undefined) {
+      if (isThere) return queueVersions(context, route, [{ key, row, isRepeat: true, mayCover: topId }]);
       if (copy?.status === 'PENDING') return;
+    } else if (isThere && (copy?.versionId ?? row.versionId) === topId) {
+      throw new ConflictError(
+        `it would hide the newer version ${topId} at the destination, which no rule sends again; let a rule select that one too`,
+      );
     }
   }
 }
@@ -90,7 +107,8 @@ async function updateCopy(
   const head = await lookAt(remote, name);
   if (typeof head !== 'object') return versionId;
   const differing = await differingAttributes(context, { remote, name, head, row });
-  if (differing.includes('legalHold'))
+  // A lock that no client has changed here may be stronger there because this store was restored from a backup.
+  if (differing.includes('legalHold') && (row.lock?.legalHold ?? row.changedMs?.legalHold) !== undefined)
     await remote.putLegalHold({ ...name, legalHold: row.lock?.legalHold ?? false });
   if (differing.includes('tags')) {
     await (row.tags === undefined
@@ -102,7 +120,9 @@ async function updateCopy(
     const extendsIt =
       theirs === undefined || (retention?.mode === theirs.mode && retention.untilMs > theirs.untilMs);
     const headers = extendsIt ? {} : { 'x-amz-bypass-governance-retention': 'true' };
-    await remote.putRetention({ ...name, retention, headers });
+    const isShorter = (retention?.untilMs ?? 0) < (theirs?.untilMs ?? 0);
+    if (!isShorter || row.changedMs?.retention !== undefined)
+      await remote.putRetention({ ...name, retention, headers });
   }
   return versionId;
 }

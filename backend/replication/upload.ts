@@ -23,6 +23,7 @@ const partPauseMs = 200;
 export interface Transfer extends KeyVersion, Destination {
   readonly context: EngineContext;
   readonly route: Route;
+  readonly rules: readonly ReplicationRule[];
   /** Undefined if only tags and lock are sent, and no rule selects the version any more. */
   readonly rule: ReplicationRule | undefined;
   /** Undefined for a delete marker. */

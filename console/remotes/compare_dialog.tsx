@@ -23,6 +23,7 @@ const phrases: Readonly<Record<Difference['kind'], string>> = {
   content: 'Has other content in',
   hidden: 'Is current here, but not in',
   extra: 'Exists only in',
+  newer: 'Has a later version, which mending leaves current, in',
 };
 
 /** Compares a bucket with its destinations while it is open, and offers to send what they lack. */

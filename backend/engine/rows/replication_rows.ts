@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto';
 import type { VersionIdentity } from '../../backend.ts';
 import type { Route } from '../../replication_configuration.ts';
-import { boolean, bytes, converted, integer, mapOf, optional, text } from '../../state/fields.ts';
+import { arrayOf, boolean, bytes, converted, integer, mapOf, optional, text } from '../../state/fields.ts';
 import { defineRow, type StateRow } from '../../state/row.ts';
 import { positionOf } from './row_keys.ts';
 
@@ -20,6 +20,10 @@ export interface QueueEntry {
    * present, that write may have been applied.
    */
   readonly sentAbove?: string;
+  /** IDs at the destination that the key's versions may hide, even if no version here names them as its copy any more. */
+  readonly mayCover?: readonly string[];
+  /** `sentAbove` of an older version that was deleted before its write was confirmed. */
+  readonly lostAbove?: string;
   /** Multipart upload that an attempt began at the destination. */
   readonly uploadId?: string;
   readonly failure?: Failure;
@@ -67,6 +71,8 @@ export const queueEntries = defineRow<QueueEntry>({
     queuedMs: integer,
     isRepeat: optional(converted(boolean, { read: () => true as const, write: () => true })),
     sentAbove: optional(text),
+    mayCover: optional(arrayOf(text)),
+    lostAbove: optional(text),
     uploadId: optional(text),
     failure: optional(
       mapOf<Failure>({

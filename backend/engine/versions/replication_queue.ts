@@ -5,7 +5,7 @@ import { routesOf, ruleFor, rulesOf, type Route } from '../../replication_config
 import type { EngineContext } from '../context.ts';
 import { backfillRow, entryKey, progressRow, queueEntries } from '../rows/replication_rows.ts';
 import type { Copy, VersionRow } from '../rows/version_row.ts';
-import type { Target } from './targets.ts';
+import { headOf, type Target } from './targets.ts';
 
 /** The row of a version, and the queue entries that must be stored in the same batch. */
 export interface Queued {
@@ -43,17 +43,28 @@ export function withCopy(
   };
 }
 
-/**
- * Queues a version on a route. An entry that it already has stays, with its age.
- * @param version.copyId ID of the copy that only needs the tags and lock. Absent: the whole version is sent.
- */
+export interface VersionToQueue {
+  readonly key: string;
+  readonly row: VersionRow;
+  /** ID of the copy that only needs the tags and lock. Absent: the whole version is sent. */
+  readonly copyId?: string | undefined;
+  /** Whether to send it even if the destination has the original from which it was imported. */
+  readonly isRepeat?: boolean;
+  /** ID of a version at the destination that it may hide. */
+  readonly mayCover?: string | undefined;
+}
+
+/** Queues a version on a route. An entry that it already has stays, with its age, unless the version is repeated. */
 export function enqueue(
   context: Pick<EngineContext, 'clock'>,
-  version: { route: Route; key: string; row: VersionRow; copyId?: string | undefined },
+  version: VersionToQueue & { route: Route },
 ): Queued {
   const { route, key, row, copyId } = version;
   const copy = copyOn(route, row);
-  const isRepeat = copyId === undefined && copy?.versionId !== undefined;
+  const isRepeat = copyId === undefined && (version.isRepeat === true || copy?.versionId !== undefined);
+  const mayCover = [version.mayCover, isRepeat ? copy?.versionId : undefined].filter(
+    (id) => id !== undefined,
+  );
   if (isWaiting(copy) && !isRepeat) return { row, operations: [] };
   const put = queueEntries.withKey(entryKey(route, version)).put({
     key,
@@ -61,17 +72,22 @@ export function enqueue(
     sizeBytes: copyId === undefined ? row.sizeBytes : 0,
     queuedMs: Math.floor(context.clock()),
     ...(isRepeat ? { isRepeat } : {}),
+    ...(mayCover.length > 0 ? { mayCover } : {}),
   });
   return { row: withCopy(row, { route, status: 'PENDING', versionId: copyId }), operations: [put] };
 }
 
 /** Queues a new version on each route whose rules select it. Replicas aren't passed on, so no loop can form. */
-export function queueNew(context: EngineContext, { bucket, key }: Target, row: VersionRow): Queued {
+export function queueNew(context: EngineContext, target: Target, row: VersionRow): Queued {
+  const { bucket, key } = target;
+  const head = headOf(target)?.row;
   let queued: Queued = { row, operations: [] };
   if (row.replication === 'REPLICA') return queued;
   for (const route of routesOf(bucket.row)) {
     if (ruleFor(rulesOf(bucket.row, route), { key, row }) === undefined) continue;
-    queued = joined(queued, enqueue(context, { route, key, row: queued.row }));
+    // The version below may be deleted before this one is sent, and the ID of its copy with it.
+    const mayCover = head && copyOn(route, head)?.versionId;
+    queued = joined(queued, enqueue(context, { route, key, row: queued.row, mayCover }));
   }
   return queued;
 }

@@ -1,4 +1,5 @@
 import { text } from 'node:stream/consumers';
+import { given } from '../../../base/given.ts';
 import { createHarness, aliceOwner, region } from '../../../s3/testing/harness.ts';
 import { TestRemotes } from '../../../s3/testing/remotes.ts';
 import type {
@@ -13,6 +14,8 @@ import type { EngineContext } from '../../engine/context.ts';
 import { authorize, once } from '../../engine/testing/encrypted_objects.ts';
 import { openFixture, type Fixture } from '../../engine/testing/fixture.ts';
 import type { ReplicationRule } from '../../replication_configuration.ts';
+import type { Table } from '../../state/global_state.ts';
+import type { Row } from '../../state/state_rows.ts';
 import type { Difference } from '../control.ts';
 import { PROBE_HEADER } from '../protocol.ts';
 import { Replicator } from '../replicator.ts';
@@ -116,6 +119,30 @@ export class Site implements AsyncDisposable {
     this.#newReplicator(this.context);
   }
 
+  /** Returns a function that restores the metadata as it is now. */
+  async backUp(): Promise<() => Promise<void>> {
+    const { state } = this.context;
+    const read = async (): Promise<(Row & { table: Table })[]> => {
+      const rows = [];
+      for (const table of ['objects', 'versions', 'state'] as const) {
+        const { items } = await state.scan({ table, prefix: new Uint8Array(0), limit: 1000 });
+        rows.push(...items.map((row) => ({ ...row, table })));
+      }
+      return rows;
+    };
+    const saved = await read();
+    return async () => {
+      await this.restart();
+      for (const { table, key } of await read()) await state.delete(table, key);
+      for (const { table, key, value } of saved) await state.set(table, key, value);
+    };
+  }
+
+  /** Adds a marker, or deletes the version with the ID. */
+  async delete(key: string, versionId?: string): Promise<void> {
+    await this.engine.deleteObject({ ...inBucket, key, ...given({ versionId }) });
+  }
+
   async backlog(): Promise<number> {
     return (await this.replicator.status()).reduce((sum, { backlog }) => sum + backlog, 0);
   }
@@ -154,11 +181,11 @@ export class Site implements AsyncDisposable {
   }
 
   /** Returns each difference as `key: kind`. */
-  async compare({ mend = false } = {}): Promise<string[]> {
+  async compare({ mend = false, force = false } = {}): Promise<string[]> {
     const differences: Difference[] = [];
     let cursor: string | undefined;
     do {
-      const page = await this.replicator.compare({ bucket: inBucket.bucket, mend, cursor });
+      const page = await this.replicator.compare({ bucket: inBucket.bucket, mend, force, cursor });
       differences.push(...page.differences);
       cursor = page.next;
     } while (cursor !== undefined);

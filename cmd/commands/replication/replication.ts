@@ -8,6 +8,10 @@ import { columns } from '../../cli/columns.ts';
 import { follow, type WorkState } from '../../cli/follow.ts';
 import { AdminClient, change } from '../client/admin_client.ts';
 
+const advice: Readonly<Record<string, string>> = {
+  newer: '; only the destination has a later write or deletion, so repeat that here, or see -force',
+};
+
 /** `s3d admin replication status`. */
 export async function replicationStatus(call: Call): Promise<number> {
   const client = await AdminClient.open(call);
@@ -45,15 +49,21 @@ export async function compareReplication(call: Call): Promise<number> {
   const client = await AdminClient.open(call);
   const path = { bucket: call.arg(0) };
   const mend = call.has('mend');
+  // Earlier releases refuse a field that they don't know.
+  const force = call.has('force') ? true : undefined;
+  if (force && !mend) throw new UsageError('-force needs -mend');
   const total = { compared: 0, differences: 0, queued: 0 };
   let cursor: string | undefined;
   do {
-    const page = await client.call('POST /replication/{bucket}/compare', { path, body: { mend, cursor } });
+    const page = await client.call('POST /replication/{bucket}/compare', {
+      path,
+      body: { mend, force, cursor },
+    });
     for (const difference of page.differences) {
       const { kind, destination, key, version_id: versionId, is_queued: isQueued } = difference;
       call.output.listing(
         difference,
-        `${kind}${isQueued ? ', queued' : ''}: ${destination}/${key} (${versionId})`,
+        `${kind}${isQueued ? ', queued' : ''}: ${destination}/${key} (${versionId})${isQueued ? '' : (advice[kind] ?? '')}`,
       );
       if (isQueued || kind === 'pending') total.queued++;
     }

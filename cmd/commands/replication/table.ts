@@ -25,7 +25,10 @@ export const replicationCommands: readonly Command[] = [
     details:
       'It compares all that the rules select, also replicas and versions from before the rules. ' +
       "The exit code is 1 if there is a difference; with -mend, if there is one that the queue won't remove.",
-    flags: { mend: { help: 'queue what a destination lacks; nothing is deleted' } },
+    flags: {
+      mend: { help: 'queue what a destination lacks; nothing is deleted' },
+      force: { help: 'with -mend: also hide newer versions in a destination that is no s3d' },
+    },
     shared: accessFlags,
     load: () => import('./replication.ts').then(({ compareReplication }) => compareReplication),
   },
