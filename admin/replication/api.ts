@@ -26,10 +26,11 @@ const difference = named('ReplicationDifference', {
   key: text,
   version_id: text,
   kind: z
-    .enum(['pending', 'failed', 'missing', 'attributes', 'content', 'hidden', 'extra', 'newer'])
+    .enum(['pending', 'failed', 'missing', 'attributes', 'content', 'hidden', 'extra', 'newer', 'unfit'])
     .describe(
       '`pending`, `failed`: in the queue. `missing`: only here. `attributes`: other tags or lock. `content`: other bytes. ' +
-        '`hidden`: current here, but not there. `extra`: only there. `newer`: current here, but a later version is only there.',
+        '`hidden`: current here, but not there. `extra`: only there. `newer`: current here, but a later version is only there. ' +
+        '`unfit`: the destination hides or changes this key.',
     ),
   is_queued: z.boolean().describe('Whether this call queued the version.'),
 });

@@ -27,6 +27,7 @@ import {
 } from './destination.ts';
 import { asStore, findLocal, queueVersions, versionsIn } from './local_versions.ts';
 import { topOf } from './newer_side.ts';
+import { isMisfiled, obstacleTo } from './unfit_keys.ts';
 
 const pageRows = 250;
 const callsAtOnce = 16;
@@ -110,9 +111,12 @@ async function differenceOf(subject: Subject): Promise<Difference['kind'] | unde
   if (copy?.status === 'PENDING') return 'pending';
   if (copy?.status === 'FAILED') return 'failed';
   const head = await findCopy(subject);
-  if (head === undefined) return 'missing';
-  if (!isIntact(subject, head)) return 'content';
   const name = { key, versionId: copyIdOf(subject), signal };
+  const isOriginal = head !== undefined && name.versionId === row.versionId;
+  if (!isOriginal && (await obstacleTo(subject)) !== undefined) return 'unfit';
+  if (head === undefined) return 'missing';
+  if (await isMisfiled(subject, name.versionId)) return 'unfit';
+  if (!isIntact(subject, head)) return 'content';
   let isBelowWrite = false;
   if ((await newestIdHere(subject, key)) === row.versionId) {
     const current = await lookAt(remote, { key, signal });
@@ -130,6 +134,8 @@ async function differenceOf(subject: Subject): Promise<Difference['kind'] | unde
 async function findingOf(subject: Subject & Comparison, kind: Difference['kind']): Promise<Finding> {
   const { route, isS3d, force = false, key, row } = subject;
   if (kind === 'attributes') return { kind, remedy: { copyId: copyIdOf(subject) } };
+  // The sender then makes it FAILED, with the reason.
+  if (kind === 'unfit') return { kind, remedy: { copyId: copyOn(route, row)?.versionId } };
   // A replica never replaces a version in another s3d, and takes its place by its time.
   if (isS3d)
     return kind === 'missing' || kind === 'hidden'

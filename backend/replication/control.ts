@@ -64,8 +64,10 @@ export interface Difference {
    * `pending` and `failed`: it is in the queue. `missing`: the destination lacks it. `attributes`: tags or lock differ.
    * `content`: the destination has other bytes under its ID. `hidden`: it is current here, but not there. `extra`: only
    * the destination has it. `newer`: it is current here, and the destination has a later version that this store doesn't know.
+   * `unfit`: the destination doesn't keep this key as it is.
    */
-  readonly kind: 'pending' | 'failed' | 'missing' | 'attributes' | 'content' | 'hidden' | 'extra' | 'newer';
+  readonly kind:
+    'pending' | 'failed' | 'missing' | 'attributes' | 'content' | 'hidden' | 'extra' | 'newer' | 'unfit';
   /** Whether this call queued the version. */
   readonly isQueued: boolean;
 }

@@ -33,6 +33,8 @@ export async function topOf(subject: Subject, entry?: QueueEntry): Promise<Top> 
   if (current === undefined && product !== 'SeaweedFS' && row.deleteMarker !== true) return free('');
   const currentId = typeof current === 'object' ? (current.versionId ?? NULL_VERSION) : undefined;
   if (currentId !== undefined && entry?.mayCover?.includes(currentId) === true) return free(currentId);
+  // These stores keep no history of a folder, so there is nothing to hide.
+  if (product !== undefined && key.endsWith('/')) return free(currentId ?? '');
 
   const history: RemoteVersion[] = [];
   for await (const version of historyThere(remote, { key, signal })) {

@@ -23,6 +23,7 @@ import { openDestination, type Destination } from './destination.ts';
 import { isWanted, Results, versionOfEntry } from './results.ts';
 import { handOver } from './newer_side.ts';
 import { updateProgress } from './status.ts';
+import { mayCollide } from './unfit_keys.ts';
 
 const keysPerRoute = 16;
 const keysPerRemote = 64;
@@ -183,7 +184,9 @@ export class RouteSender {
   #start(key: string): void {
     const { lanes } = this.#options;
     lanes.running++;
-    const sending = this.#sendKey(key)
+    const rivals = [...this.#keys].filter(([other]) => mayCollide(key, other)).map(([, sent]) => sent);
+    const sending = Promise.all(rivals)
+      .then(() => this.#sendKey(key))
       .catch((error: unknown) => {
         this.#failed(error);
         this.#pause();

@@ -11,10 +11,12 @@ import {
   findCopy,
   isIntact,
   lookAt,
+  unfit,
   type Subject,
 } from './destination.ts';
 import { historyHere, queueVersions } from './local_versions.ts';
 import { topOf } from './newer_side.ts';
+import { isMisfiled, obstacleTo } from './unfit_keys.ts';
 import { md5Of, readSection, upload, type Transfer } from './upload.ts';
 
 /**
@@ -26,10 +28,27 @@ export async function sendToOther(transfer: Transfer): Promise<string> {
   const known = copyOn(route, row)?.versionId;
   if (known === undefined && !entry.isRepeat && (await hasOriginal(transfer)))
     return updateCopy(transfer, row.versionId);
-  if (known !== undefined) return updateCopy(transfer, known);
+  const obstacle = known === row.versionId ? undefined : await obstacleTo(transfer);
+  if (obstacle !== undefined) throw unkept(obstacle);
+  const copyId = await (known === undefined ? putOnTop(transfer) : updateCopy(transfer, known));
+  if (await isMisfiled(transfer, copyId))
+    throw unkept("the destination doesn't list the copy under this key");
+  return copyId;
+}
+
+function unkept(reason: string): ConflictError {
+  return new ConflictError(`${reason}; use another key, or leave this one out of the rules`);
+}
+
+/** Writes a copy, unless an unrecorded one is there. */
+async function putOnTop(transfer: Transfer): Promise<string> {
+  const { route, entry } = transfer;
   const { topId, isNewerThere, candidates } = await topOf(transfer, entry);
   for (const { versionId } of candidates) {
-    if (await isCopy(transfer, versionId)) return updateCopy(transfer, versionId);
+    if (!(await isCopy(transfer, versionId))) continue;
+    // An earlier attempt found versioning switched off for the key, which may have changed.
+    const isUnversioned = versionId === NULL_VERSION && versionId === topId && entry.sentAbove !== undefined;
+    return isUnversioned ? writeAbove(transfer, topId) : updateCopy(transfer, versionId);
   }
   if (isNewerThere) {
     throw new ConflictError(
@@ -37,9 +56,16 @@ export async function sendToOther(transfer: Transfer): Promise<string> {
         `or hide it with 's3d admin replication compare ${route.bucket} -mend -force'`,
     );
   }
+  return writeAbove(transfer, topId);
+}
+
+async function writeAbove(transfer: Transfer, topId: string): Promise<string> {
   await requeueNewest(transfer, topId);
   await transfer.remember({ sentAbove: topId });
-  return (await createCopy(transfer)) ?? ((await topOf(transfer)).topId || NULL_VERSION);
+  const copyId = (await createCopy(transfer)) ?? ((await topOf(transfer)).topId || NULL_VERSION);
+  if (copyId === NULL_VERSION && transfer.row.sizeBytes > 0)
+    throw unfit('the destination keeps no versions of this key; enable versioning for all keys there');
+  return copyId;
 }
 
 async function createCopy(transfer: Transfer): Promise<string | undefined> {

@@ -23,6 +23,7 @@ const phrases: Readonly<Record<Difference['kind'], string>> = {
   content: 'Has other content in',
   hidden: 'Is current here, but not in',
   extra: 'Exists only in',
+  unfit: 'Has a key that is hidden or changed in',
   newer: 'Has a later version, which mending leaves current, in',
 };
 

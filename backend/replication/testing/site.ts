@@ -128,7 +128,8 @@ export class Site implements AsyncDisposable {
         const { items } = await state.scan({ table, prefix: new Uint8Array(0), limit: 1000 });
         rows.push(...items.map((row) => ({ ...row, table })));
       }
-      return rows;
+      // A restored lease would make the test wait for its end.
+      return rows.filter(({ key }) => !Buffer.from(key).includes(':lease'));
     };
     const saved = await read();
     return async () => {

@@ -10,6 +10,7 @@ import { AdminClient, change } from '../client/admin_client.ts';
 
 const advice: Readonly<Record<string, string>> = {
   newer: '; only the destination has a later write or deletion, so repeat that here, or see -force',
+  unfit: '; the destination hides or changes this key, and -mend makes it FAILED with the reason',
 };
 
 /** `s3d admin replication status`. */
@@ -65,7 +66,7 @@ export async function compareReplication(call: Call): Promise<number> {
         difference,
         `${kind}${isQueued ? ', queued' : ''}: ${destination}/${key} (${versionId})${isQueued ? '' : (advice[kind] ?? '')}`,
       );
-      if (isQueued || kind === 'pending') total.queued++;
+      if ((isQueued && kind !== 'unfit') || kind === 'pending') total.queued++;
     }
     total.compared += page.compared;
     total.differences += page.differences.length;
