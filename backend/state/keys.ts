@@ -132,6 +132,9 @@ export const stateKeys = [
       'replication:lease': 'Lease of the sender.',
       'replication:work:{route}q{hash}{position}': 'A version that waits to be sent.',
       'replication:work:{route}b': 'Position of the walk over existing objects.',
+      'replication:work:{route}c':
+        'Position of the walk that looks for recorded copies in a new destination.',
+      'replication:destination:{route}': 'What the destination of a route is recognized by.',
       'replication:progress:{route}': 'Last error and last success of a route.',
     },
   },
