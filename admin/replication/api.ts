@@ -12,11 +12,14 @@ const route = named('ReplicationRoute', {
   failed: z.int().describe('Versions that were refused. They are tried again slowly.'),
   oldest_age_seconds: z.int().describe('For how long the oldest entry has waited, or 0.'),
   is_estimate: z.boolean().describe('Whether the numbers come from a sample, because the queue is long.'),
-  is_backfilling: z.boolean().describe('Whether existing objects are still being queued.'),
+  is_backfilling: z
+    .boolean()
+    .describe('Whether existing objects are still being queued, or looked for at the destination.'),
+  is_unconfirmed: z.boolean().describe('Whether the destination may lack versions that count as sent.'),
   failures: z
     .array(named('ReplicationFailure', { key: text, version_id: text, error: text }))
     .describe('Up to ten of the failed versions.'),
-  last_error: text.nullable().describe('Null if nothing waits.'),
+  last_error: text.nullable().describe('Null if nothing waits, and the destination is confirmed.'),
   last_error_at: time.nullable(),
   last_success_at: time.nullable(),
 });

@@ -49,6 +49,7 @@ function routeJson(status: RouteStatus): ReplicationRoute {
     oldest_age_seconds: Math.floor(status.oldestAgeMs / 1000),
     is_estimate: status.isEstimate,
     is_backfilling: status.isBackfilling,
+    is_unconfirmed: status.isUnconfirmed,
     failures: status.failures.map(({ key, versionId, error }) => ({ key, version_id: versionId, error })),
     last_error: status.lastError?.message ?? null,
     last_error_at: timeJson(status.lastError?.atMs),

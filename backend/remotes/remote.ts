@@ -13,6 +13,8 @@ export interface Remotes {
   bucket(place: BucketPlace, options?: { readonly isUrgent?: boolean }): Promise<RemoteBucket>;
   /** Returns the names of the buckets that the remote's key can see. */
   listBuckets(remote: string): Promise<string[]>;
+  /** Returns the address that `bucket` uses now. Remotes without sockets have none. */
+  endpointOf?(remote: string): Promise<string>;
 }
 
 /** Returns what needs a remote, as phrases such as "the migration of bucket photos". */

@@ -61,6 +61,10 @@ export class StoredRemotes implements Remotes {
     return (await this.#current(remote)).connection.listBuckets();
   }
 
+  async endpointOf(remote: string): Promise<string> {
+    return (await this.#current(remote)).row.endpoint;
+  }
+
   /** Makes the next use of a remote read its row again. */
   refresh(name: string): void {
     this.#reads.delete(name);

@@ -109,8 +109,9 @@ async function differenceOf(subject: Subject): Promise<Difference['kind'] | unde
   const { context, route, remote, isS3d, key, row, signal } = subject;
   const copy = copyOn(route, row);
   if (copy?.status === 'PENDING') return 'pending';
-  if (copy?.status === 'FAILED') return 'failed';
+  if (copy?.status === 'FAILED' && copy.versionId === undefined) return 'failed';
   const head = await findCopy(subject);
+  if (copy?.status === 'FAILED') return head === undefined ? 'missing' : 'failed';
   const name = { key, versionId: copyIdOf(subject), signal };
   const isOriginal = head !== undefined && name.versionId === row.versionId;
   if (!isOriginal && (await obstacleTo(subject)) !== undefined) return 'unfit';

@@ -28,11 +28,13 @@ export interface RouteStatus extends Route {
   readonly oldestAgeMs: number;
   /** Whether the four numbers come from a sample, because the queue is long. */
   readonly isEstimate: boolean;
-  /** Whether existing objects are still being queued. */
+  /** Whether existing objects are still being queued, or looked for at the destination. */
   readonly isBackfilling: boolean;
+  /** Whether the destination may lack versions that count as sent, because it has changed or refuses to be asked. */
+  readonly isUnconfirmed: boolean;
   /** Up to ten of the failed versions. */
   readonly failures: readonly { readonly key: string; readonly versionId: string; readonly error: string }[];
-  /** Absent if nothing waits. */
+  /** Absent if nothing waits, and the destination is confirmed. */
   readonly lastError?: { readonly message: string; readonly atMs: number };
   readonly lastSuccessMs?: number;
 }

@@ -25,6 +25,8 @@ export interface Destination {
   readonly remote: RemoteBucket;
   /** Whether it keeps the IDs and times of replicas. */
   readonly isS3d: boolean;
+  /** The ID that another s3d tells of its bucket. */
+  readonly bucketId: string | undefined;
   /** The store's program, if it is known to differ from S3. */
   readonly product: 'MinIO' | 'SeaweedFS' | undefined;
 }
@@ -59,7 +61,8 @@ export async function openDestination(
   const name = `bucket '${route.destination}' of remote '${route.remote}'`;
   if (!text.includes('<Status>Enabled</Status>')) throw unfit(`${name} needs versioning; enable it there`);
   if (headers[PROBE_HEADER] === probeAnswer(source)) throw unfit(`${name} is the source bucket itself`);
-  return { remote, isS3d: headers[PROBE_HEADER] !== undefined, product: productOf(headers) };
+  const bucketId = headers[PROBE_HEADER];
+  return { remote, isS3d: bucketId !== undefined, bucketId, product: productOf(headers) };
 }
 
 /** A proxy may replace the header `Server`, so the form of the request's IDs counts too. */
@@ -74,6 +77,13 @@ function productOf(headers: RemoteHeaders): Destination['product'] {
 /** Returns the error for a destination that answers, but can't take a replica. */
 export function unfit(message: string): RemoteError {
   return new RemoteError(message, { code: 'InvalidDestination', isTransient: false });
+}
+
+/** Returns the error for a change to a copy that is gone. It may have been deleted on purpose, so it isn't sent unasked. */
+export function lostCopy({ bucket }: Route): ConflictError {
+  return new ConflictError(
+    `the destination no longer has this version; 's3d admin replication compare ${bucket} -mend' sends it again`,
+  );
 }
 
 /** Returns what the destination has under a version ID, or the key's current object. Undefined if there is none. */

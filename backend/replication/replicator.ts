@@ -13,6 +13,7 @@ import type { Bucket } from '../requests/buckets.ts';
 import { ClientPriority, watchLoad, type Demand } from './client_priority.ts';
 import { comparePage } from './compare.ts';
 import type { ComparePage, CompareRequest, ReplicationControl, RouteStatus } from './control.ts';
+import { DestinationWatch } from './destination_watch.ts';
 import { asStore } from './local_versions.ts';
 import { RouteSender, type RemoteLanes } from './route_sender.ts';
 import { routesUnder } from './routes.ts';
@@ -38,6 +39,7 @@ export class Replicator implements ReplicationControl {
   readonly #context: EngineContext;
   readonly #loop: LeasedLoop;
   readonly #priority: ClientPriority;
+  readonly #watch: DestinationWatch;
   readonly #senders = new Map<string, RouteSender>();
   readonly #lanes = new Map<string, RemoteLanes>();
 
@@ -45,6 +47,7 @@ export class Replicator implements ReplicationControl {
     const { state, holder, logger, randomBytes } = context;
     const isLoaded = watchLoad();
     this.#context = context;
+    this.#watch = new DestinationWatch(context, (error) => this.job.failed(error));
     const demand = (): Demand => {
       if (this.job.admission?.hasClients !== true) return 'none';
       return isLoaded() ? 'high' : 'low';
@@ -79,12 +82,13 @@ export class Replicator implements ReplicationControl {
 
   async close(): Promise<void> {
     await this.#loop.close();
-    await this.#keepOnly([]);
+    await Promise.all([this.#watch.close(), this.#keepOnly([])]);
   }
 
-  /** Sweeps each queue once, and waits for the transfers. What is in its backoff stays. */
+  /** Looks at each destination, sweeps each queue once, and waits for the transfers. What is in its backoff stays. */
   async runNow(): Promise<void> {
     await this.#eachSender((sender) => sender.settled());
+    if (!this.job.isPaused) await this.#watch.runNow();
     await this.#loop.runNow();
     await this.#eachSender((sender) => sender.settled());
     await this.#eachSender((sender) => sender.report());
@@ -117,6 +121,7 @@ export class Replicator implements ReplicationControl {
   }
 
   async #turn(run: LeasedRun): Promise<void> {
+    this.#watch.wake();
     let mine: Route[] = [];
     try {
       const routes = await routesUnder(this.#context.state, queueEntries.key);

@@ -3,7 +3,7 @@ import { given } from '../../base/given.ts';
 import type { Proposal } from '../engine/commit.ts';
 import { commitMany } from '../engine/commit_many.ts';
 import type { EngineContext } from '../engine/context.ts';
-import { queueEntries, entryKey, type Failure } from '../engine/rows/replication_rows.ts';
+import { queueEntries, entryKey, identityRow, type Failure } from '../engine/rows/replication_rows.ts';
 import type { Copy, VersionRow } from '../engine/rows/version_row.ts';
 import { copyOn, isWaiting, withCopy } from '../engine/versions/replication_queue.ts';
 import type { ObjectChange } from '../object_changes.ts';
@@ -17,6 +17,8 @@ export interface Result {
   readonly stored: Row;
   readonly sent?: { readonly row: VersionRow; readonly copyId: string };
   readonly failure?: Failure;
+  /** `Identity.generation` of the bucket that the version was sent to. */
+  readonly generation?: string | undefined;
 }
 
 /** Returns the version that waits for a queue entry, or undefined if it was deleted. */
@@ -75,9 +77,10 @@ export class Results {
 async function propose(context: EngineContext, route: Route, result: Result): Promise<Proposal<undefined>> {
   const { stored, failure } = result;
   const place = queueEntries.withKey(stored.key);
-  const [value, local] = await Promise.all([
+  const [value, local, identity] = await Promise.all([
     context.state.get('state', place.key),
     versionOfEntry(context, route, stored),
+    result.sent && identityRow(route).find(context.state),
   ]);
   // Another sender has taken over.
   if (value === undefined || Buffer.compare(value, stored.value) !== 0) return noChange;
@@ -86,6 +89,11 @@ async function propose(context: EngineContext, route: Route, result: Result): Pr
   if (local === undefined) {
     if (!(await isAbsenceCertain(context.state))) return noChange;
     return { conditions, operations: [removal], freesSpace: true, result: undefined };
+  }
+  if (result.sent !== undefined) {
+    if (identity?.row.generation !== result.generation)
+      throw new Error('the destination changed while a version was on its way');
+    conditions.push(identityRow(route).unchanged(identity));
   }
   const before = copyOn(route, local.version.row);
   const status = statusAfter(route, { local, result });
@@ -125,7 +133,8 @@ function statusAfter(
     // Tags or lock may have changed while the version was on its way.
     return isDeepStrictEqual(result.sent.row.changedMs, row.changedMs) ? 'COMPLETED' : 'PENDING';
   }
-  if (!isWanted(route, local)) return copy?.versionId === undefined ? undefined : 'COMPLETED';
+  if (!isWanted(route, local))
+    return copy?.versionId === undefined || copy.status === 'FAILED' ? undefined : 'COMPLETED';
   return result.failure?.isRefusal === true ? 'FAILED' : copy?.status;
 }
 

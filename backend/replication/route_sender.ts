@@ -19,7 +19,8 @@ import { scanPages, type Row } from '../state/state_rows.ts';
 import { attemptToSend, isDue, messageOf } from './attempt.ts';
 import { backfillKeyNow, backfillPage } from './backfill.ts';
 import type { ClientPriority } from './client_priority.ts';
-import { openDestination, type Destination } from './destination.ts';
+import { addWitness, recognizeDestination, type KnownDestination } from './identity.ts';
+import { recheckPage } from './recheck.ts';
 import { isWanted, Results, versionOfEntry } from './results.ts';
 import { handOver } from './newer_side.ts';
 import { updateProgress } from './status.ts';
@@ -63,11 +64,12 @@ export class RouteSender {
   /** Row key at which the sweep continues after an outage. */
   #after: Uint8Array | undefined;
   #epoch = '';
-  #probe: { readonly atMs: number; readonly answer: Promise<Destination | RemoteError> } | undefined;
+  #probe: { readonly atMs: number; readonly answer: Promise<KnownDestination | RemoteError> } | undefined;
   #outages = 0;
   /** The gap that the last transfer left to clients. */
   #gapMs = 0;
   #pausedUntilMs = -Infinity;
+  #recheckAtMs = -Infinity;
   #loggedMs = -Infinity;
   #unreported: Partial<RouteProgress> | undefined;
 
@@ -121,9 +123,27 @@ export class RouteSender {
         // A full disk stops the backfill, but not the queue.
         this.#failed(error);
       }
+      hasMore = (await this.#recheck()) || hasMore;
       do await this.#sweepPage();
       while (this.#after !== undefined && !this.#isHalted());
       if (hasMore) await priority.makeWay(0, this.#stop.signal);
+    }
+  }
+
+  async #recheck(): Promise<boolean> {
+    const { monotonicMs } = this.#context;
+    if (this.#after !== undefined || monotonicMs() < this.#recheckAtMs) return false;
+    const open = (source: Bucket): Promise<KnownDestination | RemoteError> => this.#destination(source);
+    try {
+      return await recheckPage(this.#context, {
+        route: this.#options.route,
+        open,
+        signal: this.#stop.signal,
+      });
+    } catch (error) {
+      this.#failed(error);
+      this.#recheckAtMs = monotonicMs() + probeLifetimeMs;
+      return false;
     }
   }
 
@@ -133,7 +153,7 @@ export class RouteSender {
     this.#epoch = epoch;
     this.#after = this.#probe = undefined;
     this.#outages = 0;
-    this.#pausedUntilMs = -Infinity;
+    this.#pausedUntilMs = this.#recheckAtMs = -Infinity;
   }
 
   async #sweepPage(): Promise<void> {
@@ -188,6 +208,7 @@ export class RouteSender {
     const sending = Promise.all(rivals)
       .then(() => this.#sendKey(key))
       .catch((error: unknown) => {
+        this.#probe = undefined;
         this.#failed(error);
         this.#pause();
       })
@@ -249,10 +270,16 @@ export class RouteSender {
     const result = await attemptToSend(context, { route, stored, local, destination, epoch, signal });
     const { failure, sent } = result;
     if (sent !== undefined && sent.copyId !== entry.versionId) await handOver(context, route, result);
+    const known = destination instanceof RemoteError ? undefined : destination;
+    if (sent !== undefined && known !== undefined && sent.row.deleteMarker !== true)
+      await addWitness(context, known, { route, signal, key: entry.key, versionId: sent.copyId });
     const isNewest = headOf(local)?.row.versionId === entry.versionId;
     this.#count(entry, failure);
     // A key's next version waits for this commit, so only the newest one waits for a fuller batch.
-    await this.#results.commit(result, isNewest ? lingerMs + this.#gapMs * resultsPerBatch : 0);
+    await this.#results.commit(
+      { ...result, generation: known?.generation },
+      isNewest ? lingerMs + this.#gapMs * resultsPerBatch : 0,
+    );
     if (failure !== undefined) return failure.blocksKey ? 'blocked' : 'passed';
     return isNewest ? 'passed' : 'sent below newest';
   }
@@ -270,7 +297,7 @@ export class RouteSender {
     this.#pause();
   }
 
-  #destination(source: Bucket): Promise<Destination | RemoteError> {
+  #destination(source: Bucket): Promise<KnownDestination | RemoteError> {
     const atMs = this.#context.monotonicMs();
     if (this.#probe === undefined || atMs - this.#probe.atMs > probeLifetimeMs) {
       this.#probe = { atMs, answer: this.#probeNow(source) };
@@ -278,9 +305,9 @@ export class RouteSender {
     return this.#probe.answer;
   }
 
-  async #probeNow(source: Bucket): Promise<Destination | RemoteError> {
+  async #probeNow(source: Bucket): Promise<KnownDestination | RemoteError> {
     const request = { route: this.#options.route, source, signal: this.#stop.signal };
-    const answer = await openDestination(this.#context, request).catch((error: unknown) => {
+    const answer = await recognizeDestination(this.#context, request).catch((error: unknown) => {
       if (error instanceof RemoteError) return error;
       throw error;
     });

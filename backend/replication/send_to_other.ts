@@ -11,6 +11,7 @@ import {
   findCopy,
   isIntact,
   lookAt,
+  lostCopy,
   unfit,
   type Subject,
 } from './destination.ts';
@@ -92,7 +93,7 @@ async function isCopy(transfer: Transfer, versionId: string): Promise<boolean> {
   const { etag, sizeBytes, metadata } = await remote.head(name);
   if (sizeBytes !== row.sizeBytes) return false;
   // Stores may respell metadata, so it isn't held against a write that is known to have been sent.
-  const { user, system } = content.metadata;
+  const { user, system } = content.metadata ?? {};
   const isAlike =
     isDeepStrictEqual({ ...metadata.user }, { ...user }) &&
     isDeepStrictEqual({ ...metadata.system, ...system }, { ...metadata.system });
@@ -126,11 +127,12 @@ async function requeueNewest(transfer: Transfer, topId: string): Promise<void> {
 
 /** Gives a copy the version's tags and lock, and returns its ID. A copy that was deleted there stays deleted. */
 async function updateCopy(
-  { context, remote, key, row, signal }: Transfer,
+  { context, route, remote, key, row, signal }: Transfer,
   versionId: string,
 ): Promise<string> {
   const name = { key, versionId, signal };
   const head = await lookAt(remote, name);
+  if (head === undefined && row.deleteMarker !== true && row.replication !== 'REPLICA') throw lostCopy(route);
   if (typeof head !== 'object') return versionId;
   const differing = await differingAttributes(context, { remote, name, head, row });
   // A lock that no client has changed here may be stronger there because this store was restored from a backup.

@@ -1,6 +1,6 @@
 import { copyOn } from '../engine/versions/replication_queue.ts';
 import { RemoteError } from '../remotes/remote.ts';
-import { isSameVersion, lookAt, unfit } from './destination.ts';
+import { isSameVersion, lookAt, lostCopy, unfit } from './destination.ts';
 import { encodeReplica } from './protocol.ts';
 import { standingOf } from './standing.ts';
 import { upload, type Transfer } from './upload.ts';
@@ -12,8 +12,8 @@ const lookFirstBytes = 1024 * 1024;
 export async function sendToS3d(transfer: Transfer): Promise<string> {
   const { route, row, entry } = transfer;
   if (copyOn(route, row)?.versionId !== undefined) {
-    // A copy that was deleted there stays deleted.
-    await updateCopy(transfer);
+    // The site that a replica came from is free to delete it.
+    if (!(await updateCopy(transfer)) && row.replication !== 'REPLICA') throw lostCopy(route);
     return row.versionId;
   }
   const looksFirst = entry.failure !== undefined || row.sizeBytes > lookFirstBytes;

@@ -3,12 +3,15 @@ import { commit } from '../engine/commit.ts';
 import type { EngineContext } from '../engine/context.ts';
 import {
   backfillRow,
+  identityRow,
+  recheckRow,
   queueEntries,
   progressRow,
   queuePrefix,
   type QueueEntry,
   type RouteProgress,
 } from '../engine/rows/replication_rows.ts';
+import { remoteRows } from '../remotes/remote_rows.ts';
 import type { Route } from '../replication_configuration.ts';
 import type { RouteStatus } from './control.ts';
 import { noChange } from './local_versions.ts';
@@ -19,9 +22,17 @@ const shownFailures = 10;
 /** Reads the status from the queue itself, so that it is right also while the sender hangs or none runs. */
 export async function readStatus(context: EngineContext, route: Route): Promise<RouteStatus> {
   const { state } = context;
-  const isBackfilling = await state.exists('state', backfillRow(route).key);
+  // Each of these rows ends only after it has made the next one, so in this order no work is overlooked.
+  const progress = await progressRow(route).read(state);
+  const isUnknown = await isUnrecognized(context, route, progress);
+  const recheck = await recheckRow(route).read(state);
+  const { lastError, lastSuccessMs, refusal = '' } = progress ?? {};
+  const isChecking = refusal === '' && (isUnknown || recheck !== undefined);
+  const isBackfilling = isChecking || (await state.exists('state', backfillRow(route).key));
+  const isStuck = (lastError?.atMs ?? 0) > (lastSuccessMs ?? 0);
+  const isUnconfirmed =
+    refusal !== '' || isUnknown || (recheck !== undefined && (recheck.resendsAll || isStuck));
   const { entries, scale } = await sampleQueue(context, route);
-  const { lastError, lastSuccessMs } = (await progressRow(route).read(state)) ?? {};
   const failures = entries.flatMap(({ key, versionId, failure }) =>
     failure?.isRefusal === true ? [{ key, versionId, error: failure.message }] : [],
   );
@@ -37,9 +48,25 @@ export async function readStatus(context: EngineContext, route: Route): Promise<
       .reduce((oldest, { queuedMs }) => Math.max(oldest, nowMs - queuedMs), 0),
     isEstimate: scale !== undefined,
     isBackfilling,
+    isUnconfirmed,
     failures: failures.slice(0, shownFailures),
-    ...given({ lastError: entries.length > 0 || isBackfilling ? lastError : undefined, lastSuccessMs }),
+    ...given({
+      lastError: entries.length > 0 || isBackfilling || isUnconfirmed ? lastError : undefined,
+      lastSuccessMs,
+    }),
   };
+}
+
+/** Returns whether copies were sent, but their bucket hasn't been recognized at the remote's present address. */
+export async function isUnrecognized(
+  { state }: EngineContext,
+  route: Route,
+  progress: RouteProgress | undefined,
+): Promise<boolean> {
+  const identity = await identityRow(route).read(state);
+  if (identity === undefined) return progress?.lastSuccessMs !== undefined;
+  const { endpoint } = identity;
+  return endpoint !== undefined && endpoint !== (await remoteRows.at(route.remote).read(state))?.endpoint;
 }
 
 /** Changes fields of the route's progress, unless the route was removed. */

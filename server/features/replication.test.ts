@@ -9,3 +9,7 @@ test('health warns of an old queue and of failed versions, but not of a short de
     expect.stringContaining('2 versions has failed'),
   ]);
 });
+
+test('health warns of a destination that may lack its copies, although nothing waits', () => {
+  expect(replicationWarnings([{ oldestAgeMs: 0, failed: 0, isUnconfirmed: true }])).toHaveLength(1);
+});

@@ -30,13 +30,16 @@ export const replication: Feature<Replicator> = {
 
 /** Returns the warnings for `/health`. They name no bucket and no remote, because they are public. */
 export function replicationWarnings(
-  routes: readonly Pick<RouteStatus, 'oldestAgeMs' | 'failed'>[],
+  routes: readonly (Pick<RouteStatus, 'oldestAgeMs' | 'failed'> & Partial<RouteStatus>)[],
 ): string[] {
   const oldestMs = routes.reduce((most, { oldestAgeMs }) => Math.max(most, oldestAgeMs), 0);
   const failed = routes.reduce((sum, route) => sum + route.failed, 0);
   return [
     ...(oldestMs > lateMs ? [`replication is ${readableDuration(oldestMs / 1000)} behind`] : []),
     ...(failed > 0 ? [`the replication of ${counted(failed, 'version')} has failed`] : []),
+    ...(routes.some((route) => route.isUnconfirmed === true)
+      ? ["a destination of replication hasn't confirmed that it has its copies"]
+      : []),
   ].map((problem) => `${problem}; see 's3d admin replication status'`);
 }
 

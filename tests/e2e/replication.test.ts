@@ -227,3 +227,23 @@ test('MinIO gets each version once and in order, after a refusal and lost answer
   expect(await withoutIds(far)).toMatchObject(await withoutIds(site.s3));
   expect(await site.admin('replication', 'compare', Bucket)).toContain('14 versions compared: 0 differences');
 });
+
+test('waiting for the status fills another store behind the same remote, and fails if its bucket is gone', async () => {
+  await using site = await Site.open(filesystem);
+  await using first = await startSource('minio');
+  await using second = await startSource('minio');
+  await createVersioned(site.s3, Bucket);
+  for (const key of keys) await put(site.s3, key);
+  await createVersioned(awsSdk({ ...site.endpoint, ...first }), Bucket);
+  await site.remote('add', { name: 'far', ...first });
+  await site.replicate(Bucket, 'far');
+  await allSent(site);
+
+  await site.remote('set', { name: 'far', ...second });
+  const waited = await runS3d(['admin', 'replication', 'status', '-wait', '-config', site.config.file]);
+  expect([waited.code, waited.stdout]).toEqual([1, expect.stringContaining('NoSuchBucket')]);
+  const far = awsSdk({ ...site.endpoint, ...second });
+  await createVersioned(far, Bucket);
+  await allSent(site);
+  expect(await historyOf(far)).toHaveLength(keys.length);
+});

@@ -49,6 +49,8 @@ export interface RouteProgress {
   readonly epoch: string;
   readonly lastError?: { readonly message: string; readonly atMs: number };
   readonly lastSuccessMs?: number;
+  /** Why the destination refused the last look at it. Empty or absent if it didn't. */
+  readonly refusal?: string;
 }
 
 /** Position of the walk that queues existing objects. */
@@ -59,13 +61,41 @@ interface Backfill {
   readonly after?: Uint8Array;
 }
 
+/** Position of the walk that asks a destination for the recorded copies. */
+interface Recheck extends Backfill {
+  /** Whether the bucket was replaced under a rule, which then owes it all that it had sent. */
+  readonly resendsAll: boolean;
+}
+
+/** A copy whose random ID no other bucket has. */
+export interface Witness {
+  readonly key: string;
+  readonly versionId: string;
+}
+
+/** What the bucket that has a route's copies is recognized by. */
+export interface Identity {
+  /** Random text that changes when another bucket has taken its place. */
+  readonly generation: string;
+  /** The remote's address when the bucket was last recognized. */
+  readonly endpoint?: string;
+  /** Only another s3d tells it. */
+  readonly bucketId?: string;
+  readonly witnesses: readonly Witness[];
+}
+
+// A decoder of text drops a byte order mark at its start, so a key is stored as bytes.
+const objectKey = converted(bytes, {
+  read: (key) => Buffer.from(key).toString(),
+  write: (key: string) => Buffer.from(key),
+});
+
 export const queueEntries = defineRow<QueueEntry>({
   key: 'replication:work:',
   kind: 'replication entry',
   version: 1,
   fields: {
-    // A decoder of text drops a byte order mark at its start, so the key is stored as bytes.
-    key: converted(bytes, { read: (key) => Buffer.from(key).toString(), write: (key) => Buffer.from(key) }),
+    key: objectKey,
     versionId: text,
     sizeBytes: integer,
     queuedMs: integer,
@@ -96,6 +126,7 @@ export const routeProgress = defineRow<RouteProgress>({
     epoch: text,
     lastError: optional(mapOf({ message: text, atMs: integer })),
     lastSuccessMs: optional(integer),
+    refusal: optional(text),
   },
 });
 
@@ -104,6 +135,25 @@ const backfills = defineRow<Backfill>({
   kind: 'replication backfill',
   version: 1,
   fields: { epoch: text, after: optional(bytes) },
+});
+
+const rechecks = defineRow<Recheck>({
+  key: 'replication:work:',
+  kind: 'replication recheck',
+  version: 1,
+  fields: { epoch: text, after: optional(bytes), resendsAll: boolean },
+});
+
+const identities = defineRow<Identity>({
+  key: 'replication:destination:',
+  kind: 'replication destination',
+  version: 1,
+  fields: {
+    generation: text,
+    endpoint: optional(text),
+    bucketId: optional(text),
+    witnesses: arrayOf(mapOf<Witness>({ key: objectKey, versionId: text })),
+  },
 });
 
 /** Returns the route's part of its row keys. It has one slash, at its end. */
@@ -124,6 +174,14 @@ export function progressRow(route: Route): StateRow<RouteProgress> {
 
 export function backfillRow(route: Route): StateRow<Backfill> {
   return backfills.at(routeName(route), 'b');
+}
+
+export function recheckRow(route: Route): StateRow<Recheck> {
+  return rechecks.at(routeName(route), 'c');
+}
+
+export function identityRow(route: Route): StateRow<Identity> {
+  return identities.at(routeName(route));
 }
 
 export function queuePrefix(route: Route): Uint8Array {

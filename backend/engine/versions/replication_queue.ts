@@ -3,7 +3,14 @@ import type { Operation } from '../../../s3db/database.ts';
 import type { Bucket } from '../../backend.ts';
 import { routesOf, ruleFor, rulesOf, type Route } from '../../replication_configuration.ts';
 import type { EngineContext } from '../context.ts';
-import { backfillRow, entryKey, progressRow, queueEntries } from '../rows/replication_rows.ts';
+import {
+  backfillRow,
+  entryKey,
+  identityRow,
+  progressRow,
+  queueEntries,
+  recheckRow,
+} from '../rows/replication_rows.ts';
 import type { Copy, VersionRow } from '../rows/version_row.ts';
 import { headOf, type Target } from './targets.ts';
 
@@ -120,12 +127,22 @@ export function restartRoutes(context: EngineContext, before: Bucket, text: stri
   const settings: Bucket['settings'] = new Map(text === undefined ? [] : [['replication', text]]);
   const after = { name: before.name, settings };
   const epoch = mintEpoch(context);
-  const ended = routesOf(before).flatMap((route) => [progressRow(route), backfillRow(route)]);
-  const begun = routesOf(after).flatMap((route) => [
+  const ended = routesOf(before).flatMap((route) => [
     progressRow(route),
-    ...(rulesOf(after, route).some((rule) => rule.existingObjects === true) ? [backfillRow(route)] : []),
+    backfillRow(route),
+    ...(rulesOf(after, route).length === 0 ? [identityRow(route), recheckRow(route)] : []),
   ]);
-  return [...ended.map((row) => row.delete()), ...begun.map((row) => row.put({ epoch }))];
+  const begun = routesOf(after).flatMap((route) => {
+    const wantsExisting = rulesOf(after, route).some((rule) => rule.existingObjects === true);
+    // Versions may have copies from an earlier route, whose names led to another bucket.
+    const rechecks = wantsExisting && rulesOf(before, route).length === 0;
+    return [
+      progressRow(route).put({ epoch }),
+      ...(wantsExisting ? [backfillRow(route).put({ epoch })] : []),
+      ...(rechecks ? [recheckRow(route).put({ epoch, resendsAll: false })] : []),
+    ];
+  });
+  return [...ended.map((row) => row.delete()), ...begun];
 }
 
 export function mintEpoch(context: Pick<EngineContext, 'randomBytes'>): string {

@@ -33,7 +33,9 @@ export async function replicationStatus(call: Call): Promise<number> {
     if (left !== undefined) return left;
   }
   call.output.listing(answer, statusLines(answer.routes));
-  return waits && answer.routes.some(({ failed }) => failed > 0) ? exitCodes.failure : exitCodes.ok;
+  return waits && answer.routes.some((route) => route.failed > 0 || route.is_unconfirmed)
+    ? exitCodes.failure
+    : exitCodes.ok;
 }
 
 /** `s3d admin replication retry`. */
@@ -125,6 +127,7 @@ function statusLines(routes: readonly ReplicationRoute[]): string[] {
 function remarksOn(route: ReplicationRoute): string[] {
   return [
     ...(route.is_backfilling ? ['existing objects are still being queued'] : []),
+    ...(route.is_unconfirmed ? ["the destination hasn't confirmed that it has the earlier copies"] : []),
     ...(route.last_error === null ? [] : [`last error: ${route.last_error}`]),
     ...route.failures.map(
       ({ key, version_id: versionId, error }) => `${key} (${versionId}) failed: ${error}`,

@@ -7,7 +7,11 @@ export const replicationCommands: readonly Command[] = [
     name: 'admin replication status',
     args: '[BUCKET]',
     summary: 'show what waits to be replicated, for how long, and why',
-    flags: { wait: { help: 'wait until all is sent; the exit code is 1 if only failed versions remain' } },
+    flags: {
+      wait: {
+        help: 'wait until all is sent; the exit code is 1 if only failed versions remain, or a destination is gone',
+      },
+    },
     shared: accessFlags,
     load: () => import('./replication.ts').then(({ replicationStatus }) => replicationStatus),
   },

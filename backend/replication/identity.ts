@@ -1,0 +1,179 @@
+/** Tells whether a route's names still lead to the bucket that has its copies. */
+import { given } from '../../base/given.ts';
+import { essential } from '../../s3db/database.ts';
+import type { EngineContext } from '../engine/context.ts';
+import {
+  identityRow,
+  progressRow,
+  recheckRow,
+  type Identity,
+  type Witness,
+} from '../engine/rows/replication_rows.ts';
+import { orderedPrefix } from '../engine/rows/row_keys.ts';
+import { copyOn, mintEpoch } from '../engine/versions/replication_queue.ts';
+import { NULL_VERSION } from '../engine/versions/versioning.ts';
+import { RemoteError } from '../remotes/remote.ts';
+import { rulesOf, type Route } from '../replication_configuration.ts';
+import type { Bucket } from '../requests/buckets.ts';
+import { tryBatch } from '../state/state_rows.ts';
+import { lookAt, openDestination, type Destination } from './destination.ts';
+import { versionsIn } from './local_versions.ts';
+import { updateProgress } from './status.ts';
+
+/** Both old and new copies are kept as witnesses, because rules and people delete different ones. */
+const witnessesPerEnd = 4;
+const sampleRows = 250;
+const samplePrefixes = 4;
+const attempts = 5;
+
+export interface KnownDestination extends Destination {
+  /** Undefined if the route has ended. */
+  readonly generation: string | undefined;
+  /** Number of further copies that `addWitness` takes. */
+  wantedWitnesses: number;
+}
+
+interface Request {
+  readonly route: Route;
+  readonly source: Bucket;
+  readonly signal: AbortSignal;
+}
+
+type Asked = Destination & Pick<Request, 'signal'>;
+
+/**
+ * Opens the destination. If it isn't the bucket that has the route's copies, starts the walk that corrects their records.
+ * @throws RemoteError
+ */
+export async function recognizeDestination(
+  context: EngineContext,
+  request: Request,
+): Promise<KnownDestination> {
+  const { state, remotes } = context;
+  const { route } = request;
+  const place = identityRow(route);
+  for (let attempt = 0; attempt < attempts; attempt++) {
+    const [stored, progress] = await Promise.all([place.find(state), progressRow(route).find(state)]);
+    const endpoint = await remotes.endpointOf?.(route.remote);
+    const destination = await openDestination(context, request);
+    if (progress === undefined)
+      return { ...destination, generation: stored?.row.generation, wantedWitnesses: 0 };
+    const asked = { ...destination, ...request, endpoint, hasSent: progress.row.lastSuccessMs !== undefined };
+    const witnesses = await (stored === undefined
+      ? firstWitnesses(context, asked)
+      : keptWitnesses(stored.row, asked));
+    const isReplaced = witnesses === undefined;
+    const generation = isReplaced || stored === undefined ? mintEpoch(context) : stored.row.generation;
+    if (generation !== stored?.row.generation || endpoint !== stored.row.endpoint) {
+      const resendsAll = stored !== undefined || asked.hasSent;
+      const isStored = await tryBatch(state, {
+        conditions: [place.unchanged(stored), { table: 'state', key: progress.key, exists: true }, essential],
+        operations: [
+          place.put({
+            generation,
+            witnesses: witnesses ?? [],
+            ...given({ endpoint, bucketId: destination.bucketId }),
+          }),
+          ...(isReplaced ? [recheckRow(route).put({ epoch: generation, resendsAll })] : []),
+        ],
+      });
+      if (!isStored) continue;
+    }
+    // What the former destination refused is tried at once.
+    if (isReplaced || (progress.row.refusal ?? '') !== '')
+      await updateProgress(context, route, { epoch: mintEpoch(context), refusal: '' });
+    const wantedWitnesses = destination.isS3d ? 0 : Math.max(1, witnessesPerEnd - (witnesses?.length ?? 0));
+    return { ...destination, generation, wantedWitnesses };
+  }
+  throw new Error('the record of the destination keeps changing');
+}
+
+/** Remembers a copy as a sign of its bucket, if more of them are wanted. */
+export async function addWitness(
+  { state }: EngineContext,
+  destination: KnownDestination,
+  { route, signal, ...witness }: Witness & Omit<Request, 'source'>,
+): Promise<void> {
+  if (witness.versionId === NULL_VERSION || destination.wantedWitnesses === 0) return;
+  destination.wantedWitnesses--;
+  const before = (await identityRow(route).read(state))?.witnesses ?? [];
+  // The bucket may have been replaced just before this copy was written.
+  const isSame = await hasAny({ ...destination, signal }, before).catch((error: unknown) => {
+    // A later copy does as well, and this one must still be recorded as sent.
+    if (error instanceof RemoteError) return false;
+    throw error;
+  });
+  if (isSame === false) return;
+  const change = (row: Identity | undefined): Identity | undefined => {
+    if (row === undefined || row.generation !== destination.generation) return undefined;
+    const all = [...row.witnesses.filter(({ versionId }) => versionId !== witness.versionId), witness];
+    return { ...row, witnesses: all.toSpliced(witnessesPerEnd, all.length - 2 * witnessesPerEnd) };
+  };
+  await identityRow(route).update(state, { change, attempts, conditions: [essential] });
+}
+
+/** Returns some of the recorded copies, and whether they were chosen among all. */
+export async function sampleCopies(
+  { state }: EngineContext,
+  { route, source }: Request,
+): Promise<{ copies: Witness[]; isWhole: boolean }> {
+  const prefixes = [...new Set(rulesOf(source, route).map(({ prefix }) => prefix))];
+  const pages = await Promise.all(
+    prefixes
+      .slice(0, samplePrefixes)
+      .map((prefix) =>
+        state.scan({ table: 'versions', prefix: orderedPrefix(route.bucket, prefix), limit: sampleRows }),
+      ),
+  );
+  const copies = pages
+    .flatMap(({ items }) => versionsIn(route.bucket, items))
+    .sort((a, b) => b.row.mtimeMs - a.row.mtimeMs)
+    .flatMap(({ key, row }) => {
+      const versionId = copyOn(route, row)?.versionId ?? NULL_VERSION;
+      return versionId === NULL_VERSION || row.deleteMarker === true ? [] : [{ key, versionId }];
+    });
+  const isWhole = pages.length === prefixes.length && pages.every(({ truncated }) => !truncated);
+  return { copies: copies.slice(0, 2 * witnessesPerEnd), isWhole };
+}
+
+/** Returns undefined if the destination is another bucket than the known one. */
+async function keptWitnesses(
+  known: Identity,
+  asked: Asked & { endpoint: string | undefined },
+): Promise<readonly Witness[] | undefined> {
+  if (asked.bucketId !== known.bucketId) return undefined;
+  const isSame = asked.isS3d || ((await hasAny(asked, known.witnesses)) ?? asked.endpoint === known.endpoint);
+  return isSame ? known.witnesses : undefined;
+}
+
+/** As `keptWitnesses`, for a new route and for one of an earlier release. There only the versions' records can tell. */
+async function firstWitnesses(
+  context: EngineContext,
+  asked: Asked & Request & { hasSent: boolean },
+): Promise<readonly Witness[] | undefined> {
+  const { remote, hasSent, signal } = asked;
+  const { copies, isWhole } = await sampleCopies(context, asked);
+  if ((await hasAny(asked, copies)) !== false) return copies;
+  if (isWhole || !hasSent) return undefined;
+  // The sample may have expired there, and an upgrade must not send all expired copies again.
+  const prefix = rulesOf(asked.source, asked.route)[0]?.prefix ?? '';
+  const { versions } = await remote.listVersions({ prefix, maxKeys: 2 * witnessesPerEnd, signal });
+  if (versions.length === 0) return undefined;
+  return versions
+    .filter((one) => !one.deleteMarker && one.versionId !== NULL_VERSION)
+    .map(({ key, versionId }) => ({ key, versionId }));
+}
+
+/** Returns whether the destination has one of the copies. Undefined if there is none that may be asked for. */
+async function hasAny({ remote, signal }: Asked, copies: readonly Witness[]): Promise<boolean | undefined> {
+  let answer: false | undefined;
+  for (const copy of copies.toReversed()) {
+    try {
+      if (typeof (await lookAt(remote, { ...copy, signal })) === 'object') return true;
+      answer = false;
+    } catch (error) {
+      if (!(error instanceof RemoteError && error.status === 403)) throw error;
+    }
+  }
+  return answer;
+}

@@ -1,0 +1,111 @@
+import { mapConcurrently } from '../../base/async/concurrently.ts';
+import { given } from '../../base/given.ts';
+import { commit, send } from '../engine/commit.ts';
+import type { EngineContext } from '../engine/context.ts';
+import { findBucket } from '../engine/read_bucket.ts';
+import { identityRow, recheckRow } from '../engine/rows/replication_rows.ts';
+import { orderedPrefix } from '../engine/rows/row_keys.ts';
+import { copyOn, withCopy } from '../engine/versions/replication_queue.ts';
+import { RemoteError } from '../remotes/remote.ts';
+import { ruleFor, rulesOf, type Route } from '../replication_configuration.ts';
+import type { Bucket } from '../requests/buckets.ts';
+import { copyIdOf, findCopy, isIntact } from './destination.ts';
+import { addWitness, type KnownDestination } from './identity.ts';
+import {
+  findLocal,
+  noChange,
+  queueVersions,
+  rewrite,
+  versionsIn,
+  type KeyVersion,
+} from './local_versions.ts';
+
+const pageRows = 256;
+const callsAtOnce = 16;
+
+interface Walk {
+  readonly route: Route;
+  readonly open: (source: Bucket) => Promise<KnownDestination | RemoteError>;
+  readonly signal: AbortSignal;
+}
+
+/**
+ * Asks the destination for the next page of recorded copies. What it lacks is queued, or else no longer counts as
+ * replicated. Returns whether more pages follow.
+ */
+export async function recheckPage(context: EngineContext, walk: Walk): Promise<boolean> {
+  const { route } = walk;
+  const place = recheckRow(route);
+  const stored = await place.find(context.state);
+  if (stored === undefined) return false;
+  const source = (await findBucket(context, route.bucket))?.row;
+  const rules = rulesOf(source, route);
+  let advance = place.delete();
+  // An earlier release leaves this row behind when it removes the rules.
+  if (source !== undefined && rules.length > 0) {
+    const { items, next } = await context.state.scan({
+      table: 'versions',
+      prefix: orderedPrefix(route.bucket, ''),
+      limit: pageRows,
+      ...given({ startAfter: stored.row.after }),
+    });
+    const recorded = versionsIn(route.bucket, items).filter(
+      ({ row }) => copyOn(route, row)?.versionId !== undefined,
+    );
+    const lost = await lostAmong(context, { ...walk, source }, recorded);
+    const isOwed = (version: KeyVersion): boolean => {
+      const rule = ruleFor(rules, version);
+      return rule !== undefined && (stored.row.resendsAll || rule.existingObjects === true);
+    };
+    await queueVersions(context, route, lost.filter(isOwed));
+    await mapConcurrently(
+      lost.filter((version) => !isOwed(version)),
+      callsAtOnce,
+      (version) => forgetCopy(context, route, version),
+    );
+    if (next !== undefined) advance = place.put({ ...stored.row, after: next });
+  }
+  const outcome = await send(context, { conditions: [place.unchanged(stored)], operations: [advance] });
+  return advance.type === 'put' || outcome !== 'applied';
+}
+
+async function lostAmong(
+  context: EngineContext,
+  { route, open, source, signal }: Walk & { source: Bucket },
+  versions: readonly KeyVersion[],
+): Promise<KeyVersion[]> {
+  if (versions.length === 0) return [];
+  const destination = await open(source);
+  if (destination instanceof RemoteError) throw destination;
+  if ((await identityRow(route).read(context.state))?.generation !== destination.generation)
+    throw new Error('the destination changed while its copies were checked');
+  const lost = await mapConcurrently(versions, callsAtOnce, async (version) => {
+    const subject = { ...destination, ...version, context, route, signal };
+    const found = await findCopy(subject).catch((error: unknown) => {
+      // The sender reports a refusal for its version, and the walk goes on.
+      if (error instanceof RemoteError && !error.isTransient) return undefined;
+      throw error;
+    });
+    if (!isIntact(subject, found)) return [version];
+    if (found !== 'marker')
+      await addWitness(context, destination, {
+        route,
+        signal,
+        key: version.key,
+        versionId: copyIdOf(subject),
+      });
+    return [];
+  });
+  return lost.flat();
+}
+
+/** The sender drops a queue entry that the version may have. */
+async function forgetCopy(context: EngineContext, route: Route, { key, row }: KeyVersion): Promise<void> {
+  await commit(context, async () => {
+    const local = await findLocal(context, { bucket: route.bucket, key, versionId: row.versionId });
+    if (local === undefined || copyOn(route, local.version.row)?.versionId !== copyOn(route, row)?.versionId)
+      return noChange;
+    const forgotten = withCopy(local.version.row, { route, status: undefined, versionId: undefined });
+    return rewrite(local, { row: forgotten, operations: [] });
+  });
+}
