@@ -71,6 +71,17 @@ test.each(['confirmed', 'unconfirmed'])(
   },
 );
 
+test("another store's expiry of the version before does not hold up a write that waited", async () => {
+  const [near, far] = await openRoute('other');
+  await near.put('k', 'old');
+  await near.send();
+  await near.put('k', 'new');
+  near.nowMs += 60_000;
+  await far.delete('k');
+  await near.send();
+  expect(await far.contents()).toEqual(['k=new', 'k=(marker)', 'k=old']);
+});
+
 describe('back to the source of a migration, which has lost the oldest version', () => {
   async function migrated(top: 'object' | 'marker'): Promise<[Site, Site]> {
     const [near, far] = await openRoute('other');

@@ -50,9 +50,12 @@ export async function topOf(subject: Subject, entry?: QueueEntry): Promise<Top> 
   const candidates = unknown
     .filter((one) => one.deleteMarker === (row.deleteMarker === true) && one.sizeBytes === row.sizeBytes)
     .filter((one) => one.mtimeMs >= sinceMs || (one === top && entry?.sentAbove !== undefined));
+  // A deletion from here would have followed the subject's copy. This marker lies right on the version before it.
+  const isExpiry =
+    top.deleteMarker && !entry?.isRepeat && entry?.mayCover?.includes(history[1]?.versionId ?? '') === true;
   return {
     topId: top.versionId,
-    isNewerThere: unknown.length > 0 && (isAboveSubject || top.mtimeMs > row.mtimeMs),
+    isNewerThere: unknown.length > 0 && (isAboveSubject || (top.mtimeMs > row.mtimeMs && !isExpiry)),
     candidates: candidates.toReversed(),
   };
 }
