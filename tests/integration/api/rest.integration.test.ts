@@ -267,7 +267,7 @@ describe('the OpenAPI document', () => {
     await reaches('copied');
     await ok('POST /migrations/moved/verify');
     await reaches('verified');
-    for (const part of ['report', 'lifecycle-preview']) await ok(`GET /migrations/moved/${part}`);
+    for (const part of ['report', 'compare', 'lifecycle-preview']) await ok(`GET /migrations/moved/${part}`);
     await ok('POST /migrations/moved/finish', { json: {} });
     await ok('DELETE /remotes/old');
   });
