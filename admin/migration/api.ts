@@ -74,6 +74,24 @@ export const migrations = {
       next_marker: text.nullable(),
     }),
   },
+  'GET /migrations/{bucket}/compare': {
+    id: 'compareMigration',
+    summary: 'Compares a page of the versions that have arrived with the source, also after the finish.',
+    grants: ['s3:ListBucket'],
+    query: z.strictObject({ marker }),
+    answer: named('MigrationComparison', {
+      compared: z.int(),
+      differences: z.array(
+        named('MigrationDifference', {
+          key: text,
+          version_id: text,
+          kind: z.enum(['different', 'unknown']).describe('unknown: the source does not return the version.'),
+          message: text,
+        }),
+      ),
+      next_marker: text.nullable(),
+    }),
+  },
   'POST /migrations/{bucket}/pause': {
     id: 'pauseMigration',
     summary: 'Pauses the copying. Clients still reach all objects.',

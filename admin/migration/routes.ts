@@ -55,6 +55,14 @@ export function migrationRoutes(
       next_marker: next ?? null,
     };
   });
+  router.serve('GET /migrations/{bucket}/compare', async ({ path, query: { marker } }, c) => {
+    const page = await control.compare(path.bucket, { marker, signal: c.req.raw.signal });
+    return {
+      compared: page.compared,
+      differences: page.differences.map(({ versionId, ...rest }) => ({ ...rest, version_id: versionId })),
+      next_marker: page.next ?? null,
+    };
+  });
   for (const order of ['pause', 'resume', 'verify'] as const)
     router.serve(`POST /migrations/{bucket}/${order}`, async ({ path }) =>
       describe(await control[order](path.bucket)),

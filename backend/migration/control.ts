@@ -14,6 +14,7 @@ import { encodeBucket, type BucketRow } from '../engine/rows/bucket_row.ts';
 import type { GlobalState } from '../state/global_state.ts';
 import { decodeLifecycle } from '../lifecycle/rules.ts';
 import { unchanged } from '../state/state_rows.ts';
+import { comparePage, type ComparedPage } from './cross_check.ts';
 import { migrationRows, ROWS, settingOf, storeMigration, type MigrationRow, type Problem } from './rows.ts';
 import { isSameBucket } from './source.ts';
 
@@ -151,6 +152,22 @@ export class MigrationControl {
       problems: items.map(({ value }) => ROWS.problem(bucket).decode(value)),
       ...given({ next: next && Buffer.from(next.subarray(prefix.length)).toString('base64url') }),
     };
+  }
+
+  /**
+   * Compares a page of the versions that have arrived with the source, also after the finish. It changes nothing.
+   * @throws RemoteError
+   */
+  async compare(
+    name: string,
+    { marker, signal }: { readonly marker?: string | undefined; readonly signal?: AbortSignal } = {},
+  ): Promise<ComparedPage> {
+    const { migration, bucket } = (await this.#find(name)) ?? refuseUnknown(name);
+    const source = await this.#context.remotes.bucket(migration.row);
+    // After a move, the old address often leads here.
+    if (await isSameBucket(source, bucket.row))
+      refuseState(`Remote ${migration.row.remote} leads to this store. Give it the address of the source.`);
+    return comparePage(this.#context, { bucket: source, signal }, { bucket: name, marker });
   }
 
   pause(bucket: string): Promise<MigrationStatus> {

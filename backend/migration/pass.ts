@@ -7,6 +7,7 @@ import { readBucket } from '../engine/read_bucket.ts';
 import { deleteRow, scanPages, unchanged } from '../state/state_rows.ts';
 import { copyKey, type KeyOutcome } from './copy_key.ts';
 import { abortLeftUploads } from './copy_version.ts';
+import { crossCheckKey } from './cross_check.ts';
 import { dropLink } from './links.ts';
 import {
   migrationRows,
@@ -154,6 +155,8 @@ export class Pass {
 
   async #copy(transfer: Transfer, history: History): Promise<KeyOutcome> {
     const outcome = await copyKey(transfer, history);
+    if (this.#row.phase === 'verify' && outcome.problems.length === 0)
+      outcome.problems.push(...(await crossCheckKey(transfer, history)));
     this.#job.did(history.versions.length);
     return outcome;
   }
@@ -169,7 +172,7 @@ export class Pass {
     const settled = outcomes.flatMap((outcome) => outcome.settled);
     const arrived = isVerifying ? outcomes.flatMap((outcome) => outcome.copied) : settled;
     const message =
-      'The version was missing, and has now been copied. Make sure that nothing writes to the source, and verify again.';
+      'The version was missing or different, and has now been copied. Make sure that nothing writes to the source, and verify again.';
     await this.#report(problems);
     if (isVerifying) await this.#report(arrived.map(({ key, versionId }) => ({ key, versionId, message })));
     await this.#save({

@@ -129,10 +129,14 @@ async function realKey({ bucket, signal }: Source, listed: string): Promise<stri
   return only !== undefined && other === undefined ? only.key : listed;
 }
 
-/** Orders versions by time, and equal times as they were listed. */
+/** Orders versions by time, and equal times as they were listed. Only the first can be the latest. */
 function historyOf(key: string, listed: readonly RemoteVersion[]): History {
   const distinct = [...new Map(listed.map((version) => [version.versionId, version])).values()];
-  distinct.sort((a, b) => Number(b.isLatest) - Number(a.isLatest) || b.mtimeMs - a.mtimeMs);
+  distinct.sort((a, b) => b.mtimeMs - a.mtimeMs);
+  // SeaweedFS lists a `null` version as the latest also when a newer version has replaced it.
+  const claimed = distinct.filter(({ isLatest }) => isLatest);
+  const latest = claimed.find(({ versionId }) => versionId !== NULL_VERSION) ?? claimed[0];
+  distinct.sort((a, b) => Number(b === latest) - Number(a === latest));
   const versions: SourceVersion[] = [];
   for (const version of distinct.reverse()) {
     const older = versions.at(-1);
@@ -142,6 +146,7 @@ function historyOf(key: string, listed: readonly RemoteVersion[]): History {
       ...version,
       key,
       mtimeMs,
+      isLatest: version === latest,
       sequence: mtimeMs === older?.mtimeMs ? older.sequence + 1 : 0,
     });
   }

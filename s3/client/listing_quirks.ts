@@ -36,14 +36,11 @@ export async function withRealEtags(
   if (doubtful.size === 0) return page;
   const objects = new Map((await bucket.listObjects(request)).versions.map(({ key, etag }) => [key, etag]));
   const versions = await mapConcurrently(page.versions, headsAtOnce, async (version) => {
-    const { key, isLatest } = version;
+    const { key, versionId } = version;
     if (!doubtful.has(version) || objects.get(key) === version.etag) return version;
     try {
-      const { etag } = await bucket.head({
-        key,
-        versionId: isLatest ? undefined : 'null',
-        signal: request.signal,
-      });
+      // Without the ID, the answer may be about a newer version: SeaweedFS lists `null` as the latest beside it.
+      const { etag } = await bucket.head({ key, versionId, signal: request.signal });
       return { ...version, etag };
     } catch (error) {
       // A version that can't be read must not hide the others. Whoever reads it gets the refusal.

@@ -23,6 +23,38 @@ it.concurrent.each([
   },
 );
 
+it.concurrent('keeps the bytes of objects that SeaweedFS had before versioning', async () => {
+  await using source = await startSource('seaweedfs');
+  await using old = new PlainClient(source);
+  await using target = await Target.start('filesystem');
+  const bucket = 'photos';
+  // The single version `a` makes a page end between the two versions of a key.
+  const rewritten = Array.from({ length: 60 }, (_, at) => `k${at}`);
+  const keys = ['a', 'deleted', 'grown', ...rewritten];
+  await old.ok('PUT', { bucket });
+  await old.ok('PUT', { bucket, key: 'z/' });
+  await old.ok('PUT', { bucket, key: 'z/empty' });
+  for (const key of keys) await old.ok('PUT', { bucket, key, body: 'old' });
+  const body = '<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>';
+  await old.ok('PUT', { bucket, query: { versioning: '' }, body });
+  for (const key of rewritten) await old.ok('PUT', { bucket, key, body: 'new' });
+  await old.ok('PUT', { bucket, key: 'grown', body: 'longer' });
+  await old.ok('DELETE', { bucket, key: 'deleted' });
+
+  await target.addRemote(source.url);
+  await target.admin('migrate', 'start', 'old', '-wait');
+  const read = async (key: string, query = {}) =>
+    (await target.read((client) => client.send('GET', { bucket, key, query }))).body.toString();
+  expect(await read('k0', { versionId: 'null' })).toBe('old');
+  for (const verb of ['verify', 'finish']) await target.admin('migrate', verb);
+  for (const key of keys) expect(await read(key, { versionId: 'null' }), key).toBe('old');
+  for (const key of rewritten) expect(await read(key)).toBe('new');
+  expect(await read('deleted')).toContain('NoSuchKey');
+  expect(await target.admin('migrate', 'compare')).toContain('0 different, 0 unknown');
+  await target.admin('remote', 'remove', 'old');
+  await expect(target.admin('migrate', 'compare')).rejects.toThrow("no remote 'old'");
+});
+
 describe('s3d admin migrate', () => {
   const stack = new AsyncDisposableStack();
   let source: Source;

@@ -49,10 +49,14 @@ export class Selection {
   }
 
   /** @throws UsageError if there is no migration at all, which a script must not take for success */
-  async unfinished(): Promise<Migration[]> {
+  async required(): Promise<Migration[]> {
     const migrations = await this.read();
     if (migrations.length === 0) throw notFound('there is no migration');
-    return migrations.filter(({ state }) => state !== 'finished');
+    return migrations;
+  }
+
+  async unfinished(): Promise<Migration[]> {
+    return (await this.required()).filter(({ state }) => state !== 'finished');
   }
 }
 

@@ -48,6 +48,15 @@ export const migrateCommands: readonly Command[] = [
   },
   {
     ...selecting,
+    name: 'admin migrate compare',
+    summary: 'check each version that has arrived against the source, also after the finish',
+    details:
+      'It compares ETags and sizes, and changes nothing. If the remote was removed, add it again under its name. ' +
+      'The exit code is 1 if a version differs, or if the source does not return it.',
+    load: () => import('./compare.ts').then(({ compare }) => compare),
+  },
+  {
+    ...selecting,
     name: 'admin migrate report',
     summary: 'list the settings and versions that could not be carried over',
     load: () => import('./report.ts').then(({ report }) => report),
