@@ -54,6 +54,12 @@ export const migrations = {
       buckets: z.array(text).min(1).max(1000).optional().describe('Default: all that the remote lists.'),
       account_id: text.optional().describe("Owner of the buckets. Default: the caller's account."),
       without: z.array(oneOf(optionalSettings)).optional().describe('Settings to leave out.'),
+      continue: z
+        .boolean()
+        .optional()
+        .describe(
+          'Continues a cancelled or finished migration into a bucket that is not empty. Deleted objects can return.',
+        ),
       dry_run: z.boolean().optional().describe('Only shows what would happen.'),
     }),
     answer: named('MigrationStart', { account_id: text, buckets: z.array(plan) }),

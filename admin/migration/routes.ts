@@ -31,13 +31,13 @@ export function migrationRoutes(
   };
 
   router.serve('POST /migrations', async ({ body }, c) => {
-    const { remote, without = [], dry_run: isDryRun = false } = body;
+    const { remote, without = [], dry_run: isDryRun = false, continue: continues = false } = body;
     // The import of MinIO's users has the same default, so that their policies apply to these buckets.
     const owner = body.account_id === undefined ? c.var.owner : await findAccount(body.account_id);
     const names = [...new Set(body.buckets ?? (await remotes.listBuckets(remote)))];
-    c.set('subject', { remote, buckets: names, accountId: owner.id, without, isDryRun });
+    c.set('subject', { remote, buckets: names, accountId: owner.id, without, isDryRun, continues });
     const caller = { s3, credential: c.var.credential, client: requestClient(c.env.incoming) };
-    const options = { ...ports, caller, remote, owner, without, isDryRun };
+    const options = { ...ports, caller, remote, owner, without, isDryRun, continues };
     return {
       account_id: owner.id,
       buckets: await mapConcurrently(names, bucketsAtOnce, (name) => startBucket(name, options)),

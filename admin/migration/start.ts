@@ -11,29 +11,43 @@ interface StartOptions extends MigrationPorts {
   readonly owner: Owner;
   readonly without: readonly BucketSetting[];
   readonly isDryRun: boolean;
+  readonly continues?: boolean;
 }
 
-/** Starts the migration of one bucket, unless it was started before. Only an outage of either store is thrown. */
+const finishedNote =
+  'its migration is finished, so nothing is copied; empty the bucket, or start with -continue';
+const continuedNote =
+  'continued: objects and versions that were deleted here can return from the source. The bucket keeps its own settings';
+
+/** Starts the migration of one bucket, unless it runs, or has finished and left objects. Only an outage of either store is thrown. */
 export async function startBucket(bucket: string, options: StartOptions): Promise<MigrationPlan> {
-  const { control, remotes, caller, remote, owner, isDryRun } = options;
+  const { control, remotes, caller, remote, owner, isDryRun, continues = false } = options;
   const plan = { bucket, settings: [], notes: [], obstacles: [] };
   try {
     const earlier = await control.status(bucket);
-    if (earlier?.remote === remote && earlier.owner.id === owner.id)
-      return { ...plan, outcome: 'unchanged', notes: earlier.notes };
+    if (earlier?.remote === remote && earlier.owner.id === owner.id) {
+      if (earlier.state !== 'finished') return { ...plan, outcome: 'unchanged', notes: earlier.notes };
+      if (!continues && (await control.hasObjects(bucket)))
+        return { ...plan, outcome: 'unchanged', notes: [finishedNote, ...earlier.notes] };
+    }
     // The name is checked before it goes into a request to the source.
-    await control.check({ remote, bucket, owner, settings: new Map() });
+    await control.checkPlace({ remote, bucket, owner, continues });
     const source = await SourceBucket.open(remotes, { remote, bucket });
     const { settings, notes, obstacles } = await reading(caller, (call) =>
       carrySettings(source, { ...options, call }),
     );
     if (obstacles.length > 0) return { ...plan, outcome: 'refused', notes, obstacles };
     const request = {
-      ...{ remote, bucket, owner, notes, lifecycle: settings.get('lifecycle') },
+      ...{ remote, bucket, owner, continues, lifecycle: settings.get('lifecycle') },
       settings: new Map([...settings].filter(([name]) => name !== 'lifecycle')),
     };
-    await (isDryRun ? control.check(request) : control.start(request));
-    return { ...plan, outcome: isDryRun ? 'ready' : 'started', settings: [...settings.keys()], notes };
+    const taken = await control.check(request);
+    const allNotes = [...(taken.isContinued ? [continuedNote] : []), ...notes];
+    if (!isDryRun) await control.start({ ...request, notes: allNotes });
+    const carried = [...settings.keys()].filter((name) =>
+      name === 'lifecycle' ? taken.lifecycle !== undefined : taken.settings.has(name),
+    );
+    return { ...plan, outcome: isDryRun ? 'ready' : 'started', settings: carried, notes: allNotes };
   } catch (error) {
     if (!isRefusal(error)) throw error;
     return { ...plan, outcome: 'refused', obstacles: [error.message] };

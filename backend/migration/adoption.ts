@@ -9,10 +9,11 @@ import { NULL_VERSION } from '../engine/versions/versioning.ts';
 import { BackendError } from '../errors.ts';
 import { markArrived } from './copy_key.ts';
 import { copyVersion } from './copy_version.ts';
-import { addLink } from './links.ts';
+import { addLink, replaceByLink } from './links.ts';
+import { needOf } from './needs.ts';
 import { migrationOf } from './rows.ts';
-import { readHistory, type SourceVersion } from './source.ts';
-import { foreignOf, hasArrived, isOvertaken, openTransfer, readLocal, type Transfer } from './transfer.ts';
+import { readHistory, type History, type SourceVersion } from './source.ts';
+import { foreignOf, hasArrived, isOvertaken, openTransfer, type Transfer } from './transfer.ts';
 
 /** Keys that are adopted at once. Callers who seem to have no rights get a small share of their own. */
 const maxAdoptions = { allowed: 1024, doubtful: 16 };
@@ -56,38 +57,54 @@ export class Adoptions {
   }
 
   async #adopt(bucket: LoadedBucket, key: string): Promise<void> {
-    try {
-      const transfer = await openTransfer(this.#context, bucket, {
-        signal: this.#closing.signal,
-        isUrgent: true,
-      });
-      const [newest, ...older] = (await readHistory(transfer.source, key)).versions;
-      // A key that the source lacks gets no row, or reads could fill the metadata.
-      if (newest === undefined) return;
-      await adoptVersion(transfer, newest);
-      await mapConcurrently(older, versionsAtOnce, (version) => adoptVersion(transfer, version));
-      await markArrived(transfer, key);
-    } catch (cause) {
-      if (!(cause instanceof BackendError)) throw cause;
-      // The refusal is about our write, and would mislead the client about its own request.
-      throw Object.assign(
-        new BackendError('ServiceUnavailable', 'The object has not been migrated yet. Please try again.'),
-        { cause },
-      );
-    }
+    const transfer = await openTransfer(this.#context, bucket, {
+      signal: this.#closing.signal,
+      isUrgent: true,
+    });
+    await adoptHistory(transfer, await readHistory(transfer.source, key));
   }
 }
 
-async function adoptVersion(transfer: Transfer, version: SourceVersion): Promise<void> {
-  transfer.source.signal?.throwIfAborted();
-  if ((await readLocal(transfer, version)) !== undefined) return;
+export async function adoptHistory(transfer: Transfer, history: History): Promise<void> {
+  const [newest, ...older] = history.versions;
+  // A key that the source lacks gets no row, or reads could fill the metadata.
+  if (newest === undefined) return;
   try {
+    await adoptVersion(transfer, history, newest);
+    await mapConcurrently(older, versionsAtOnce, (version) => adoptVersion(transfer, history, version));
+    await markArrived(transfer, history.key);
+  } catch (cause) {
+    if (!(cause instanceof BackendError)) throw cause;
+    // The refusal is about our write, and would mislead the client about its own request.
+    throw Object.assign(
+      new BackendError('ServiceUnavailable', 'The object has not been migrated yet. Please try again.'),
+      { cause },
+    );
+  }
+}
+
+async function adoptVersion(transfer: Transfer, history: History, version: SourceVersion): Promise<void> {
+  transfer.source.signal?.throwIfAborted();
+  // The worker reports a conflict, or a lock that prevents a replacement. Clients can use the key meanwhile.
+  const need = await needOf(transfer, { history, version, isLate: false }).catch(
+    ignoring('OperationAborted'),
+  );
+  try {
+    if (need === 'replacement') await replaceByLink(transfer, version).catch(ignoring('AccessDenied'));
+    if (need !== 'import') return;
     if (version.deleteMarker)
       await copyVersion(transfer, version, foreignOf(transfer, version, { kind: 'import', operations: [] }));
     else await addLink(transfer, version);
   } catch (error) {
     if (!isOvertaken(error)) throw error;
   }
+}
+
+function ignoring(code: BackendError['code']): (error: unknown) => undefined {
+  return (error) => {
+    if (error instanceof BackendError && error.code === code) return undefined;
+    throw error;
+  };
 }
 
 /** The real decision needs the object's tags, so a refusal isn't final here. */

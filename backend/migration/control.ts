@@ -1,15 +1,14 @@
 import { given } from '../../base/given.ts';
 import type { Batch } from '../../s3db/database.ts';
 import { bytesEqual } from '../../s3db/key_bytes.ts';
-import type { BucketSetting, Owner } from '../backend.ts';
+import type { Owner } from '../backend.ts';
 import { changeSettings, type LoadedBucket } from '../engine/bucket_settings.ts';
-import { checkBucketName } from '../engine/buckets/bucket_names.ts';
 import { newBucket, nothingThere } from '../engine/buckets/buckets.ts';
 import { checkTransitions } from '../engine/buckets/check_transitions.ts';
 import { commit } from '../engine/commit.ts';
 import { refuse, type EngineContext } from '../engine/context.ts';
 import { bucketUnchanged, findBucket, type ReadRow } from '../engine/read_bucket.ts';
-import { bucketKey, orderedPrefix } from '../engine/rows/row_keys.ts';
+import { bucketKey, currentKey, orderedPrefix } from '../engine/rows/row_keys.ts';
 import { encodeBucket, type BucketRow } from '../engine/rows/bucket_row.ts';
 import type { GlobalState } from '../state/global_state.ts';
 import { decodeLifecycle } from '../lifecycle/rules.ts';
@@ -17,19 +16,16 @@ import { unchanged } from '../state/state_rows.ts';
 import { comparePage, type ComparedPage } from './cross_check.ts';
 import { migrationRows, ROWS, settingOf, storeMigration, type MigrationRow, type Problem } from './rows.ts';
 import { isSameBucket } from './source.ts';
+import {
+  planStart,
+  readPlace,
+  refuseState,
+  type StartPlace,
+  type StartPlan,
+  type StartRequest,
+} from './start_plan.ts';
 
 const rowsPerPage = 1000;
-
-interface StartRequest {
-  readonly remote: string;
-  readonly bucket: string;
-  readonly owner: Owner;
-  /** Valid settings, without `lifecycle`. An existing bucket keeps its other settings. */
-  readonly settings: ReadonlyMap<BucketSetting, string>;
-  /** Lifecycle setting that waits for the finish. */
-  readonly lifecycle?: string | undefined;
-  readonly notes?: readonly string[];
-}
 
 interface FinishOptions {
   /** Whether the lifecycle rules of the source take effect. Default: they are dropped. */
@@ -67,16 +63,27 @@ export class MigrationControl {
   }
 
   /** Throws what `start` would refuse with, and changes nothing. */
-  async check(request: StartRequest): Promise<void> {
-    await this.#readForStart(request);
+  check(request: StartRequest): Promise<StartPlan> {
+    return planStart(this.#context, request);
   }
 
-  /** Creates the bucket, or takes an empty one. From then on, clients see the source's objects in it. */
+  /** Does the part of `check` that needs no settings. */
+  async checkPlace(place: StartPlace): Promise<void> {
+    await readPlace(this.#context, place);
+  }
+
+  /** Returns whether the bucket has a current object here. */
+  async hasObjects(bucket: string): Promise<boolean> {
+    const scan = { table: 'objects', prefix: currentKey(bucket, ''), limit: 1 } as const;
+    return (await this.#context.state.scan(scan)).items.length > 0;
+  }
+
+  /** Creates the bucket, or takes an existing one. From then on, clients see the source's objects in it. */
   async start(request: StartRequest): Promise<MigrationStatus> {
     const context = this.#context;
-    const { remote, bucket: name, owner, lifecycle, notes = [] } = request;
+    const { remote, bucket: name, owner, notes = [] } = request;
     const status = await commit(context, async () => {
-      const { migration, bucket } = await this.#readForStart(request);
+      const { migration, bucket, isContinued, settings, lifecycle } = await planStart(context, request);
       const base = bucket?.row ?? newBucket(context, { name, owner, region: context.region, public: false });
       const row: MigrationRow = {
         id: Buffer.from(context.randomBytes(8)).toString('hex'),
@@ -102,12 +109,14 @@ export class MigrationControl {
       return {
         conditions: [
           migrationRows.at(name).unchanged(migration),
-          ...(bucket === undefined ? await nothingThere(context, name) : [bucketUnchanged(bucket), isEmpty]),
+          ...(bucket === undefined ? await nothingThere(context, name) : [bucketUnchanged(bucket)]),
+          ...(bucket === undefined || isContinued ? [] : [isEmpty]),
         ],
         operations: [
           ...storeBucket({ ...base, hasForeignIds: true }, [
-            ...request.settings,
-            ['migration', settingOf(row)],
+            ...settings,
+            ['lifecycle', undefined],
+            ['migration', settingOf(isContinued ? { ...row, isContinued } : row)],
           ]),
           ...storeMigration(row),
         ],
@@ -224,40 +233,6 @@ export class MigrationControl {
     }));
   }
 
-  async #readForStart(request: StartRequest): Promise<Partial<Found>> {
-    const context = this.#context;
-    const { bucket: name } = request;
-    checkBucketName(name);
-    await context.requireFormat(3);
-    const source = await context.remotes.bucket(request, { isUrgent: true });
-    if (context.protection.plainBuckets.has(name))
-      refuseState(`Bucket ${name} serves a directory, so nothing can be migrated into it.`);
-    const migration = await migrationRows.at(name).find(context.state);
-    const bucket = await findBucket(context, name);
-    if (migration?.row.step === 'cleanup')
-      refuseState(`The last migration of bucket ${name} is still being cleaned up. Try again later.`);
-    if (bucket === undefined) return given({ migration });
-    const { owner, settings } = bucket.row;
-    if (owner.id !== request.owner.id) refuseState(`Bucket ${name} belongs to another account.`);
-    if (settings.has('migration')) refuseState(`Bucket ${name} is already being migrated.`);
-    if (settings.has('lifecycle'))
-      refuseState(`Bucket ${name} has lifecycle rules, which could delete what arrives. Delete them first.`);
-    if (
-      request.settings.get('versioning') === 'Suspended' &&
-      (settings.has('object-lock') || settings.has('replication'))
-    )
-      refuseState(`Bucket ${name} needs versioning, which is suspended at the source.`);
-    const { items } = await context.state.scan({
-      table: 'versions',
-      prefix: orderedPrefix(name, ''),
-      limit: 1,
-    });
-    if (items.length > 0) refuseState(`Bucket ${name} exists here and is not empty.`);
-    if (await isSameBucket(source, bucket.row))
-      refuseState(`Remote ${request.remote} leads to this store, so bucket ${name} would be its own source.`);
-    return given({ migration, bucket });
-  }
-
   async #find(name: string): Promise<Found | undefined> {
     const migration = await migrationRows.at(name).find(this.#context.state);
     const bucket = await findBucket(this.#context, name);
@@ -320,10 +295,6 @@ function stateOf({ phase, step, problems }: MigrationRow): MigrationStatus['stat
   if (phase !== 'verify') return 'finished';
   if (step !== 'done') return 'verifying';
   return problems === 0 ? 'verified' : 'different';
-}
-
-function refuseState(message: string): never {
-  return refuse('InvalidBucketState', message);
 }
 
 function refuseUnknown(bucket: string): never {

@@ -1,19 +1,15 @@
 import type { Operation } from '../../s3db/database.ts';
 import { commit } from '../engine/commit.ts';
-import { refuse } from '../engine/context.ts';
 import { maxKeyBytes } from '../engine/object_keys.ts';
 import { bucketUnchanged, readBucket } from '../engine/read_bucket.ts';
-import { compareVersions } from '../engine/rows/row_keys.ts';
-import type { VersionRow } from '../engine/rows/version_row.ts';
-import { headOf, readHead } from '../engine/versions/targets.ts';
-import { NULL_VERSION } from '../engine/versions/versioning.ts';
 import { BackendError } from '../errors.ts';
 import { RemoteError } from '../remotes/remote.ts';
 import { copyVersion } from './copy_version.ts';
 import { replaceByLink } from './links.ts';
+import { needOf, type Candidate } from './needs.ts';
 import { ROWS, type Problem } from './rows.ts';
 import type { History, SourceVersion } from './source.ts';
-import { foreignOf, hasArrived, isOvertaken, isSame, readLocal, type Transfer } from './transfer.ts';
+import { foreignOf, hasArrived, isOvertaken, type Transfer } from './transfer.ts';
 
 const maxAttempts = 4;
 const retryMs = 100;
@@ -26,11 +22,7 @@ export interface KeyOutcome {
   readonly problems: Problem[];
 }
 
-interface Task {
-  readonly history: History;
-  readonly version: SourceVersion;
-  /** Whether clients could use the key before, so that a missing version was written late to the source. */
-  readonly isLate: boolean;
+interface Task extends Candidate {
   /** More operations for the batch that writes the version. */
   readonly operations: readonly Operation[];
 }
@@ -103,43 +95,13 @@ async function settleWithRetries(transfer: Transfer, task: Task): Promise<'copie
 }
 
 async function settle(transfer: Transfer, task: Task): Promise<'copied' | 'unchanged'> {
-  const { version, operations } = task;
-  const local = await readLocal(transfer, version);
-  if (local === 'deleted') return 'unchanged';
-  if (local === undefined) {
-    if (task.isLate) await checkNothingHidden(transfer, task);
-    await copyVersion(transfer, version, foreignOf(transfer, version, { kind: 'import', operations }));
-    return 'copied';
-  }
-  if (!isSame(local, version)) {
-    if (version.versionId !== NULL_VERSION || version.deleteMarker || version.mtimeMs < local.mtimeMs)
-      refuse('OperationAborted', `The source has ${describe(version)}, but here is ${describe(local)}.`);
-    await checkNothingHidden(transfer, task);
-    await replaceByLink(transfer, version);
-  } else if (local.isAtSource !== true) return 'unchanged';
-  const filled = [...operations, ROWS.link(transfer.migration, version).delete()];
-  await copyVersion(transfer, version, foreignOf(transfer, version, { kind: 'content', operations: filled }));
+  const { version } = task;
+  const need = await needOf(transfer, task);
+  if (need === 'nothing') return 'unchanged';
+  if (need === 'replacement') await replaceByLink(transfer, version);
+  const kind = need === 'import' ? need : 'content';
+  const operations = [...task.operations];
+  if (kind === 'content') operations.push(ROWS.link(transfer.migration, version).delete());
+  await copyVersion(transfer, version, foreignOf(transfer, version, { kind, operations }));
   return 'copied';
-}
-
-/** Refuses a late write to the source that would become current above what a client wrote here. */
-async function checkNothingHidden(transfer: Transfer, { history, version }: Task): Promise<void> {
-  const { context, bucket } = transfer;
-  const { key } = history;
-  const head = headOf(await readHead(context, { bucket: bucket.name, key }, Promise.resolve(bucket)))?.row;
-  if (head === undefined || compareVersions(version, head) < 0) return;
-  const isListed = history.versions.some(({ versionId }) => versionId === head.versionId);
-  if (isListed && (await readLocal(transfer, { key, versionId: head.versionId })) !== 'deleted') return;
-  refuse(
-    'OperationAborted',
-    'The key was changed here, and later at the source. Write it here again to keep both versions.',
-  );
-}
-
-function describe(version: VersionRow | SourceVersion): string {
-  const what =
-    version.deleteMarker === true
-      ? 'a delete marker'
-      : `an object of ${version.sizeBytes} bytes with ETag ${version.etag}`;
-  return `${what} from ${new Date(version.mtimeMs).toISOString()}`;
 }

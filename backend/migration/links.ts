@@ -15,7 +15,7 @@ import { BackendError } from '../errors.ts';
 import { RemoteError } from '../remotes/remote.ts';
 import { ROWS, type Migration, type VersionName } from './rows.ts';
 import { readOf, type Source, type SourceVersion } from './source.ts';
-import { foreignOf, withoutSource, writeOf, type Transfer } from './transfer.ts';
+import { foreignOf, isSame, withoutSource, writeOf, type Transfer } from './transfer.ts';
 
 type LinkRequest = Parameters<typeof linkVersion>[1];
 
@@ -31,7 +31,8 @@ export async function replaceByLink(transfer: Transfer, version: SourceVersion):
   await commit(context, async () => {
     const target = await readVersionTarget(context, { ...request, versionId: version.versionId });
     const old = target.version ?? overtaken();
-    if (old.row.mtimeMs > version.mtimeMs) overtaken();
+    if (old.row.isImported !== true || old.row.mtimeMs > version.mtimeMs || isSame(old.row, version))
+      overtaken();
     checkRemovable(context, { key: version.key, row: old.row, bucket: target.bucket.row }, undefined);
     const removal = await proposeRemoval(context, target, old);
     const pending = new PendingRows();

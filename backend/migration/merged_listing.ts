@@ -14,6 +14,8 @@ import {
 } from '../engine/rows/row_keys.ts';
 import { encodeVersion } from '../engine/rows/version_row.ts';
 import type { RemotePage } from '../remotes/remote.ts';
+import { adoptHistory } from './adoption.ts';
+import { newestHere } from './needs.ts';
 import { ROWS } from './rows.ts';
 import { compareKeys, listHistories, maxPageKeys, readHistory, type History } from './source.ts';
 import { hasArrived, storageClassFor, type Transfer } from './transfer.ts';
@@ -92,6 +94,14 @@ async function readPending(transfer: Transfer, listing: Listing): Promise<Pendin
       histories.push(await readHistory(source, prefix));
     await mapConcurrently(histories, readsAtOnce, async (history) => {
       if (history.versions.length === 0 || (await hasArrived(transfer, history.key))) return;
+      // The source's history alone would hide what clients wrote before the migration was continued.
+      if (
+        transfer.migration.isContinued === true &&
+        (await newestHere(transfer, history.key)) !== undefined
+      ) {
+        await adoptHistory(transfer, history);
+        return;
+      }
       pending.keys.add(history.key);
       const entries = entriesOf(transfer, history, scan);
       const common = commonPrefixOf(history.key, listing);

@@ -11,6 +11,8 @@ export interface Migration {
   readonly id: string;
   readonly remote: string;
   readonly bucket: string;
+  /** Whether the bucket had versions at the start. No tombstone protects those that clients wrote. */
+  readonly isContinued?: true;
 }
 
 export const migrationRows = defineRow({
@@ -88,8 +90,8 @@ function digestOf({ key, versionId }: VersionName): string {
 }
 
 /** Returns the text of the bucket setting `migration`. */
-export function settingOf({ id, remote }: Migration): string {
-  return JSON.stringify({ id, remote });
+export function settingOf({ id, remote, isContinued }: Migration): string {
+  return JSON.stringify({ id, remote, isContinued });
 }
 
 export function migrationOf(bucket: Bucket): Migration | undefined {

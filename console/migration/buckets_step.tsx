@@ -63,12 +63,13 @@ function BucketForm({ session, remote, listed }: StepProps & { readonly listed: 
   const skipped = useSelection();
   const without = useSelection();
   const [typed, setTyped] = useState('');
+  const [continues, setContinues] = useState(false);
   const [shown, pager] = usePaged(listed, { size: 60 });
   const [last, setLast] = useState<{ readonly choice: string; readonly plans: readonly MigrationPlan[] }>();
   const chosen = [
     ...new Set([...listed.filter((name) => !skipped.ids.includes(name)), ...(typed.match(/[^\s,]+/g) ?? [])]),
   ];
-  const choice = JSON.stringify([chosen, without.ids]);
+  const choice = JSON.stringify([chosen, without.ids, continues]);
   const plans = last?.choice === choice ? last.plans : [];
   const ready = plans.filter(({ outcome }) => outcome === 'ready').map(({ bucket }) => bucket);
   const isDryRun = ready.length === 0;
@@ -82,6 +83,7 @@ function BucketForm({ session, remote, listed }: StepProps & { readonly listed: 
         buckets: names.slice(at, at + bucketsPerRequest),
         without: without.ids,
         dry_run: isDryRun,
+        ...(continues && { continue: true }),
       };
       answers.push(...(await session.post<{ buckets: MigrationPlan[] }>('/migrations', body)).buckets);
     }
@@ -123,6 +125,10 @@ function BucketForm({ session, remote, listed }: StepProps & { readonly listed: 
           </Checkbox>
         ))}
       </More>
+      <Checkbox isChecked={continues} onInput={setContinues}>
+        Continue earlier moves into buckets that aren't empty
+      </Checkbox>
+      {continues && <p class="notice warn">Objects that were deleted here can return from the source.</p>}
       <ul class="stack" aria-label="Result of the check" aria-live="polite">
         {plans.map((plan) => (
           <Plan {...plan} />

@@ -78,8 +78,8 @@ export function CancelDialog({ session, migration: { bucket }, onClose }: Dialog
       <DestroyForm verb="Give up" name={bucket} onConfirmed={cancel}>
         <p>
           The bucket keeps what clients wrote and what has arrived, which may be an older version of an
-          object. All other objects disappear from it, and stay at the source. To start again, you must empty
-          the bucket.
+          object. All other objects disappear from it, and stay at the source. If you continue the move later,
+          deleted objects can return.
         </p>
       </DestroyForm>
     </Dialog>

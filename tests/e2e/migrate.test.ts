@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { fill } from '../harness/migration/fill.ts';
 import { PlainClient } from '../harness/migration/plain_client.ts';
 import { moveUnderFaults } from '../harness/migration/scenario.ts';
@@ -118,6 +118,29 @@ describe('s3d admin migrate', () => {
     await expect(migrate('finish')).rejects.toThrow('until a verification is clean');
     await migrate('finish', '-accept-losses');
     expect(await status('straggler')).toBe(200);
+  });
+
+  it('starts again after a trial, and continues on request', async () => {
+    const bucket = 'trial';
+    const { migrate, status } = await makeBucket(bucket);
+    const body =
+      '<LifecycleConfiguration><Rule><Status>Enabled</Status><Filter><Prefix>none/</Prefix></Filter><Expiration><Days>1</Days></Expiration></Rule></LifecycleConfiguration>';
+    await old.ok('PUT', { bucket, query: { lifecycle: '' }, body });
+    const remove = (key: string) => target.read((client) => client.ok('DELETE', { bucket, key }));
+    const move = async (...flags: string[]) => {
+      // A start is refused while the last migration is being cleaned up.
+      const plan = await vi.waitFor(() => migrate('start', 'old', ...flags), { timeout: 20_000 });
+      for (const verb of ['verify', 'finish']) await migrate(verb);
+      expect([await status('kept'), await status('', { lifecycle: '' })]).toEqual([200, 200]);
+      return plan;
+    };
+    await move();
+    for (const key of ['kept', 'tmp/old']) await remove(key);
+    await move();
+    await remove('kept');
+    expect(await migrate('start', 'old')).toContain('nothing is copied');
+    await expect(migrate('verify')).rejects.toThrow('is not compared');
+    expect(await move('-continue')).toContain('deleted here can return');
   });
 
   it('refuses wrong names', async () => {

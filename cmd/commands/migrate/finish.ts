@@ -19,7 +19,7 @@ export async function finish(call: Call): Promise<number> {
   if (call.has('accept-losses') && call.list('bucket').length === 0)
     throw call.mistake('-accept-losses needs -bucket');
   const selection = await Selection.of(call);
-  for (const migration of await selection.unfinished())
+  for (const migration of await selection.required())
     await finishBucket(call, { ...migration, client: selection.client });
   const migrations = await selection.read();
   printStatus(call, migrations);
@@ -30,6 +30,10 @@ type Subject = Migration & { readonly client: AdminClient };
 
 async function finishBucket(call: Call, subject: Subject): Promise<void> {
   const { client, bucket, state } = subject;
+  if (state === 'finished') {
+    call.output.warn(`${bucket} was finished before, and nothing has been copied since`);
+    return;
+  }
   const acceptsLosses = state === 'different' && call.has('accept-losses');
   if (state !== 'verified' && !acceptsLosses) {
     call.output.warn(`${bucket} stays unfinished until a verification is clean`);

@@ -13,13 +13,21 @@ export async function steer(call: Call): Promise<void> {
 /** `s3d admin migrate verify`. It first waits for the copying. */
 export async function verify(call: Call): Promise<number> {
   const selection = await Selection.of(call);
+  const before = await selection.required();
+  const finished = before.filter(({ state }) => state === 'finished');
+  for (const { bucket } of finished)
+    call.output.warn(
+      `${bucket} is not compared, because its migration is finished; 's3d admin migrate compare' checks what has arrived`,
+    );
+  // Buckets that moved long ago must not fail the verification of later ones, unless they were asked for.
+  const isSkipped = call.list('bucket').length > 0 ? finished.length > 0 : finished.length === before.length;
   const interrupted =
     (await waitFor(call, selection)) ??
     (await order(selection, 'verify').then(() => waitFor(call, selection)));
   if (interrupted !== undefined) return interrupted;
   const migrations = await selection.read();
   printStatus(call, migrations);
-  return migrations.every(({ state }) => state === 'verified' || state === 'finished')
+  return !isSkipped && migrations.every(({ state }) => state === 'verified' || state === 'finished')
     ? exitCodes.ok
     : exitCodes.failure;
 }

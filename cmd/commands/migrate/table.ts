@@ -24,6 +24,9 @@ export const migrateCommands: readonly Command[] = [
         choices: ['policy', 'encryption', 'public-access-block'],
         help: 'leave out a setting that cannot be carried over',
       },
+      continue: {
+        help: 'continue a cancelled or finished migration into a bucket that is not empty; deleted objects can return',
+      },
       'dry-run': { help: 'show what would be carried over, but change nothing' },
       wait,
     },
@@ -43,7 +46,8 @@ export const migrateCommands: readonly Command[] = [
     ...selecting,
     name: 'admin migrate verify',
     summary: 'compare the buckets with their source, and wait for the result',
-    details: 'The exit code is 1 if they differ.',
+    details:
+      'The exit code is 1 if they differ, or if nothing is compared because the migration is finished.',
     load: () => import('./steer.ts').then(({ verify }) => verify),
   },
   {

@@ -1,0 +1,73 @@
+/** Decides what a version of the source needs here. What clients did here wins. */
+import { refuse } from '../engine/context.ts';
+import { compareVersions } from '../engine/rows/row_keys.ts';
+import type { VersionRow } from '../engine/rows/version_row.ts';
+import { headOf, readHead } from '../engine/versions/targets.ts';
+import { NULL_VERSION } from '../engine/versions/versioning.ts';
+import type { History, SourceVersion } from './source.ts';
+import { isSame, readLocal, type Transfer } from './transfer.ts';
+
+export interface Candidate {
+  readonly history: History;
+  readonly version: SourceVersion;
+  /** Whether clients could use the key before, so that a missing version was written late to the source. */
+  readonly isLate: boolean;
+}
+
+/** @throws BackendError OperationAborted if only a person can decide */
+export async function needOf(
+  transfer: Transfer,
+  candidate: Candidate,
+): Promise<'nothing' | 'import' | 'content' | 'replacement'> {
+  const { version, isLate } = candidate;
+  const local = await readLocal(transfer, version);
+  if (local === 'deleted') return 'nothing';
+  if (local === undefined) {
+    if (!isLate && transfer.migration.isContinued !== true) return 'import';
+    await checkNothingHidden(transfer, candidate);
+    return 'import';
+  }
+  if (isSame(local, version)) return local.isAtSource === true ? 'content' : 'nothing';
+  if (local.isImported !== true) {
+    // A client wrote it before the migration was continued.
+    const isEqual = local.etag === version.etag && local.sizeBytes === version.sizeBytes;
+    return isEqual || version.mtimeMs <= local.mtimeMs ? 'nothing' : refuseConflict();
+  }
+  if (version.versionId !== NULL_VERSION || version.deleteMarker || version.mtimeMs < local.mtimeMs)
+    refuse('OperationAborted', `The source has ${describe(version)}, but here is ${describe(local)}.`);
+  await checkNothingHidden(transfer, candidate);
+  return 'replacement';
+}
+
+export async function newestHere(
+  { context, bucket }: Transfer,
+  key: string,
+): Promise<VersionRow | undefined> {
+  return headOf(await readHead(context, { bucket: bucket.name, key }, Promise.resolve(bucket)))?.row;
+}
+
+/** Refuses a late write to the source that would become current above what a client wrote here. */
+async function checkNothingHidden(transfer: Transfer, { history, version }: Candidate): Promise<void> {
+  const { key } = history;
+  const head = await newestHere(transfer, key);
+  if (head === undefined || head.isExpiry === true || compareVersions(version, head) < 0) return;
+  const { versionId } = head;
+  const isListed = versionId !== NULL_VERSION && history.versions.some((one) => one.versionId === versionId);
+  const isOfSource = head.isImported === true || isListed;
+  if (!isOfSource || (await readLocal(transfer, { key, versionId })) === 'deleted') refuseConflict();
+}
+
+function refuseConflict(): never {
+  return refuse(
+    'OperationAborted',
+    'The key was changed here, and later at the source. Write it here again with the content that it should have.',
+  );
+}
+
+function describe(version: VersionRow | SourceVersion): string {
+  const what =
+    version.deleteMarker === true
+      ? 'a delete marker'
+      : `an object of ${version.sizeBytes} bytes with ETag ${version.etag}`;
+  return `${what} from ${new Date(version.mtimeMs).toISOString()}`;
+}

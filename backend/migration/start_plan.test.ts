@@ -1,0 +1,92 @@
+import { describe, expect, test } from 'vitest';
+import { region } from '../../s3/testing/harness.ts';
+import {
+  bucket,
+  inBucket,
+  listVersions,
+  openStores,
+  put,
+  read,
+  write,
+  type Stores,
+} from './testing/stores.ts';
+
+async function end({ run, verify, worker }: Stores, how: 'finish' | 'cancel' = 'finish'): Promise<void> {
+  await run();
+  await verify();
+  await worker.control[how](bucket);
+  await run();
+}
+
+describe.each([{}, { versioning: 'Enabled' }])('a continued migration (%o)', (settings) => {
+  test.each([
+    ['finish', 'worker'],
+    ['cancel', 'read'],
+    ['finish', 'listing'],
+  ] as const)('keeps what clients wrote after the %s, if a %s comes first', async (how, first) => {
+    const stores = await openStores(settings);
+    const { source, here, worker } = stores;
+    const { versionId = 'null' } = await put(source, 'deleted');
+    for (const key of ['both', 'ours', 'theirs']) await put(source, key);
+    await stores.start();
+    await end(stores, how);
+    await here.deleteObject({ ...inBucket, key: 'deleted', versionId });
+    for (const key of ['both', 'ours']) await put(here, key, { content: 'x' });
+    for (const key of ['added', 'both', 'theirs']) {
+      if (versionId === 'null') await source.deleteObject({ ...inBucket, key });
+      const foreign = {
+        kind: 'import',
+        versionId: versionId === 'null' ? 'null' : 'v',
+        mtimeMs: Date.now() + 5000,
+      } as const;
+      await put(source, key, { content: 'new', foreign });
+    }
+    await expect(stores.start()).rejects.toThrow('-continue');
+    await stores.start({ continues: true });
+
+    const expected = { added: 'new', both: 'x', deleted: 'deleted', ours: 'x', theirs: 'new' };
+    const checkReads = async (): Promise<void> => {
+      for (const [key, content] of Object.entries(expected)) expect(await read(here, key)).toBe(content);
+    };
+    if (first === 'read') await checkReads();
+    if (first === 'listing') {
+      const { versions } = await listVersions(here, { maxKeys: 2 });
+      expect(versions.filter(({ isLatest }) => isLatest).map(({ sizeBytes }) => sizeBytes)).toEqual([
+        3, 1, 7, 1, 3,
+      ]);
+    }
+    await stores.run();
+    await stores.verify();
+    expect((await worker.control.report(bucket)).problems).toMatchObject([{ key: 'both' }]);
+    await worker.control.finish(bucket, { acceptsProblems: true });
+    stores.remotes.stores.clear();
+    await stores.run();
+    await checkReads();
+  });
+});
+
+test('continuing brings back neither a deleted policy nor dropped rules', async () => {
+  const stores = await openStores();
+  await stores.start({ lifecycle: '[]' });
+  await end(stores);
+  const status = await stores.start({
+    continues: true,
+    lifecycle: '[]',
+    settings: new Map([['policy', '{}']]),
+  });
+  expect(status.lifecycle).toBeUndefined();
+  expect([...(await stores.here.headBucket(inBucket)).settings.keys()]).toEqual(['migration']);
+});
+
+test('a bucket that was deleted and made again has no migration to continue', async () => {
+  const stores = await openStores();
+  await stores.start();
+  await end(stores);
+  await stores.here.deleteBucket(inBucket);
+  await stores.here.createBucket({ ...write, region });
+  await put(stores.here, 'k');
+  expect(await stores.worker.control.list()).toEqual([]);
+  await expect(stores.start({ continues: true })).rejects.toThrow('not empty');
+  await stores.here.deleteObject({ ...inBucket, key: 'k' });
+  expect(await stores.start()).toMatchObject({ state: 'copying' });
+});

@@ -1,0 +1,101 @@
+/** Decides whether a bucket can take a migration, and which settings it gets. */
+import { bytesEqual } from '../../s3db/key_bytes.ts';
+import type { BucketSetting, Owner } from '../backend.ts';
+import type { LoadedBucket } from '../engine/bucket_settings.ts';
+import { checkBucketName } from '../engine/buckets/bucket_names.ts';
+import { refuse, type EngineContext } from '../engine/context.ts';
+import { findBucket, type ReadRow } from '../engine/read_bucket.ts';
+import { orderedPrefix } from '../engine/rows/row_keys.ts';
+import { decodeLifecycle } from '../lifecycle/rules.ts';
+import { migrationRows, type MigrationRow } from './rows.ts';
+import { isSameBucket } from './source.ts';
+
+export interface StartPlace {
+  readonly remote: string;
+  readonly bucket: string;
+  readonly owner: Owner;
+  /** Whether the bucket of a cancelled or finished migration keeps its versions and settings. Deleted ones can return. */
+  readonly continues?: boolean;
+}
+
+export interface StartRequest extends StartPlace {
+  /** Valid settings, without `lifecycle`. An existing bucket keeps its other settings. */
+  readonly settings: ReadonlyMap<BucketSetting, string>;
+  /** Lifecycle setting that waits for the finish. */
+  readonly lifecycle?: string | undefined;
+  readonly notes?: readonly string[];
+}
+
+interface Place {
+  readonly migration: ReadRow<MigrationRow> | undefined;
+  readonly bucket: ReadRow<LoadedBucket> | undefined;
+  readonly isContinued: boolean;
+}
+
+export type StartPlan = Place & Pick<StartRequest, 'settings' | 'lifecycle'>;
+
+/** Checks all that doesn't depend on the source's settings. */
+export async function readPlace(context: EngineContext, request: StartPlace): Promise<Place> {
+  const { bucket: name } = request;
+  checkBucketName(name);
+  await context.requireFormat(3);
+  const source = await context.remotes.bucket(request, { isUrgent: true });
+  if (context.protection.plainBuckets.has(name))
+    refuseState(`Bucket ${name} serves a directory, so nothing can be migrated into it.`);
+  const migration = await migrationRows.at(name).find(context.state);
+  const bucket = await findBucket(context, name);
+  if (migration?.row.step === 'cleanup')
+    refuseState(`The last migration of bucket ${name} is still being cleaned up. Try again later.`);
+  if (bucket === undefined) return { migration, bucket, isContinued: false };
+  const { owner, settings } = bucket.row;
+  if (owner.id !== request.owner.id) refuseState(`Bucket ${name} belongs to another account.`);
+  if (settings.has('migration')) refuseState(`Bucket ${name} is already being migrated.`);
+  // A cancelled migration leaves no row, but every start sets this mark.
+  const mayContinue = bucket.row.hasForeignIds === true;
+  const isContinued = mayContinue && request.continues === true;
+  const { items } = await context.state.scan({
+    table: 'versions',
+    prefix: orderedPrefix(name, ''),
+    limit: 1,
+  });
+  if (items.length > 0 && !isContinued) {
+    const remedy = mayContinue ? ' Delete all its versions and delete markers, or start with -continue.' : '';
+    refuseState(`Bucket ${name} exists here and is not empty.${remedy}`);
+  }
+  // An earlier release would replace what clients have written.
+  if (isContinued) await context.requireFormat(5);
+  if (await isSameBucket(source, bucket.row))
+    refuseState(`Remote ${request.remote} leads to this store, so bucket ${name} would be its own source.`);
+  return { migration, bucket, isContinued };
+}
+
+export async function planStart(context: EngineContext, request: StartRequest): Promise<StartPlan> {
+  const place = await readPlace(context, request);
+  const { bucket, migration, isContinued } = place;
+  const { bucket: name, lifecycle } = request;
+  if (bucket === undefined) return { ...place, settings: request.settings, lifecycle };
+  const own = bucket.row.settings;
+  // The source's own rules, which the finish of a trial has started, wait for the finish again.
+  if (own.has('lifecycle') && withoutIds(own.get('lifecycle')) !== withoutIds(lifecycle))
+    refuseState(`Bucket ${name} has lifecycle rules, which could delete what arrives. Delete them first.`);
+  // A bucket in use gets only what versions need to arrive. The source's policy could open what was closed here.
+  const settings = new Map(
+    [...request.settings].filter(
+      ([setting]) => !isContinued || (setting === 'versioning' && !own.has(setting)),
+    ),
+  );
+  if (settings.get('versioning') === 'Suspended' && (own.has('object-lock') || own.has('replication')))
+    refuseState(`Bucket ${name} needs versioning, which is suspended at the source.`);
+  const wasFinished = migration !== undefined && bytesEqual(migration.row.bucketId, bucket.row.id);
+  // Rules that were dropped at the finish stay dropped.
+  return { ...place, settings, lifecycle: isContinued && wasFinished ? own.get('lifecycle') : lifecycle };
+}
+
+/** A rule without an ID gets another one each time that it is read from the source. */
+function withoutIds(lifecycle = '[]'): string {
+  return JSON.stringify(decodeLifecycle(lifecycle).map((rule) => ({ ...rule, id: '' })));
+}
+
+export function refuseState(message: string): never {
+  return refuse('InvalidBucketState', message);
+}
