@@ -60,10 +60,10 @@ export class Target implements AsyncDisposable {
     assert.fail(`s3d admin ${args.join(' ')} exited with ${code}: ${output}\n${report}`);
   }
 
-  /** Adds a source as the remote `old`. */
-  async addRemote(url: string): Promise<void> {
+  /** Adds a source as a remote. */
+  async addRemote(url: string, name = 'old'): Promise<void> {
     const flags = await remoteFlags(this.#config, { url, keys: sourceKeys });
-    await this.admin('remote', 'add', 'old', '-region', testRegion, ...flags);
+    await this.admin('remote', 'add', name, '-region', testRegion, ...flags);
   }
 
   /** Returns the result of the work, or undefined if a kill cut it off. */
