@@ -4,6 +4,7 @@ import { bytesEqual } from '../../s3db/key_bytes.ts';
 import type { Owner } from '../backend.ts';
 import { changeSettings, type LoadedBucket } from '../engine/bucket_settings.ts';
 import { newBucket, nothingThere } from '../engine/buckets/buckets.ts';
+import { checkRouteToSource } from '../engine/buckets/check_route_to_source.ts';
 import { checkTransitions } from '../engine/buckets/check_transitions.ts';
 import { commit } from '../engine/commit.ts';
 import { refuse, type EngineContext } from '../engine/context.ts';
@@ -189,7 +190,8 @@ export class MigrationControl {
 
   /** Starts a verification unless one is running, and ends a pause. It reports what is missing, and copies it. */
   verify(bucket: string): Promise<MigrationStatus> {
-    return this.#change(bucket, (row) => {
+    return this.#change(bucket, async (row, loaded) => {
+      await checkRouteToSource(this.#context, loaded, { source: row.remote, isSetUp: true });
       if (row.step === 'done') return { row: { ...enter(row, 'verify'), checked: 0, problems: 0 } };
       if (row.phase === 'copy') refuseState(`Bucket ${bucket} is still being copied. Verify it afterwards.`);
       return { row: { ...row, isPaused: false } };

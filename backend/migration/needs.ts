@@ -1,11 +1,14 @@
 /** Decides what a version of the source needs here. What clients did here wins. */
 import { refuse } from '../engine/context.ts';
-import { compareVersions } from '../engine/rows/row_keys.ts';
-import type { VersionRow } from '../engine/rows/version_row.ts';
+import { compareVersions, versionsOfKey } from '../engine/rows/row_keys.ts';
+import { decodeVersion, type VersionRow } from '../engine/rows/version_row.ts';
 import { headOf, readHead } from '../engine/versions/targets.ts';
 import { NULL_VERSION } from '../engine/versions/versioning.ts';
 import type { History, SourceVersion } from './source.ts';
 import { isSame, readLocal, type Transfer } from './transfer.ts';
+
+/** Replicas of a key's older versions aren't recognized, and arrive as noncurrent duplicates. */
+const maxOriginals = 100;
 
 export interface Candidate {
   readonly history: History;
@@ -24,6 +27,7 @@ export async function needOf(
   if (local === 'deleted') return 'nothing';
   if (local === undefined) {
     if (!isLate && transfer.migration.isContinued !== true) return 'import';
+    if (await isOwnReplica(transfer, version)) return 'nothing';
     await checkNothingHidden(transfer, candidate);
     return 'import';
   }
@@ -44,6 +48,19 @@ export async function newestHere(
   key: string,
 ): Promise<VersionRow | undefined> {
   return headOf(await readHead(context, { bucket: bucket.name, key }, Promise.resolve(bucket)))?.row;
+}
+
+/** Returns whether a rule that the bucket had earlier has sent this version to the source. */
+async function isOwnReplica(
+  { context, bucket }: Transfer,
+  { key, versionId }: SourceVersion,
+): Promise<boolean> {
+  if (versionId === NULL_VERSION) return false;
+  const prefix = versionsOfKey(bucket.name, key);
+  const { items } = await context.state.scan({ table: 'versions', prefix, limit: maxOriginals });
+  return items
+    .flatMap(({ value }) => decodeVersion(value).copies ?? [])
+    .some((copy) => copy.destination === bucket.name && copy.versionId === versionId);
 }
 
 /** Refuses a late write to the source that would become current above what a client wrote here. */

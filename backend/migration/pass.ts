@@ -1,6 +1,7 @@
 import type { Job } from '../../base/async/job.ts';
 import { mapConcurrently } from '../../base/async/concurrently.ts';
 import type { Operation } from '../../s3db/database.ts';
+import { checkRouteToSource } from '../engine/buckets/check_route_to_source.ts';
 import { commit } from '../engine/commit.ts';
 import type { EngineContext } from '../engine/context.ts';
 import { readBucket } from '../engine/read_bucket.ts';
@@ -69,6 +70,8 @@ export class Pass {
 
   async #open(): Promise<Transfer> {
     const { row } = await readBucket(this.#context, { bucket: this.#row.bucket, authorize: () => undefined });
+    // An earlier release may have accepted the rule, or a remote may have got another address.
+    await checkRouteToSource(this.#context, row, { source: this.#row.remote, isSetUp: true });
     const transfer = await openTransfer(this.#context, row, { signal: this.#signal, isUrgent: false });
     return { ...transfer, turn: () => this.#job.turn(this.#signal) };
   }

@@ -1,5 +1,6 @@
 /** Reads the histories of keys from the source. */
 import { given } from '../../base/given.ts';
+import { bucketIdAt } from '../engine/buckets/check_route_to_source.ts';
 import { NULL_VERSION } from '../engine/versions/versioning.ts';
 import {
   RemoteError,
@@ -9,7 +10,7 @@ import {
   type RemoteRead,
   type RemoteVersion,
 } from '../remotes/remote.ts';
-import { PROBE_HEADER, probeAnswer } from '../replication/protocol.ts';
+import { probeAnswer } from '../replication/protocol.ts';
 import type { Bucket } from '../requests/buckets.ts';
 
 export const maxPageKeys = 1000;
@@ -155,18 +156,7 @@ function historyOf(key: string, listed: readonly RemoteVersion[]): History {
 
 /** Returns whether a remote's bucket is this very bucket of ours. */
 export async function isSameBucket(theirs: RemoteBucket, ours: Bucket): Promise<boolean> {
-  try {
-    const { headers } = await theirs.send({
-      method: 'GET',
-      query: { versioning: '' },
-      headers: { [PROBE_HEADER]: '1' },
-    });
-    return headers[PROBE_HEADER] === probeAnswer(ours);
-  } catch (error) {
-    // A store without versions may lack this call, which s3d has.
-    if (error instanceof RemoteError && [404, 405, 501].includes(error.status ?? 0)) return false;
-    throw error;
-  }
+  return (await bucketIdAt(theirs)) === probeAnswer(ours);
 }
 
 /** Returns the request that reads exactly this version. */

@@ -3,6 +3,7 @@ import { bytesEqual } from '../../s3db/key_bytes.ts';
 import type { BucketSetting, Owner } from '../backend.ts';
 import type { LoadedBucket } from '../engine/bucket_settings.ts';
 import { checkBucketName } from '../engine/buckets/bucket_names.ts';
+import { checkRouteToSource } from '../engine/buckets/check_route_to_source.ts';
 import { refuse, type EngineContext } from '../engine/context.ts';
 import { findBucket, type ReadRow } from '../engine/read_bucket.ts';
 import { orderedPrefix } from '../engine/rows/row_keys.ts';
@@ -86,6 +87,7 @@ export async function planStart(context: EngineContext, request: StartRequest): 
   );
   if (settings.get('versioning') === 'Suspended' && (own.has('object-lock') || own.has('replication')))
     refuseState(`Bucket ${name} needs versioning, which is suspended at the source.`);
+  await checkRouteToSource(context, bucket.row, { source: request.remote });
   const wasFinished = migration !== undefined && bytesEqual(migration.row.bucketId, bucket.row.id);
   // Rules that were dropped at the finish stay dropped.
   return { ...place, settings, lifecycle: isContinued && wasFinished ? own.get('lifecycle') : lifecycle };

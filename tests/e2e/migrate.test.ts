@@ -6,6 +6,8 @@ import { startSource, type Source } from '../harness/migration/sources.ts';
 import { Target } from '../harness/migration/target.ts';
 import { Random } from '../sim/random.ts';
 
+const withVersions = '<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>';
+
 // Both wait for much of their time: for the volumes of SeaweedFS, for the lease after each kill, and in rests for the clients.
 it.concurrent.each([
   ['minio', 'distributed', 'gateways = 2'],
@@ -35,8 +37,7 @@ it.concurrent('keeps the bytes of objects that SeaweedFS had before versioning',
   await old.ok('PUT', { bucket, key: 'z/' });
   await old.ok('PUT', { bucket, key: 'z/empty' });
   for (const key of keys) await old.ok('PUT', { bucket, key, body: 'old' });
-  const body = '<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>';
-  await old.ok('PUT', { bucket, query: { versioning: '' }, body });
+  await old.ok('PUT', { bucket, query: { versioning: '' }, body: withVersions });
   for (const key of rewritten) await old.ok('PUT', { bucket, key, body: 'new' });
   await old.ok('PUT', { bucket, key: 'grown', body: 'longer' });
   await old.ok('DELETE', { bucket, key: 'deleted' });
@@ -141,6 +142,22 @@ describe('s3d admin migrate', () => {
     expect(await migrate('start', 'old')).toContain('nothing is copied');
     await expect(migrate('verify')).rejects.toThrow('is not compared');
     expect(await move('-continue')).toContain('deleted here can return');
+  });
+
+  it('refuses to replicate to the source before the finish, also under a second name', async () => {
+    const bucket = 'back';
+    const { migrate } = await makeBucket(bucket);
+    await old.ok('PUT', { bucket, query: { versioning: '' }, body: withVersions });
+    await target.addRemote(source.url, 'alias');
+    await migrate('start', 'old');
+    const replicate = async (remote: string) => {
+      const body = `<ReplicationConfiguration><Role>arn:s3d:remote:::${remote}</Role><Rule><Status>Enabled</Status><Destination><Bucket>arn:aws:s3:::back</Bucket></Destination></Rule></ReplicationConfiguration>`;
+      return (await target.read((client) => client.send('PUT', { bucket, query: { replication: '' }, body })))
+        .status;
+    };
+    expect([await replicate('old'), await replicate('alias')]).toEqual([409, 409]);
+    for (const verb of ['verify', 'finish']) await migrate(verb);
+    expect(await replicate('alias')).toBe(200);
   });
 
   it('refuses wrong names', async () => {
