@@ -16,6 +16,10 @@ interface StartOptions extends MigrationPorts {
 
 const finishedNote =
   'its migration is finished, so nothing is copied; empty the bucket, or start with -continue';
+// No listing reveals such keys, so the note can't name them.
+const hiddenKeysNote =
+  "keys: MinIO doesn't list a/b while a has a version, so such keys are neither copied nor verified. " +
+  'If you have any, read each of them here before you verify';
 const continuedNote =
   'continued: objects and versions that were deleted here can return from the source. The bucket keeps its own settings';
 
@@ -43,6 +47,7 @@ export async function startBucket(bucket: string, options: StartOptions): Promis
     };
     const taken = await control.check(request);
     const allNotes = [...(taken.isContinued ? [continuedNote] : []), ...notes];
+    if (source.product === 'minio') allNotes.push(hiddenKeysNote);
     if (!isDryRun) await control.start({ ...request, notes: allNotes });
     const carried = [...settings.keys()].filter((name) =>
       name === 'lifecycle' ? taken.lifecycle !== undefined : taken.settings.has(name),

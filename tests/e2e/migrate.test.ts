@@ -160,6 +160,17 @@ describe('s3d admin migrate', () => {
     expect(await replicate('alias')).toBe(200);
   });
 
+  it('says that MinIO may hide keys, and copies those that are read', async () => {
+    const { migrate, status } = await makeBucket('hiding');
+    for (const key of ['kept/read', 'kept/unread']) await old.ok('PUT', { bucket: 'hiding', key, body: 'x' });
+    for (const args of [['start', 'old', '-dry-run'], ['start', 'old', '-wait'], ['report']])
+      expect(await migrate(...args)).toContain("MinIO doesn't list a/b");
+    expect(await status('kept/read')).toBe(200);
+    await expect(migrate('verify')).rejects.toThrow('has now been copied');
+    for (const verb of ['verify', 'finish']) await migrate(verb);
+    expect([await status('kept/read'), await status('kept/unread')]).toEqual([200, 404]);
+  });
+
   it('refuses wrong names', async () => {
     await expect(target.admin('migrate', 'start', 'other')).rejects.toThrow("no remote 'other'");
     await expect(target.admin('migrate', 'start', 'old', '-bucket', 'absent')).rejects.toThrow(
