@@ -1,11 +1,11 @@
 import { hash } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
+import { canonicalPath, canonicalQuery } from '../../auth/canonical.ts';
 import { sha256Hex } from '../../auth/signature.ts';
 import { sleep } from '../../base/time/clock.ts';
 import { given } from '../../base/given.ts';
 import { readWhole } from '../../base/bytes/read_whole.ts';
 import { S3Error } from '../errors.ts';
-import { encodeForListing } from '../http/percent.ts';
 import { readXml, type XmlElement } from '../xml/read.ts';
 import { RequestError } from './errors.ts';
 import { httpSender, type HttpAnswer, type HttpSender } from '../../base/http/http_sender.ts';
@@ -184,11 +184,13 @@ export class BucketClient {
   }
 
   #sign(call: BucketCall, url: URL): { path: string; headers: Record<string, string> } {
-    const path = `/${encodeURIComponent(this.bucket)}${call.key === undefined ? '' : `/${encodeForListing(call.key)}`}`;
+    const path = `/${encodeURIComponent(this.bucket)}${call.key === undefined ? '' : `/${encodeURIComponent(call.key)}`}`;
     const query = Object.entries(call.query ?? {})
       .flatMap(([name, value]) => (value === undefined ? [] : [`${name}=${encodeURIComponent(value)}`]))
       .join('&');
-    const target = query === '' ? path : `${path}?${query}`;
+    // Garage checks the signature against the spelling that it receives, so we send the one that is signed.
+    const target =
+      canonicalPath(path, 's3') + (query === '' ? '' : `?${canonicalQuery(query, { omitSignature: false })}`);
     const { body } = call;
     const sha256 = body === undefined || body instanceof Uint8Array ? sha256Hex(body ?? '') : undefined;
     const headers = { ...call.headers, host: url.host, ...given({ 'x-amz-content-sha256': sha256 }) };
