@@ -57,4 +57,22 @@ export const access = {
     }),
     answer: explanation,
   },
+  'POST /access/check': {
+    id: 'checkMovedPolicies',
+    summary: 'Looks at up to 100 buckets for policies from MinIO that mc has edited wrongly.',
+    grants: ['s3:ListAllMyBuckets', 's3:GetBucketPolicy'],
+    body: z.strictObject({
+      mend: z.boolean().default(false).describe('Removes the statements. Needs s3:PutBucketPolicy.'),
+      marker: text
+        .regex(/^[\w.-]{1,255}$/, 'expected the name of a bucket')
+        .optional()
+        .describe('next_marker of the previous page.'),
+    }),
+    answer: named('MovedPolicyPage', {
+      buckets: z.array(
+        named('MovedPolicy', { bucket: text, statements: z.array(text).describe('Each as JSON.') }),
+      ),
+      next_marker: text.nullable(),
+    }),
+  },
 } satisfies Routes;

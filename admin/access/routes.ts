@@ -4,7 +4,10 @@ import { PolicyError } from '../../auth/errors.ts';
 import { describeAnswer, principalArn, type Explanation } from '../../auth/policy/access.ts';
 import { s3Arn, splitS3Arn } from '../../auth/policy/own_rights.ts';
 import { actionMistake, isIdentityKey } from '../../auth/policy/vocabulary.ts';
+import { mapConcurrently } from '../../base/async/concurrently.ts';
+import { given } from '../../base/given.ts';
 import type { DirectoryView } from '../../iam/store/directory.ts';
+import { requireGrants } from '../http/key_rights.ts';
 import type { AnswerOf } from '../http/route.ts';
 import { Router } from '../http/router.ts';
 import { invalidParameter } from '../http/validation.ts';
@@ -13,9 +16,28 @@ import { accessExplainer } from '../../s3/access/explain.ts';
 import { access as api } from './api.ts';
 import { findCaller } from './callers.ts';
 import { withDraft } from './draft.ts';
+import { checkMovedPolicy } from './moved_policies.ts';
+
+const bucketsAtOnce = 8;
 
 export function accessRoutes({ access, directory, backend, region }: AdminOptions): Hono<AdminEnv> {
   const router = new Router(api);
+  router.serve('POST /access/check', async ({ body: { mend, marker } }, c) => {
+    if (mend) requireGrants(c, ['s3:PutBucketPolicy']);
+    const page = await backend.listBuckets({
+      owner: c.var.owner,
+      ofAllOwners: true,
+      maxBuckets: 100,
+      ...given({ startAfter: marker }),
+    });
+    const checked = await mapConcurrently(page.buckets, bucketsAtOnce, async ({ name: bucket }) => ({
+      bucket,
+      statements: await checkMovedPolicy(backend, { bucket, mend }),
+    }));
+    const buckets = checked.filter(({ statements }) => statements.length > 0);
+    c.set('subject', { mend, buckets: buckets.map(({ bucket }) => bucket) });
+    return { buckets, next_marker: page.next ?? null };
+  });
   if (access === undefined || directory === undefined) return router;
   const { configured, clock } = access;
   const explain = accessExplainer({ backend, region, clock });

@@ -64,6 +64,7 @@ const requests: Readonly<Record<string, { readonly query?: string; readonly json
   'POST /users/import': { json: { version: 1, users: [] } },
   'POST /users/import/minio': { json: { zip: Buffer.from(exportZip({})).toString('base64') } },
   'POST /access/explain': { json: { caller: 'ann', action: 's3:GetObject', resource: 'mine/k' } },
+  'POST /access/check': { json: {} },
   'POST /apply': { json: { declaration: { users: { ann: {} } } } },
   'POST /users/{name}/admin': { json: { admin: true } },
   'POST /users/{name}/policy': { json: { policy: grants } },

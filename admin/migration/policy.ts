@@ -1,7 +1,8 @@
-/** Translates the bucket policy of another store. The result never allows more than the original did. */
+/** Translates the bucket policy of another store. The result opens nothing that the original kept closed. */
 import { z } from 'zod';
-import { translatePolicy } from '../../iam/minio/policy.ts';
+import type { StatementJson } from '../../auth/policy/anonymous_only.ts';
 import { S3Error } from '../../s3/errors.ts';
+import { fromMinio, isEverybody, joined } from './policy_of_minio.ts';
 import type { Product } from './source_bucket.ts';
 
 const statement = z.looseObject({
@@ -30,7 +31,8 @@ interface Origin {
  */
 export function carriedPolicy(text: string, origin: Origin): string | undefined {
   const { Statement: theirs, ...rest } = parsePolicy(text);
-  if (origin.product === 'minio') return documentOf({ Version: '2012-10-17' }, fromMinio(theirs, origin));
+  if (origin.product === 'minio')
+    return documentOf({ Version: '2012-10-17' }, joined(fromMinio(theirs, origin).flat()));
   const ours = theirs.filter((one, i) => {
     const reason = whyForeign(one, origin.product);
     if (reason === undefined) return true;
@@ -52,12 +54,8 @@ function parsePolicy(text: string): z.output<typeof policy> {
   }
 }
 
-function documentOf(head: object, statements: readonly Statement[]): string | undefined {
+function documentOf(head: object, statements: readonly StatementJson[]): string | undefined {
   return statements.length === 0 ? undefined : JSON.stringify({ ...head, Statement: statements });
-}
-
-function isEverybody(principal: unknown): boolean {
-  return [z.object({ AWS: z.unknown() }).safeParse(principal).data?.AWS ?? principal].flat().includes('*');
 }
 
 function whyForeign(one: Statement, product: Product): string | undefined {
@@ -67,31 +65,4 @@ function whyForeign(one: Statement, product: Product): string | undefined {
   if (product === 'seaweedfs' && one.Effect === 'Allow' && hasWildcard)
     return 'has a wildcard for actions, which allows more here';
   return undefined;
-}
-
-/** MinIO applies a bucket policy only to anonymous callers, so each statement gets that as a condition. */
-function fromMinio(theirs: readonly Statement[], { bucket, note }: Origin): Statement[] {
-  const effective = theirs.flatMap(({ Principal, ...rest }) =>
-    // MinIO reads a principal as a pattern, so a Deny is kept if it may match.
-    isEverybody(Principal) || (rest.Effect === 'Deny' && /"\*+"/.test(JSON.stringify([Principal])))
-      ? [rest]
-      : [],
-  );
-  if (effective.length < theirs.length)
-    note('statements for named users are left out; MinIO ignores them too');
-  const { document, notes } = translatePolicy(
-    { Statement: effective },
-    { hasOwnUsers: true, problemOf: () => undefined },
-  );
-  for (const text of notes) note(text);
-  const whole = [`arn:aws:s3:::${bucket}`, `arn:aws:s3:::${bucket}/*`];
-  return (document === undefined ? [] : parsePolicy(document).Statement).map((one) => ({
-    ...one,
-    Principal: '*',
-    Resource: [one.Resource].flat().includes('*') ? whole : one.Resource,
-    Condition: {
-      ...one.Condition,
-      StringEquals: { ...one.Condition?.['StringEquals'], 'aws:PrincipalType': 'Anonymous' },
-    },
-  }));
 }

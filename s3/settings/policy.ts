@@ -1,4 +1,5 @@
 import { PolicyError } from '../../auth/errors.ts';
+import { findMisedited, shownPolicy } from '../../auth/policy/anonymous_only.ts';
 import { isPublicPolicy } from '../../auth/policy/public_policy.ts';
 import { isPublicAcl } from '../access/acl.ts';
 import { hasAcls, isBlocked, shownBucketAcl } from '../access/bucket_access.ts';
@@ -27,7 +28,7 @@ const getBucketPolicy: SettingOperation = {
     const { settings } = await backend.headBucket(bucketRequest(call, getBucketPolicy.action));
     const body = settings.get(setting);
     if (body === undefined) throw new S3Error('NoSuchBucketPolicy', '', { BucketName: call.bucket });
-    return { status: 200, headers: { 'content-type': 'application/json' }, body };
+    return { status: 200, headers: { 'content-type': 'application/json' }, body: shownPolicy(body) };
   },
 };
 
@@ -41,6 +42,7 @@ const putBucketPolicy = putSetting({
   read: (body, call) => {
     const text = decodePolicyText(body);
     const isPublic = isPublicPolicy(compile(call, text));
+    refuseMisedited(text);
     return (bucket) => {
       if (isPublic && isBlocked(bucket, 'BlockPublicPolicy')) throw new S3Error('AccessDenied');
       return text;
@@ -90,6 +92,15 @@ export const getBucketPolicyStatus: Operation = {
     return xmlReply(root('PolicyStatus', element('IsPublic', byPolicy || byAcl)));
   },
 };
+
+function refuseMisedited(text: string): void {
+  if (findMisedited(text).misedited.length === 0) return;
+  throw new S3Error(
+    'MalformedPolicy',
+    "mc anonymous set can't edit a statement with a condition on aws:PrincipalType, and may leave the bucket open. " +
+      'Edit the policy as JSON, without an empty Sid in these statements',
+  );
+}
 
 function decodePolicyText(body: Uint8Array): string {
   try {

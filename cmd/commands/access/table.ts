@@ -22,4 +22,15 @@ export const accessCommands: readonly Command[] = [
     shared: accessFlags,
     load: () => import('./explain.ts').then(({ explain }) => explain),
   },
+  {
+    name: 'admin access check',
+    summary: 'find bucket policies from MinIO that mc has left more open than it was told to',
+    details:
+      'It concerns buckets that a release before 0.10 has moved. The exit code is 1 if such a policy remains.',
+    flags: {
+      mend: { help: 'remove the statements that it lists, which ends the public access that they give' },
+    },
+    shared: accessFlags,
+    load: () => import('./check.ts').then(({ check }) => check),
+  },
 ];

@@ -281,6 +281,7 @@ describe('the OpenAPI document', () => {
     for (const action of ['disable', 'enable']) await ok(`POST /users/eve/${action}`);
     await ok('POST /account/policies/check', { json: { kind: 'identity', document: '{}' } });
     await ok('POST /users/eve/admin', { json: { admin: false } });
+    await ok('POST /access/check', { json: { mend: true } });
     await ok('POST /access/explain', { json: { caller: 'eve', action: 's3:GetObject', resource: 'b/k' } });
     const key = String((await ok('POST /users/eve/keys')).json['access_key_id']);
     await ok(`POST /keys/${key}/terms`, { json: { description: 'a job', expires: null } });
