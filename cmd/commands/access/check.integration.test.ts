@@ -6,8 +6,10 @@ import { serveAdmin } from '../../../admin/server.ts';
 import { editedByMc, movedByEarlierRelease } from '../../../auth/policy/testing/moved_policies.ts';
 import { freePortBlock } from '../../../base/testing/free_ports.ts';
 import { memoryDirectory } from '../../../iam/testing/memory_directory.ts';
-import { alice, bob, openHarness, region } from '../../../s3/testing/harness.ts';
+import { alice, bob, openHarness } from '../../../s3/testing/harness.ts';
 import { runInProcess } from '../testing/run_in_process.ts';
+
+const region = 'us-east-1';
 
 it('finds and closes a bucket that mc has opened, also in another account and on a later page', async () => {
   const { backend, ...s3 } = await openHarness();
