@@ -159,7 +159,9 @@ function readExpiration(expiration: XmlElement | undefined): Expiration | undefi
 function readNoncurrent(expiration: XmlElement | undefined): NoncurrentExpiration | undefined {
   if (expiration === undefined) return undefined;
   const action = 'NoncurrentVersionExpiration action';
-  const days = positive(expiration.requiredText('NoncurrentDays'), `'NoncurrentDays' for ${action}`);
+  const text = expiration.text('NoncurrentDays');
+  if (text === undefined) throw malformedXml('NoncurrentVersionExpiration needs NoncurrentDays');
+  const days = positive(text, `'NoncurrentDays' for ${action}`);
   return { days, ...readNewer(expiration, action) };
 }
 

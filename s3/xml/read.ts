@@ -195,6 +195,20 @@ export class XmlElement {
     return Object.keys(this.#children()).filter((name) => name !== '#text');
   }
 
+  /** Returns what is inside the element as XML, without the children of these names. */
+  contentXml(...without: readonly string[]): string {
+    if (typeof this.#node === 'string') return this.#node;
+    return Object.entries(this.#node)
+      .filter(([name]) => !without.includes(name))
+      .flatMap(([name, children]) =>
+        [children].flat().map((child) => {
+          const content = new XmlElement(child).contentXml();
+          return name === '#text' ? content : `<${name}>${content}</${name}>`;
+        }),
+      )
+      .join('');
+  }
+
   #child(name: string): XmlNode | readonly XmlNode[] | undefined {
     const children = this.#children();
     return Object.hasOwn(children, name) ? children[name] : undefined;
