@@ -2,6 +2,8 @@
 import { z } from 'zod';
 import type { StatementJson } from '../../auth/policy/anonymous_only.ts';
 import { S3Error } from '../../s3/errors.ts';
+import { acceptedParts } from '../../s3/settings/parts.ts';
+import type { MigrationSource } from '../../s3/settings/setting.ts';
 import { fromMinio, isEverybody, joined } from './policy_of_minio.ts';
 import type { Product } from './source_bucket.ts';
 
@@ -14,48 +16,70 @@ const statement = z.looseObject({
 type Statement = z.output<typeof statement>;
 const policy = z.looseObject({ Statement: z.preprocess((json) => [json].flat(), z.array(statement)) });
 
+/** Statements are compared in pairs, so larger documents are not read. Stores accept 20 KiB. */
+const maxSourceLength = 64 * 1024;
+
 /** Condition keys and variables whose values are identities or networks of the other store. */
 const foreignKey =
   /(?:"|\$\{)(?:aws:(?:principal(?!type)|user(?:id|name)|source(?!ip)|vpc|resource(?:account|org))|s3:(?:resourceaccount|dataaccesspoint)|jwt:|ldap:)/i;
 
-interface Origin {
+interface Origin extends Pick<MigrationSource, 'note' | 'problemOf'> {
   readonly product: Product;
   readonly bucket: string;
-  /** Called for each difference. */
-  readonly note: (text: string) => void;
 }
 
 /**
  * Returns the policy for the bucket here, or undefined if no statement remains.
  * @throws S3Error MalformedPolicy if a `Deny` can be neither kept nor left out
  */
-export function carriedPolicy(text: string, origin: Origin): string | undefined {
-  const { Statement: theirs, ...rest } = parsePolicy(text);
-  if (origin.product === 'minio')
-    return documentOf({ Version: '2012-10-17' }, joined(fromMinio(theirs, origin).flat()));
-  const ours = theirs.filter((one, i) => {
-    const reason = whyForeign(one, origin.product);
-    if (reason === undefined) return true;
+export async function carriedPolicy(text: string, origin: Origin): Promise<string | undefined> {
+  const { Statement: theirs, ...head } = parsePolicy(text);
+  const isMinio = origin.product === 'minio';
+  const parts = (isMinio ? fromMinio(theirs, origin) : withoutForeign(theirs, origin))
+    .map((statements, at) => ({ name: `statement ${at + 1}`, statements }))
+    .filter(({ statements }) => statements.length > 0);
+  const documentOf = (some: Readonly<typeof parts>): string => {
+    const Statement = parts.filter((part) => some.includes(part)).flatMap(({ statements }) => statements);
+    return JSON.stringify(
+      isMinio ? { Version: '2012-10-17', Statement: joined(Statement) } : { ...head, Statement },
+    );
+  };
+  const denies = parts.filter(({ statements }) => statements[0]?.Effect === 'Deny');
+  for (const deny of denies) {
+    const problem = await origin.problemOf(documentOf([deny]));
+    if (problem !== undefined)
+      throw new S3Error('MalformedPolicy', `${deny.name} denies, and is refused: ${problem}`);
+  }
+  const allows = parts.filter((part) => !denies.includes(part));
+  const kept = [
+    ...denies,
+    ...(await acceptedParts(allows, (some) => documentOf([...denies, ...some]), origin)),
+  ];
+  if (kept.length === 0) return undefined;
+  return !isMinio && kept.length === theirs.length ? text : documentOf(kept);
+}
+
+/** Returns a list for each statement, which is empty if it is left out. */
+function withoutForeign(theirs: readonly Statement[], { product, note }: Origin): StatementJson[][] {
+  return theirs.map((one, i) => {
+    const reason = whyForeign(one, product);
+    if (reason === undefined) return [one];
     // Without it, users would gain rights. With it, it would bind nobody or everybody.
     if (one.Effect === 'Deny')
       throw new S3Error('MalformedPolicy', `statement ${i + 1} denies, and ${reason}`);
-    origin.note(`statement ${i + 1} is left out, because it ${reason}`);
-    return false;
+    note(`statement ${i + 1} is left out, because it ${reason}`);
+    return [];
   });
-  return ours.length === theirs.length ? text : documentOf(rest, ours);
 }
 
 function parsePolicy(text: string): z.output<typeof policy> {
+  if (text.length > maxSourceLength) throw new S3Error('MalformedPolicy', 'the document is too large');
   try {
     return policy.parse(JSON.parse(text));
   } catch (error) {
     if (!(error instanceof SyntaxError || error instanceof z.ZodError)) throw error;
     throw new S3Error('MalformedPolicy', 'the document is not a policy');
   }
-}
-
-function documentOf(head: object, statements: readonly StatementJson[]): string | undefined {
-  return statements.length === 0 ? undefined : JSON.stringify({ ...head, Statement: statements });
 }
 
 function whyForeign(one: Statement, product: Product): string | undefined {

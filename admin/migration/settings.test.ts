@@ -95,7 +95,10 @@ describe('carrySettings', () => {
       `<Rule><Status>Enabled</Status><Filter><Prefix>a b </Prefix></Filter>${actions}<Transition><Days>1</Days><StorageClass>WARM</StorageClass></Transition></Rule>`;
     const lifecycle = `<LifecycleConfiguration>${rule('')}${rule('<Expiration><Days>9</Days></Expiration>')}</LifecycleConfiguration>`;
     const { settings, notes } = await (await open({ lifecycle })).carry();
-    expect(notes).toEqual([expect.stringContaining('transitions')]);
+    expect(notes).toEqual([
+      expect.stringContaining('transitions of rule 1'),
+      expect.stringContaining('transitions of rule 2'),
+    ]);
     expect(settings.get('lifecycle')).not.toContain('WARM');
     expect(JSON.parse(settings.get('lifecycle')!)).toMatchObject([
       { filter: { prefix: 'a b ' }, expiration: { days: 9 } },
@@ -103,6 +106,107 @@ describe('carrySettings', () => {
   });
 
   const deny = { ...publicRead, Effect: 'Deny' };
+  const xml = (name: string, ...content: string[]): string => `<${name}>${content.join('')}</${name}>`;
+
+  it('carries or names each lifecycle rule, and never keeps a rule without one of its conditions', async () => {
+    const rule = (id: string, { filter = '', more = '' } = {}): string =>
+      xml(
+        'Rule',
+        xml('ID', id),
+        xml('Status', 'Enabled'),
+        xml('Filter', filter),
+        xml('Expiration', xml('Days', '3'), more),
+      );
+    const lifecycle = xml(
+      'LifecycleConfiguration',
+      rule('all', { more: xml('ExpiredObjectAllVersions', 'true') }),
+      rule('plain', { filter: xml('Prefix', ' a&amp;<![CDATA[<]]>') }),
+      rule('suffix', { filter: xml('Suffix', '.tmp') }),
+      rule('text', { filter: 'tmp/' }),
+      rule('mixed', { filter: 'tmp/<Prefix/>' }),
+      rule('plain'),
+      xml('ExpiryUpdatedAt', '2026-01-01T00:00:00Z'),
+    );
+    const { settings, notes } = await (await open({ lifecycle })).carry();
+    expect(notes.map((note) => /rule (\d)/.exec(note)?.[1])).toEqual(['1', '3', '4', '5', '6']);
+    expect(notes[0]).toBe("lifecycle: rule 1 ('all') is left out (s3d has no ExpiredObjectAllVersions)");
+    expect(JSON.parse(settings.get('lifecycle')!)).toMatchObject([{ filter: { prefix: ' a&<' } }]);
+  });
+
+  it('leaves out a CORS rule that would show more in the place of a refused one', async () => {
+    const rule = (origin: string, more = ''): string =>
+      xml('CORSRule', xml('AllowedOrigin', origin), xml('AllowedMethod', 'GET'), more);
+    const exposing = xml('ExposeHeader', 'x-amz-meta-a');
+    const cors = xml(
+      'CORSConfiguration',
+      rule('a', xml('AllowedMethod', 'PATCH')),
+      rule('a', exposing),
+      rule('a'),
+      rule('b', exposing),
+    );
+    const { settings, notes } = await (await open({ cors })).carry();
+    expect(notes).toEqual([
+      expect.stringMatching(/rule 1 .*PATCH/),
+      expect.stringMatching(/rule 2 .*rule 1/),
+    ]);
+    expect(JSON.parse(settings.get('cors')!)).toMatchObject([
+      { allowedOrigins: ['a'] },
+      { allowedOrigins: ['b'] },
+    ]);
+  });
+
+  it('treats tags, redirects and notifications one by one', async () => {
+    const tags = Array.from({ length: 51 }, (_, i) => xml('Tag', xml('Key', `k${i}`), xml('Value')));
+    const redirects = ['Odd', 'ReplaceKeyWith'].map((name) =>
+      xml('RoutingRule', xml('Redirect', xml(name, 'moved'))),
+    );
+    const { carry } = await open({
+      tagging: xml('Tagging', xml('TagSet', ...tags)),
+      website: xml(
+        'WebsiteConfiguration',
+        xml('IndexDocument', xml('Suffix', 'i.html')),
+        xml('RoutingRules', ...redirects),
+      ),
+      notification: xml(
+        'NotificationConfiguration',
+        ...['a', 'b'].map((id) => xml('QueueConfiguration', xml('Id', id))),
+      ),
+    });
+    const { settings, notes } = await carry();
+    expect(notes.join('\n')).toMatch(/^website: rule 1 .*\ntagging: tag 51 .*\n.*'a'.*\n.*'b'.*$/);
+    expect(JSON.parse(settings.get('tagging')!)).toHaveLength(50);
+    expect(settings.get('website')).toMatch(/i\.html.*moved/);
+  });
+
+  it.each(['MinIO', 'AmazonS3'])('leaves out only the Allow that it refuses, from %s', async (server) => {
+    const odd = { ...publicRead, Condition: { IpAddress: { 'aws:SourceIp': 'nowhere' } } };
+    const policy = policyOf(odd, publicRead, { ...publicRead, Odd: 1 }, deny);
+    const { settings, notes, obstacles } = await (await open({ policy }, { server })).carry();
+    expect(obstacles).toEqual([]);
+    expect(
+      notes
+        .join()
+        .match(/\d(?= is left out)/g)
+        ?.sort(),
+    ).toEqual(['1', '3']);
+    expect(JSON.parse(settings.get('policy')!)).toMatchObject({
+      Statement: [{ Effect: 'Allow' }, { Effect: 'Deny' }],
+    });
+    const denying = await open({ policy: policyOf(publicRead, { ...odd, Effect: 'Deny' }) }, { server });
+    expect((await denying.carry()).obstacles).toEqual([expect.stringContaining('statement 2 denies')]);
+  });
+
+  it("names the settings that s3d lacks or can't read", async () => {
+    const answers = {
+      inventory: xml('ListInventoryConfigurationsResult', xml('InventoryConfiguration', xml('Id', 'a'))),
+      accelerate: xml('AccelerateConfiguration', xml('Status', 'Enabled')),
+      metrics: 403,
+      analytics: 400,
+    };
+    const { notes } = await (await open(answers, { server: 's3d' })).carry();
+    expect(notes.map((note) => note.split(':')[0])).toEqual(['quota', 'accelerate', 'inventory', 'metrics']);
+  });
+
   it.each([
     ['policy', 403],
     ['policy', 'no JSON'],

@@ -6,6 +6,7 @@ import { RemoteError } from '../../backend/remotes/remote.ts';
 import { writerOf } from '../../s3/access/ownership.ts';
 import { S3Error } from '../../s3/errors.ts';
 import type { Call } from '../../s3/exchange.ts';
+import { configurationLists } from '../../s3/operations/buckets/unsupported_settings.ts';
 import type { MigrationSource } from '../../s3/settings/setting.ts';
 import { settingsInOrder } from '../../s3/settings/table.ts';
 import { rehearsal } from '../apply/rehearsal.ts';
@@ -50,6 +51,7 @@ export async function carrySettings(
   const attempt = async (
     { setting, protects }: { readonly setting: BucketSetting; readonly protects: boolean },
     read: (from: MigrationSource) => Promise<string | undefined>,
+    problemOf: MigrationSource['problemOf'] = () => Promise.resolve(undefined),
   ): Promise<void> => {
     const note = (text: string): void => void notes.push(`${setting}: ${text}`);
     if (without.includes(setting)) {
@@ -59,8 +61,9 @@ export async function carrySettings(
     try {
       const text = await read({
         note,
+        problemOf,
         translatePolicy: (policy) =>
-          carriedPolicy(policy, { product: source.product, bucket: source.name, note }),
+          carriedPolicy(policy, { product: source.product, bucket: source.name, note, problemOf }),
         quotaBytes: () => source.quotaBytes(),
       });
       if (text === undefined) return;
@@ -89,15 +92,44 @@ export async function carrySettings(
     const { subresource, put: operation, migration } = declared;
     if ('skipped' in migration) continue;
     const { protects, adapt = (text: string): string => text } = migration;
-    await attempt({ setting, protects }, async (from) => {
+    const put = (body: string): ReturnType<typeof rehearse> =>
+      rehearse(call, { method: 'PUT', bucket: source.name, operation, body, settings });
+    const read = async (from: MigrationSource): Promise<string | undefined> => {
       const theirs = await source.document(subresource);
-      const body = theirs === undefined ? undefined : adapt(theirs, from);
-      if (body === undefined) return undefined;
-      const stored = await rehearse(call, { method: 'PUT', bucket: source.name, operation, body, settings });
-      return stored?.get(setting);
-    });
+      const body = theirs === undefined ? undefined : await adapt(theirs, from);
+      return body === undefined ? undefined : (await put(body))?.get(setting);
+    };
+    await attempt({ setting, protects }, read, (body) => put(body).then(() => undefined, describeProblem));
   }
-  return { settings, notes, obstacles };
+  return { settings, notes: [...notes, ...(await notesOnOthers(source))], obstacles };
+}
+
+/** Returns why a document was refused. An error that isn't about the document is thrown. */
+function describeProblem(error: unknown): string {
+  if (!isRefusal(error) || ('code' in error && error.code === 'AccessDenied')) throw error;
+  // S3's words blame the author of the XML, but the source's document is right in its own dialect.
+  const { message: malformed } = new S3Error('MalformedXML');
+  if (error.message === malformed) return "s3d doesn't support its form";
+  return error.message.replace(`${malformed}: `, '').replace(/^\w+ has no element/, 's3d has no');
+}
+
+/** Names the settings that s3d doesn't have, or can't ask for. */
+async function notesOnOthers(source: SourceBucket): Promise<string[]> {
+  const notes: string[] = [];
+  if (source.product === 's3d')
+    notes.push("quota: can't be read from an s3d; if the bucket has one, set it with s3d admin bucket quota");
+  for (const name of ['accelerate', ...configurationLists.map(({ subresource }) => subresource)]) {
+    try {
+      if (/<Id>|<Status>Enabled</.test((await source.document(name)) ?? ''))
+        notes.push(`${name}: not carried over, because s3d has no such setting`);
+    } catch (error) {
+      if (!(error instanceof RemoteError)) throw error;
+      // Some stores answer 400 to what they don't know. No failure here is worth stopping the move.
+      if (error.status !== 400)
+        notes.push(`${name}: could not be read, and is not carried over (${error.code})`);
+    }
+  }
+  return notes;
 }
 
 /** Runs an operation on a bucket in memory, and returns that bucket's settings. */

@@ -6,7 +6,7 @@ import {
 } from '../../backend/remotes/remote.ts';
 
 /** Stores whose settings mean something else than in AWS. */
-export type Product = 'minio' | 'seaweedfs' | 'other';
+export type Product = 'minio' | 'seaweedfs' | 's3d' | 'other';
 
 /** Reads the settings of a bucket in another store. All methods throw `RemoteError`. */
 export class SourceBucket {
@@ -65,5 +65,6 @@ async function productOf(bucket: RemoteBucket): Promise<Product> {
   });
   const { server = '' } = headers;
   if (server.startsWith('MinIO') || 'x-minio-error-code' in headers) return 'minio';
+  if (server === 's3d') return server;
   return server.startsWith('SeaweedFS') ? 'seaweedfs' : 'other';
 }

@@ -1,6 +1,7 @@
 /** Decisions about `apply` and migration that several settings share. */
 import { isTable, type Table } from '../../base/text/declaration_problems.ts';
 import { readXml } from '../xml/read.ts';
+import { partsOf } from './parts.ts';
 import type { Migrated } from './setting.ts';
 
 /** Numbers the rules that have no ID. S3 would give them random ones, so that each run would find a difference. */
@@ -25,8 +26,13 @@ export function onlyReported(root: string): Migrated {
   return {
     protects: false,
     adapt(text, { note }) {
-      if (readXml(Buffer.from(text), root).names.length > 0)
-        note('not carried over, because it names destinations of the source; set it again here');
+      const theirs = readXml(Buffer.from(text), root);
+      const outcome = 'not carried over, because it names destinations of the source; set it again here';
+      const rules = theirs.names
+        .filter((name) => name === 'Rule' || name.endsWith('Configuration'))
+        .flatMap((name) => partsOf(theirs, name));
+      for (const { name } of rules) note(`${name} is ${outcome}`);
+      if (rules.length === 0 && theirs.names.length > 0) note(outcome);
       return undefined;
     },
   };

@@ -1,10 +1,11 @@
-import type { Table } from '../../base/text/declaration_problems.ts';
 import { readLifecycleConfiguration } from '../lifecycle/read_configuration.ts';
 import { lifecycleConfigurationXml } from '../lifecycle/write_configuration.ts';
-import { fromXml, toXml } from '../xml/aws_json.ts';
 import { tags, type Elements } from '../xml/documents.ts';
+import { readXml } from '../xml/read.ts';
+import { parent } from '../xml/write.ts';
 import { withIds } from './decisions.ts';
 import { documentSetting } from './operations.ts';
+import { acceptedParts, partsOf, xmlOf, type XmlPart } from './parts.ts';
 import type { MigrationSource } from './setting.ts';
 
 const conditions: Elements = {
@@ -52,20 +53,31 @@ export const lifecycle = documentSetting({
     },
   },
   apply: { key: 'lifecycle', prepare: withIds('ID') },
-  migration: { protects: false, adapt: withoutTransitions },
+  migration: { protects: false, adapt: carriedRules },
   export: { leftOut: 'lifecycle rules', inUse: /<Rule>/ },
 });
 
-/** Transitions name the source's tiers and classes. Rules that do nothing else are left out. */
-function withoutTransitions(text: string, { note }: MigrationSource): string | undefined {
-  const { document } = lifecycle;
-  const { Rules: theirs = [] } = fromXml(text, document) as { Rules?: Table[] };
-  if (theirs.every((rule) => (rule['Transitions'] ?? rule['NoncurrentVersionTransitions']) === undefined))
-    return text;
-  note("transitions are not carried over, because they name the source's storage classes");
-  const actions = ['Expiration', 'NoncurrentVersionExpiration', 'AbortIncompleteMultipartUpload'];
-  const Rules = theirs
-    .filter((rule) => actions.some((action) => action in rule))
-    .map(({ Transitions: _current, NoncurrentVersionTransitions: _noncurrent, ...rule }) => rule);
-  return Rules.length === 0 ? undefined : toXml({ Rules }, { document, place: 'lifecycle' });
+const transitions = ['Transition', 'NoncurrentVersionTransition'];
+
+/** Rules act independently, so the others delete no more if one is left out. */
+async function carriedRules(text: string, source: MigrationSource): Promise<string | undefined> {
+  const { root, otherRoot } = lifecycle.document;
+  const theirs = readXml(Buffer.from(text), root, { otherRoot });
+  // MinIO adds the time of the last change. Any other element may restrict the rules, and gets them refused.
+  const rest = theirs.contentXml('Rule', 'ExpiryUpdatedAt');
+  const documentOf = (rules: readonly XmlPart[]): string => parent(root, rest, xmlOf(rules));
+  const rules = partsOf(theirs, 'Rule').flatMap((rule) => withoutTransitions(rule, source) ?? []);
+  const kept = await acceptedParts(rules, documentOf, source);
+  return kept.length === 0 ? undefined : documentOf(kept);
+}
+
+/** Returns undefined if the rule does nothing else. */
+function withoutTransitions(rule: XmlPart, { note }: MigrationSource): XmlPart | undefined {
+  const { name, element } = rule;
+  if (!element.names.some((child) => transitions.includes(child))) return rule;
+  note(`the transitions of ${name} are left out, because they name the source's storage classes`);
+  const doesMore = element.names.some(
+    (child) => !['ID', 'Status', 'Prefix', 'Filter', ...transitions].includes(child),
+  );
+  return doesMore ? { ...rule, xml: parent('Rule', element.contentXml(...transitions)) } : undefined;
 }

@@ -77,14 +77,19 @@ export interface Migrated {
   /** Whether the setting protects data, so that the bucket doesn't move without it. */
   readonly protects: boolean;
   /** Returns the document for this store, or undefined if there is nothing to set. Default: the same document. */
-  readonly adapt?: (text: string, source: MigrationSource) => string | undefined;
+  readonly adapt?: (
+    text: string,
+    source: MigrationSource,
+  ) => string | undefined | Promise<string | undefined>;
 }
 
 /** The bucket in another store from which a setting is migrated. */
 export interface MigrationSource {
   /** Reports what is not carried over as it was. */
   readonly note: (text: string) => void;
+  /** Returns why this store would refuse a document of the setting, or undefined. */
+  readonly problemOf: (document: string) => Promise<string | undefined>;
   /** Returns the policy for the bucket here, or undefined if no statement remains. */
-  readonly translatePolicy: (text: string) => string | undefined;
+  readonly translatePolicy: (text: string) => Promise<string | undefined>;
   readonly quotaBytes: () => Promise<number | undefined>;
 }

@@ -1,6 +1,10 @@
 import { maxBucketTags, readTagging, taggingXml } from '../request/tags.ts';
 import { documentNamed } from '../xml/documents.ts';
+import { readXml } from '../xml/read.ts';
+import { parent } from '../xml/write.ts';
 import { documentSetting } from './operations.ts';
+import { acceptedParts, partsOf, xmlOf, type XmlPart } from './parts.ts';
+import type { MigrationSource } from './setting.ts';
 
 export const tagging = documentSetting({
   name: 'tagging',
@@ -20,6 +24,14 @@ export const tagging = documentSetting({
     prepare: (tags) => ({ TagSet: Object.entries(tags).map(([Key, Value]) => ({ Key, Value })) }),
     show: (text) => Object.fromEntries(JSON.parse(text) as [string, string][]),
   },
-  migration: { protects: false },
+  migration: { protects: false, adapt: carriedTags },
   export: { leftOut: 'bucket tags', inUse: /<Tag>/ },
 });
+
+async function carriedTags(text: string, source: MigrationSource): Promise<string> {
+  const tags = readXml(Buffer.from(text), 'Tagging')
+    .all('TagSet')
+    .flatMap((set) => partsOf(set, 'Tag', 'tag'));
+  const documentOf = (some: readonly XmlPart[]): string => parent('Tagging', parent('TagSet', xmlOf(some)));
+  return documentOf(await acceptedParts(tags, documentOf, source));
+}

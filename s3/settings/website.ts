@@ -1,5 +1,9 @@
 import { readWebsiteConfiguration, websiteXml } from '../website/configuration.ts';
+import { readXml } from '../xml/read.ts';
+import { parent } from '../xml/write.ts';
 import { documentSetting } from './operations.ts';
+import { acceptedParts, partsOf, xmlOf, type XmlPart } from './parts.ts';
+import type { MigrationSource } from './setting.ts';
 
 export const website = documentSetting({
   name: 'website',
@@ -32,6 +36,19 @@ export const website = documentSetting({
     },
   },
   apply: { key: 'website' },
-  migration: { protects: false },
+  migration: { protects: false, adapt: carriedWebsite },
   export: { leftOut: 'website', inUse: /<IndexDocument>|<RedirectAllRequestsTo>/ },
 });
+
+async function carriedWebsite(text: string, source: MigrationSource): Promise<string> {
+  const { root } = website.document;
+  const theirs = readXml(Buffer.from(text), root);
+  const documentOf = (rules: readonly XmlPart[]): string =>
+    parent(
+      root,
+      theirs.contentXml('RoutingRules'),
+      rules.length === 0 ? '' : parent('RoutingRules', xmlOf(rules)),
+    );
+  const rules = theirs.all('RoutingRules').flatMap((list) => partsOf(list, 'RoutingRule'));
+  return documentOf(await acceptedParts(rules, documentOf, source));
+}

@@ -123,3 +123,22 @@ it("refuses mc's edit of statements that must stay limited to anonymous callers"
   expect(await allowed(`${urls.new}/${bucket}`)).toEqual(await allowed(`${urls.old}/${bucket}`));
   expect(await target.admin('migrate', 'report', '-bucket', bucket)).toContain('mc anonymous set');
 });
+
+it('carries a plain lifecycle rule beside those that only MinIO has', async () => {
+  await mc('mb --with-versioning old/rules');
+  for (const flags of [
+    '--expire-days 3 --expire-all-object-versions',
+    '--expire-days 4 --prefix tmp/',
+    '--noncurrent-expire-newer 3',
+  ])
+    await mc(`ilm rule add ${flags} old/rules`);
+  await migrate('rules');
+  const run = (...args: string[]): Promise<string> => target.admin('migrate', ...args, '-bucket', 'rules');
+  expect(await run('report')).toMatch(/rule 1 .*ExpiredObjectAllVersions/);
+  expect(await run('report')).toMatch(/rule 3 .*NoncurrentDays/);
+  await run('verify');
+  await run('finish', '-lifecycle', 'start');
+  expect(JSON.parse(await mc('ilm rule export new/rules'))).toMatchObject({
+    Rules: [{ Expiration: { Days: 4 } }],
+  });
+});
