@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import { endStream } from '../../base/async/owned_stream.ts';
-import type { ForeignVersion, PartWritten, UploadRequest } from '../backend.ts';
+import type { ForeignVersion, IncomingBody, PartWritten, UploadRequest } from '../backend.ts';
+import { askForChecksum, checksumOfEncrypted } from '../content/checksums/answered_checksum.ts';
 import { maxSinglePutBytes } from '../engine/content/ingest.ts';
 import { refuse, type EngineContext } from '../engine/context.ts';
 import { uploadIdText } from '../engine/ids.ts';
@@ -48,7 +49,7 @@ export async function copyVersion(
   }
   if (sizeBytes > (partsCountOf(version) > 0 ? 0 : maxSinglePutBytes))
     return copyParts(transfer, version, foreign);
-  const head = await source.bucket.get(readOf(source, version));
+  const head = await source.bucket.get({ ...readOf(source, version), headers: askForChecksum });
   try {
     const isMd5 = /^[0-9a-f]{32}$/i.test(etag) && (head.headers[encryptionHeader] ?? 'AES256') === 'AES256';
     await putObject(context, {
@@ -56,12 +57,17 @@ export async function copyVersion(
       body: {
         stream: inTurns(transfer, head.body),
         sizeBytes,
-        ...(isMd5 ? { contentMd5: Buffer.from(etag, 'hex') } : {}),
+        ...(checksumOf(head) ?? (isMd5 ? { contentMd5: Buffer.from(etag, 'hex') } : {})),
       },
     });
   } finally {
     await endStream(head.body);
   }
+}
+
+function checksumOf({ headers }: Download): Pick<IncomingBody, 'checksum'> | undefined {
+  const found = checksumOfEncrypted(headers);
+  return found && { checksum: { algorithm: found.algorithm, value: () => found.value } };
 }
 
 /** Lets a large object rest for clients too. */
@@ -96,11 +102,13 @@ async function copyParts(transfer: Transfer, version: SourceVersion, foreign: Fo
     for (let partNumber = 1, offset = 0; offset < sizeBytes; partNumber++, offset += part.sizeBytes) {
       if (partNumber > 1)
         part = await openPart(source, version, { partNumber, offset, isOriginal: part.isOriginal });
+      // Another store may send the checksum of the whole object with a part.
+      const check = part.isOriginal && part.headers['server'] === 's3d' ? checksumOf(part) : undefined;
       written.push(
         await uploadPart(context, {
           ...upload,
           partNumber,
-          body: { stream: inTurns(transfer, part.body), sizeBytes: part.sizeBytes },
+          body: { stream: inTurns(transfer, part.body), sizeBytes: part.sizeBytes, ...check },
         }),
       );
     }
@@ -127,7 +135,7 @@ async function openPart(
   const read = readOf(source, version);
   if (isOriginal) {
     try {
-      const part = await source.bucket.get({ ...read, partNumber });
+      const part = await source.bucket.get({ ...read, partNumber, headers: askForChecksum });
       const range = `bytes ${offset}-${offset + part.sizeBytes - 1}/${version.sizeBytes}`;
       if (part.headers['content-range'] === range && part.partsCount === partsCountOf(version))
         return { ...part, isOriginal };
