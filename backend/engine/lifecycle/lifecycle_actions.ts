@@ -9,6 +9,7 @@ import type { VersionChange } from '../versions/version_change.ts';
 import { noteOvertaken } from '../versions/late_versions.ts';
 import { isLocked } from '../versions/object_lock.ts';
 import { removeOnly, removeVersion, versionBefore } from '../versions/remove_version.ts';
+import { awaitsReplication } from '../versions/replication_queue.ts';
 import { versionKey } from '../rows/row_keys.ts';
 import type { VersionRow } from '../rows/version_row.ts';
 import { headOf, readVersionTarget, type VersionTarget } from '../versions/targets.ts';
@@ -72,6 +73,7 @@ export function changeFor(due: DueVersion): Change<boolean> {
     if (round > 0 && !(await allExist(context, newer))) return nothing;
     const hides = due.action === 'hide' && versioningOf(target.bucket.row) !== 'Never';
     if (!hides && isLocked(context, version.row)) return nothing;
+    if (await awaitsReplication(context, target, version.row)) return nothing;
     const change = await changeOf(context, target, { due, version });
     const atMs = hides
       ? change.row.mtimeMs

@@ -29,6 +29,23 @@ export function isWaiting(copy: Copy | undefined): boolean {
   return copy !== undefined && copy.status !== 'COMPLETED';
 }
 
+/** Returns whether the version is queued, or a running walk over the bucket may still queue it. */
+export async function awaitsReplication(
+  { state }: EngineContext,
+  { bucket, key }: Target,
+  row: VersionRow,
+): Promise<boolean> {
+  for (const route of routesOf(bucket.row)) {
+    const [copy, rule] = [copyOn(route, row), ruleFor(rulesOf(bucket.row, route), { key, row })];
+    if (isWaiting(copy)) return true;
+    const isExisting = rule?.existingObjects === true && row.replication !== 'REPLICA';
+    if (rule === undefined || (copy === undefined && !isExisting)) continue;
+    const walk = copy === undefined ? backfillRow(route) : recheckRow(route);
+    if (await state.exists('state', walk.key)) return true;
+  }
+  return false;
+}
+
 /** Returns the row with another state of one copy, and the status that follows. No `status` forgets the copy. */
 export function withCopy(
   row: VersionRow,
