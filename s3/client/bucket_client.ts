@@ -187,10 +187,10 @@ export class BucketClient {
     const path = `/${encodeURIComponent(this.bucket)}${call.key === undefined ? '' : `/${encodeURIComponent(call.key)}`}`;
     const query = Object.entries(call.query ?? {})
       .flatMap(([name, value]) => (value === undefined ? [] : [`${name}=${encodeURIComponent(value)}`]))
+      .map((parameter) => canonicalQuery(parameter, { omitSignature: false }))
       .join('&');
     // Garage checks the signature against the spelling that it receives, so we send the one that is signed.
-    const target =
-      canonicalPath(path, 's3') + (query === '' ? '' : `?${canonicalQuery(query, { omitSignature: false })}`);
+    const target = canonicalPath(path, 's3') + (query === '' ? '' : `?${query}`);
     const { body } = call;
     const sha256 = body === undefined || body instanceof Uint8Array ? sha256Hex(body ?? '') : undefined;
     const headers = { ...call.headers, host: url.host, ...given({ 'x-amz-content-sha256': sha256 }) };
