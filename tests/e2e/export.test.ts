@@ -220,7 +220,7 @@ it('resumes an export after kill -9, after wrong content and after a broken conn
   expect((await proxy.s3d('export', 'served', file)).stderr).toContain(
     'belongs to an export of bucket source',
   );
-  expect((await proxy.s3d('export', 'source', file)).stderr).toContain('does not match its ETag');
+  expect((await proxy.s3d('export', 'source', file)).stderr).toContain('does not match its CRC32');
   expect(existsSync(file)).toBe(false);
   expect((await proxy.s3d('export', 'source', file)).stderr).toMatch(
     /resuming after key[^]*done: 23 versions/,
