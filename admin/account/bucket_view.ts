@@ -115,6 +115,7 @@ export class BucketView {
             versioning: versioning === 'Enabled' || versioning === 'Suspended' ? versioning : 'Off',
             object_lock: settings.has('object-lock'),
             ...(settings.has('replication') && { replicated: true }),
+            ...(settings.has('migration') && { migrating: true }),
             public: isPublic,
           }
         : { versioning: null, object_lock: null, public: null }),

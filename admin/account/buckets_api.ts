@@ -29,6 +29,10 @@ const bucket = named('AccountBucket', {
     .array(text)
     .describe('Prefixes below which anybody may read objects. More than these may be public.'),
   replicated: z.boolean().optional().describe('Present if the bucket has replication rules.'),
+  migrating: z
+    .boolean()
+    .optional()
+    .describe('Present while the bucket moves in. Its usage lacks what has not arrived.'),
   serves_directory: z.boolean(),
   usage: named('AccountBucketUsage', {
     bytes: z.int(),
