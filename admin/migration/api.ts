@@ -26,10 +26,14 @@ const migration = named('Migration', {
     .describe('copied: verify it next. verified: it can be finished. different: see the report.'),
   paused: z.boolean(),
   started: time,
-  versions: z
-    .int()
-    .describe('Versions and delete markers that have arrived. The total is not known before the end.'),
+  versions: z.int().describe('Versions and delete markers that have arrived.'),
   bytes: z.int(),
+  total_versions: z.int().nullable().describe('Null, like total_bytes, until the source has been counted.'),
+  total_bytes: z.int().nullable(),
+  seconds_left: z
+    .int()
+    .nullable()
+    .describe('Estimate for the copying of this bucket alone. Buckets take turns. Null if it is not known.'),
   checked: z.int().describe('Versions that the last verification has compared.'),
   problems: z.int().describe('Number of entries in the report.'),
   error: text.nullable().describe('Why it does not advance. It keeps trying.'),

@@ -108,6 +108,9 @@ function describe(status: MigrationStatus): Migration {
   const { bucket, remote, state, versions, bytes, checked, problems, notes } = status;
   return {
     ...{ bucket, remote, state, versions, bytes, checked, problems, notes },
+    total_versions: status.total?.versions ?? null,
+    total_bytes: status.total?.bytes ?? null,
+    seconds_left: status.leftMs === undefined ? null : Math.ceil(status.leftMs / 1000),
     paused: status.isPaused,
     started: new Date(status.startedMs).toISOString(),
     error: status.error ?? null,

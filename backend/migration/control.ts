@@ -15,6 +15,7 @@ import type { GlobalState } from '../state/global_state.ts';
 import { decodeLifecycle } from '../lifecycle/rules.ts';
 import { unchanged } from '../state/state_rows.ts';
 import { comparePage, type ComparedPage } from './cross_check.ts';
+import { progressOf, type Progress } from './progress.ts';
 import { migrationRows, ROWS, settingOf, storeMigration, type MigrationRow, type Problem } from './rows.ts';
 import { isSameBucket } from './source.ts';
 import {
@@ -35,10 +36,13 @@ interface FinishOptions {
   readonly acceptsProblems?: boolean;
 }
 
-export interface MigrationStatus extends Omit<
-  MigrationRow,
-  'id' | 'bucketId' | 'phase' | 'step' | 'cursor' | 'revision'
-> {
+export interface MigrationStatus
+  extends
+    Progress,
+    Omit<
+      MigrationRow,
+      'id' | 'bucketId' | 'phase' | 'step' | 'cursor' | 'revision' | 'listed' | 'ahead' | 'pace'
+    > {
   readonly state: 'copying' | 'copied' | 'verifying' | 'verified' | 'different' | 'finished';
   readonly owner: Owner;
 }
@@ -289,7 +293,14 @@ function storeBucket(bucket: BucketRow, changes: Parameters<typeof changeSetting
 }
 
 function statusOf(row: MigrationRow, { owner }: BucketRow): MigrationStatus {
-  return { ...row, error: row.error, lifecycle: row.lifecycle, owner, state: stateOf(row) };
+  return {
+    ...row,
+    ...progressOf(row),
+    error: row.error,
+    lifecycle: row.lifecycle,
+    owner,
+    state: stateOf(row),
+  };
 }
 
 function stateOf({ phase, step, problems }: MigrationRow): MigrationStatus['state'] {

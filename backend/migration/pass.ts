@@ -10,6 +10,7 @@ import { copyKey, type KeyOutcome } from './copy_key.ts';
 import { abortLeftUploads } from './copy_version.ts';
 import { crossCheckKey } from './cross_check.ts';
 import { dropLink } from './links.ts';
+import { isCounted, nothing, paceAfter, plus } from './progress.ts';
 import {
   migrationRows,
   ROWS,
@@ -25,6 +26,7 @@ const keysAtOnce = 32;
 /** Below the number of rows at which PostgreSQL locks the table. */
 const rowsPerBatch = 200;
 const maxMessageLength = 2000;
+const progressIntervalMs = 2000;
 
 /** The migration was steered, or advanced by another worker, since this pass read it. */
 export class OvertakenError extends Error {
@@ -37,6 +39,7 @@ export class Pass {
   readonly #job: Job;
   readonly #signal: AbortSignal;
   #row: MigrationRow;
+  #savedMs: number;
 
   constructor(
     context: EngineContext,
@@ -45,6 +48,7 @@ export class Pass {
   ) {
     this.#context = context;
     this.#row = row;
+    this.#savedMs = context.monotonicMs();
     this.#job = job;
     this.#signal = signal;
   }
@@ -80,14 +84,51 @@ export class Pass {
     return this.#job.map(items, { lanes: keysAtOnce, signal: this.#signal }, work);
   }
 
+  /** S3 has no call that tells the size of a bucket, so this lists it once more. */
+  async *#count({ source }: Transfer): AsyncGenerator<void> {
+    let cursor = this.#row.listed?.cursor ?? '';
+    for await (const { histories, isLast } of listHistories(source, {
+      keyMarker: cursor,
+      maxKeys: maxPageKeys,
+    })) {
+      const listed = plus(
+        this.#row.listed ?? nothing,
+        histories.flatMap(({ versions }) => versions),
+      );
+      cursor = histories.at(-1)?.key ?? cursor;
+      await this.#save({ listed: isLast ? listed : { ...listed, cursor } });
+      await this.#job.turn(this.#signal);
+      if (histories.length > 0 && !isLast) yield;
+    }
+  }
+
+  /** A page of large objects can take hours, so the progress is also stored before its checkpoint. */
+  async #copyPage(transfer: Transfer, histories: readonly History[]): Promise<KeyOutcome[]> {
+    let ahead = nothing;
+    let isSaving = false;
+    return this.#map(histories, async (history) => {
+      const outcome = await this.#copy(transfer, history);
+      ahead = plus(ahead, outcome.settled);
+      const isDue = this.#context.monotonicMs() - this.#savedMs >= progressIntervalMs;
+      if (this.#row.phase === 'copy' && isDue && !isSaving) {
+        isSaving = true;
+        await this.#saveProgress({ ahead }).finally(() => (isSaving = false));
+      }
+      return outcome;
+    });
+  }
+
   async *#walkVersions(transfer: Transfer): AsyncGenerator<void> {
+    // An earlier release drops the count when it takes a turn. Counting again each time would hold up the copying.
+    if (this.#row.phase === 'copy' && this.#row.cursor === '' && !isCounted(this.#row))
+      yield* this.#count(transfer);
     // A verification ends its pages at other keys than the copy, in case the source skips keys between two pages.
     const maxKeys = this.#row.phase === 'copy' ? 64 : 100;
     for await (const { histories } of listHistories(transfer.source, {
       keyMarker: this.#row.cursor,
       maxKeys,
     })) {
-      const outcomes = await this.#map(histories, (history) => this.#copy(transfer, history));
+      const outcomes = await this.#copyPage(transfer, histories);
       await this.#checkpoint(outcomes, histories.at(-1)?.key ?? this.#row.cursor);
       if (histories.length > 0) yield;
     }
@@ -178,12 +219,17 @@ export class Pass {
       'The version was missing or different, and has now been copied. Make sure that nothing writes to the source, and verify again.';
     await this.#report(problems);
     if (isVerifying) await this.#report(arrived.map(({ key, versionId }) => ({ key, versionId, message })));
-    await this.#save({
+    await this.#saveProgress({
       cursor,
-      versions: this.#row.versions + arrived.length,
-      bytes: arrived.reduce((sum, { sizeBytes }) => sum + sizeBytes, this.#row.bytes),
+      ...plus(this.#row, arrived),
+      ahead: undefined,
       checked: this.#row.checked + (isVerifying ? settled.length : 0),
     });
+  }
+
+  #saveProgress(changes: Partial<MigrationRow>): Promise<void> {
+    const ms = this.#context.monotonicMs() - this.#savedMs;
+    return this.#save({ ...changes, pace: paceAfter(this.#row, { ...this.#row, ...changes }, ms) });
   }
 
   async #report(problems: readonly Problem[]): Promise<void> {
@@ -220,6 +266,7 @@ export class Pass {
 
   async #save(changes: Partial<MigrationRow>, operations: readonly Operation[] = []): Promise<void> {
     this.#signal.throwIfAborted();
+    this.#savedMs = this.#context.monotonicMs();
     const { id, bucket, revision } = this.#row;
     this.#row = await commit(this.#context, async () => {
       const stored = await migrationRows.at(bucket).find(this.#context.state);

@@ -2,7 +2,18 @@
 import { hash } from 'node:crypto';
 import type { Operation } from '../../s3db/database.ts';
 import type { Bucket } from '../backend.ts';
-import { arrayOf, boolean, bytes, integer, oneOf, optional, text, withDefault } from '../state/fields.ts';
+import {
+  arrayOf,
+  boolean,
+  bytes,
+  integer,
+  mapOf,
+  number,
+  oneOf,
+  optional,
+  text,
+  withDefault,
+} from '../state/fields.ts';
 import { defineRow, type StateRow, type ValueOf } from '../state/row.ts';
 
 /** What never changes about a migration. The bucket has the same name in the remote. */
@@ -14,6 +25,13 @@ export interface Migration {
   /** Whether the bucket had versions at the start. No tombstone protects those that clients wrote. */
   readonly isContinued?: true;
 }
+
+export interface Amount {
+  readonly versions: number;
+  readonly bytes: number;
+}
+
+const amount = { versions: integer, bytes: integer };
 
 export const migrationRows = defineRow({
   key: 'migration:bucket:',
@@ -44,6 +62,12 @@ export const migrationRows = defineRow({
     /** Lifecycle setting that waits for the finish. */
     lifecycle: optional(text),
     notes: withDefault(arrayOf(text), []),
+    /** What the source lists. While `cursor` is present, it is counted only up to that key. */
+    listed: optional(mapOf<Amount & { readonly cursor?: string }>({ ...amount, cursor: optional(text) })),
+    /** What has arrived since the checkpoint. It is counted again after an interruption. */
+    ahead: optional(mapOf<Amount>(amount)),
+    /** Recent work of the copying, and the time that it took. */
+    pace: optional(mapOf({ work: number, ms: number })),
   },
 });
 

@@ -41,7 +41,7 @@ export function BucketPage(props: PageProps & { readonly bucket: string }): VNod
   const prefix = isExact ? given : `${given}/`;
   return (
     <>
-      <LoadedHeader bucket={bucket} page="" summary={summary.value} />
+      <LoadedHeader session={session} bucket={bucket} page="" summary={summary.value} />
       {places === undefined ? (
         <Loading />
       ) : asked === null && homes.length > 1 ? (

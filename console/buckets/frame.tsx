@@ -1,6 +1,7 @@
 import type { VNode } from 'preact';
 import type { AccountBucket } from '../../admin/account/buckets_api.ts';
 import type { Session } from '../api/session.ts';
+import { Arrived } from '../migration/arrived.tsx';
 import { useTitle } from '../ui/hooks.ts';
 import { Tabs } from '../ui/pages.tsx';
 import { Name } from '../ui/parts.tsx';
@@ -9,18 +10,19 @@ import { contentOf, Marks, Quota } from './marks.tsx';
 import { useBucket } from './summary.ts';
 
 interface HeaderProps {
+  readonly session: Session;
   readonly bucket: string;
   readonly page: '' | 'settings';
 }
 
 /** Shows the name and the state of a bucket, and the links to its pages. */
-export function BucketHeader({ session, ...props }: HeaderProps & { readonly session: Session }): VNode {
-  return <LoadedHeader {...props} summary={useBucket(session, props.bucket).value} />;
+export function BucketHeader(props: HeaderProps): VNode {
+  return <LoadedHeader {...props} summary={useBucket(props.session, props.bucket).value} />;
 }
 
 /** @param props.summary undefined while it loads, and if it can't be loaded. The page below then shows the reason. */
 export function LoadedHeader(props: HeaderProps & { readonly summary: AccountBucket | undefined }): VNode {
-  const { bucket, page, summary } = props;
+  const { session, bucket, page, summary } = props;
   useTitle(page === '' ? bucket : `Settings of ${bucket}`);
   const tabs = [
     { title: 'Objects', href: hrefOf('buckets', { bucket }), isCurrent: page === '' },
@@ -36,6 +38,9 @@ export function LoadedHeader(props: HeaderProps & { readonly summary: AccountBuc
           <>
             <Marks bucket={summary} />
             <p class="quiet">{contentOf(summary)}</p>
+            {summary.migrating === true && session.person.admin && (
+              <Arrived session={session} bucket={bucket} />
+            )}
             <Quota bucket={summary} />
           </>
         )}

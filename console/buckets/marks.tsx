@@ -44,9 +44,11 @@ export function Marks({ bucket }: { readonly bucket: AccountBucket }): VNode {
 }
 
 /** Says how much a bucket holds. The counters don't tell objects from their old versions. */
-export function contentOf({ usage, versioning, serves_directory, places }: AccountBucket): string {
+export function contentOf({ usage, versioning, serves_directory, places, migrating }: AccountBucket): string {
   if (serves_directory) return 'Size unknown: it serves a directory';
   if (usage === null) return places.length === 0 ? 'No access to its objects' : 'Limited access';
+  // The counters lack what is still at the source, although clients can use it.
+  if (migrating === true) return `Moving in: ${readableBytes(usage.bytes)} here so far`;
   const count = counted(usage.versions, versioning === 'Off' ? 'object' : 'object version');
   return `${count} · ${readableBytes(usage.bytes)}`;
 }

@@ -1,21 +1,17 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Migration } from '../../admin/migration/api.ts';
-import { readableBytes } from '../../base/text/byte_sizes.ts';
 import type { Session } from '../api/session.ts';
 import { counted, readableTime } from '../ui/format.ts';
 import { useAction, useJson } from '../ui/hooks.ts';
 import { usePaged } from '../ui/lists.tsx';
 import { When } from '../ui/loaded.tsx';
 import { Alert, Badge, Card, Sentence, type Tone } from '../ui/parts.tsx';
+import { arrivedText, shareDone, type Migrations } from './arrived.tsx';
 import { CancelDialog, FinishDialog } from './end_dialogs.tsx';
 import { Notes } from './notes.tsx';
 import { ReportDialog } from './report_dialog.tsx';
 import { stepHref, Steps, type DialogProps, type StepName } from './steps.tsx';
-
-export interface Migrations {
-  readonly migrations: readonly Migration[];
-}
 
 const states: Readonly<Record<Migration['state'], { title: string; tone: Tone; step?: StepName }>> = {
   copying: { title: 'Copying', tone: 'warn', step: 'Copy' },
@@ -70,9 +66,11 @@ export function MigrationProgress({ session }: { readonly session: Session }): V
           </span>
         }
       >
-        {isRunning(migration) && error === null && <progress aria-label={title} />}
+        {isRunning(migration) && error === null && (
+          <progress value={shareDone(migration)} aria-label={title} />
+        )}
         <p>
-          {counted(migration.versions, 'version')} ({readableBytes(migration.bytes)}) arrived
+          {arrivedText(migration)}
           {migration.checked > 0 && `, ${migration.checked.toLocaleString('en')} compared with the source`}.
         </p>
         {error !== null && (

@@ -3,8 +3,9 @@ import { useJson } from '../ui/hooks.ts';
 import { When } from '../ui/loaded.tsx';
 import type { PageProps } from '../ui/pages.tsx';
 import { Heading } from '../ui/parts.tsx';
+import type { Migrations } from './arrived.tsx';
 import { BucketsStep } from './buckets_step.tsx';
-import { MigrationProgress, type Migrations } from './progress.tsx';
+import { MigrationProgress } from './progress.tsx';
 import { SourceStep } from './source_step.tsx';
 import { UsersStep } from './users_step.tsx';
 

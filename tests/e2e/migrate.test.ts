@@ -99,6 +99,9 @@ describe('s3d admin migrate', () => {
     );
     expect(await status('')).toBe(404);
     expect(await migrate('start', 'old', '-wait')).toMatch(/photos +old +copied +2 /);
+    expect(JSON.parse(await migrate('status', '-json'))).toMatchObject({
+      migrations: [{ total_versions: 2, total_bytes: 11, seconds_left: null }],
+    });
     expect(await migrate('start', 'old')).toContain('was started before');
     await expect(migrate('finish')).rejects.toThrow('until a verification is clean');
     await expect(target.admin('remote', 'remove', 'old')).rejects.toThrow('the migration of bucket photos');

@@ -10,7 +10,7 @@ import type {
   VersionPage,
   VersionSummary,
 } from '../../backend.ts';
-import type { Engine } from '../../engine/engine.ts';
+import type { Engine, EngineOptions } from '../../engine/engine.ts';
 import { once } from '../../engine/testing/encrypted_objects.ts';
 import { openFixture, type Fixture } from '../../engine/testing/fixture.ts';
 import { QuotaObserver } from '../../quotas/quota_observer.ts';
@@ -39,7 +39,10 @@ export interface Stores {
 }
 
 /** Opens a source with an empty bucket, and a store whose worker runs only on request. Both end with the test. */
-export async function openStores(named: Partial<Record<BucketSetting, string>> = {}): Promise<Stores> {
+export async function openStores(
+  named: Partial<Record<BucketSetting, string>> = {},
+  clocks: Pick<EngineOptions, 'monotonicClock'> = {},
+): Promise<Stores> {
   const settings = new Map(Object.entries(named) as [BucketSetting, string][]);
   const options = {
     region,
@@ -52,6 +55,7 @@ export async function openStores(named: Partial<Record<BucketSetting, string>> =
   let newest!: MigrationWorker;
   const fixture = await openFixture({
     ...options,
+    ...clocks,
     remotes: () => remotes,
     observers: [() => recordChange, (ports) => new QuotaObserver(ports).observe],
     workers: [(context) => (newest = new MigrationWorker(context))],

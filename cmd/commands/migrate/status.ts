@@ -1,6 +1,7 @@
 import type { Migration } from '../../../admin/migration/api.ts';
 import { readableBytes } from '../../../base/text/byte_sizes.ts';
 import { counted } from '../../../base/text/counted.ts';
+import { readableSeconds } from '../../../base/text/durations.ts';
 import { UsageError } from '../../../server/errors.ts';
 import type { Call } from '../../cli/call.ts';
 import { columns } from '../../cli/columns.ts';
@@ -35,13 +36,34 @@ function progressOf(migrations: readonly Migration[]): WorkState {
   const busy = migrations.filter(({ state }) => state === 'copying' || state === 'verifying');
   if (busy.length > 0 && busy.every(({ paused }) => paused))
     throw new UsageError(`the migration is paused; ${nextSteps.paused}`, { kind: 'refused' });
-  const sum = (field: 'versions' | 'bytes' | 'checked'): number =>
-    migrations.reduce((total, one) => total + one[field], 0);
   const done = busy.some(({ state }) => state === 'copying')
-    ? `${counted(sum('versions'), 'version')} copied (${readableBytes(sum('bytes'))})`
-    : `${counted(sum('checked'), 'version')} compared`;
+    ? copiedText(migrations)
+    : `${counted(sum(migrations, 'checked') ?? 0, 'version')} compared`;
   const parts = [`${done}, ${counted(busy.length, 'bucket')} left`, ...errorLines(busy).slice(0, 1)];
   return { stage: busy.length === 0 ? 'done' : 'running', text: parts.join('; ') };
+}
+
+type Count = 'versions' | 'bytes' | 'checked' | 'total_versions' | 'total_bytes' | 'seconds_left';
+
+/** Returns undefined if a number is unknown. A gateway of an earlier release leaves some out. */
+function sum(migrations: readonly Migration[], field: Count): number | undefined {
+  const numbers = migrations.map((one) => one[field]);
+  return numbers.every((one) => typeof one === 'number') ? numbers.reduce((a, b) => a + b, 0) : undefined;
+}
+
+function copiedText(migrations: readonly Migration[]): string {
+  const open = migrations.filter(({ state }) => state !== 'finished');
+  const [versions = 0, bytes = 0, totalVersions, totalBytes = 0] = (
+    ['versions', 'bytes', 'total_versions', 'total_bytes'] as const
+  ).map((field) => sum(open, field));
+  if (totalVersions === undefined)
+    return `${counted(versions, 'version')} copied (${readableBytes(bytes)}) of an unknown total`;
+  const seconds = sum(
+    open.filter(({ state }) => state === 'copying'),
+    'seconds_left',
+  );
+  const left = seconds === undefined ? '' : `, about ${readableSeconds(seconds)} to go`;
+  return `${versions} of ${counted(totalVersions, 'version')} copied (${readableBytes(bytes)} of ${readableBytes(totalBytes)})${left}`;
 }
 
 function errorLines(migrations: readonly Migration[]): string[] {
@@ -69,6 +91,9 @@ export function printStatus({ output }: Call, migrations: readonly Migration[]):
   ]);
   output.listing({ migrations }, [
     ...columns([['BUCKET', 'REMOTE', 'STATE', 'VERSIONS', 'SIZE', 'IN REPORT'], ...rows]),
+    ...migrations
+      .filter(({ state }) => state === 'copying')
+      .map((one) => `${one.bucket}: ${copiedText([one])}`),
     ...errorLines(migrations),
     ...[...new Set(migrations.map(stateOf))].map((state) => output.complete(`${state}: ${nextSteps[state]}`)),
   ]);

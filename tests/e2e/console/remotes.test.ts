@@ -155,6 +155,14 @@ onAnyBackend((visit) => {
     await button(card(Bucket), 'Resume').click();
     await post(visit.endpoint, '/jobs/migration/resume');
     for (const name of [Bucket, 'sealed']) await card(name).getByText('Ready to verify').waitFor();
+    const arrived = '3 of 3 versions (15 B of 15 B) arrived';
+    await card(Bucket).getByText(arrived).waitFor();
+    await visit.open('buckets');
+    await page.getByText('Moving in:').first().waitFor();
+    await visit.open(`buckets?bucket=${Bucket}`);
+    await page.getByText(arrived).waitFor();
+    await inspect(visit, 'move-bucket');
+    await visit.open('remotes/move');
     await button(page, 'Verify all').click();
     await card('sealed').getByText('Differs from the source').waitFor();
     await inspect(visit, 'move-progress');

@@ -1,0 +1,62 @@
+/** How far a migration is. No decision depends on these numbers. */
+import type { Amount, MigrationRow } from './rows.ts';
+
+/** The requests for one version take about as long as the transfer of this many bytes. */
+const bytesPerVersion = 256 * 1024;
+/** Older work counts less, so that the estimate follows a new bandwidth limit. */
+const paceWindowMs = 600_000;
+
+export const nothing: Amount = { versions: 0, bytes: 0 };
+
+export interface Progress extends Amount {
+  /** Undefined until the source has been counted. */
+  readonly total: Amount | undefined;
+  /** Time that the copying needs if no other bucket takes turns with it. Undefined unless it advances. */
+  readonly leftMs: number | undefined;
+}
+
+export function plus({ versions, bytes }: Amount, more: readonly { readonly sizeBytes: number }[]): Amount {
+  return {
+    versions: versions + more.length,
+    bytes: more.reduce((sum, { sizeBytes }) => sum + sizeBytes, bytes),
+  };
+}
+
+export function isCounted({ listed }: MigrationRow): boolean {
+  return listed !== undefined && listed.cursor === undefined;
+}
+
+export function progressOf(row: MigrationRow): Progress {
+  const { listed = nothing, pace } = row;
+  const done = arrivedOf(row);
+  if (!isCounted(row)) return { ...done, total: undefined, leftMs: undefined };
+  // Late and unlisted versions were not counted.
+  const total = {
+    versions: Math.max(listed.versions, done.versions),
+    bytes: Math.max(listed.bytes, done.bytes),
+  };
+  const advances =
+    row.phase === 'copy' && row.step === 'versions' && !row.isPaused && row.error === undefined;
+  const isKnown = advances && pace !== undefined && pace.work > 0;
+  return {
+    ...done,
+    total,
+    leftMs: isKnown ? ((workOf(total) - workOf(done)) * pace.ms) / pace.work : undefined,
+  };
+}
+
+/** Returns the pace after a change of the row that took `ms`. */
+export function paceAfter(before: MigrationRow, after: MigrationRow, ms: number): MigrationRow['pace'] {
+  const { pace = { work: 0, ms: 0 } } = before;
+  const weight = paceWindowMs / (paceWindowMs + ms);
+  const work = Math.max(0, workOf(arrivedOf(after)) - workOf(arrivedOf(before)));
+  return { work: pace.work * weight + work, ms: pace.ms * weight + ms };
+}
+
+function arrivedOf({ versions, bytes, ahead = nothing }: MigrationRow): Amount {
+  return { versions: versions + ahead.versions, bytes: bytes + ahead.bytes };
+}
+
+function workOf({ versions, bytes }: Amount): number {
+  return bytes + versions * bytesPerVersion;
+}
