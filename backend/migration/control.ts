@@ -108,6 +108,9 @@ export class MigrationControl {
         error: undefined,
         lifecycle,
         notes,
+        listed: undefined,
+        ahead: undefined,
+        pace: undefined,
       };
       const guard = { table: 'buckets', key: bucketKey(name) };
       const isEmpty = { table: 'versions', prefix: orderedPrefix(name, ''), empty: true, guard } as const;
