@@ -619,6 +619,9 @@ describe('rows of remotes and migrations', () => {
     problems: 5,
     error: undefined,
     lifecycle: undefined,
+    listed: undefined,
+    ahead: undefined,
+    pace: undefined,
     notes: [],
   } as const;
   test.each([
