@@ -127,9 +127,9 @@ async function observeBucket(store: StoreClient, bucket: string, created: string
   return {
     created,
     settings: Object.fromEntries(documents),
-    listed,
+    listed: listed.filter(isLasting),
     commonPrefixes,
-    versions,
+    versions: versions.filter(isLasting),
     uploads: await Promise.all(
       uploads.map(async (row) => {
         const key = textOf(row, 'Key');
@@ -139,6 +139,11 @@ async function observeBucket(store: StoreClient, bucket: string, created: string
       }),
     ),
   };
+}
+
+/** The store is the remote of its own tier, whose mark it rewrites all the time. */
+function isLasting(row: Fields): boolean {
+  return !textOf(row, 'Key').startsWith('s3d-owner-');
 }
 
 /** Yields all pages of a listing. */
