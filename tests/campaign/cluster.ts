@@ -6,6 +6,7 @@
  * `--engine patroni` by three under Patroni. With `--layout 1x4`, `3x4` or `zones`, each host has one process and
  * several real disks instead (`cluster/layouts.ts`). Clients write and read known content through all gateways, while a
  * nemesis injects one fault after another. Without `--layout`, lifecycle rules move some objects to another erasure code.
+ * A second store with outages of its own is the tier and the replication destination of a versioned bucket.
  *
  * At the end, every object must be correct through every gateway, every shard must be intact, and there must be no
  * orphans. After all objects were deleted, nothing may be left. Enough operations must have succeeded, and enough faults
@@ -22,6 +23,8 @@ import { parseArgs } from 'node:util';
 import { z } from 'zod';
 import { canMountDisks } from '../harness/disks.ts';
 import { Random } from '../sim/random.ts';
+import { FarStore } from './cluster/far_store.ts';
+import { FarWorkload } from './cluster/far_workload.ts';
 import type { Fleet } from './cluster/fleet.ts';
 import { HostFleet } from './cluster/host_fleet.ts';
 import { layouts } from './cluster/layouts.ts';
@@ -128,6 +131,7 @@ process.exit(violations.length === 0 ? 0 : 1);
 async function campaign(on: TestNetwork): Promise<object> {
   const random = new Random(seed);
   const options = { network: on, directory, logDirectory: join(artifacts, 'logs') };
+  const far = await FarStore.start(options);
   const fleet = await (layout === undefined
     ? NodeFleet.start(options, engine)
     : HostFleet.start(options, layout));
@@ -152,6 +156,9 @@ async function campaign(on: TestNetwork): Promise<object> {
     log: say,
     onViolation: violate,
   };
+  const farWorkload = new FarWorkload(scene, { far, operations, random: random.fork() });
+  const lastFault = new AbortController();
+  let outages: Promise<void> | undefined;
   try {
     const nemesis = await Nemesis.open(scene, {
       only: values.only,
@@ -163,11 +170,17 @@ async function campaign(on: TestNetwork): Promise<object> {
     // What may fail in the other layouts is worked out for one code.
     const hasTransitions = layout === undefined;
     if (hasTransitions) await workload.addTransitions();
+    await farWorkload.setUp();
+    workload.addWorker(() => farWorkload.step());
     const startMs = performance.now();
     const minutesSince = (): number => (performance.now() - startMs) / 60_000;
     workload.start();
     await sleep(5000);
+    outages = far
+      .disturb(random.fork(), say, lastFault.signal)
+      .catch((error: unknown) => violate(String(error)));
     await nemesis.run(minutes, interrupted.signal);
+    lastFault.abort();
     // The last fault may have taken longer than planned. That time doesn't count.
     const time = { minutes: Math.min(minutes, minutesSince()), overloaded: isOverloaded() };
     if (time.overloaded) say('this machine is overloaded, so more operations than usual may fail');
@@ -175,6 +188,7 @@ async function campaign(on: TestNetwork): Promise<object> {
     say('--- the end');
     await workload.stop();
     for (const what of operations.shortfalls(minimums, time)) violate(what);
+    await outages;
     await heal(scene);
     await whole(scene, 'the last fault');
     await workload.verify();
@@ -185,15 +199,19 @@ async function campaign(on: TestNetwork): Promise<object> {
       'every object',
       ({ missing, orphans }) => missing.length + orphans.length === 0,
     );
+    await farWorkload.verify();
+    await farWorkload.removeAll();
     await workload.removeAll();
     const empty = await settled(
       { wholeness, fleet },
       'nothing',
       ({ contents, shards }) => contents + shards === 0,
     );
+    await farWorkload.verifyEmpty();
     const recoveries = nemesis.recoveriesMs.map(Math.round).sort((a, b) => a - b);
     return {
       ...workload.counts,
+      far: { ...farWorkload.counts, outages: far.outages },
       contents: full.contents,
       shards: full.shards,
       leftAtTheEnd: empty.shards,
@@ -201,10 +219,13 @@ async function campaign(on: TestNetwork): Promise<object> {
       slowestFaultMs: recoveries.at(-1) ?? 0,
     };
   } finally {
-    for (const what of fleet.unexpected) violate(what);
+    lastFault.abort();
+    await outages;
+    for (const what of [...fleet.unexpected, ...far.unexpected]) violate(what);
     // After a violation, the connections may be in any state. An error here doesn't matter, but the processes below
     // must end.
     await wholeness.close().catch(() => undefined);
+    await far.close();
     await fleet.close();
   }
 }

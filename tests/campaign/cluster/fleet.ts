@@ -151,6 +151,8 @@ parity = ${this.code.parity}
 [gc]
 delay = "5s"
 epoch = "40s"
+[lifecycle]
+debug_day = "16s"
 [repair]
 rate = "60MiB/s"
 down_after = "45s"

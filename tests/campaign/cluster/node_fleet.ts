@@ -228,7 +228,6 @@ export class NodeFleet extends Fleet {
       ...nodes,
       // The class has as many shards as STANDARD and more parity, so the same faults are allowed.
       `[[storage_classes]]\nname = "STANDARD_IA"\ndata = ${this.code.data - 1}\nparity = ${this.code.parity + 1}`,
-      '[lifecycle]\ndebug_day = "16s"',
     ]);
   }
 }

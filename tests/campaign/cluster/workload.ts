@@ -59,6 +59,7 @@ export class Workload {
   readonly #keysOf: OwnedKey[][];
   readonly #shared = new Map<string, SharedWrite[]>();
   readonly counts = { calls: 0, verified: 0, wroteBytes: 0, readsOfMoved: 0 };
+  readonly #steps: (() => Promise<void>)[] = [];
   #stopping = false;
   #running: Promise<unknown> = Promise.resolve();
   #sequence = 0;
@@ -71,9 +72,20 @@ export class Workload {
     );
   }
 
+  /** Adds a worker that repeats a step. It starts, pauses and stops with the others. */
+  addWorker(step: () => Promise<void>): void {
+    this.#steps.push(step);
+  }
+
   start(): void {
     this.#stopping = false;
-    this.#running = Promise.all(this.#keysOf.map((mine) => this.#work(mine)));
+    const repeat = async (step: () => Promise<void>): Promise<void> => {
+      while (!this.#stopping) await step();
+    };
+    this.#running = Promise.all([
+      ...this.#keysOf.map((mine) => this.#work(mine)),
+      ...this.#steps.map(repeat),
+    ]);
   }
 
   async stop(): Promise<void> {
