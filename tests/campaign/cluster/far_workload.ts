@@ -99,30 +99,36 @@ export class FarWorkload {
       fleet.admin('POST', `/replication/${bucket}/retry`),
     );
     let versions: ListedVersion[] = [];
+    // A gateway with a wrong clock has written these keys. No rule moves them yet, and the far store may refuse them.
+    const early = new Set<string>();
+    const isDue = ({ key }: ListedVersion): boolean => !early.has(key);
     await eventually(this.#scene, 'all versions are replicated and in the tier', async () => {
       versions = await listVersions(this.#gateway(), bucket);
-      return unequal(versions, await listVersions(this.#far.caller, bucket)) ?? unmoved(versions);
+      for (const { key, mtimeMs } of versions) if (mtimeMs > Date.now()) early.add(key);
+      const replicas = (await listVersions(this.#far.caller, bucket)).filter(isDue);
+      this.counts.replicated = replicas.length;
+      return unequal(versions.filter(isDue), replicas) ?? unmoved(versions.filter(isDue));
     });
     const listed = new Map(versions.map(({ path, isMarker }) => [path, isMarker]));
     for (const [path, value] of this.#acknowledged)
       if (listed.get(path) !== (value === absent)) onViolation(`the acknowledged version ${path} is lost`);
     const objects = versions.filter(({ isMarker }) => !isMarker);
-    await mapConcurrently(objects, callsAtOnce, ({ path }) =>
-      eventually(this.#scene, `both stores serve ${path}`, async () => {
-        const answers = [await this.#read(this.#gateway(), path), await this.#read(this.#far.caller, path)];
-        const states = answers
-          .map(({ headers }) => String(headers['x-amz-replication-status']))
-          .join(' and ');
-        if (states !== 'COMPLETED and REPLICA') return `it is ${states}`;
-        if (answers[0]?.headers['x-s3d-tier'] === 'true') this.counts.tiered += 1;
+    await mapConcurrently(objects, callsAtOnce, (version) =>
+      eventually(this.#scene, `both stores serve ${version.path}`, async () => {
+        const original = await this.#read(this.#gateway(), version.path);
+        if (!isDue(version)) return undefined;
+        const replica = await this.#read(this.#far.caller, version.path);
+        const states = [original, replica].map(({ headers }) => String(headers['x-amz-replication-status']));
+        if (states.join() !== 'COMPLETED,REPLICA') return `it is ${states.join(' and ')}`;
+        if (original.headers['x-s3d-tier'] === 'true') this.counts.tiered += 1;
         return undefined;
       }),
     );
     for (const { name } of this.#unseen) onViolation(`the acknowledged ${name ?? 'delete marker'} is lost`);
-    Object.assign(this.counts, { acknowledged: this.#acknowledged.size, replicated: versions.length });
-    const { tiered } = this.counts;
+    this.counts.acknowledged = this.#acknowledged.size;
+    const { tiered, replicated } = this.counts;
     const stored = await this.#objectsInTier();
-    const result = `${versions.length} versions are replicated; ${tiered} are in the tier, which has ${stored} objects`;
+    const result = `${replicated} of ${versions.length} versions are replicated; ${tiered} are in the tier, which has ${stored} objects`;
     (tiered === 0 || stored < tiered ? onViolation : log)(result);
   }
 
@@ -259,11 +265,7 @@ function unequal(here: readonly ListedVersion[], there: readonly ListedVersion[]
 }
 
 function unmoved(versions: readonly ListedVersion[]): string | undefined {
-  // A gateway with a wrong clock has written these keys, so their transitions aren't due.
-  const early = new Set(versions.filter(({ mtimeMs }) => mtimeMs > Date.now()).map(({ key }) => key));
-  const left = versions.filter(
-    (one) => !one.isMarker && one.storageClass !== tier.name && !early.has(one.key),
-  );
+  const left = versions.filter((one) => !one.isMarker && one.storageClass !== tier.name);
   return left[0] && `${left.length} versions have not moved, such as ${left[0].identity}`;
 }
 
