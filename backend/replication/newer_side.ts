@@ -47,9 +47,12 @@ export async function topOf(subject: Subject, entry?: QueueEntry): Promise<Top> 
   const { unknown, isAboveSubject } = await unknownPart(subject, history);
   // Some stores list whole seconds.
   const sinceMs = row.mtimeMs - (row.mtimeMs % 1000);
+  const lastWrite = unknown.findLastIndex((one) => !one.deleteMarker && one.mtimeMs > row.mtimeMs);
   const candidates = unknown
     .filter((one) => one.deleteMarker === (row.deleteMarker === true) && one.sizeBytes === row.sizeBytes)
-    .filter((one) => one.mtimeMs >= sinceMs || (one === top && entry?.sentAbove !== undefined));
+    .filter((one) => one.mtimeMs >= sinceMs || (one === top && entry?.sentAbove !== undefined))
+    // Markers look alike. One that lies on a later write is somebody else's, and that write must stay unknown.
+    .filter((one) => !one.deleteMarker || unknown.indexOf(one) > lastWrite);
   // A deletion from here would have followed the subject's copy. This marker lies right on the version before it.
   const isExpiry =
     top.deleteMarker && !entry?.isRepeat && entry?.mayCover?.includes(history[1]?.versionId ?? '') === true;
@@ -77,8 +80,8 @@ async function unknownPart(
     limit: maxVersions,
   });
   for (const { value } of items) {
-    const { mayCover = [], sentAbove, lostAbove } = queueEntries.decode(value);
-    const isTopOurs = lostAbove === (history[1]?.versionId ?? '');
+    const { mayCover = [], sentAbove, lostAbove, lostBytes } = queueEntries.decode(value);
+    const isTopOurs = lostAbove === (history[1]?.versionId ?? '') && lostBytes === history[0]?.sizeBytes;
     count = isTopOurs ? 0 : Math.min(count, ...[...mayCover, sentAbove].map(depthOf));
   }
   let isAboveSubject = false;
@@ -107,6 +110,7 @@ export async function handOver(
   const ids = sent === undefined ? (entry.mayCover ?? []) : [sent.copyId];
   const lostAbove = sent === undefined ? (entry.sentAbove ?? entry.lostAbove) : undefined;
   if (ids.length === 0 && lostAbove === undefined) return;
+  const lostBytes = entry.sentAbove === undefined ? entry.lostBytes : entry.sizeBytes;
   await commit(context, async () => {
     const prefix = entriesOfKey(route, entry.key);
     const [next] = (await context.state.scan({ table: 'state', prefix, startAfter: stored.key, limit: 1 }))
@@ -116,7 +120,9 @@ export async function handOver(
     const mayCover = [...new Set([...(before.mayCover ?? []), ...ids])].slice(-maxCovered);
     return {
       conditions: [place.unchanged({ bytes: next.value })],
-      operations: [place.put({ ...before, mayCover, ...given({ lostAbove }) })],
+      operations: [
+        place.put({ ...before, mayCover, ...(lostAbove !== undefined && given({ lostAbove, lostBytes })) }),
+      ],
       freesSpace: true,
       result: undefined,
     };

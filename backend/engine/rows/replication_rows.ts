@@ -22,8 +22,9 @@ export interface QueueEntry {
   readonly sentAbove?: string;
   /** IDs at the destination that the key's versions may hide, even if no version here names them as its copy any more. */
   readonly mayCover?: readonly string[];
-  /** `sentAbove` of an older version that was deleted before its write was confirmed. */
+  /** `sentAbove` and size of an older version that was deleted before its write was confirmed. */
   readonly lostAbove?: string;
+  readonly lostBytes?: number;
   /** Multipart upload that an attempt began at the destination. */
   readonly uploadId?: string;
   readonly failure?: Failure;
@@ -103,6 +104,7 @@ export const queueEntries = defineRow<QueueEntry>({
     sentAbove: optional(text),
     mayCover: optional(arrayOf(text)),
     lostAbove: optional(text),
+    lostBytes: optional(integer),
     uploadId: optional(text),
     failure: optional(
       mapOf<Failure>({
