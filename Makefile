@@ -97,7 +97,7 @@ fingerprint: $(INSTALLED)
 	@node tests/runner/long_checks.ts $(ONLY)
 
 ##@ Simulate faults
-.PHONY: sim sim-many sim-driver sim-stored sim-mutants sim-scale crash-points crash-mutants
+.PHONY: sim sim-many sim-driver sim-stored sim-mutants sim-scale mobility crash-points crash-mutants
 
 sim: $(WASM) ## replay one simulated history of the metadata quorum: make sim SEED=n
 	node tests/sim/run.ts --seed $(or $(SEED),1)
@@ -112,6 +112,9 @@ sim-stored: $(WASM)
 
 sim-mutants: $(WASM)
 	node tests/sim/run.ts --mutants
+
+mobility: $(WASM) ## two stores with replication, migration, tiers and backups against a model; SEED=first SEEDS=1000
+	node tests/mobility/run.ts --from $(or $(SEED),1) --seeds $(or $(SEEDS),1000)
 
 sim-scale: $(WASM) ## placement and repair for 1,000 disks and 10^9 objects: balance, growth, repair time, risk. SCALE_OPTIONS='--disks 120'
 	node tests/sim/scale/run.ts $(SCALE_OPTIONS)

@@ -1,0 +1,53 @@
+import { expect, it } from 'vitest';
+import { play } from './play.ts';
+import { drawScript, type Setup, type Step } from './script.ts';
+
+const setup: Setup = {
+  ...{ seed: 1, west: 's3d', cold: 'minio', versioning: 'Enabled' },
+  ...{ hasLock: false, keepForBackupBytes: 300, stepMs: 1500 },
+};
+const put: Step = { at: 'east', do: 'put', key: 'k' };
+const remove: Step = { at: 'east', do: 'delete', key: 'k' };
+const addRule: Step = { at: 'east', do: 'add rule', existing: true };
+const send: Step<'job'> = { at: 'east', do: 'job', name: 'replication' };
+const twoDays: Step = { at: 'east', do: 'wait', hours: 49 };
+const lifecycle: Step = { at: 'east', do: 'job', name: 'lifecycle' };
+const inWest = (step: Step): Step => ({ ...step, at: 'west' });
+
+async function keepsAllPromises(steps: Step[], more: Partial<Setup> = {}) {
+  expect((await play({ setup: { ...setup, ...more }, steps }))?.message).toBeUndefined();
+}
+
+it('plays a seed the same way each time', async () => {
+  for (let seed = 1; seed <= 5; seed++) {
+    const traces: string[][] = [[], []];
+    for (const trace of traces) await play(drawScript(seed), (line) => trace.push(line));
+    expect(traces[1]).toEqual(traces[0]);
+  }
+});
+
+it('expires no version that the walk over existing objects has yet to queue', () =>
+  keepsAllPromises([
+    put,
+    put,
+    addRule,
+    { at: 'east', do: 'lifecycle', rule: { noncurrentDays: 1 } },
+    twoDays,
+    lifecycle,
+  ]));
+
+it("doesn't take a client's marker at the destination for its own, and then bury the write below it", () =>
+  keepsAllPromises([addRule, put, remove, inWest(put), inWest(remove), send], { west: 'minio' }));
+
+it("doesn't take a client's write at the destination for the lost copy of a deleted version", () =>
+  keepsAllPromises(
+    [
+      addRule,
+      { ...put, isEncrypted: true },
+      send,
+      remove,
+      { at: 'east', do: 'delete version', key: 'k', index: 1 },
+      inWest(put),
+    ],
+    { west: 'minio' },
+  ));
