@@ -4,7 +4,7 @@ import { bytesEqual } from '../../s3db/key_bytes.ts';
 import type { Owner } from '../backend.ts';
 import { changeSettings, type LoadedBucket } from '../engine/bucket_settings.ts';
 import { newBucket, nothingThere } from '../engine/buckets/buckets.ts';
-import { checkRouteToSource } from '../engine/buckets/check_route_to_source.ts';
+import { checkRouteToSource } from './route_to_source.ts';
 import { checkTransitions } from '../engine/buckets/check_transitions.ts';
 import { commit } from '../engine/commit.ts';
 import { refuse, type EngineContext } from '../engine/context.ts';

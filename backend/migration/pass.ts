@@ -1,7 +1,7 @@
 import type { Job } from '../../base/async/job.ts';
 import { mapConcurrently } from '../../base/async/concurrently.ts';
 import type { Operation } from '../../s3db/database.ts';
-import { checkRouteToSource } from '../engine/buckets/check_route_to_source.ts';
+import { checkRouteToSource } from './route_to_source.ts';
 import { commit } from '../engine/commit.ts';
 import type { EngineContext } from '../engine/context.ts';
 import { readBucket } from '../engine/read_bucket.ts';

@@ -1,6 +1,6 @@
 /** Reads the histories of keys from the source. */
 import { given } from '../../base/given.ts';
-import { bucketIdAt } from '../engine/buckets/check_route_to_source.ts';
+import { bucketIdAt } from './route_to_source.ts';
 import { NULL_VERSION } from '../engine/versions/versioning.ts';
 import {
   RemoteError,

@@ -3,7 +3,7 @@ import { bytesEqual } from '../../s3db/key_bytes.ts';
 import type { BucketSetting, Owner } from '../backend.ts';
 import type { LoadedBucket } from '../engine/bucket_settings.ts';
 import { checkBucketName } from '../engine/buckets/bucket_names.ts';
-import { checkRouteToSource } from '../engine/buckets/check_route_to_source.ts';
+import { checkRouteToSource } from './route_to_source.ts';
 import { refuse, type EngineContext } from '../engine/context.ts';
 import { findBucket, type ReadRow } from '../engine/read_bucket.ts';
 import { orderedPrefix } from '../engine/rows/row_keys.ts';

@@ -12,6 +12,7 @@ import { Adoptions } from './adoption.ts';
 import { MigrationControl } from './control.ts';
 import { scanMerged } from './merged_listing.ts';
 import { OvertakenError, Pass } from './pass.ts';
+import { checkNewRules } from './route_to_source.ts';
 import { hasWork, migrationRows, workRows, type MigrationRow } from './rows.ts';
 import { openTransfer } from './transfer.ts';
 import { stateKey } from '../state/keys.ts';
@@ -61,6 +62,7 @@ export class MigrationWorker implements EngineWorker {
           // After the end, the key needs nothing from the source, and the caller reads its rows again.
           if (!(await this.#hasEnded(bucket))) throw error;
         }),
+      checkReplication: (bucket, setting) => checkNewRules(context, bucket, setting),
       scan: (bucket, listing) => this.#scan(bucket, listing),
     };
   }

@@ -1,15 +1,13 @@
-import type { Bucket, BucketSetting, UpdateBucketSettingsRequest } from '../../backend.ts';
-import { migrationOf } from '../../migration/rows.ts';
+import type { BucketSetting, UpdateBucketSettingsRequest } from '../../backend.ts';
 import { RemoteError } from '../../remotes/remote.ts';
 import type { ReplicationConfiguration } from '../../replication_configuration.ts';
 import { changeSettings } from '../bucket_settings.ts';
 import { commit } from '../commit.ts';
 import { refuse, type EngineContext } from '../context.ts';
 import { encodeBucket } from '../rows/bucket_row.ts';
-import { bucketUnchanged, readBucket } from '../read_bucket.ts';
+import { bucketUnchanged, readBucket, sourceOf } from '../read_bucket.ts';
 import { restartRoutes } from '../versions/replication_queue.ts';
 import { decodeLifecycle } from '../../lifecycle/rules.ts';
-import { checkRouteToSource, remoteOfNamesake } from './check_route_to_source.ts';
 import { checkTransitions } from './check_transitions.ts';
 
 /**
@@ -24,7 +22,10 @@ export async function updateBucketSettings(
   await commit(context, async () => {
     const bucket = await readBucket(context, request);
     const changes = Object.entries(request.change(bucket.row)) as [BucketSetting, string | undefined][];
-    await checkReplication(context, bucket.row, new Map(changes).get('replication'));
+    const replication = new Map(changes).get('replication');
+    await checkReplication(context, replication);
+    if (replication !== undefined)
+      await sourceOf(context, bucket.row)?.checkReplication?.(bucket.row, replication);
     const rules = decodeLifecycle(new Map(changes).get('lifecycle') ?? '[]');
     const tiersExist = await checkTransitions(context, rules);
     const { places, operations } = changeSettings(bucket.row, changes);
@@ -42,15 +43,8 @@ export async function updateBucketSettings(
   });
 }
 
-/**
- * Checks that a new configuration can take effect. The remote is called only for a new destination of a migrating
- * bucket, so that rules can change while it is down.
- */
-async function checkReplication(
-  context: EngineContext,
-  bucket: Bucket,
-  setting: string | undefined,
-): Promise<void> {
+/** Checks that a new configuration can take effect. The remote isn't called, so that rules can change while it is down. */
+async function checkReplication(context: EngineContext, setting: string | undefined): Promise<void> {
   if (setting === undefined) return;
   const { remote, rules } = JSON.parse(setting) as ReplicationConfiguration;
   try {
@@ -60,8 +54,4 @@ async function checkReplication(
     refuse('InvalidArgument', error.message, { ArgumentName: 'Role' });
   }
   await context.requireFormat(3);
-  const source = migrationOf(bucket)?.remote;
-  const after = { name: bucket.name, settings: new Map(bucket.settings).set('replication', setting) };
-  if (source !== undefined && remoteOfNamesake(after) !== remoteOfNamesake(bucket))
-    await checkRouteToSource(context, after, { source });
 }

@@ -1,8 +1,8 @@
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { createHarness } from '../../../s3/testing/harness.ts';
-import { recordChange } from '../../migration/tombstones.ts';
-import { MigrationWorker } from '../../migration/worker.ts';
-import { Site, unreachable, writing } from '../../replication/testing/site.ts';
+import { createHarness } from '../../s3/testing/harness.ts';
+import { recordChange } from './tombstones.ts';
+import { MigrationWorker } from './worker.ts';
+import { Site, unreachable, writing } from '../replication/testing/site.ts';
 
 const { bucket } = writing;
 

@@ -1,18 +1,27 @@
 /** Keeps a bucket from replicating to the source of its migration, which would import the replicas as new versions. */
 import { isDeepStrictEqual } from 'node:util';
-import type { Bucket } from '../../backend.ts';
-import { RemoteError, type RemoteBucket, type RemoteVersion } from '../../remotes/remote.ts';
-import { PROBE_HEADER } from '../../replication/protocol.ts';
-import { routesOf } from '../../replication_configuration.ts';
-import { refuse, type EngineContext } from '../context.ts';
+import type { Bucket } from '../backend.ts';
+import { RemoteError, type RemoteBucket, type RemoteVersion } from '../remotes/remote.ts';
+import { PROBE_HEADER } from '../replication/protocol.ts';
+import { routesOf } from '../replication_configuration.ts';
+import { refuse, type EngineContext } from '../engine/context.ts';
+import { migrationOf } from './rows.ts';
 
 const sampleVersions = 32;
 
 type Configured = Pick<Bucket, 'name' | 'settings'>;
 
 /** Returns the remote in which the bucket replicates to its own name. A source has no other name. */
-export function remoteOfNamesake(bucket: Configured): string | undefined {
+function remoteOfNamesake(bucket: Configured): string | undefined {
   return routesOf(bucket).find(({ destination }) => destination === bucket.name)?.remote;
+}
+
+/** Checks only a new destination, so that rules can change while a remote is down. */
+export async function checkNewRules(context: EngineContext, bucket: Bucket, setting: string): Promise<void> {
+  const source = migrationOf(bucket)?.remote;
+  const after = { name: bucket.name, settings: new Map(bucket.settings).set('replication', setting) };
+  if (source !== undefined && remoteOfNamesake(after) !== remoteOfNamesake(bucket))
+    await checkRouteToSource(context, after, { source });
 }
 
 /**
