@@ -610,6 +610,19 @@ class Client(Transport):
             },
         )
 
+    def check_moved_policies(
+        self,
+        *,
+        mend: bool | None = None,
+        marker: str | None = None,
+    ) -> models.MovedPolicyPage:
+        """Looks at up to 100 buckets for policies from MinIO that mc has edited wrongly.
+
+        :param mend: Removes the statements. Needs s3:PutBucketPolicy.
+        :param marker: next_marker of the previous page.
+        """
+        return self._json("POST", "/access/check", fields={"mend": mend, "marker": marker})
+
     def get_cluster(self) -> models.Cluster:
         """Returns the state of databases, shard nodes, ring and repair."""
         return self._json("GET", "/cluster")
@@ -948,7 +961,7 @@ class Client(Transport):
         return self._json("DELETE", "/remotes/{name}", path={"name": name})
 
     def test_remote(self, name: str, *, bucket: str | None = None) -> models.RemoteTest:
-        """Lists a remote's buckets, and explains a failure. It writes nothing.
+        """Lists a remote's buckets, reads a little of its tiers, and explains a failure. It writes nothing.
 
         :param bucket: Lists this bucket instead.
         """
@@ -961,6 +974,7 @@ class Client(Transport):
         buckets: list[str] | None = None,
         account_id: str | None = None,
         without: list[Literal["policy", "encryption", "public-access-block"]] | None = None,
+        continue: bool | None = None,
         dry_run: bool | None = None,
     ) -> models.MigrationStart:
         """Creates buckets of a remote here, with their settings, and starts to copy them. It can be repeated.
@@ -968,6 +982,7 @@ class Client(Transport):
         :param buckets: Default: all that the remote lists.
         :param account_id: Owner of the buckets. Default: the caller's account.
         :param without: Settings to leave out.
+        :param continue: Continues a cancelled or finished migration into a bucket that is not empty. Deleted objects can return.
         :param dry_run: Only shows what would happen.
         """
         return self._json(
@@ -978,6 +993,7 @@ class Client(Transport):
                 "buckets": buckets,
                 "account_id": account_id,
                 "without": without,
+                "continue": continue,
                 "dry_run": dry_run,
             },
         )
@@ -994,6 +1010,23 @@ class Client(Transport):
         return self._json(
             "GET",
             "/migrations/{bucket}/report",
+            path={"bucket": bucket},
+            query={"marker": marker},
+        )
+
+    def compare_migration(
+        self,
+        bucket: str,
+        *,
+        marker: str | None = None,
+    ) -> models.MigrationComparison:
+        """Compares a page of the versions that have arrived with the source, also after the finish.
+
+        :param marker: next_marker of the previous answer.
+        """
+        return self._json(
+            "GET",
+            "/migrations/{bucket}/compare",
             path={"bucket": bucket},
             query={"marker": marker},
         )
@@ -1066,18 +1099,20 @@ class Client(Transport):
         bucket: str,
         *,
         mend: bool | None = None,
+        force: bool | None = None,
         cursor: str | None = None,
     ) -> models.ReplicationComparison:
         """Compares one page of a bucket's versions with its destinations. It never deletes.
 
         :param mend: Queues what a destination lacks.
+        :param force: Lets `mend` hide newer versions in a store that is no s3d.
         :param cursor: `next` of the previous page.
         """
         return self._json(
             "POST",
             "/replication/{bucket}/compare",
             path={"bucket": bucket},
-            fields={"mend": mend, "cursor": cursor},
+            fields={"mend": mend, "force": force, "cursor": cursor},
         )
 
     def list_tiers(self) -> models.TierList:
@@ -1110,6 +1145,14 @@ class Client(Transport):
     def resume_tier(self, name: str) -> models.Outcome:
         """Ends a recall, so that lifecycle rules move content to the tier again."""
         return self._json("POST", "/tiers/{name}/resume", path={"name": name})
+
+    def check_tier(self, name: str) -> models.Outcome:
+        """Begins a check that a tier holds its content. The list of tiers has the result."""
+        return self._json("POST", "/tiers/{name}/check", path={"name": name})
+
+    def take_over_tier(self, name: str) -> models.Outcome:
+        """Makes this store the owner of a tier. It then deletes content there that other copies of the store may need."""
+        return self._json("POST", "/tiers/{name}/take-over", path={"name": name})
 
     def get_health(self) -> models.Health:
         """Returns the readiness for reads, with details for administrators."""

@@ -61,6 +61,8 @@ AccountBucket = TypedDict("AccountBucket", {
     "public_prefixes": list[str],
     # Present if the bucket has replication rules.
     "replicated": NotRequired[bool],
+    # Present while the bucket moves in. Its usage lacks what has not arrived.
+    "migrating": NotRequired[bool],
     "serves_directory": bool,
     # Null unless the caller may list the whole bucket, and for a served directory.
     "usage": "AccountBucketUsage | None",
@@ -687,9 +689,14 @@ Migration = TypedDict("Migration", {
     "state": Literal["copying", "copied", "verifying", "verified", "different", "finished"],
     "paused": bool,
     "started": str,
-    # Versions and delete markers that have arrived. The total is not known before the end.
+    # Versions and delete markers that have arrived.
     "versions": int,
     "bytes": int,
+    # Null, like total_bytes, until the source has been counted.
+    "total_versions": int | None,
+    "total_bytes": int | None,
+    # Estimate for the copying of this bucket alone. Buckets take turns. Null if it is not known.
+    "seconds_left": int | None,
     # Versions that the last verification has compared.
     "checked": int,
     # Number of entries in the report.
@@ -700,6 +707,20 @@ Migration = TypedDict("Migration", {
     "has_lifecycle": bool,
     # Settings that are not carried over as they were, with the reason.
     "notes": list[str],
+})
+
+MigrationComparison = TypedDict("MigrationComparison", {
+    "compared": int,
+    "differences": "list[MigrationDifference]",
+    "next_marker": str | None,
+})
+
+MigrationDifference = TypedDict("MigrationDifference", {
+    "key": str,
+    "version_id": str,
+    # unknown: the source does not return the version.
+    "kind": Literal["different", "unknown"],
+    "message": str,
 })
 
 MigrationList = TypedDict("MigrationList", {
@@ -757,6 +778,17 @@ MinioImport = TypedDict("MinioImport", {
     # Each revocation that stays, although MinIO lacks it.
     "kept": list[str],
     "warnings": list[str],
+})
+
+MovedPolicy = TypedDict("MovedPolicy", {
+    "bucket": str,
+    # Each as JSON.
+    "statements": list[str],
+})
+
+MovedPolicyPage = TypedDict("MovedPolicyPage", {
+    "buckets": "list[MovedPolicy]",
+    "next_marker": str | None,
 })
 
 Moving = TypedDict("Moving", {
@@ -1058,6 +1090,8 @@ RemoteTest = TypedDict("RemoteTest", {
     "problem": str | None,
     # Its likely cause, and what to change.
     "advice": str | None,
+    # What else needs attention in the remote's tiers.
+    "notes": NotRequired[list[str]],
 })
 
 Repair = TypedDict("Repair", {
@@ -1095,8 +1129,8 @@ ReplicationDifference = TypedDict("ReplicationDifference", {
     "destination": str,
     "key": str,
     "version_id": str,
-    # `pending`, `failed`: in the queue. `missing`: only here. `attributes`: other tags or lock. `content`: other bytes. `hidden`: current here, but not there. `extra`: only there.
-    "kind": Literal["pending", "failed", "missing", "attributes", "content", "hidden", "extra"],
+    # `pending`, `failed`: in the queue. `missing`: only here. `attributes`: other tags or lock. `content`: other bytes. `hidden`: current here, but not there. `extra`: only there. `newer`: current here, but a later version is only there. `unfit`: the destination hides or changes this key.
+    "kind": Literal["pending", "failed", "missing", "attributes", "content", "hidden", "extra", "newer", "unfit"],
     # Whether this call queued the version.
     "is_queued": bool,
 })
@@ -1121,11 +1155,13 @@ ReplicationRoute = TypedDict("ReplicationRoute", {
     "oldest_age_seconds": int,
     # Whether the numbers come from a sample, because the queue is long.
     "is_estimate": bool,
-    # Whether existing objects are still being queued.
+    # Whether existing objects are still being queued, or looked for at the destination.
     "is_backfilling": bool,
+    # Whether the destination may lack versions that count as sent.
+    "is_unconfirmed": bool,
     # Up to ten of the failed versions.
     "failures": "list[ReplicationFailure]",
-    # Null if nothing waits.
+    # Null if nothing waits, and the destination is confirmed.
     "last_error": str | None,
     "last_error_at": str | None,
     "last_success_at": str | None,
@@ -1344,6 +1380,24 @@ Tier = TypedDict("Tier", {
     "remote_bytes": int,
     # The last failure of a running recall.
     "last_error": str | None,
+    # Whether this store owns the tier, or why it doesn't. Only the owner deletes at the remote.
+    "ownership": Literal["own", "other", "restored", "copied", "unmarked", "unknown"],
+    "check": "TierCheck",
+    # What is wrong or not known, with the next step.
+    "problems": list[str],
+})
+
+TierCheck = TypedDict("TierCheck", {
+    # Whether the remote holds the content.
+    "state": Literal["ok", "damaged", "unknown"],
+    "running": bool,
+    # Versions that the running check has read, or else the last one.
+    "checked": int,
+    "unreadable": int,
+    # End of the last check that still holds.
+    "finished": str | None,
+    # Why the running check doesn't advance.
+    "error": str | None,
 })
 
 TierList = TypedDict("TierList", {

@@ -62,6 +62,8 @@ export interface AccountBucket {
   public_prefixes: string[];
   /** Present if the bucket has replication rules. */
   replicated?: boolean | undefined;
+  /** Present while the bucket moves in. Its usage lacks what has not arrived. */
+  migrating?: boolean | undefined;
   serves_directory: boolean;
   /** Null unless the caller may list the whole bucket, and for a served directory. */
   usage: AccountBucketUsage | null;
@@ -688,9 +690,14 @@ export interface Migration {
   state: 'copying' | 'copied' | 'verifying' | 'verified' | 'different' | 'finished';
   paused: boolean;
   started: string;
-  /** Versions and delete markers that have arrived. The total is not known before the end. */
+  /** Versions and delete markers that have arrived. */
   versions: number;
   bytes: number;
+  /** Null, like total_bytes, until the source has been counted. */
+  total_versions: number | null;
+  total_bytes: number | null;
+  /** Estimate for the copying of this bucket alone. Buckets take turns. Null if it is not known. */
+  seconds_left: number | null;
   /** Versions that the last verification has compared. */
   checked: number;
   /** Number of entries in the report. */
@@ -701,6 +708,20 @@ export interface Migration {
   has_lifecycle: boolean;
   /** Settings that are not carried over as they were, with the reason. */
   notes: string[];
+}
+
+export interface MigrationComparison {
+  compared: number;
+  differences: MigrationDifference[];
+  next_marker: string | null;
+}
+
+export interface MigrationDifference {
+  key: string;
+  version_id: string;
+  /** unknown: the source does not return the version. */
+  kind: 'different' | 'unknown';
+  message: string;
 }
 
 export interface MigrationList {
@@ -758,6 +779,17 @@ export interface MinioImport {
   /** Each revocation that stays, although MinIO lacks it. */
   kept: string[];
   warnings: string[];
+}
+
+export interface MovedPolicy {
+  bucket: string;
+  /** Each as JSON. */
+  statements: string[];
+}
+
+export interface MovedPolicyPage {
+  buckets: MovedPolicy[];
+  next_marker: string | null;
 }
 
 export interface Moving {
@@ -1059,6 +1091,8 @@ export interface RemoteTest {
   problem: string | null;
   /** Its likely cause, and what to change. */
   advice: string | null;
+  /** What else needs attention in the remote's tiers. */
+  notes?: string[] | undefined;
 }
 
 export interface Repair {
@@ -1096,8 +1130,8 @@ export interface ReplicationDifference {
   destination: string;
   key: string;
   version_id: string;
-  /** `pending`, `failed`: in the queue. `missing`: only here. `attributes`: other tags or lock. `content`: other bytes. `hidden`: current here, but not there. `extra`: only there. */
-  kind: 'pending' | 'failed' | 'missing' | 'attributes' | 'content' | 'hidden' | 'extra';
+  /** `pending`, `failed`: in the queue. `missing`: only here. `attributes`: other tags or lock. `content`: other bytes. `hidden`: current here, but not there. `extra`: only there. `newer`: current here, but a later version is only there. `unfit`: the destination hides or changes this key. */
+  kind: 'pending' | 'failed' | 'missing' | 'attributes' | 'content' | 'hidden' | 'extra' | 'newer' | 'unfit';
   /** Whether this call queued the version. */
   is_queued: boolean;
 }
@@ -1122,11 +1156,13 @@ export interface ReplicationRoute {
   oldest_age_seconds: number;
   /** Whether the numbers come from a sample, because the queue is long. */
   is_estimate: boolean;
-  /** Whether existing objects are still being queued. */
+  /** Whether existing objects are still being queued, or looked for at the destination. */
   is_backfilling: boolean;
+  /** Whether the destination may lack versions that count as sent. */
+  is_unconfirmed: boolean;
   /** Up to ten of the failed versions. */
   failures: ReplicationFailure[];
-  /** Null if nothing waits. */
+  /** Null if nothing waits, and the destination is confirmed. */
   last_error: string | null;
   last_error_at: string | null;
   last_success_at: string | null;
@@ -1345,6 +1381,24 @@ export interface Tier {
   remote_bytes: number;
   /** The last failure of a running recall. */
   last_error: string | null;
+  /** Whether this store owns the tier, or why it doesn't. Only the owner deletes at the remote. */
+  ownership: 'own' | 'other' | 'restored' | 'copied' | 'unmarked' | 'unknown';
+  check: TierCheck;
+  /** What is wrong or not known, with the next step. */
+  problems: string[];
+}
+
+export interface TierCheck {
+  /** Whether the remote holds the content. */
+  state: 'ok' | 'damaged' | 'unknown';
+  running: boolean;
+  /** Versions that the running check has read, or else the last one. */
+  checked: number;
+  unreadable: number;
+  /** End of the last check that still holds. */
+  finished: string | null;
+  /** Why the running check doesn't advance. */
+  error: string | null;
 }
 
 export interface TierList {
@@ -2315,6 +2369,24 @@ export class Client {
     });
   }
 
+  /** Looks at up to 100 buckets for policies from MinIO that mc has edited wrongly. */
+  checkMovedPolicies(
+    request: {
+      /** Removes the statements. Needs s3:PutBucketPolicy. */
+      mend?: boolean | undefined;
+      /** next_marker of the previous page. */
+      marker?: string | undefined;
+    } = {},
+    options?: CallOptions,
+  ): Promise<MovedPolicyPage> {
+    return this.#transport.json({
+      method: 'POST',
+      route: '/access/check',
+      fields: { mend: request.mend, marker: request.marker },
+      options,
+    });
+  }
+
   /** Returns the state of databases, shard nodes, ring and repair. */
   getCluster(options?: CallOptions): Promise<Cluster> {
     return this.#transport.json({ method: 'GET', route: '/cluster', options });
@@ -2761,7 +2833,7 @@ export class Client {
     });
   }
 
-  /** Lists a remote's buckets, and explains a failure. It writes nothing. */
+  /** Lists a remote's buckets, reads a little of its tiers, and explains a failure. It writes nothing. */
   testRemote(
     request: {
       name: string;
@@ -2789,6 +2861,8 @@ export class Client {
       account_id?: string | undefined;
       /** Settings to leave out. */
       without?: ('policy' | 'encryption' | 'public-access-block')[] | undefined;
+      /** Continues a cancelled or finished migration into a bucket that is not empty. Deleted objects can return. */
+      continue?: boolean | undefined;
       /** Only shows what would happen. */
       dry_run?: boolean | undefined;
     },
@@ -2802,6 +2876,7 @@ export class Client {
         buckets: request.buckets,
         account_id: request.account_id,
         without: request.without,
+        continue: request.continue,
         dry_run: request.dry_run,
       },
       options,
@@ -2825,6 +2900,24 @@ export class Client {
     return this.#transport.json({
       method: 'GET',
       route: '/migrations/{bucket}/report',
+      path: { bucket: request.bucket },
+      query: { marker: request.marker },
+      options,
+    });
+  }
+
+  /** Compares a page of the versions that have arrived with the source, also after the finish. */
+  compareMigration(
+    request: {
+      bucket: string;
+      /** next_marker of the previous answer. */
+      marker?: string | undefined;
+    },
+    options?: CallOptions,
+  ): Promise<MigrationComparison> {
+    return this.#transport.json({
+      method: 'GET',
+      route: '/migrations/{bucket}/compare',
       path: { bucket: request.bucket },
       query: { marker: request.marker },
       options,
@@ -2941,6 +3034,8 @@ export class Client {
       bucket: string;
       /** Queues what a destination lacks. */
       mend?: boolean | undefined;
+      /** Lets `mend` hide newer versions in a store that is no s3d. */
+      force?: boolean | undefined;
       /** `next` of the previous page. */
       cursor?: string | undefined;
     },
@@ -2950,7 +3045,7 @@ export class Client {
       method: 'POST',
       route: '/replication/{bucket}/compare',
       path: { bucket: request.bucket },
-      fields: { mend: request.mend, cursor: request.cursor },
+      fields: { mend: request.mend, force: request.force, cursor: request.cursor },
       options,
     });
   }
@@ -2998,6 +3093,26 @@ export class Client {
     return this.#transport.json({
       method: 'POST',
       route: '/tiers/{name}/resume',
+      path: { name: request.name },
+      options,
+    });
+  }
+
+  /** Begins a check that a tier holds its content. The list of tiers has the result. */
+  checkTier(request: { name: string }, options?: CallOptions): Promise<Outcome> {
+    return this.#transport.json({
+      method: 'POST',
+      route: '/tiers/{name}/check',
+      path: { name: request.name },
+      options,
+    });
+  }
+
+  /** Makes this store the owner of a tier. It then deletes content there that other copies of the store may need. */
+  takeOverTier(request: { name: string }, options?: CallOptions): Promise<Outcome> {
+    return this.#transport.json({
+      method: 'POST',
+      route: '/tiers/{name}/take-over',
       path: { name: request.name },
       options,
     });
