@@ -37,8 +37,10 @@ function* nodesOf(bucket: FilerBucket): Generator<Node> {
   for (const path of bucket.directories.keys()) {
     const key = `${path}/`;
     const folder = bucket.find(key, 'null');
-    // A file `a` that became a directory is listed as the object `a/`, and not at all among the versions.
-    const current = folder ?? bucket.versions(path).find(({ versionId }) => versionId === 'null');
+    // A file `a` that became a directory is listed as the object `a/` if it has a type, and never among the versions.
+    const file = bucket.versions(path).find(({ versionId }) => versionId === 'null');
+    const current =
+      folder ?? (file?.metadata['content-type'] === 'application/octet-stream' ? undefined : file);
     yield { path: key, key, versions: folder ? [{ ...folder, etag: etagOf(noBytes) }] : [], current };
   }
   for (const [key, all] of bucket.objects) {

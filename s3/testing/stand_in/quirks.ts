@@ -73,6 +73,8 @@ const quirks = {
 
   /** Any bucket with versioning can get object lock, and a retention can be set even before that. */
   locksLater: ['seaweedfs'],
+  /** A retention or legal hold for the version `null` is acknowledged, but has no effect. */
+  ignoresLockOfNull: ['seaweedfs'],
   /** A retention can't be removed. */
   keepsRetention: ['seaweedfs'],
   /** Setting a retention or legal hold gives the version the present time, and drops its content type. */

@@ -5,7 +5,7 @@ import { empty, refuse, type Call, type Refusal, type StandInAnswer } from './wi
 import { versionHeaders } from './writes.ts';
 
 export function readObject(bucket: Bucket, call: Call): StandInAnswer {
-  const version = bucket.find(call.key, call.query.get('versionId'));
+  const version = bucket.find(call.key, call.query.get('versionId')) ?? formerFile(bucket, call);
   const { dialect } = bucket;
   const isHead = call.method === 'HEAD';
   const compared = bucket.has('matchesCurrentVersion')
@@ -20,6 +20,8 @@ export function readObject(bucket: Bucket, call: Call): StandInAnswer {
   }
   if (isHead && bucket.versioning === undefined && bucket.isDirectory(call.key))
     return refuse('404 NoSuchKey');
+  if (!isHead && 'range' in call.headers && version.versionId === 'null' && bucket.isDirectory(call.key))
+    return refuse('404 NoSuchKey', versionHeaders(bucket, version));
   const { body, etag, tags, partSizes = [body.length] } = version;
   const isPart = call.query.has('partNumber');
   const showsParts = isPart && (version.partSizes !== undefined || bucket.has('countsSinglePart'));
@@ -40,6 +42,13 @@ export function readObject(bucket: Bucket, call: Call): StandInAnswer {
   if (typeof span === 'string') return refuse(span);
   const range = `bytes ${span[0]}-${span[1] - 1}/${body.length}`;
   return { status: 206, headers: { ...headers, 'content-range': range }, body: body.subarray(...span) };
+}
+
+/** A HEAD of `a/` describes the file `a` that has become this directory. */
+function formerFile(bucket: Bucket, { method, key }: Call): Version | undefined {
+  const path = key.slice(0, -1);
+  if (method !== 'HEAD' || !key.endsWith('/') || !bucket.isDirectory(path)) return undefined;
+  return bucket.versions(path).find(({ versionId }) => versionId === 'null');
 }
 
 /** Returns the refusal of a call that finds nothing, or a delete marker. */

@@ -166,6 +166,11 @@ function answerAttribute(bucket: Bucket, call: Call): StandInAnswer {
     const isPlain = bucket.versioning === undefined && !query.has('versionId');
     return refuse(isPlain ? tagsOfAbsentPlainObject : absence(bucket, call, version));
   }
-  if (query.has('retention')) return answerRetention(bucket, call, version);
-  return query.has('tagging') ? answerTags(bucket, call, version) : answerLegalHold(bucket, call, version);
+  if (query.has('tagging')) return answerTags(bucket, call, version);
+  const isIgnored = query.get('versionId') === 'null' && bucket.has('ignoresLockOfNull');
+  return (query.has('retention') ? answerRetention : answerLegalHold)(
+    bucket,
+    call,
+    isIgnored ? { ...version } : version,
+  );
 }

@@ -29,6 +29,10 @@ const folders = `PUT d/; GET d/; PUT e/ | =one; PUT e/ | =two; GET e/; GET e; ${
 
 /** Steps end with a line or a semicolon. */
 export const fixedScripts: Readonly<Record<string, string>> = {
+  'an object without a type, and a key below it': `PUT; PUT a | content-type: application/octet-stream | =one
+    PUT a/b | =two; HEAD a; HEAD a/; GET a; GET a | range: bytes=0-0; ${lists}`,
+  'a lock for the version null': `PUT; PUT k | =one; ${enable}; PUT k?legal-hold&versionId=null | ${hold('ON')}
+    PUT k?retention&versionId=null | ${retention('GOVERNANCE', 2101)}; GET k`,
   buckets: `HEAD; GET k; DELETE k; ${lists}; GET ?versioning; DELETE; PUT; PUT; HEAD; PUT k | =one; DELETE; GET k
     DELETE k; DELETE; HEAD`,
   'a write without a bucket': 'PUT k | =one; HEAD; GET k',
