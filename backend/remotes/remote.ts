@@ -109,6 +109,8 @@ export interface RemoteVersion {
   readonly key: string;
   readonly versionId: string;
   readonly mtimeMs: number;
+  /** When the version was written, if the store can change `mtimeMs` afterwards. */
+  readonly createdMs?: number;
   readonly isLatest: boolean;
   readonly deleteMarker: boolean;
   /** Empty for a delete marker. */
@@ -122,6 +124,8 @@ export interface RemotePage {
   readonly prefixes: readonly string[];
   /** Markers for the next page, which may be opaque. Absent on the last page. */
   readonly next?: { readonly keyMarker: string; readonly versionIdMarker?: string };
+  /** Set in the listings of objects of SeaweedFS, where a folder can hide an object of its name. */
+  readonly hasRealFolders?: true;
 }
 
 export interface RemoteWrite extends RemoteName {

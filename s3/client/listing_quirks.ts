@@ -51,6 +51,17 @@ export async function withRealEtags(
   return { ...page, versions };
 }
 
+/** A change of its lock gives a version of SeaweedFS the present time. Its ID still begins with the first one, inverted. */
+export function withCreationTimes(page: RemotePage): RemotePage {
+  const versions = page.versions.map((version) => {
+    if (!/^[4-7][\da-f]{31}$/.test(version.versionId)) return version;
+    const createdNs = 2n ** 63n - 1n - BigInt(`0x${version.versionId.slice(0, 16)}`);
+    // It is compared with the listed time of a `null` version, which has whole seconds.
+    return { ...version, createdMs: Number(createdNs / 10n ** 9n) * 1000 };
+  });
+  return { ...page, versions };
+}
+
 /**
  * Cuts a full page of SeaweedFS to `maxKeys` entries, and to its first half if it is truncated, because it may lack keys
  * near its end. SeaweedFS fills a page in the order of its directories, where `a-` comes before `a`, and sorts it

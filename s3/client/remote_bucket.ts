@@ -31,6 +31,7 @@ import {
   isImpossiblePrefix,
   isSeaweedFs,
   reliableStart,
+  withCreationTimes,
   withRealEtags,
 } from './listing_quirks.ts';
 import { headersOfRead, headersOfWrite, plainHeaders, readHead } from './object_headers.ts';
@@ -76,7 +77,10 @@ export class S3RemoteBucket implements RemoteBucket {
       if (!isSeaweedFs(first.headers)) return first.page;
       const isFull = first.page.next === undefined || maxKeys >= fullPageKeys;
       const full = isFull ? first : await this.#list({ ...request, maxKeys: fullPageKeys }, parameters);
-      return await withRealEtags(reliableStart(full.page, maxKeys), { bucket: this, request });
+      return await withRealEtags(withCreationTimes(reliableStart(full.page, maxKeys)), {
+        bucket: this,
+        request,
+      });
     } catch (error) {
       const hasNoVersions = error instanceof RemoteError && error.code === 'NotImplemented';
       if (!hasNoVersions || (versionIdMarker ?? 'null') !== 'null') throw error;
@@ -86,7 +90,11 @@ export class S3RemoteBucket implements RemoteBucket {
 
   async listObjects(request: RemoteListing): Promise<RemotePage> {
     // Version 1 of this call takes keys and opaque markers in the same parameter.
-    return (await this.#list(request, { query: {}, markers: { marker: request.keyMarker } })).page;
+    const { page, headers } = await this.#list(request, {
+      query: {},
+      markers: { marker: request.keyMarker },
+    });
+    return isSeaweedFs(headers) ? { ...page, hasRealFolders: true } : page;
   }
 
   head(request: RemoteRead): Promise<RemoteHead> {
