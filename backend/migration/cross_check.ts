@@ -8,10 +8,11 @@ import type { EngineContext } from '../engine/context.ts';
 import { orderedPrefix } from '../engine/rows/row_keys.ts';
 import type { VersionRow } from '../engine/rows/version_row.ts';
 import { NULL_VERSION } from '../engine/versions/versioning.ts';
-import { RemoteError, type RemoteHead, type RemoteName } from '../remotes/remote.ts';
+import { RemoteError, type RemoteHead, type RemoteName, type RemotePage } from '../remotes/remote.ts';
 import { versionsIn } from '../replication/local_versions.ts';
+import { newestHere } from './needs.ts';
 import type { Problem } from './rows.ts';
-import type { History, Source } from './source.ts';
+import { isAboutObject, type History, type Source } from './source.ts';
 import { readLocal, type Transfer } from './transfer.ts';
 
 const rowsPerPage = 250;
@@ -28,22 +29,53 @@ export interface ComparedPage {
   readonly next?: string;
 }
 
-/** Checks the two things that can be mixed up in a key with several versions: which is current, and which is `null`. */
+/** Checks the two things that can be mixed up in a history: which version is current, and which is `null`. */
 export async function crossCheckKey(transfer: Transfer, { key, versions }: History): Promise<Problem[]> {
   const [newest, ...older] = versions;
-  if (newest === undefined || older.length === 0) return [];
+  if (newest === undefined || (older.length === 0 && newest.isLatest)) return [];
   const top = await readLocal(transfer, newest);
   if (
     typeof top === 'object' &&
     top.isImported === true &&
     !isCurrent(top, await ask(transfer.source, { key }))
   ) {
-    const message = 'The source lists this version as the current one, but does not return it for the key.';
+    const message = 'The source lists this version as the newest one, but does not return it for the key.';
     return [{ key, versionId: top.versionId, message }];
   }
   const unnamed = older.find(({ versionId }) => versionId === NULL_VERSION);
   const row = unnamed && (await readLocal(transfer, unnamed));
   return typeof row === 'object' && isImportedObject(row) ? differencesOf(transfer.source, key, row) : [];
+}
+
+/** Returns the folders above a page's keys that may hide an object, without their last slash. */
+export function doubtfulFolders({ versions, hasRealFolders }: RemotePage): string[] {
+  if (hasRealFolders !== true) return [];
+  const folders = versions.flatMap(({ key }) =>
+    [...key.matchAll(/\//g)].map(({ index }) => key.slice(0, index)),
+  );
+  return [...new Set(folders)];
+}
+
+/**
+ * Finds the object `a` that SeaweedFS has turned into a folder for `a/b`. It isn't copied, because SeaweedFS also returns
+ * it after a client has deleted it.
+ */
+export async function crossCheckFolder(transfer: Transfer, key: string): Promise<Problem[]> {
+  const answer = await ask(transfer.source, { key: `${key}/` });
+  if (answer instanceof RemoteError ? answer.status === 404 : answer.sizeBytes === 0) return [];
+  const name = { key, versionId: NULL_VERSION };
+  if (answer instanceof RemoteError)
+    return [
+      {
+        ...name,
+        message: `The source does not tell whether this folder hides an object (${answer.code}). Verify again.`,
+      },
+    ];
+  const [local, newest] = [await readLocal(transfer, name), await newestHere(transfer, key)];
+  const isRewritten = local === 'deleted' || (newest !== undefined && newest.isImported !== true);
+  if (isRewritten || local?.etag === answer.etag) return [];
+  const message = `A folder of the same name hides this object of ${answer.sizeBytes} bytes at the source, so it was not copied. Unless it was deleted, download it with 'aws s3api get-object', and write the key here with the content that it should have.`;
+  return [{ ...name, message }];
 }
 
 /** Compares a page of a bucket's imported versions with the source. It changes nothing, and works after the finish too. */
@@ -102,9 +134,7 @@ async function ask({ bucket, signal }: Source, name: RemoteName): Promise<Remote
   try {
     return await bucket.head({ ...name, signal });
   } catch (error) {
-    // One damaged object gets 500, and must not hold up the others.
-    if (error instanceof RemoteError && (!error.isTransient || [500, 501].includes(error.status ?? 0)))
-      return error;
+    if (isAboutObject(error)) return error;
     throw error;
   }
 }

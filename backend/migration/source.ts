@@ -54,7 +54,10 @@ export async function* listHistories(source: Source, listing: RemoteListing): As
     if (unfinished.length > maxVersionsOfKey)
       throw invalidAnswer(`key ${JSON.stringify(lastKey)} has more than ${maxVersionsOfKey} versions`);
     const histories: History[] = [];
-    for (const [key, versions] of groups) histories.push(historyOf(await realKey(source, key), versions));
+    for (const [listed, versions] of groups) {
+      const key = await realKey(source, listed);
+      histories.push(historyOf(key, await withRealLatest(source, key, versions)));
+    }
     yield { histories, prefixes: page.prefixes, isLast: next === undefined };
   } while (next !== undefined);
 }
@@ -92,12 +95,15 @@ async function readUnlisted({ bucket, signal }: Source, key: string): Promise<Re
   });
   if (head === undefined) return [];
   const { versionId = NULL_VERSION, etag, sizeBytes } = head;
-  const { versions } = await bucket.listObjects({
+  const { versions, prefixes, hasRealFolders } = await bucket.listObjects({
     prefix: key,
     delimiter: '/',
     maxKeys: maxPageKeys,
     signal,
   });
+  const isFolder = key.endsWith('/') || (versionId === NULL_VERSION && prefixes.includes(`${key}/`));
+  // This object has become a folder, and can't be read in ranges. `crossCheckFolder` reports it.
+  if (hasRealFolders && isFolder && sizeBytes > 0) return [];
   const listed = versions.find((version) => version.key === key);
   if (listed !== undefined) return [{ ...listed, versionId }];
   // Some stores answer for a directory as for an empty object.
@@ -130,10 +136,34 @@ async function realKey({ bucket, signal }: Source, listed: string): Promise<stri
   return only !== undefined && other === undefined ? only.key : listed;
 }
 
+/** SeaweedFS can list only `null` as the latest although a marker hides it, once a newer version was deleted. */
+async function withRealLatest(
+  { bucket, signal }: Source,
+  key: string,
+  versions: readonly RemoteVersion[],
+): Promise<readonly RemoteVersion[]> {
+  const [claimed, other] = versions.filter(({ isLatest }) => isLatest);
+  if (claimed?.versionId !== NULL_VERSION || claimed.deleteMarker || other !== undefined) return versions;
+  const marker = versions.find(({ deleteMarker, mtimeMs }) => deleteMarker && mtimeMs >= claimed.mtimeMs);
+  if (marker === undefined) return versions;
+  try {
+    await bucket.head({ key, signal });
+  } catch (error) {
+    if (!isAboutObject(error)) throw error;
+    if (error.status === 404) return versions.map((one) => ({ ...one, isLatest: one === marker }));
+  }
+  return versions;
+}
+
+/** Tells a refusal from an outage. One damaged object gets 500, and must not hold up the others. */
+export function isAboutObject(error: unknown): error is RemoteError {
+  return error instanceof RemoteError && (!error.isTransient || [500, 501].includes(error.status ?? 0));
+}
+
 /** Orders versions by time, and equal times as they were listed. Only the first can be the latest. */
 function historyOf(key: string, listed: readonly RemoteVersion[]): History {
   const distinct = [...new Map(listed.map((version) => [version.versionId, version])).values()];
-  distinct.sort((a, b) => b.mtimeMs - a.mtimeMs);
+  distinct.sort((a, b) => (b.createdMs ?? b.mtimeMs) - (a.createdMs ?? a.mtimeMs));
   // SeaweedFS lists a `null` version as the latest also when a newer version has replaced it.
   const claimed = distinct.filter(({ isLatest }) => isLatest);
   const latest = claimed.find(({ versionId }) => versionId !== NULL_VERSION) ?? claimed[0];
@@ -141,7 +171,7 @@ function historyOf(key: string, listed: readonly RemoteVersion[]): History {
   const versions: SourceVersion[] = [];
   for (const version of distinct.reverse()) {
     const older = versions.at(-1);
-    // The current version must stay current, even if the source shows an earlier time for it.
+    // A version must keep its place, even if the source shows a later time for an older one.
     const mtimeMs = Math.max(version.mtimeMs, older?.mtimeMs ?? 0);
     versions.push({
       ...version,
