@@ -8,7 +8,7 @@ import { readBucket } from '../engine/read_bucket.ts';
 import { deleteRow, scanPages, unchanged } from '../state/state_rows.ts';
 import { copyKey, type KeyOutcome } from './copy_key.ts';
 import { abortLeftUploads } from './copy_version.ts';
-import { crossCheckKey } from './cross_check.ts';
+import { crossCheckFolder, crossCheckKey, doubtfulFolders } from './cross_check.ts';
 import { dropLink } from './links.ts';
 import { isCounted, nothing, paceAfter, plus } from './progress.ts';
 import {
@@ -152,6 +152,8 @@ export class Pass {
           return [await this.#copy(transfer, history)];
         return [failure(name, 'The source lists this object, but does not return it.')];
       });
+      const hidden = await this.#map(doubtfulFolders(page), (key) => crossCheckFolder(transfer, key));
+      await this.#report(hidden.flat());
       await this.#checkpoint(outcomes.flat(), page.next?.keyMarker ?? this.#row.cursor);
       if (page.next === undefined) break;
       yield;
