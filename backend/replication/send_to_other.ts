@@ -125,9 +125,20 @@ async function requeueNewest(transfer: Transfer, topId: string): Promise<void> {
   }
 }
 
+/** Refuses what SeaweedFS acknowledges for a `null` version, but writes to another file. */
+function checkChangeOfNull(key: string, differing: readonly string[]): void {
+  const advice = 'write the object again here, so that it is sent as a new version';
+  if (differing.includes('tags') && key.includes('/'))
+    throw new ConflictError(
+      `SeaweedFS would overwrite another object when it tags a null version in a folder; ${advice}`,
+    );
+  if (differing.includes('retention') || differing.includes('legalHold'))
+    throw new ConflictError(`SeaweedFS ignores changes to the lock of a null version; ${advice}`);
+}
+
 /** Gives a copy the version's tags and lock, and returns its ID. A copy that was deleted there stays deleted. */
 async function updateCopy(
-  { context, route, remote, key, row, signal }: Transfer,
+  { context, route, remote, product, key, row, signal }: Transfer,
   versionId: string,
 ): Promise<string> {
   const name = { key, versionId, signal };
@@ -135,6 +146,7 @@ async function updateCopy(
   if (head === undefined && row.deleteMarker !== true && row.replication !== 'REPLICA') throw lostCopy(route);
   if (typeof head !== 'object') return versionId;
   const differing = await differingAttributes(context, { remote, name, head, row });
+  if (product === 'SeaweedFS' && versionId === NULL_VERSION) checkChangeOfNull(key, differing);
   // A lock that no client has changed here may be stronger there because this store was restored from a backup.
   if (differing.includes('legalHold') && (row.lock?.legalHold ?? row.changedMs?.legalHold) !== undefined)
     await remote.putLegalHold({ ...name, legalHold: row.lock?.legalHold ?? false });
