@@ -1,4 +1,4 @@
-import { unread } from '../../admin/cluster/verdict.ts';
+import { unread, type Problem } from '../../admin/cluster/verdict.ts';
 import { migrationRoutes } from '../../admin/migration/routes.ts';
 import { sseFor } from '../../backend/engine/content/protection.ts';
 import { migrationUses } from '../../backend/migration/control.ts';
@@ -7,14 +7,15 @@ import { MigrationWorker } from '../../backend/migration/worker.ts';
 import { counted } from '../../base/text/counted.ts';
 import { sharedReading } from '../metrics/reading.ts';
 import { healthReading, type Feature } from './feature.ts';
+import { policyWarnings } from './policy_warnings.ts';
 
 /** Moves buckets in from other stores. */
 export const migration: Feature<MigrationWorker> = {
   observer: () => recordChange,
   worker: (engine) => new MigrationWorker(engine),
-  warnings: ({ worker }) => {
+  warnings: ({ worker, engine }) => {
     const read = sharedReading(() => worker.control.list(), healthReading);
-    return async () => {
+    const ofProgress = async (): Promise<Problem[]> => {
       const statuses = await read();
       if (statuses === undefined) return [unread('the state of migrations')];
       const stuck = statuses.filter(({ error, isPaused }) => error !== undefined && !isPaused);
@@ -23,6 +24,8 @@ export const migration: Feature<MigrationWorker> = {
         `the migration of ${counted(stuck.length, 'bucket')} does not advance; see 's3d admin migrate status'`,
       ];
     };
+    const ofPolicies = policyWarnings(engine);
+    return async () => (await Promise.all([ofProgress(), ofPolicies()])).flat();
   },
   routes: (admin, { worker, engine }) =>
     migrationRoutes(admin, {

@@ -10,6 +10,7 @@ import type {
   VersionPage,
   VersionSummary,
 } from '../../backend.ts';
+import type { EngineContext } from '../../engine/context.ts';
 import type { Engine, EngineOptions } from '../../engine/engine.ts';
 import { once } from '../../engine/testing/encrypted_objects.ts';
 import { openFixture, type Fixture } from '../../engine/testing/fixture.ts';
@@ -25,6 +26,7 @@ export const write = { ...inBucket, owner: aliceOwner, metadata: { system: {}, u
 export interface Stores {
   readonly source: Engine;
   readonly here: Engine;
+  readonly context: EngineContext;
   readonly fixture: Fixture;
   readonly remotes: TestRemotes;
   readonly worker: MigrationWorker;
@@ -52,13 +54,14 @@ export async function openStores(
   const old = await openFixture(options);
   await old.engine.createBucket({ ...write, region, settings });
   const remotes = new TestRemotes({ old: createHarness({ backend: old.engine }) });
+  let context!: EngineContext;
   let newest!: MigrationWorker;
   const fixture = await openFixture({
     ...options,
     ...clocks,
     remotes: () => remotes,
     observers: [() => recordChange, (ports) => new QuotaObserver(ports).observe],
-    workers: [(context) => (newest = new MigrationWorker(context))],
+    workers: [(opened) => (newest = new MigrationWorker((context = opened)))],
   });
   onTestFinished(async () => {
     await fixture.close();
@@ -77,6 +80,7 @@ export async function openStores(
   return {
     source: old.engine,
     here: fixture.engine,
+    context,
     fixture,
     remotes,
     worker,

@@ -1,0 +1,58 @@
+import { unread, type Problem } from '../../admin/cluster/verdict.ts';
+import { findMisedited } from '../../auth/policy/anonymous_only.ts';
+import type { EngineContext } from '../../backend/engine/context.ts';
+import { findBucket } from '../../backend/engine/read_bucket.ts';
+import { decodeBucket } from '../../backend/engine/rows/bucket_row.ts';
+import { scanPages } from '../../backend/state/state_rows.ts';
+import { mapConcurrently } from '../../base/async/concurrently.ts';
+import { sharedReading } from '../metrics/reading.ts';
+import { healthReading } from './feature.ts';
+
+/** Only a process of an earlier release accepts such a policy, so new ones are rare. */
+const searchMs = 3_600_000;
+const recheckMs = 1000;
+const bucketsAtOnce = 8;
+
+/** It is public, so it names neither the bucket nor what its policy allows. */
+const warning = "a migrated bucket's policy was edited wrongly; run 's3d admin access check -mend'";
+
+/** Returns the function that warns of moved policies that mc has edited wrongly. Without any, it reads once an hour. */
+export function policyWarnings(context: EngineContext): () => Promise<Problem[]> {
+  let suspects = new Set<string>();
+  let searchedMs = -Infinity;
+  let known: Problem[] = [unread('the policies of migrated buckets')];
+  const update = async (): Promise<void> => {
+    if (context.monotonicMs() - searchedMs >= searchMs) {
+      suspects = await search(context);
+      searchedMs = context.monotonicMs();
+    }
+    for (const bucket of suspects) {
+      if (await isMisedited(context, bucket)) break;
+      suspects.delete(bucket);
+    }
+    known = suspects.size === 0 ? [] : [warning];
+  };
+  const read = sharedReading(update, { ...healthReading, keepMs: () => recheckMs });
+  // The last result holds during a long search. Other checks tell if the metadata can't be read.
+  return () => read().then(() => known);
+}
+
+async function search(context: EngineContext): Promise<Set<string>> {
+  const found = new Set<string>();
+  const scan = { table: 'buckets', prefix: new Uint8Array(), limit: 1000 } as const;
+  for await (const { items } of scanPages(context.state, scan)) {
+    // A cancelled migration leaves its policy and this mark, but no row of its own.
+    const moved = items
+      .map(({ value }) => decodeBucket(value))
+      .filter((row) => row.hasForeignIds === true && row.settingPlaces.has('policy'));
+    await mapConcurrently(moved, bucketsAtOnce, async ({ name }) => {
+      if (await isMisedited(context, name)) found.add(name);
+    });
+  }
+  return found;
+}
+
+async function isMisedited(context: EngineContext, bucket: string): Promise<boolean> {
+  const policy = (await findBucket(context, bucket))?.row.settings.get('policy');
+  return policy !== undefined && findMisedited(policy).misedited.length > 0;
+}
