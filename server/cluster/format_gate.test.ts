@@ -24,4 +24,10 @@ it('refuses the new format until each older gateway is upgraded or gone', async 
   await expect(formatGate(state, () => 900_000)(3)).resolves.toBeUndefined();
   await report('b:1', { format: 3 });
   await expect(check(3)).resolves.toBeUndefined();
+  // That one version has passed says nothing about a later one.
+  await report('a:1', { format: 5 });
+  await expect(check(5)).rejects.toThrow('An older version runs on b:1.');
+  await expect(check(3)).resolves.toBeUndefined();
+  await report('b:1', { format: 5 });
+  await expect(check(5)).resolves.toBeUndefined();
 });

@@ -49,12 +49,13 @@ import { HiddenIndex } from '../../backend/filesystem/served_directory/hidden_in
 import { MadeDirectories } from '../../backend/filesystem/served_directory/made_directories.ts';
 import { readJobOrders, writeJobPause, writeJobRequest } from '../../backend/jobs/job_rows.ts';
 import { Lease } from '../../backend/jobs/lease.ts';
-import { migrationRows, ROWS, storeMigration } from '../../backend/migration/rows.ts';
+import { migrationRows, ROWS, settingOf, storeMigration } from '../../backend/migration/rows.ts';
 import { queuedEvents, queueKey } from '../../backend/notifications/queue_rows.ts';
 import { remoteRows, sharerRows } from '../../backend/remotes/remote_rows.ts';
 import { auditReportRow } from '../../backend/state/audit_report.ts';
 import { readBackups, recordBackup } from '../../backend/state/backup_rows.ts';
 import { Lineage } from '../../backend/state/lineage.ts';
+import { movedRow } from '../../backend/state/moved_row.ts';
 import type { Row } from '../../backend/state/state_rows.ts';
 import { decodeUsage, deltaKey, encodeUsage, totalKey } from '../../backend/state/usage_rows.ts';
 import { MemoryState } from '../../backend/testing/memory_state.ts';
@@ -160,6 +161,7 @@ describe('rows of the whole store', () => {
   testCodec(queuedEvents.withKey(queueKey('hook', { atMs: timeMs, unique: filled(8) })), {
     'queued event': { body: '{"Records":[]}' },
   });
+  testCodec(movedRow, { 'space of moved content': { backupMs: timeMs, bytes: 2 ** 40, isFull: true } });
 
   test('backup', async () => {
     await expectRows('backup', recordBackup({ createdMs: timeMs, index: 77 }, []));
@@ -633,6 +635,24 @@ describe('rows of remotes and migrations', () => {
   ])('%s', async (name, row) => {
     await expectRows(name, storeMigration(row));
     expect((await migrationRows.at('b').find(await stateOf(name)))?.row).toEqual(row);
+  });
+
+  const listed = { versions: 6, bytes: 7 };
+  testCodec(migrationRows.at('b'), {
+    'migration that counts its source': { ...migration, listed: { ...listed, cursor: 'd' } },
+    'migration with a total': {
+      ...migration,
+      listed,
+      ahead: { versions: 8, bytes: 9 },
+      pace: { work: 1.5, ms: 10 },
+    },
+  });
+
+  test('setting of a migrating bucket', () => {
+    expect(settingOf(migration)).toBe('{"id":"m","remote":"old"}');
+    expect(settingOf({ ...migration, isContinued: true })).toBe(
+      '{"id":"m","remote":"old","isContinued":true}',
+    );
   });
 
   test('versions of a migration', async () => {
