@@ -7,7 +7,7 @@ import { unpack } from './archive.ts';
 import { nameOf, noise, text, unfinishedParts, Writer } from './contents.ts';
 import { quotaPath, type CleanStore, type Digest, type ExpectedStore, type KilledStore } from './expected.ts';
 import { contentsOf, observe } from './observe.ts';
-import { ownRemote, pendingObject } from './remotes.ts';
+import { expiredObject, ownRemote, pendingObject } from './remotes.ts';
 import { RunningStore } from './store.ts';
 
 /** One folder for each format version, with the stores that it left. */
@@ -143,6 +143,25 @@ describe.each(await readdir(archives))('a store of format version %s', (version)
           .toMatchObject({ tiers: [{ state: 'recalled' }] });
         const { body } = await running.send({ method: 'GET', bucket: 'tiered', key: 'cold' });
         expect(body).toEqual(text('cold', 5000));
+      });
+
+      if (Number(version) < 5) return;
+      it('knows that it is a copy, and can take its tier over', async () => {
+        const { running } = store;
+        expect(await running.admin('GET', '/tiers')).toMatchObject({ tiers: [{ ownership: 'copied' }] });
+        await running.admin('POST', '/tiers/COLD/take-over');
+        await expect
+          .poll(() => running.admin('GET', '/tiers'))
+          .toMatchObject({ tiers: [{ ownership: 'own' }] });
+      });
+
+      it('keeps an expiry above older replicas, but not above a newer one', async () => {
+        const statusAfter = async (timeMs: number): Promise<number> => {
+          const headers = { 'x-amz-s3d-replica': `id=at-${timeMs}&time=${timeMs}` };
+          await store.running.send({ method: 'PUT', ...expiredObject, headers, body: 'late' });
+          return (await store.running.call({ method: 'GET', ...expiredObject })).status;
+        };
+        expect([await statusAfter(1.5e12), await statusAfter(1.7e12)]).toEqual([404, 200]);
       });
     },
   );

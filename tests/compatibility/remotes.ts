@@ -1,9 +1,11 @@
-/** What format version 3 added: replicas, a queue of replication and a tier. The store is its own remote. */
+/** What format versions 3 and 5 added: replicas, a queue of replication and a tier. The store is its own remote. */
+import type { DescribedTier } from '../../admin/tiers/api.ts';
 import { sleep } from '../../base/time/clock.ts';
 import { nameOf, sha256, text, Writer } from './contents.ts';
 import { owner, type StoreClient } from './store.ts';
 
 export const pendingObject = { bucket: 'replicated', key: 'pending' };
+export const expiredObject = { bucket: 'replicas', key: 'expired' };
 
 /** Returns the fields of a remote that leads to the store itself. Its port and its CA change with each test. */
 export function ownRemote({ endpoint, ca }: StoreClient): object {
@@ -13,7 +15,6 @@ export function ownRemote({ endpoint, ca }: StoreClient): object {
 export async function fillRemotes(store: StoreClient, contents: Map<string, string>): Promise<void> {
   const writer = new Writer(store, contents);
   await store.admin('POST', '/remotes', { name: 'self', ...ownRemote(store) });
-  await store.admin('POST', '/jobs/replication/pause');
   for (const bucket of ['replicated', 'replicas']) {
     await writer.bucket(bucket);
     await writer.setting(
@@ -29,12 +30,26 @@ export async function fillRemotes(store: StoreClient, contents: Map<string, stri
     'replication',
     `<ReplicationConfiguration><Role>arn:s3d:remote:::self</Role><Rule>${rule}</Rule></ReplicationConfiguration>`,
   );
+  // The first copy makes the route record what its destination is recognized by.
+  const sent = { bucket: 'replicated', key: 'sent' };
+  const versionId = await writer.put(sent, 'has arrived');
+  contents.set(nameOf({ ...sent, bucket: 'replicas', versionId }), sha256(Buffer.from('has arrived')));
+  await until(
+    async () =>
+      (await store.send({ method: 'HEAD', ...sent })).headers['x-amz-replication-status'] === 'COMPLETED',
+  );
+  await store.admin('POST', '/jobs/replication/pause');
+  // The route's sender ends with the job's next turn.
+  await sleep(3000);
   await writer.put(pendingObject, 'waits for replication');
   await writer.put({ bucket: 'replicas', key: 'document' }, 'the newest');
   for (const identity of ['id=a-foreign-id', 'id=same.time', 'id=later&sequence=1&etag=foreign-2']) {
     const headers = { 'x-amz-s3d-replica': `${identity}&time=1600000000000` };
     await writer.put({ bucket: 'replicas', key: 'document', headers }, identity);
   }
+  // An overtaken replica gets a marker that names it, like that of a lifecycle rule.
+  const headers = { 'x-amz-s3d-replica': 'id=overtaken&time=1600000000000&standing=overtaken' };
+  await writer.put({ ...expiredObject, headers }, 'hidden');
   await fillTier(store, contents);
 }
 
@@ -52,12 +67,23 @@ async function fillTier(store: StoreClient, contents: Map<string, string>): Prom
     `<LifecycleConfiguration><Rule>${rule}</Rule></LifecycleConfiguration>`,
   );
   await store.admin('POST', '/jobs/lifecycle/run');
-  const signal = AbortSignal.timeout(120_000);
-  while ((await store.send({ method: 'HEAD', ...object })).headers['x-amz-storage-class'] !== 'COLD') {
-    signal.throwIfAborted();
-    await sleep(100);
-  }
+  await until(
+    async () => (await store.send({ method: 'HEAD', ...object })).headers['x-amz-storage-class'] === 'COLD',
+  );
+  await store.admin('POST', '/tiers/COLD/check');
+  await until(async () => {
+    const { tiers } = (await store.admin('GET', '/tiers')) as { tiers: DescribedTier[] };
+    return tiers.every(({ ownership, check }) => ownership === 'own' && check.checked > 0 && !check.running);
+  });
   const listed = await store.send({ method: 'GET', bucket: 'tier' });
   const stored = { bucket: 'tier', key: /<Key>([^<]+)/.exec(String(listed.body))?.[1] ?? '', versionId: '' };
   contents.set(nameOf(stored), sha256((await store.send({ method: 'GET', ...stored })).body));
+}
+
+async function until(isDone: () => Promise<boolean>): Promise<void> {
+  const signal = AbortSignal.timeout(120_000);
+  while (!(await isDone())) {
+    signal.throwIfAborted();
+    await sleep(100);
+  }
 }
