@@ -90,3 +90,15 @@ test('a bucket that was deleted and made again has no migration to continue', as
   await stores.here.deleteObject({ ...inBucket, key: 'k' });
   expect(await stores.start()).toMatchObject({ state: 'copying' });
 });
+
+test('an earlier release refuses a bucket only while a continued migration runs', async () => {
+  const stores = await openStores();
+  const recordVersion = async () => (await stores.fixture.state.get('buckets', Buffer.from(bucket)))?.[0];
+  await stores.start();
+  expect(await recordVersion()).toBe(2);
+  await end(stores);
+  await stores.start({ continues: true });
+  expect(await recordVersion()).toBe(3);
+  await end(stores);
+  expect(await recordVersion()).toBe(2);
+});

@@ -6,6 +6,8 @@ import { ownerOf } from './shared_fields.ts';
 const VERSION = 1;
 /** Record version of the rows that a program without format version 3 would misread. It refuses them instead. */
 const EXTENDED = 2;
+/** The same for format version 5. In a continued migration, an older program would replace what clients have written. */
+const CONTINUED = 3;
 
 /** Row of table `buckets`. */
 export interface BucketRow extends BucketInfo {
@@ -32,7 +34,8 @@ export function encodeBucket(row: BucketRow): Uint8Array {
   // An older program would answer 404 for what hasn't arrived, and would accept writes that are never replicated.
   const isExtended =
     row.hasForeignIds ?? (row.settingPlaces.has('migration') || row.settingPlaces.has('replication'));
-  return encodeRecord(isExtended ? EXTENDED : VERSION, {
+  const version = isExtended ? EXTENDED : VERSION;
+  return encodeRecord(isContinued(row) ? CONTINUED : version, {
     id: row.id,
     name: row.name,
     owner: { ...row.owner },
@@ -44,8 +47,14 @@ export function encodeBucket(row: BucketRow): Uint8Array {
   });
 }
 
+function isContinued({ settingPlaces }: BucketRow): boolean {
+  // This setting is always short enough to be in the row.
+  const place = settingPlaces.get('migration');
+  return typeof place === 'string' && place.includes('"isContinued":true');
+}
+
 export function decodeBucket(bytes: Uint8Array): BucketRow {
-  const fields = decodeRecord(bytes, { kind: 'bucket', newest: EXTENDED });
+  const fields = decodeRecord(bytes, { kind: 'bucket', newest: CONTINUED });
   return {
     id: fields.bytes('id'),
     name: fields.text('name'),
