@@ -59,7 +59,7 @@ export class FarWorkload {
     this.#operations = options.operations;
   }
 
-  /** Also writes a first version, so that the checks have something to prove even if the faults let no write through. */
+  /** Also brings some versions into the tier, because on a busy machine few get there while clients and faults run. */
   async setUp(): Promise<void> {
     const { fleet } = this.#scene;
     const { asRemote, caller } = this.#far;
@@ -75,8 +75,12 @@ export class FarWorkload {
       await add('/tiers', atRemote);
       await putSetting(this.#gateway(), `/${bucket}?replication`, replicationTo(asRemote.name));
       await putSetting(this.#gateway(), `/${bucket}?lifecycle`, lifecycle);
-      await this.#put(`/${bucket}/first`, partBytes + 1);
+      for (const sizeBytes of [100, 50_000, 300_000, partBytes + 1])
+        await this.#put(`/${bucket}/first`, sizeBytes);
     });
+    await eventually(this.#scene, 'the first versions are in the tier', async () =>
+      unmoved(await listVersions(this.#gateway(), bucket)),
+    );
   }
 
   /** Makes one request, which may fail. */
