@@ -1,6 +1,8 @@
 import { expect, it } from 'vitest';
 import { play } from './play.ts';
+import { Scene } from './scene.ts';
 import { drawScript, type Setup, type Step } from './script.ts';
+import { take } from './steps.ts';
 
 const setup: Setup = {
   ...{ seed: 1, west: 's3d', cold: 'minio', versioning: 'Enabled' },
@@ -51,3 +53,18 @@ it("doesn't take a client's write at the destination for the lost copy of a dele
     ],
     { west: 'minio' },
   ));
+
+it.each([
+  ['an older replica below a version that was migrated', 'east', 1, inWest(addRule)],
+  ["a migrated version's replica above an older version", 'west', 0, addRule],
+] as const)('puts %s in the same second', async (_, at, index, rule) => {
+  await using scene = await Scene.open({ ...setup, stepMs: 20 });
+  const migration = (['migrate start', 'migrate verify', 'migrate finish'] as const).map((verb): Step => ({
+    at: 'east',
+    do: verb,
+  }));
+  const removal: Step = { at, do: 'delete version', key: 'k', index };
+  for (const step of [inWest(put), inWest(put), ...migration, removal, rule, send, inWest(send)])
+    await take(scene, step);
+  expect((await scene[at].store.list()).map(({ write }) => write)).toEqual([2, 1]);
+});

@@ -13,6 +13,7 @@ import { headAbove, putHead, rewriteVersion } from './heads.ts';
 import { liftVersion } from './late_versions.ts';
 import { lockAt, requireLockOf } from './object_lock.ts';
 import { queueNew } from './replication_queue.ts';
+import { placeInSecond } from './rounded_times.ts';
 import { headOf, readNamed, readNull, readRow, unchanged, type Target } from './targets.ts';
 import { isOwnId, isPossibleId } from './version_ids.ts';
 import { NULL_VERSION, versioningOf } from './versioning.ts';
@@ -32,9 +33,10 @@ export async function insertVersion(
   { foreign, fields }: { readonly foreign: ForeignVersion; readonly fields: VersionFields },
 ): Promise<NewHead> {
   const linked = await checkForeign(context, target, foreign);
+  const placed = await placeInSecond(context, target, foreign);
   const change =
     linked === undefined
-      ? await insert(context, target, rowOf(context, target, { foreign, fields }))
+      ? await insert(context, target, rowOf(context, target, { foreign: placed, fields }))
       : fill(context, target, { linked, fields });
   const more = await foreign.rows?.();
   return {
