@@ -2,7 +2,7 @@ import { given } from '../../../base/given.ts';
 import { essential, maxRowLocks } from '../../../s3db/database.ts';
 import { tryBatch } from '../../state/state_rows.ts';
 import type { EngineContext } from '../context.ts';
-import { decodeContent } from '../rows/content_row.ts';
+import { sizeOf, type Size } from '../content/stored_size.ts';
 import { encodeDeleted, type DeletedRow } from '../rows/deleted_row.ts';
 
 const rowsAtOnce = 500;
@@ -15,8 +15,6 @@ export interface DeletedContent extends DeletedRow {
   /** Time of deletion by the store's clock. */
   readonly storedMs: number;
 }
-
-type Size = Required<Pick<DeletedRow, 'sizeBytes' | 'isInline'>>;
 
 export type MeasuredContent = DeletedContent & Size;
 
@@ -40,20 +38,6 @@ export async function measure(
     measured.push(...(await Promise.all(some)));
   }
   return measured;
-}
-
-/** Returns the space that content takes in the metadata or on the disks. */
-export async function sizeOf(context: EngineContext, contentId: Uint8Array): Promise<Size> {
-  const bytes = await context.state.get('objects', contentId);
-  if (bytes === undefined) return { sizeBytes: 0, isInline: true };
-  const { sizeBytes, locator, sealed, tier, remote, parts = [] } = decodeContent(bytes);
-  if (tier !== undefined) return { sizeBytes: 0, isInline: false };
-  // Of content at the source of a migration, only the row is ever removed.
-  if (remote !== undefined) return { sizeBytes: bytes.length, isInline: true };
-  // Only the last part of an object may be small enough to be inline.
-  if (parts[0] !== undefined && parts.length === 1) return sizeOf(context, parts[0].contentId);
-  const isInline = sizeBytes === 0 || (locator !== undefined && context.data.isInline?.(locator) === true);
-  return { sizeBytes: isInline ? bytes.length : (sealed?.storedBytes ?? sizeBytes), isInline };
 }
 
 /** Stores the sizes in the rows that mark the content as deleted, so that each is looked up only once. */

@@ -18,7 +18,7 @@ import type {
 import { commit, CommitUnknownError, type Proposal } from '../commit.ts';
 import type { EngineContext } from '../context.ts';
 import { replaceCurrent, shownVersionId } from '../versions/current_version.ts';
-import { expirationField } from './expiration.ts';
+import { expirationField } from '../versions/expiration.ts';
 import { discard, type IngestedContent } from '../content/ingest.ts';
 import type { ObjectEvent } from '../../object_changes.ts';
 import { checkWritePreconditions } from './preconditions.ts';

@@ -11,7 +11,7 @@ import { contentOf, type OpenedContent } from '../content/find_content.ts';
 import { mayHaveMoved, openContent } from '../content/content_stream.ts';
 import { rangeBytes, rangeOf } from '../content/ranges.ts';
 import type { EngineContext } from '../context.ts';
-import { expirationField } from './expiration.ts';
+import { expirationField } from '../versions/expiration.ts';
 import { findVersion } from '../versions/find_version.ts';
 import { checkKey } from '../object_keys.ts';
 import { checkReaderKey, encryptionField } from '../content/protection.ts';

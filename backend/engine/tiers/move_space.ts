@@ -3,7 +3,6 @@ import { UnavailableError } from '../../../s3db/errors.ts';
 import { readBackups } from '../../state/backup_rows.ts';
 import { movedRow, movesNeedBackup } from '../../state/moved_row.ts';
 import type { EngineContext } from '../context.ts';
-import type { IsSpaceScarce } from '../garbage/scarce_space.ts';
 
 /** Time for which the answers of the disks are reused. */
 const reuseMs = 5000;
@@ -14,7 +13,7 @@ const maxAttempts = 20;
 /** As in the options of the engine. */
 export interface SpaceOptions {
   readonly keepForBackupBytes?: (() => Promise<number>) | undefined;
-  readonly isSpaceScarce?: IsSpaceScarce | undefined;
+  readonly isSpaceScarce?: ((kind: 'content') => Promise<boolean>) | undefined;
 }
 
 interface Move {

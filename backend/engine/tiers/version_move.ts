@@ -7,7 +7,7 @@ import type { ChangeRows } from '../../object_changes.ts';
 import { commit } from '../commit.ts';
 import { checksumOfPart } from '../content/content_stream.ts';
 import type { EngineContext } from '../context.ts';
-import { sizeOf } from '../garbage/garbage_sizes.ts';
+import { sizeOf } from '../content/stored_size.ts';
 import { contentIdOf, mintId } from '../ids.ts';
 import { rowUnchanged, type ReadRow } from '../read_bucket.ts';
 import { deletedKey } from '../rows/row_keys.ts';

@@ -7,7 +7,7 @@ import { checkSize } from '../content/ingest.ts';
 import { checksumOfParts, type ChosenPart } from './composite_checksum.ts';
 import { refuse, type EngineContext } from '../context.ts';
 import { replaceCurrent, shownVersionId } from '../versions/current_version.ts';
-import { expirationField } from '../objects/expiration.ts';
+import { expirationField } from '../versions/expiration.ts';
 import { contentIdOf, mintId } from '../ids.ts';
 import { checkKey } from '../object_keys.ts';
 import { readAllParts } from './read_parts.ts';

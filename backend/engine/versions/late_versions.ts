@@ -4,7 +4,7 @@
  */
 import type { Batch } from '../../../s3db/database.ts';
 import type { EngineContext } from '../context.ts';
-import { expirationField } from '../objects/expiration.ts';
+import { expirationField } from './expiration.ts';
 import { rowUnchanged, type ReadRow } from '../read_bucket.ts';
 import { compareVersions, versionsOfKey } from '../rows/row_keys.ts';
 import { decodeVersion, type VersionRow } from '../rows/version_row.ts';
