@@ -97,7 +97,7 @@ function mayFail(
 }
 
 /** Removes steps and faults for as long as the script breaks the same promise. */
-export async function shrink({ setup, steps }: Script, { promise }: Violation): Promise<Script> {
+async function shrink({ setup, steps }: Script, { promise }: Violation): Promise<Script> {
   const accept = async (fewer: readonly Step[]): Promise<boolean> => {
     const isBroken = (await play({ setup, steps: fewer }))?.promise === promise;
     if (isBroken) steps = fewer;

@@ -1,6 +1,7 @@
 /** `make mobility`: plays the scripts of many seeds, and prints a short script for each promise that was broken. */
 import { readFile } from 'node:fs/promises';
 import { parseArgs } from 'node:util';
+import { print } from '../bench/print.ts';
 import { play, report } from './play.ts';
 import { drawScript, type Script } from './script.ts';
 
@@ -13,8 +14,8 @@ const { values } = parseArgs({
 });
 
 async function replay(file: string): Promise<boolean> {
-  const violation = await play(JSON.parse(await readFile(file, 'utf8')) as Script, console.log);
-  console.log(violation?.message ?? 'passed');
+  const violation = await play(JSON.parse(await readFile(file, 'utf8')) as Script, print);
+  print(violation?.message ?? 'passed');
   return violation === undefined;
 }
 
@@ -26,13 +27,12 @@ async function search(from: number, count: number): Promise<boolean> {
     const violation = await play(script);
     if (violation === undefined) continue;
     const kind = `${violation.promise} (west is ${script.setup.west === 's3d' ? 'an s3d' : 'another store'})`;
-    if (!failed.has(kind)) console.log(await report(script, violation));
+    if (!failed.has(kind)) print(await report(script, violation));
     failed.set(kind, [...(failed.get(kind) ?? []), seed]);
   }
-  for (const [kind, seeds] of failed)
-    console.log(`${seeds.length} × ${kind}: ${seeds.slice(0, 8).join(' ')}`);
+  for (const [kind, seeds] of failed) print(`${seeds.length} × ${kind}: ${seeds.slice(0, 8).join(' ')}`);
   const failures = [...failed.values()].flat().length;
-  console.log(`${count} seeds from ${from}: ${failures} failed, ${Math.round(performance.now() / 1000)} s`);
+  print(`${count} seeds from ${from}: ${failures} failed, ${Math.round(performance.now() / 1000)} s`);
   return failures === 0;
 }
 

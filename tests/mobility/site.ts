@@ -3,6 +3,7 @@ import type { MigrationPlan } from '../../admin/migration/api.ts';
 import { startBucket } from '../../admin/migration/start.ts';
 import { RemoteControl } from '../../admin/remotes/remote_control.ts';
 import type { Credential } from '../../auth/credentials.ts';
+import { staticAccounts } from '../../auth/static_credentials.ts';
 import type { BucketSetting } from '../../backend/backend.ts';
 import { openEngine, type Engine } from '../../backend/engine/engine.ts';
 import { authorize, metadata, once, owner, ring } from '../../backend/engine/testing/encrypted_objects.ts';
@@ -264,6 +265,7 @@ export class Site implements Store, AsyncDisposable {
     this.#s3 = createS3App({
       backend: this.engine,
       credentials: { find: async () => credential },
+      accounts: staticAccounts([credential]),
       region,
       clock: Date.now,
       logger: quietLogger,

@@ -21,7 +21,8 @@ type Action<V extends Verb, P = Party> = (scene: Scene, party: P, step: Step<V>)
 
 export async function take<V extends Verb>(scene: Scene, step: Step<V>): Promise<void> {
   scene.world.nowMs += scene.world.setup.stepMs;
-  await actions[step.do](scene, scene[step.at], step);
+  const verb: V = step.do;
+  await actions[verb](scene, scene[step.at], step);
 }
 
 function inS3d<V extends Verb>(action: Action<V, Party<Site>>): Action<V> {
@@ -231,7 +232,7 @@ async function asClient(
 ): Promise<void> {
   if ((await scene.isFrozen(party)) || (!isSite(party) && oddKeys.includes(change.key))) return;
   // Another store lists whole seconds, so only a change in a later second can be told to be newer.
-  if (!isSite(party) && scene.east.model.now.owed !== undefined) scene.world.nowMs += 1000;
+  if (!isSite(party) && scene.east.model.history(change.key).length > 0) scene.world.nowMs += 1000;
   const versioning = await party.store.versioning();
   const isDone = await succeeds(scene, apply(), 'QuotaExceeded');
   await scene.observe(party, isDone ? { by: 'client', change, versioning } : { by: 'nothing' });
