@@ -9,16 +9,14 @@ function forgetIdentity({ context }: Site): Promise<void> {
 }
 
 async function setEndpoint({ context, remotes }: Site, endpoint: string): Promise<void> {
-  await remoteRows
-    .at('far')
-    .write(context.state, {
-      endpoint,
-      region: '',
-      ca: undefined,
-      bytesPerSecond: undefined,
-      accessKeyId: '',
-      sealedSecret: Buffer.of(),
-    });
+  await remoteRows.at('far').write(context.state, {
+    endpoint,
+    region: '',
+    ca: undefined,
+    bytesPerSecond: undefined,
+    accessKeyId: '',
+    sealedSecret: Buffer.of(),
+  });
   Object.assign(remotes, { endpointOf: () => Promise.resolve(endpoint) });
 }
 
@@ -44,6 +42,18 @@ describe.each(['s3d', 'other'] as const)('with a destination of the kind %s', (k
       expect(await near.statusOf('a')).toBe(existingObjects ? 'COMPLETED' : undefined);
     },
   );
+
+  test('a rule that is tried on one folder of another store, and then widened, trusts no old copy', async () => {
+    const [near] = await replicated();
+    await near.set({ replication: undefined });
+    const other = await openFar(near, kind);
+    await near.setRules({ prefix: 'trial/' });
+    await near.put('trial/x', 'v');
+    await near.send();
+    await near.setRules({ existingObjects: true });
+    await near.send();
+    expect(await other.contents()).toEqual(await near.contents());
+  });
 
   test.each(['this', 'an earlier'])(
     'another store at a new address gets what %s release had sent',

@@ -153,6 +153,8 @@ async function firstWitnesses(
 ): Promise<readonly Witness[] | undefined> {
   const { remote, hasSent, signal } = asked;
   const { copies, isWhole } = await sampleCopies(context, asked);
+  // An earlier route may have left records outside the sample, which a wider rule would later trust.
+  if (copies.length === 0 && !hasSent && (await needsRecheck(context, asked))) return undefined;
   if ((await hasAny(asked, copies)) !== false) return copies;
   if (isWhole || !hasSent) return undefined;
   // The sample may have expired there, and an upgrade must not send all expired copies again.
@@ -162,6 +164,18 @@ async function firstWitnesses(
   return versions
     .filter((one) => !one.deleteMarker && one.versionId !== NULL_VERSION)
     .map(({ key, versionId }) => ({ key, versionId }));
+}
+
+/** Returns whether the bucket may have recorded copies on the route that no walk asks for. */
+async function needsRecheck({ state }: EngineContext, { route, source }: Request): Promise<boolean> {
+  // A new route with existing objects has that walk from its start.
+  if (rulesOf(source, route).some((rule) => rule.existingObjects === true)) return false;
+  const prefix = orderedPrefix(route.bucket, '');
+  const { items, truncated } = await state.scan({ table: 'versions', prefix, limit: sampleRows });
+  return (
+    truncated ||
+    versionsIn(route.bucket, items).some(({ row }) => copyOn(route, row)?.versionId !== undefined)
+  );
 }
 
 /** Returns whether the destination has one of the copies. Undefined if there is none that may be asked for. */
