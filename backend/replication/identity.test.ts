@@ -1,7 +1,10 @@
 import { describe, expect, test } from 'vitest';
+import { isEssential } from '../../s3db/database.ts';
+import { UnavailableError } from '../../s3db/errors.ts';
+import { encodeLifecycle } from '../lifecycle/rules.ts';
 import { remoteRows } from '../remotes/remote_rows.ts';
 import { openFar, openRoute } from './testing/pair.ts';
-import { inBucket, unreachable, type Site } from './testing/site.ts';
+import { dayMs, inBucket, unreachable, type Site } from './testing/site.ts';
 
 /** Leaves the rows as a release without identities wrote them. */
 function forgetIdentity({ context }: Site): Promise<void> {
@@ -126,4 +129,23 @@ describe.each(['s3d', 'other'] as const)('with a destination of the kind %s', (k
     await near.send();
     expect(await near.compare()).toEqual([]);
   });
+});
+
+test('the walk over recorded copies ends on a nearly full disk, so that lifecycle rules can free space', async () => {
+  const [near] = await openRoute('s3d');
+  for (const content of ['old', 'new']) await near.put('k', content);
+  await near.send();
+  const lifecycle = encodeLifecycle([
+    { id: 'old', enabled: true, filter: { form: 'filter' }, noncurrentExpiration: { days: 1 } },
+  ]);
+  await near.set({ replication: undefined, lifecycle });
+  // Only a walk of several pages stores its position.
+  for (let i = 0; i < 256; i++) await near.delete(`z${i}`);
+  await near.setRules({ prefix: 'k', existingObjects: true });
+  near.fixture.state.onBatch = (batch, apply) =>
+    isEssential(batch) ? apply() : Promise.reject(new UnavailableError('full'));
+  near.nowMs += 3 * dayMs;
+  await near.send();
+  await near.engine.runLifecycle();
+  expect(await near.contents()).not.toContain('k=old');
 });

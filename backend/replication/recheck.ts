@@ -65,7 +65,12 @@ export async function recheckPage(context: EngineContext, walk: Walk): Promise<b
     );
     if (next !== undefined) advance = place.put({ ...stored.row, after: next });
   }
-  const outcome = await send(context, { conditions: [place.unchanged(stored)], operations: [advance] });
+  // Lifecycle rules wait for the end of this walk.
+  const outcome = await send(context, {
+    conditions: [place.unchanged(stored)],
+    operations: [advance],
+    freesSpace: true,
+  });
   return advance.type === 'put' || outcome !== 'applied';
 }
 
