@@ -145,6 +145,8 @@ async function findingOf(subject: Subject & Comparison, kind: Difference['kind']
   const isInQueue = kind === 'pending' || kind === 'failed';
   if (isInQueue && (!force || copyOn(route, row)?.versionId !== undefined)) return { kind };
   const { topId, isNewerThere, candidates } = await topOf(subject);
+  if (force && kind === 'failed' && !isNewerThere && candidates.length > 0)
+    return { kind, remedy: { isRepeat: true, mayCover: topId } };
   if (!isNewerThere) return isInQueue ? { kind } : { kind, remedy: { isRepeat: true } };
   const twin = candidates.find(({ etag, deleteMarker }) => deleteMarker || etag === row.etag);
   // The sender takes such a version as the copy, and writes nothing.

@@ -133,3 +133,29 @@ test("a version below a marker in another s3d is hidden, and mending leaves a cl
   );
   expect(await far.contents()).toEqual(['k=(marker)', 'k=v']);
 });
+
+test('a buried version with the same content is not taken for the copy of the current one', async () => {
+  const [near, far] = await openRoute('other');
+  const ids = [await near.put('k', 'A'), await near.put('k', 'B')];
+  await near.send();
+  for (const id of ids) await near.delete('k', id);
+  near.nowMs += 500;
+  await near.put('k', 'A');
+  await near.send();
+  expect(await near.statusOf('k')).toBe('FAILED');
+  await near.compare({ mend: true, force: true });
+  await near.send();
+  expect(await far.contents()).toEqual(['k=A', 'k=B', 'k=A']);
+});
+
+test('a restored queue leaves the later tags and hold of its copy', async () => {
+  const [near, far] = await openRoute('other');
+  await near.put('k', '1', { lock: { legalHold: false } });
+  const restore = await near.backUp();
+  const tags = new Map([['keep', 'yes']]);
+  await near.engine.updateObject({ ...inBucket, key: 'k', tags, legalHold: true });
+  await near.send();
+  await restore();
+  await near.send();
+  expect(await far.history()).toMatchObject([{ tags, lock: { legalHold: true } }]);
+});

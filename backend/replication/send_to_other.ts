@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { given } from '../../base/given.ts';
 import { compareVersions } from '../engine/rows/row_keys.ts';
 import { inForce } from '../engine/versions/object_lock.ts';
+import { someVersions } from '../engine/versions/late_versions.ts';
 import { copyOn } from '../engine/versions/replication_queue.ts';
 import { NULL_VERSION } from '../engine/versions/versioning.ts';
 import { ruleFor } from '../replication_configuration.ts';
@@ -43,21 +44,28 @@ function unkept(reason: string): ConflictError {
 
 /** Writes a copy, unless an unrecorded one is there. */
 async function putOnTop(transfer: Transfer): Promise<string> {
-  const { route, entry } = transfer;
+  const { context, route, key, row, entry } = transfer;
   const { topId, isNewerThere, candidates } = await topOf(transfer, entry);
   for (const { versionId } of candidates) {
     if (!(await isCopy(transfer, versionId))) continue;
+    // Within one second, the times don't tell whether the version above it is newer than the one here.
+    if (versionId !== topId && !isNewerThere) {
+      const [newest] = await someVersions(context, { bucket: route.bucket, key });
+      if (newest?.row.versionId === row.versionId) throw newerThere(transfer, topId);
+    }
     // An earlier attempt found versioning switched off for the key, which may have changed.
     const isUnversioned = versionId === NULL_VERSION && versionId === topId && entry.sentAbove !== undefined;
     return isUnversioned ? writeAbove(transfer, topId) : updateCopy(transfer, versionId);
   }
-  if (isNewerThere) {
-    throw new ConflictError(
-      `the destination has a newer version (${topId}) that this store doesn't know; copy it here, ` +
-        `or hide it with 's3d admin replication compare ${route.bucket} -mend -force'`,
-    );
-  }
+  if (isNewerThere) throw newerThere(transfer, topId);
   return writeAbove(transfer, topId);
+}
+
+function newerThere({ route }: Transfer, topId: string): ConflictError {
+  return new ConflictError(
+    `the destination has a newer version (${topId}) that this store doesn't know; copy it here, ` +
+      `or hide it with 's3d admin replication compare ${route.bucket} -mend -force'`,
+  );
 }
 
 async function writeAbove(transfer: Transfer, topId: string): Promise<string> {
@@ -148,9 +156,15 @@ async function updateCopy(
   const differing = await differingAttributes(context, { remote, name, head, row });
   if (product === 'SeaweedFS' && versionId === NULL_VERSION) checkChangeOfNull(key, differing);
   // A lock that no client has changed here may be stronger there because this store was restored from a backup.
-  if (differing.includes('legalHold') && (row.lock?.legalHold ?? row.changedMs?.legalHold) !== undefined)
+  if (
+    differing.includes('legalHold') &&
+    (row.lock?.legalHold === true || row.changedMs?.legalHold !== undefined)
+  )
     await remote.putLegalHold({ ...name, legalHold: row.lock?.legalHold ?? false });
-  if (differing.includes('tags')) {
+  // A copy that a restored queue has found got its tags when it was written, or later ones.
+  const isFound =
+    copyOn(route, row)?.versionId === undefined && versionId !== row.versionId && (head.tagCount ?? 0) > 0;
+  if (differing.includes('tags') && (!isFound || row.changedMs?.tags !== undefined)) {
     await (row.tags === undefined
       ? remote.send({ method: 'DELETE', key, query: { tagging: '', versionId }, signal })
       : remote.putTags({ ...name, tags: row.tags }));
