@@ -90,7 +90,7 @@ export class DestinationWatch {
     const mayHaveCopies =
       isInDoubt ||
       (await context.state.exists('state', identityRow(route).key)) ||
-      (await sampleCopies(context, request)).copies.length > 0;
+      (await sampleCopies(context, request)).length > 0;
     try {
       if (mayHaveCopies) await recognizeDestination(context, request);
     } catch (error) {

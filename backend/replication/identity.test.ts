@@ -58,25 +58,22 @@ describe.each(['s3d', 'other'] as const)('with a destination of the kind %s', (k
     expect(await other.contents()).toEqual(await near.contents());
   });
 
-  test.each(['this', 'an earlier'])(
-    'another store at a new address gets what %s release had sent',
-    async (release) => {
-      const [near] = await replicated();
-      if (release !== 'this') await forgetIdentity(near);
-      const other = await openFar(near, kind);
-      await setEndpoint(near, 'second');
-      near.network = unreachable;
-      await near.send();
-      expect(await near.replicator.status()).toMatchObject([{ isBackfilling: true, isUnconfirmed: true }]);
-      near.network = undefined;
-      await near.put('b', 'new');
-      await near.send();
-      expect(await other.contents()).toEqual(await near.contents());
-      expect(await near.replicator.status()).toMatchObject([
-        { backlog: 0, isBackfilling: false, isUnconfirmed: false },
-      ]);
-    },
-  );
+  test('another store at a new address gets what was sent before', async () => {
+    const [near] = await replicated();
+
+    const other = await openFar(near, kind);
+    await setEndpoint(near, 'second');
+    near.network = unreachable;
+    await near.send();
+    expect(await near.replicator.status()).toMatchObject([{ isBackfilling: true, isUnconfirmed: true }]);
+    near.network = undefined;
+    await near.put('b', 'new');
+    await near.send();
+    expect(await other.contents()).toEqual(await near.contents());
+    expect(await near.replicator.status()).toMatchObject([
+      { backlog: 0, isBackfilling: false, isUnconfirmed: false },
+    ]);
+  });
 
   test('the same store gets nothing twice after a move, an upgrade or a new rule', async () => {
     const [near, far] = await replicated();
@@ -89,6 +86,59 @@ describe.each(['s3d', 'other'] as const)('with a destination of the kind %s', (k
     await near.setRules({ existingObjects: true });
     await near.send();
     expect(await far.contents()).toEqual(await near.contents());
+  });
+
+  test.each([
+    ['nothing else', 'COMPLETED'],
+    ['an upgrade', undefined],
+    ['a key that may not list buckets', kind === 's3d' ? 'COMPLETED' : undefined],
+  ])('copies that were all deleted there stay deleted, with %s', async (more, status) => {
+    const [near, far] = await replicated();
+    await near.setRules({ existingObjects: true });
+    await near.put('d', 'v').then(() => near.send());
+    for (const { key, versionId } of await far.history()) await far.delete(key, versionId);
+    if (more === 'an upgrade') await forgetIdentity(near);
+    if (more.startsWith('a key'))
+      near.network = async ({ bucket }, apply) =>
+        bucket === '' ? new Response(null, { status: 403 }) : apply();
+    await near.send();
+    await near.put('new', 'v');
+    for (let i = 0; i < 2; i++) await near.send();
+    expect([await far.contents(), await near.statusOf('a')]).toEqual([['new=v'], status]);
+  });
+
+  test('a bucket that was made again between two looks is filled', async () => {
+    const [near] = await replicated();
+    const other = await openFar(near, kind);
+    await near.send();
+    expect(await other.contents()).toEqual(await near.contents());
+  });
+
+  test('a refusal during the walk over recorded copies causes no duplicates', async () => {
+    const [near, far] = await replicated();
+    await near.set({ replication: undefined });
+    await near.setRules({ existingObjects: true });
+    near.network = async ({ method }, apply) =>
+      method === 'HEAD' ? new Response(null, { status: 403 }) : apply();
+    await near.send();
+    near.network = undefined;
+    await near.send();
+    expect([await far.contents(), await near.backlog()]).toEqual([await near.contents(), 0]);
+  });
+
+  test('a version expires here although a change to its deleted copy has failed', async () => {
+    const [near, far] = await replicated();
+    await far.delete('a', (await far.history())[0]!.versionId);
+    await near.engine.updateObject({ ...inBucket, key: 'a', tags: new Map([['a', 'b']]) });
+    await near.set({
+      lifecycle: encodeLifecycle([
+        { id: 'all', enabled: true, filter: { form: 'filter' }, expiration: { days: 1 } },
+      ]),
+    });
+    near.nowMs += 3 * dayMs;
+    await near.send();
+    await near.engine.runLifecycle();
+    expect(await near.contents()).toContain('a=(marker)');
   });
 
   test('a deleted bucket is reported, and filled when it is made again', async () => {

@@ -41,6 +41,9 @@ interface Request {
 
 type Asked = Destination & Pick<Request, 'signal'>;
 
+/** The witnesses of the same bucket. `unclear`: the copies are gone, but rules or people may have deleted them. */
+type Verdict = readonly Witness[] | 'replaced' | 'unclear';
+
 /**
  * Opens the destination. If it isn't the bucket that has the route's copies, starts the walk that corrects their records.
  * @throws RemoteError
@@ -59,22 +62,30 @@ export async function recognizeDestination(
     if (progress === undefined)
       return { ...destination, generation: stored?.row.generation, wantedWitnesses: 0 };
     const asked = { ...destination, ...request, endpoint, hasSent: progress.row.lastSuccessMs !== undefined };
-    const witnesses = await (stored === undefined
-      ? firstWitnesses(context, asked)
-      : keptWitnesses(stored.row, asked));
-    const isReplaced = witnesses === undefined;
+    const verdict = await (stored === undefined
+      ? judgeFirst(context, asked)
+      : judgeKnown(context, stored.row, {
+          ...asked,
+          wasGone: progress.row.refusal?.includes('NoSuchBucket') === true,
+        }));
+    const isReplaced = typeof verdict === 'string';
+    const witnesses = isReplaced ? [] : verdict;
     const generation = isReplaced || stored === undefined ? mintEpoch(context) : stored.row.generation;
-    if (generation !== stored?.row.generation || endpoint !== stored.row.endpoint) {
-      const resendsAll = stored !== undefined || asked.hasSent;
+    if (
+      generation !== stored?.row.generation ||
+      endpoint !== stored.row.endpoint ||
+      witnesses.length < stored.row.witnesses.length
+    ) {
+      const { bucketId, isS3d } = destination;
+      const created = isS3d ? undefined : await creationDate(context, request);
+      const running = await recheckRow(route).read(state);
+      const resendsAll = verdict === 'replaced' ? stored !== undefined : running?.resendsAll === true;
+      const sendsNothing = verdict === 'unclear' && (running === undefined || running.sendsNothing === true);
       const isStored = await tryBatch(state, {
         conditions: [place.unchanged(stored), { table: 'state', key: progress.key, exists: true }, essential],
         operations: [
-          place.put({
-            generation,
-            witnesses: witnesses ?? [],
-            ...given({ endpoint, bucketId: destination.bucketId }),
-          }),
-          ...(isReplaced ? [recheckRow(route).put({ epoch: generation, resendsAll })] : []),
+          place.put({ generation, witnesses, ...given({ endpoint, bucketId, created }) }),
+          ...(isReplaced ? [recheckRow(route).put({ epoch: generation, resendsAll, sendsNothing })] : []),
         ],
       });
       if (!isStored) continue;
@@ -82,7 +93,7 @@ export async function recognizeDestination(
     // What the former destination refused is tried at once.
     if (isReplaced || (progress.row.refusal ?? '') !== '')
       await updateProgress(context, route, { epoch: mintEpoch(context), refusal: '' });
-    const wantedWitnesses = destination.isS3d ? 0 : Math.max(1, witnessesPerEnd - (witnesses?.length ?? 0));
+    const wantedWitnesses = destination.isS3d ? 0 : Math.max(1, witnessesPerEnd - witnesses.length);
     return { ...destination, generation, wantedWitnesses };
   }
   throw new Error('the record of the destination keeps changing');
@@ -112,11 +123,8 @@ export async function addWitness(
   await identityRow(route).update(state, { change, attempts, conditions: [essential] });
 }
 
-/** Returns some of the recorded copies, and whether they were chosen among all. */
-export async function sampleCopies(
-  { state }: EngineContext,
-  { route, source }: Request,
-): Promise<{ copies: Witness[]; isWhole: boolean }> {
+/** Returns some of the recorded copies. */
+export async function sampleCopies({ state }: EngineContext, { route, source }: Request): Promise<Witness[]> {
   const prefixes = [...new Set(rulesOf(source, route).map(({ prefix }) => prefix))];
   const pages = await Promise.all(
     prefixes
@@ -132,38 +140,51 @@ export async function sampleCopies(
       const versionId = copyOn(route, row)?.versionId ?? NULL_VERSION;
       return versionId === NULL_VERSION || row.deleteMarker === true ? [] : [{ key, versionId }];
     });
-  const isWhole = pages.length === prefixes.length && pages.every(({ truncated }) => !truncated);
-  return { copies: copies.slice(0, 2 * witnessesPerEnd), isWhole };
+  return copies.slice(0, 2 * witnessesPerEnd);
 }
 
-/** Returns undefined if the destination is another bucket than the known one. */
-async function keptWitnesses(
+async function judgeKnown(
+  context: EngineContext,
   known: Identity,
-  asked: Asked & { endpoint: string | undefined },
-): Promise<readonly Witness[] | undefined> {
-  if (asked.bucketId !== known.bucketId) return undefined;
-  const isSame = asked.isS3d || ((await hasAny(asked, known.witnesses)) ?? asked.endpoint === known.endpoint);
-  return isSame ? known.witnesses : undefined;
+  asked: Asked & Request & { endpoint: string | undefined; wasGone: boolean },
+): Promise<Verdict> {
+  if (asked.bucketId !== known.bucketId) return 'replaced';
+  const hasWitness = asked.isS3d || (await hasAny(asked, known.witnesses));
+  if (hasWitness === true) return known.witnesses;
+  if (asked.wasGone || asked.endpoint !== known.endpoint) return 'replaced';
+  // Some stores change this date with a bucket's settings, so it counts only without a witness.
+  const created = known.created && (await creationDate(context, asked));
+  if (created !== undefined && created !== known.created) return 'replaced';
+  if (hasWitness === undefined) return known.witnesses;
+  return created === undefined ? 'unclear' : [];
 }
 
-/** As `keptWitnesses`, for a new route and for one of an earlier release. There only the versions' records can tell. */
-async function firstWitnesses(
+/** Judges a new route, or one of an earlier release. There only the versions' records can tell. */
+async function judgeFirst(
   context: EngineContext,
   asked: Asked & Request & { hasSent: boolean },
-): Promise<readonly Witness[] | undefined> {
-  const { remote, hasSent, signal } = asked;
-  const { copies, isWhole } = await sampleCopies(context, asked);
+): Promise<Verdict> {
+  const copies = await sampleCopies(context, asked);
   // An earlier route may have left records outside the sample, which a wider rule would later trust.
-  if (copies.length === 0 && !hasSent && (await needsRecheck(context, asked))) return undefined;
+  if (copies.length === 0 && !asked.hasSent && (await needsRecheck(context, asked))) return 'replaced';
   if ((await hasAny(asked, copies)) !== false) return copies;
-  if (isWhole || !hasSent) return undefined;
-  // The sample may have expired there, and an upgrade must not send all expired copies again.
-  const prefix = rulesOf(asked.source, asked.route)[0]?.prefix ?? '';
-  const { versions } = await remote.listVersions({ prefix, maxKeys: 2 * witnessesPerEnd, signal });
-  if (versions.length === 0) return undefined;
-  return versions
-    .filter((one) => !one.deleteMarker && one.versionId !== NULL_VERSION)
-    .map(({ key, versionId }) => ({ key, versionId }));
+  return asked.hasSent ? 'unclear' : 'replaced';
+}
+
+/** Returns undefined if the remote doesn't list the destination. */
+async function creationDate(
+  { remotes }: EngineContext,
+  { route, signal }: Request,
+): Promise<string | undefined> {
+  try {
+    const store = await remotes.bucket({ remote: route.remote, bucket: '' });
+    const { text } = await store.send({ method: 'GET', signal });
+    const entry = text.split('<Bucket>').find((one) => one.includes(`<Name>${route.destination}</Name>`));
+    return /<CreationDate>([^<]{1,40})</.exec(entry ?? '')?.[1];
+  } catch (error) {
+    if (error instanceof RemoteError && !error.isTransient) return undefined;
+    throw error;
+  }
 }
 
 /** Returns whether the bucket may have recorded copies on the route that no walk asks for. */

@@ -5,7 +5,7 @@ import type { EngineContext } from '../engine/context.ts';
 import { findBucket } from '../engine/read_bucket.ts';
 import { identityRow, recheckRow } from '../engine/rows/replication_rows.ts';
 import { orderedPrefix } from '../engine/rows/row_keys.ts';
-import { copyOn, withCopy } from '../engine/versions/replication_queue.ts';
+import { copyOn, withCopy, type VersionToQueue } from '../engine/versions/replication_queue.ts';
 import { RemoteError } from '../remotes/remote.ts';
 import { ruleFor, rulesOf, type Route } from '../replication_configuration.ts';
 import type { Bucket } from '../requests/buckets.ts';
@@ -55,7 +55,8 @@ export async function recheckPage(context: EngineContext, walk: Walk): Promise<b
     const lost = await lostAmong(context, { ...walk, source }, recorded);
     const isOwed = (version: KeyVersion): boolean => {
       const rule = ruleFor(rules, version);
-      return rule !== undefined && (stored.row.resendsAll || rule.existingObjects === true);
+      const { resendsAll, sendsNothing = false } = stored.row;
+      return rule !== undefined && !sendsNothing && (resendsAll || rule.existingObjects === true);
     };
     await queueVersions(context, route, lost.filter(isOwed));
     await mapConcurrently(
@@ -78,7 +79,7 @@ async function lostAmong(
   context: EngineContext,
   { route, open, source, signal }: Walk & { source: Bucket },
   versions: readonly KeyVersion[],
-): Promise<KeyVersion[]> {
+): Promise<VersionToQueue[]> {
   if (versions.length === 0) return [];
   const destination = await open(source);
   if (destination instanceof RemoteError) throw destination;
@@ -88,9 +89,10 @@ async function lostAmong(
     const subject = { ...destination, ...version, context, route, signal };
     const found = await findCopy(subject).catch((error: unknown) => {
       // The sender reports a refusal for its version, and the walk goes on.
-      if (error instanceof RemoteError && !error.isTransient) return undefined;
+      if (error instanceof RemoteError && !error.isTransient) return 'refused' as const;
       throw error;
     });
+    if (found === 'refused') return [{ ...version, copyId: copyIdOf(subject) }];
     if (!isIntact(subject, found)) return [version];
     if (found !== 'marker')
       await addWitness(context, destination, {

@@ -121,7 +121,9 @@ export class RouteSender {
           hasMore = await backfillPage(this.#context, route);
       } catch (error) {
         // A full disk stops the backfill, but not the queue.
-        this.#failed(error);
+        const effect =
+          "existing objects can't be queued, and don't expire until they are or the rule is disabled";
+        this.#failed(new Error(`${effect}: ${messageOf(error)}`, { cause: error }));
       }
       hasMore = (await this.#recheck()) || hasMore;
       do await this.#sweepPage();

@@ -73,8 +73,9 @@ async function workLeft(scene: Scene): Promise<Violation | undefined> {
     const [route] = await party.store.replicator.status(bucket);
     if (route !== undefined && (await receiver.store.versioning()) === 'Enabled') {
       const { failures, backlog } = route;
-      const isExplained =
-        failures.length > 0 && failures.every((failure) => mayFail(party, receiver, failure));
+      // A refused version holds up the newer ones of its key.
+      const excused = failures.filter((failure) => mayFail(party, receiver, failure)).map(({ key }) => key);
+      const isExplained = excused.length > 0 && failures.every(({ key }) => excused.includes(key));
       if (route.isBackfilling || route.isUnconfirmed || (backlog > 0 && !isExplained))
         return new Violation('a queue empties', inspect(route));
     }

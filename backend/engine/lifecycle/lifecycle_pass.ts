@@ -20,6 +20,7 @@ import type { EngineContext } from '../context.ts';
 import { uploadIdText } from '../ids.ts';
 import { commitMany, type Change } from '../commit_many.ts';
 import { rest } from '../engine_job.ts';
+import { holdsBackRules } from '../versions/replication_queue.ts';
 import { changeFor, type DueVersion } from './lifecycle_actions.ts';
 import type { PassPlace } from './lifecycle_progress.ts';
 import {
@@ -199,8 +200,8 @@ export class LifecyclePass {
     const { position, newer } = place;
     const { row } = version;
     // Another site still needs this version, or it hasn't arrived here yet.
-    if (row.replication === 'PENDING' || row.replication === 'FAILED' || row.isAtSource === true)
-      return undefined;
+    const waits = row.replication === 'PENDING' || row.replication === 'FAILED';
+    if ((row.copies?.some(holdsBackRules) ?? waits) || row.isAtSource === true) return undefined;
     const bucket = this.#options.bucket.name;
     const { kinds, tiers } = this.#classes;
     const ruled = ruledVersion(key, row, position);

@@ -66,6 +66,8 @@ interface Backfill {
 interface Recheck extends Backfill {
   /** Whether the bucket was replaced under a rule, which then owes it all that it had sent. */
   readonly resendsAll: boolean;
+  /** Whether the missing copies may have been deleted on purpose. They are then only forgotten. */
+  readonly sendsNothing?: boolean;
 }
 
 /** A copy whose random ID no other bucket has. */
@@ -82,6 +84,8 @@ export interface Identity {
   readonly endpoint?: string;
   /** Only another s3d tells it. */
   readonly bucketId?: string;
+  /** The bucket's `CreationDate` in another store, if the remote's key may list buckets. */
+  readonly created?: string;
   readonly witnesses: readonly Witness[];
 }
 
@@ -143,7 +147,7 @@ const rechecks = defineRow<Recheck>({
   key: 'replication:work:',
   kind: 'replication recheck',
   version: 1,
-  fields: { epoch: text, after: optional(bytes), resendsAll: boolean },
+  fields: { epoch: text, after: optional(bytes), resendsAll: boolean, sendsNothing: optional(boolean) },
 });
 
 const identities = defineRow<Identity>({
@@ -154,6 +158,7 @@ const identities = defineRow<Identity>({
     generation: text,
     endpoint: optional(text),
     bucketId: optional(text),
+    created: optional(text),
     witnesses: arrayOf(mapOf<Witness>({ key: objectKey, versionId: text })),
   },
 });

@@ -75,18 +75,18 @@ const recorded: Readonly<Record<string, readonly string[]>> = {
     'replication:work:bbb:far:a%253Ab%252Fc/b 01a2656166746572436200ff6565706f63686165',
   ],
   'an entry that may hide versions': [
-    'replication:work: 01a6636b657944efbbbf6b686d6179436f7665728261616162687175657565644d731b000001a3185c5000696c6f737441626f766561636973697a654279746573096976657273696f6e49646176',
+    'replication:work: 01a7636b657944efbbbf6b686d6179436f7665728261616162687175657565644d731b000001a3185c5000696c6f737441626f76656163696c6f73744279746573016973697a654279746573096976657273696f6e49646176',
   ],
   "a route's refusal": [
     'replication:progress:bbb:far:a%253Ab%252Fc/ 01a26565706f63686165677265667573616c6664656e696564',
   ],
   "a route's recheck": [
     'replication:work:bbb:far:a%253Ab%252Fc/c 01a26565706f636861656a726573656e6473416c6cf4',
-    'replication:work:bbb:far:a%253Ab%252Fc/c 01a3656166746572436200ff6565706f636861656a726573656e6473416c6cf5',
+    'replication:work:bbb:far:a%253Ab%252Fc/c 01a4656166746572436200ff6565706f636861656a726573656e6473416c6cf56c73656e64734e6f7468696e67f4',
   ],
   "a destination's identity": [
     'replication:destination:bbb:far:a%253Ab%252Fc/ 01a2697769746e6573736573806a67656e65726174696f6e6167',
-    'replication:destination:bbb:far:a%253Ab%252Fc/ 01a4686275636b65744964616968656e64706f696e746968747470733a2f2f61697769746e657373657381a2636b657944efbbbf6b6976657273696f6e496461766a67656e65726174696f6e6167',
+    'replication:destination:bbb:far:a%253Ab%252Fc/ 01a567637265617465646163686275636b65744964616968656e64706f696e746968747470733a2f2f61697769746e657373657381a2636b657944efbbbf6b6976657273696f6e496461766a67656e65726174696f6e6167',
   ],
   marks: [
     'engine:ended-bucket:bbb%00%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1 01a0',
@@ -262,12 +262,12 @@ describe('the bytes', () => {
   ]);
   codec("a route's backfill", replication.backfillRow(route), [{ epoch: 'e' }, { epoch: 'e', after }]);
   codec('an entry that may hide versions', replication.queueEntries, [
-    { ...entry, mayCover: ['a', 'b'], lostAbove: 'c' },
+    { ...entry, mayCover: ['a', 'b'], lostAbove: 'c', lostBytes: 1 },
   ]);
   codec("a route's refusal", replication.progressRow(route), [{ epoch: 'e', refusal: 'denied' }]);
   codec("a route's recheck", replication.recheckRow(route), [
     { epoch: 'e', resendsAll: false },
-    { epoch: 'e', resendsAll: true, after },
+    { epoch: 'e', resendsAll: true, after, sendsNothing: false },
   ]);
   codec("a destination's identity", replication.identityRow(route), [
     { generation: 'g', witnesses: [] },
@@ -275,6 +275,7 @@ describe('the bytes', () => {
       generation: 'g',
       endpoint: 'https://a',
       bucketId: 'i',
+      created: 'c',
       witnesses: [{ key: entry.key, versionId: 'v' }],
     },
   ]);

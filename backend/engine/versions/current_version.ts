@@ -97,6 +97,8 @@ export async function keepDeleted(context: EngineContext, target: Target, change
   // Unless versioning is enabled, a marker would replace the `null` version.
   if (change.head.versionId !== change.row.versionId || versioningOf(target.bucket.row) !== 'Enabled')
     return change;
+  // A gateway of an earlier release would leave a newer replica below the marker.
+  await context.requireFormat(5);
   const { head, operations } = await markDeleted(context, withHead(target, change.head));
   return { ...change, head, operations: [...change.operations, ...operations] };
 }

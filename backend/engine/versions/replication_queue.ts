@@ -29,6 +29,11 @@ export function isWaiting(copy: Copy | undefined): boolean {
   return copy !== undefined && copy.status !== 'COMPLETED';
 }
 
+/** Returns whether lifecycle rules wait for the copy. They don't if it has arrived, and only a change to it has failed. */
+export function holdsBackRules(copy: Copy | undefined): boolean {
+  return copy?.status === 'PENDING' || (copy?.status === 'FAILED' && copy.versionId === undefined);
+}
+
 /** Returns whether the version is queued, or a running walk over the bucket may still queue it. */
 export async function awaitsReplication(
   { state }: EngineContext,
@@ -37,7 +42,7 @@ export async function awaitsReplication(
 ): Promise<boolean> {
   for (const route of routesOf(bucket.row)) {
     const [copy, rule] = [copyOn(route, row), ruleFor(rulesOf(bucket.row, route), { key, row })];
-    if (isWaiting(copy)) return true;
+    if (holdsBackRules(copy)) return true;
     const isExisting = rule?.existingObjects === true && row.replication !== 'REPLICA';
     if (rule === undefined || (copy === undefined && !isExisting)) continue;
     const walk = copy === undefined ? backfillRow(route) : recheckRow(route);
