@@ -1,6 +1,7 @@
 import type { BucketSetting, Owner } from '../../backend/backend.ts';
 import { reading, type S3Caller } from '../apply/s3_calls.ts';
 import type { MigrationPlan } from './api.ts';
+import { reviewOwnSettings } from './own_settings.ts';
 import type { MigrationPorts } from './ports.ts';
 import { carrySettings, isRefusal } from './settings.ts';
 import { SourceBucket } from './source_bucket.ts';
@@ -46,9 +47,11 @@ export async function startBucket(bucket: string, options: StartOptions): Promis
       settings: new Map([...settings].filter(([name]) => name !== 'lifecycle')),
     };
     const taken = await control.check(request);
-    const allNotes = [...(taken.isContinued ? [continuedNote] : []), ...notes];
+    const own = reviewOwnSettings(taken, { settings, without: options.without });
+    if (own.obstacles.length > 0) return { ...plan, outcome: 'refused', notes, obstacles: own.obstacles };
+    const allNotes = [...(taken.isContinued ? [continuedNote] : []), ...own.notes, ...notes];
     if (source.product === 'minio') allNotes.push(hiddenKeysNote);
-    if (!isDryRun) await control.start({ ...request, notes: allNotes });
+    if (!isDryRun) await control.start({ ...request, notes: allNotes, checked: taken });
     const carried = [...settings.keys()].filter((name) =>
       name === 'lifecycle' ? taken.lifecycle !== undefined : taken.settings.has(name),
     );

@@ -119,7 +119,7 @@ function isMisedited(one: StatementJson): boolean {
   return concernsMc(one) && isDeepStrictEqual(spelling, ['', { AWS: ['*'] }, ['Anonymous']]);
 }
 
-function statementsOf(text: string): StatementJson[] {
+export function statementsOf(text: string): StatementJson[] {
   return [(JSON.parse(text) as { Statement: StatementJson | StatementJson[] }).Statement].flat();
 }
 

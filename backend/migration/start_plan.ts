@@ -1,4 +1,5 @@
 /** Decides whether a bucket can take a migration, and which settings it gets. */
+import { isDeepStrictEqual } from 'node:util';
 import { bytesEqual } from '../../s3db/key_bytes.ts';
 import type { BucketSetting, Owner } from '../backend.ts';
 import type { LoadedBucket } from '../engine/bucket_settings.ts';
@@ -25,6 +26,8 @@ export interface StartRequest extends StartPlace {
   /** Lifecycle setting that waits for the finish. */
   readonly lifecycle?: string | undefined;
   readonly notes?: readonly string[];
+  /** Plan that the caller has judged. The start is refused if the bucket's settings have changed since. */
+  readonly checked?: Place;
 }
 
 interface Place {
@@ -73,9 +76,11 @@ export async function readPlace(context: EngineContext, request: StartPlace): Pr
 export async function planStart(context: EngineContext, request: StartRequest): Promise<StartPlan> {
   const place = await readPlace(context, request);
   const { bucket, migration, isContinued } = place;
-  const { bucket: name, lifecycle } = request;
+  const { bucket: name, lifecycle, checked } = request;
   if (bucket === undefined) return { ...place, settings: request.settings, lifecycle };
   const own = bucket.row.settings;
+  if (checked !== undefined && !isDeepStrictEqual(new Map(checked.bucket?.row.settings), new Map(own)))
+    refuseState(`The settings of bucket ${name} have just changed. Try again.`);
   // The source's own rules, which the finish of a trial has started, wait for the finish again.
   if (own.has('lifecycle') && withoutIds(own.get('lifecycle')) !== withoutIds(lifecycle))
     refuseState(`Bucket ${name} has lifecycle rules, which could delete what arrives. Delete them first.`);
