@@ -13,4 +13,7 @@ export const movedRow = defineRow({
 });
 
 export const movesNeedBackup =
-  "transitions wait for a new backup of the metadata, because the last one needs the old copies of moved objects, and their space ([gc] keep_for_backup) is used up: run 's3d admin db backup', and add space if a disk is nearly full";
+  'transitions wait for a new backup of the metadata, because the old copies of objects moved since the last one fill [gc] keep_for_backup, or a disk is nearly full: ' +
+  "run 's3d admin db backup', raise that limit, or add space. " +
+  'Each backup lets that much more move, so this warning can return at once. ' +
+  'Old copies are freed only by a backup made at least 15 minutes after their move';

@@ -118,6 +118,15 @@ it.each(['WIDE', 'COLD'])('transitions to %s wait for the next backup, and say s
   expect(fixture.data.live.size).toBe(to === 'WIDE' ? 7 : 2);
 });
 
+it('the warning explains why it is back right after a backup', async () => {
+  limitBytes = 2 * content.length;
+  for (const moved of [2, 4]) {
+    await backUp();
+    expect([await warnings(), await moveTo('COLD')]).toEqual(['', moved]);
+    expect(await warnings()).toMatch(/since the last one.*warning can return.*15 minutes after/);
+  }
+});
+
 it('transitions go on when the limit is raised', async () => {
   await backUp();
   await moveTo('WIDE');
