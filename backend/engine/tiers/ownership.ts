@@ -31,7 +31,8 @@ export async function readOwnership(context: EngineContext, tier: TierRow): Prom
     ownership: found,
     ownershipProblem:
       `this store doesn't own it and deletes nothing there, because ${reasons[found]}; ` +
-      `if no other store needs its content, run 's3d admin tier take-over ${tier.name}'`,
+      `if no other store needs its content, run 's3d admin tier take-over ${tier.name}', ` +
+      'but never in a drill or a test copy, which could then delete what the original needs',
   };
 }
 

@@ -85,6 +85,11 @@ describe('a copy of a store', () => {
     expect([await ownership(original), await ownership(copy)]).toEqual(['other', 'own']);
   });
 
+  it('is told not to take the tier over in a drill', async () => {
+    const [tier] = await (await restore()).engine.tiers.list();
+    expect(tier?.ownershipProblem).toContain("take-over COLD', but never in a drill or a test copy");
+  });
+
   it('can take the tier over before its audit goes on, but not for later restores', async () => {
     const copy = await restore();
     await stores.collect(copy);
