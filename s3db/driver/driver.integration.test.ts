@@ -283,6 +283,9 @@ describe('RaftDriver', () => {
     cluster = await DriverCluster.start(3, { retention: { entries: 20, bytes: 1024 * 1024 } });
     const leader = await cluster.leader();
     const away = cluster.ids.find((id) => id !== leader)!;
+    // A replica that has confirmed no entry gets a snapshot in any case.
+    const { driver } = cluster.get(leader);
+    await until('all have an entry', () => driver.status().progress.every(({ match }) => match > 0));
     await cluster.stopReplica(away);
     for (let i = 0; i < 30; i++) {
       await Promise.all(Array.from({ length: 10 }, (_, k) => cluster.write(leader, put(`k${k}`, `v${i}`))));
