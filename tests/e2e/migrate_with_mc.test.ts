@@ -73,7 +73,8 @@ async function allowed(url: string, requests = current): Promise<string[]> {
   const passed: string[] = [];
   for (const line of requests) {
     const [method = '', path = ''] = line.split(' ');
-    const { statusCode, body } = await request(url + path, { method, dispatcher });
+    // MinIO sometimes resets a connection that is reused between these requests.
+    const { statusCode, body } = await request(url + path, { method, dispatcher, reset: true });
     await body.dump();
     if (statusCode < 300) passed.push(line);
   }

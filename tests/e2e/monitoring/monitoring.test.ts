@@ -222,6 +222,20 @@ test('each kind of store counts its requests, refusals and backlogs', async () =
 });
 
 test('a healthy store knows all its metrics', async () => {
+  // The gauges of tiers need a tier. Its requests would have changed the counts above.
+  await s3dOutput([
+    'admin',
+    'tier',
+    'add',
+    'COLD',
+    '-remote',
+    'far',
+    '-bucket',
+    'copied',
+    '-config',
+    main.config.file,
+  ]);
+  await expectSeries(['s3d_tier_owned == 1', 's3d_tier_unreadable_versions == 0']);
   for (const store of stores) {
     const failures = async () =>
       Object.entries(await scrape(store)).filter(([name]) => name.startsWith('s3d_scrape_failures_total'));
