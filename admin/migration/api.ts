@@ -58,7 +58,7 @@ export const migrations = {
       buckets: z.array(text).min(1).max(1000).optional().describe('Default: all that the remote lists.'),
       account_id: text.optional().describe("Owner of the buckets. Default: the caller's account."),
       without: z.array(oneOf(optionalSettings)).optional().describe('Settings to leave out.'),
-      continue: z
+      continues: z
         .boolean()
         .optional()
         .describe(

@@ -31,7 +31,7 @@ export function migrationRoutes(
   };
 
   router.serve('POST /migrations', async ({ body }, c) => {
-    const { remote, without = [], dry_run: isDryRun = false, continue: continues = false } = body;
+    const { remote, without = [], dry_run: isDryRun = false, continues = false } = body;
     // The import of MinIO's users has the same default, so that their policies apply to these buckets.
     const owner = body.account_id === undefined ? c.var.owner : await findAccount(body.account_id);
     const names = [...new Set(body.buckets ?? (await remotes.listBuckets(remote)))];

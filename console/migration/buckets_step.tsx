@@ -83,7 +83,7 @@ function BucketForm({ session, remote, listed }: StepProps & { readonly listed: 
         buckets: names.slice(at, at + bucketsPerRequest),
         without: without.ids,
         dry_run: isDryRun,
-        ...(continues && { continue: true }),
+        ...(continues && { continues: true }),
       };
       answers.push(...(await session.post<{ buckets: MigrationPlan[] }>('/migrations', body)).buckets);
     }

@@ -31,7 +31,7 @@ export async function start(call: Call): Promise<number> {
       without: call.list('without') as Input<'POST /migrations'>['body']['without'],
       dry_run: isDryRun,
       // A gateway of an earlier release refuses the field.
-      continue: call.has('continue') ? true : undefined,
+      continues: call.has('continue') ? true : undefined,
     },
   });
   call.output.listing(answer, answer.buckets.flatMap(planLines));

@@ -974,7 +974,7 @@ class Client(Transport):
         buckets: list[str] | None = None,
         account_id: str | None = None,
         without: list[Literal["policy", "encryption", "public-access-block"]] | None = None,
-        continue: bool | None = None,
+        continues: bool | None = None,
         dry_run: bool | None = None,
     ) -> models.MigrationStart:
         """Creates buckets of a remote here, with their settings, and starts to copy them. It can be repeated.
@@ -982,7 +982,7 @@ class Client(Transport):
         :param buckets: Default: all that the remote lists.
         :param account_id: Owner of the buckets. Default: the caller's account.
         :param without: Settings to leave out.
-        :param continue: Continues a cancelled or finished migration into a bucket that is not empty. Deleted objects can return.
+        :param continues: Continues a cancelled or finished migration into a bucket that is not empty. Deleted objects can return.
         :param dry_run: Only shows what would happen.
         """
         return self._json(
@@ -993,7 +993,7 @@ class Client(Transport):
                 "buckets": buckets,
                 "account_id": account_id,
                 "without": without,
-                "continue": continue,
+                "continues": continues,
                 "dry_run": dry_run,
             },
         )

@@ -2862,7 +2862,7 @@ export class Client {
       /** Settings to leave out. */
       without?: ('policy' | 'encryption' | 'public-access-block')[] | undefined;
       /** Continues a cancelled or finished migration into a bucket that is not empty. Deleted objects can return. */
-      continue?: boolean | undefined;
+      continues?: boolean | undefined;
       /** Only shows what would happen. */
       dry_run?: boolean | undefined;
     },
@@ -2876,7 +2876,7 @@ export class Client {
         buckets: request.buckets,
         account_id: request.account_id,
         without: request.without,
-        continue: request.continue,
+        continues: request.continues,
         dry_run: request.dry_run,
       },
       options,
