@@ -10,7 +10,7 @@ const second = ['a/b', 'b', 'deleted/b', '/x', '/alone', 'e//b', 'e/./b', 'e\\b'
 const kept = { minio: ['e\\b', 'x.versions/a'], seaweedfs: ['a/b', 'b', 'deleted/b'] };
 
 /** Points the site's remote at a new bucket of the store. */
-async function connect(site: Site, { url, keys }: Source, name: string): Promise<RemoteBucket> {
+async function connect(site: Site, { url, keys }: Source): Promise<RemoteBucket> {
   const access = {
     name: 'far',
     endpoint: url,
@@ -19,11 +19,12 @@ async function connect(site: Site, { url, keys }: Source, name: string): Promise
     bytesPerSecond: undefined,
     ...keys,
   };
-  const far = connectRemote(access, { take: () => Promise.resolve() }).bucket(name, { isUrgent: false });
+  const connection = connectRemote(access, { take: () => Promise.resolve() });
+  const far = connection.bucket(inBucket.bucket, { isUrgent: false });
   const body = Buffer.from('<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>');
   await far.send({ method: 'PUT' });
   await far.send({ method: 'PUT', query: { versioning: '' }, body });
-  site.remotes.bucket = () => Promise.resolve(far);
+  site.remotes.bucket = ({ bucket }) => Promise.resolve(connection.bucket(bucket, { isUrgent: false }));
   return far;
 }
 
@@ -39,7 +40,7 @@ async function sendAll(site: Site): Promise<void> {
 test.each(sourceKinds)('%s lists and serves exactly the keys that are COMPLETED', async (kind) => {
   await using store = await startSource(kind);
   await using site = await Site.open();
-  const far = await connect(site, store, 'keys');
+  const far = await connect(site, store);
   await site.setRules({});
   for (const key of first) await site.put(key, key);
   await site.delete('deleted');
@@ -76,7 +77,7 @@ test.each(sourceKinds)(
   async (kind) => {
     await using store = await startSource(kind);
     await using site = await Site.open();
-    const far = await connect(site, store, 'first');
+    const far = await connect(site, store);
     await site.setRules({});
     for (const key of ['a', 'b']) await site.put(key, 'sent');
     await site.delete('never-written');
@@ -93,7 +94,9 @@ test.each(sourceKinds)(
     await sendAll(site);
     expect(await far.listVersions({ maxKeys: 100 })).toEqual(before);
 
-    await connect(site, store, 'second');
+    // This site doesn't know its remote's address, so only the creation date shows that the bucket is new.
+    await using second = await startSource(kind);
+    await connect(site, second);
     await sendAll(site);
     expect(await site.compare()).toEqual([]);
   },
