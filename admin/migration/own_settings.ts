@@ -22,7 +22,7 @@ export function reviewOwnSettings(plan: StartPlan, { settings: theirs, without }
   for (const [name, text] of own) {
     if (name === 'lifecycle' || isSame(name, text, theirs.get(name))) continue;
     const isReplaced = plan.settings.has(name);
-    // Of these settings, only a policy can open something by staying.
+    // Replacing any of these settings can grant access. A policy can also grant access if it is kept.
     const mayOpen = optionalSettings.some((one) => one === name) && (isReplaced || name === 'policy');
     if (startsAgain && mayOpen && !without.includes(name)) {
       review.obstacles.push(

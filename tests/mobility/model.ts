@@ -41,7 +41,7 @@ export type Cause =
       readonly keys?: ReadonlySet<string>;
     };
 
-/** What a restore of the metadata brings back. */
+/** The part of the model's state that a backup saves and a restore resets. */
 export interface Remembered {
   versions: readonly Version[];
   rule: Rule;

@@ -303,7 +303,7 @@ async function restore(scene: Scene, party: Party<Site>): Promise<void> {
   for (const key of model.keys()) model.acceptOrder(key);
   await scene.observe(party);
   await scene.world.withoutOutage(async () => {
-    // What was deleted after the backup may have lost its content. The operator deletes it again.
+    // A version that was deleted after the backup may have lost its content. The operator deletes it again.
     for (const version of model.now.versions) {
       const { key, versionId, changes } = version;
       if (!changes.some((one) => model.removed.has(one)) || (await tryRead(party, version)) === undefined)

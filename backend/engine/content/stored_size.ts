@@ -12,7 +12,7 @@ export async function sizeOf(context: EngineContext, contentId: Uint8Array): Pro
   if (bytes === undefined) return { sizeBytes: 0, isInline: true };
   const { sizeBytes, locator, sealed, tier, remote, parts = [] } = decodeContent(bytes);
   if (tier !== undefined) return { sizeBytes: 0, isInline: false };
-  // Of content at the source of a migration, only the row is ever removed.
+  // Content that is still at a migration's source takes only the space of its row.
   if (remote !== undefined) return { sizeBytes: bytes.length, isInline: true };
   // Only the last part of an object may be small enough to be inline.
   if (parts[0] !== undefined && parts.length === 1) return sizeOf(context, parts[0].contentId);

@@ -70,7 +70,7 @@ export interface OwnerRow {
   readonly error?: string | undefined;
 }
 
-/** What a pass over a tier's versions has found until `atMs`. */
+/** Results of a check of a tier's versions, as of `atMs`. */
 export interface CheckPass {
   readonly atMs: number;
   readonly checked: number;

@@ -117,7 +117,7 @@ export class TierMarks {
     row = await this.#save(renewal, { ...next, store, isWritten: true });
     const versionId = await object.write(row.mark);
     this.#tokens.set(tier.name, row.mark.token);
-    // Of two stores that write at the same time, the first one finds the other's mark here.
+    // The mark is read back, because another store may have overwritten it meanwhile.
     row = await this.#save(renewal, { found: judge(row, await object.read()), error: undefined });
     if (versionId !== undefined) await this.#tidy(tier, () => object.prune(versionId));
     return row.found === 'own';
