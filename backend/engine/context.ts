@@ -42,11 +42,11 @@ export interface EngineContext {
   readonly migration: { source?: MigrationSource | undefined };
   /**
    * Resolves if every process of the store can read this format version. 3 has foreign versions, remote content,
-   * replication and transitions; 5 has what guards them against each other.
+   * replication and transitions; 5 has what guards them against each other; 6 has blocked encryption types.
    * Call it before the first such row or setting is written.
    * @throws BackendError ServiceUnavailable
    */
-  readonly requireFormat: (version: 3 | 5) => Promise<void>;
+  readonly requireFormat: (version: 3 | 5 | 6) => Promise<void>;
   /** Compresses and encrypts content on its way to `data` and reverses this when reading. */
   readonly vault: Vault;
   readonly protection: ProtectionContext;
