@@ -22,6 +22,11 @@ export interface TierOwnership {
 export async function readOwnership(context: EngineContext, tier: TierRow): Promise<TierOwnership> {
   const row = await tierOwners(tier).read(context.state);
   const found = changeOf(row, await readIdentity(context)) ?? row?.found ?? 'unknown';
+  if (found === 'unreadable')
+    return {
+      ownership: 'unknown',
+      ownershipProblem: "its owner is not known: none of the store's disks answers",
+    };
   if (found === 'own' && context.clock() - (row?.renewedMs ?? 0) < outdatedMs) return { ownership: found };
   if (found === 'own' || found === 'unknown') {
     const reason = row?.error ?? "the job tiers has not renewed the mark; see 's3d admin jobs'";
@@ -36,22 +41,31 @@ export async function readOwnership(context: EngineContext, tier: TierRow): Prom
   };
 }
 
-export async function readIdentity({ state, directoryIds }: EngineContext): Promise<StoreIdentity> {
+/** `isUnreadable`: the store has directories, but none has answered. */
+type PresentIdentity = StoreIdentity & { readonly isUnreadable?: true };
+
+export async function readIdentity({ state, directoryIds }: EngineContext): Promise<PresentIdentity> {
+  const directories = await directoryIds?.();
   // `audit resume` ends the halt and changes the decision in one batch. In this order, one of the two is always seen.
   const halt = await state.get('state', auditHaltedKey);
   return {
     halt: halt && Buffer.from(halt).toString(),
     decision: await lastDecision(state),
-    directories: (await directoryIds?.()) ?? [],
+    directories: directories ?? [],
+    ...(directories?.length === 0 && { isUnreadable: true }),
   };
 }
 
 /** Returns why this may not be the store that wrote the row. The tier of an earlier release has no row. */
-export function changeOf(row: OwnerRow | undefined, now: StoreIdentity): 'restored' | 'copied' | undefined {
+export function changeOf(
+  row: OwnerRow | undefined,
+  now: PresentIdentity,
+): 'restored' | 'copied' | 'unreadable' | undefined {
   const { halt, decision, directories }: StoreIdentity = row?.store ?? { decision: '', directories: [] };
   // A store that took the tier over while deletion was halted keeps it when that halt ends.
   const hasResumed = halt !== undefined && now.halt === undefined;
   if (!hasResumed && (halt !== now.halt || decision !== now.decision)) return 'restored';
+  if (now.isUnreadable === true) return 'unreadable';
   const areKnown = directories.length > 0 && now.directories.length > 0;
   return areKnown && !sharesDirectory(row, now) ? 'copied' : undefined;
 }

@@ -41,6 +41,15 @@ async function deleteMark(): Promise<void> {
   for (const mark of await stores.atRemote('marks')) await (await stores.far()).delete(mark);
 }
 
+it("a store that can't read its directories deletes nothing until it can", async () => {
+  let ids: string[] = [];
+  const store = await stores.copy(original, { directoryIds: async () => ids });
+  expect(await recall(store)).toBe(1);
+  expect(await ownership(store)).toBe('unknown');
+  ids = ['a'];
+  expect(await recall(store)).toBe(0);
+});
+
 describe('a copy of a store', () => {
   it.each<[string, string, () => Promise<Fixture>]>([
     [
