@@ -156,3 +156,33 @@ describe('no replica is accepted', () => {
     expect(await send({ ...put, target: '/other/k' })).toBe('InvalidRequest');
   });
 });
+
+describe('in a bucket with a default retention', () => {
+  beforeEach(async () => {
+    const rule = '<Rule><DefaultRetention><Mode>COMPLIANCE</Mode><Days>365</Days></DefaultRetention></Rule>';
+    const body = `<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>${rule}</ObjectLockConfiguration>`;
+    expect(await send({ method: 'PUT', target: '/bkt?object-lock', body })).toBe('ok');
+  });
+
+  test.each([
+    ['PutObject', async () => put],
+    ['CompleteMultipartUpload', completion],
+  ])('%s locks an old replica from its arrival on', async (_, request) => {
+    expect(await send(await request())).toBe('ok');
+    expect(await send({ method: 'DELETE', target: '/bkt/k?versionId=from-afar' })).toBe('AccessDenied');
+    const head = await s3.send({ method: 'HEAD', target: '/bkt/k' });
+    const untilMs = Date.parse(head.headers.get('x-amz-object-lock-retain-until-date') ?? '');
+    expect((untilMs - s3.backend.nowMs) / 86_400_000).toBeCloseTo(365);
+  });
+
+  test('a policy can refuse a replica whose own retention has ended', async () => {
+    const Statement = {
+      ...{ Effect: 'Deny', Principal: '*', Action: 's3:PutObjectRetention', Resource: 'arn:aws:s3:::bkt/*' },
+      Condition: { NumericLessThan: { 's3:object-lock-remaining-retention-days': 365 } },
+    };
+    await send({ method: 'PUT', target: '/bkt?policy', body: JSON.stringify({ Statement }) });
+    const lock = { retention: { ...retention, untilMs: Date.UTC(2021, 0) } };
+    expect(await send({ ...put, headers: encodeReplica({ ...version, lock }) })).toBe('AccessDenied');
+    expect(await send(locked)).toBe('ok');
+  });
+});

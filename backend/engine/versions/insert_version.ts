@@ -115,8 +115,10 @@ function rowOf(
     mtimeMs > (headOf(target)?.row.mtimeMs ?? -1);
   const nowMs = Math.floor(context.clock());
   const { storedMs } = storedAt(context, nowMs);
+  // A default retention counts from the arrival, because the sender chooses a replica's date.
+  const arrivalMs = Math.max(nowMs, storedMs ?? 0);
   // An imported version may be older than its bucket's default retention, which then never applied to it.
-  const lock = kind === 'replica' ? lockAt(bucket, foreign.lock, mtimeMs) : foreign.lock;
+  const lock = kind === 'replica' ? lockAt(bucket, foreign.lock, arrivalMs) : foreign.lock;
   return {
     ...fields,
     ...(fields.deleteMarker === true
