@@ -68,6 +68,17 @@ test('a dry run shows what a run does, and a second run does nothing', async () 
   });
 });
 
+test('an empty prefix gets a warning, because it opens the whole bucket', async () => {
+  const { apply } = await openStore();
+  const { warnings } = await apply(`
+users.ann.policy = { bucket = "photos", prefix = "", access = "read" }
+groups.staff.inline_policies.more = [{ bucket = "logs", access = "read" }, { bucket = "pay", prefix = "", access = "write" }]`);
+  expect(warnings).toEqual([
+    expect.stringMatching(/^groups.staff.inline_policies.more\[1\].prefix: .* whole bucket/),
+    expect.stringMatching(/^users.ann.policy.prefix: .* whole bucket/),
+  ]);
+});
+
 test('the difference names the fields that change', async () => {
   const { apply, credentials } = await openStore();
   await apply(everything);

@@ -82,7 +82,7 @@ export async function applyDeclaration(declaration: Declaration, options: ApplyO
     dry_run: isDryRun,
     changes: changes.map((change) => ({ ...change, done: done.has(change) })),
     leftovers: [...plan.leftovers, ...outcome.leftovers],
-    warnings: outcome.warnings,
+    warnings: [...declaration.warnings, ...outcome.warnings],
     failure,
   };
 }

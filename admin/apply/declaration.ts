@@ -18,6 +18,7 @@ import {
   isTable,
   unknownKey,
   type Problem,
+  type Table,
 } from '../../base/text/declaration_problems.ts';
 
 const maxEntries = { buckets: 200, identities: 500 } as const;
@@ -227,7 +228,7 @@ const schema = table({
   roles: byName(name(64), role),
   users: byName(name(64), user),
 });
-export type Declaration = z.output<typeof schema>;
+export type Declaration = z.output<typeof schema> & { readonly warnings: readonly string[] };
 
 /** Name of the inline policy that the key `policy` stands for. */
 export const ownPolicyName = 'declared';
@@ -238,7 +239,19 @@ export function parseDeclaration(content: object): Declaration {
   const problems =
     data === undefined ? error.issues.flatMap((issue) => problemsOf(issue, content)) : [...repetitions(data)];
   if (data === undefined || problems.length > 0) throw new DeclarationError(problems);
-  return data;
+  const { policies, groups, roles, users } = content as Table;
+  return { ...data, warnings: emptyPrefixes({ policies, groups, roles, users }, '') };
+}
+
+/** An unset variable of a template leaves an empty prefix. Refusing it would end the start of a store that has such a file. */
+function emptyPrefixes(value: unknown, place: string): string[] {
+  if (Array.isArray(value)) return value.flatMap((item, at) => emptyPrefixes(item, below(place, at)));
+  if (!isTable(value)) return [];
+  if ('access' in value && value['prefix'] === '')
+    return [
+      `${place}.prefix: it is empty, which opens the whole bucket; name a folder, or leave it out if you mean that`,
+    ];
+  return Object.entries(value).flatMap(([field, inner]) => emptyPrefixes(inner, below(place, field)));
 }
 
 function problemsOf(issue: z.core.$ZodIssue, input: object): Problem[] {
@@ -254,7 +267,7 @@ function problemsOf(issue: z.core.$ZodIssue, input: object): Problem[] {
 }
 
 /** Finds entries that would be the same thing in the store, where each run would undo the other's change. */
-function* repetitions(declaration: Declaration): Generator<Problem> {
+function* repetitions(declaration: z.output<typeof schema>): Generator<Problem> {
   const places = new Map<string, string>();
   function* note(identity: string, place: string): Generator<Problem> {
     const first = places.get(identity);

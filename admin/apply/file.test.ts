@@ -84,3 +84,30 @@ test('a gateway takes neither files nor variables from a caller', () => {
     /policy: .*reads no files.*secret_access_key_env: unknown key/s,
   );
 });
+
+test.each(['2024.10', '2024.0', '1_000', '1e3', '0x10', '+1', '2024-10-01T08:00:00', '2024-10-01 08:00:00Z'])(
+  'the text %s stays as it was written without quotes',
+  async (written) => {
+    const main = `[[buckets.100.lifecycle.Rules]] # it's "2.50
+ID = """a "b" = 1.0, \\""""
+Filter.Prefix = ${written}
+Expiration = { Days = 1_000 }
+[users.ann.policy.Statement.Condition]
+StringLike = { "s3:prefix" = [7, ${written}] }
+NumericLessThan = { "s3:TlsVersion" = 1.20 }`;
+    const rule = { ID: 'a "b" = 1.0, "', Filter: { Prefix: written }, Expiration: { Days: 1000 } };
+    const Condition = {
+      StringLike: { 's3:prefix': [7, written] },
+      NumericLessThan: { 's3:TlsVersion': 1.2 },
+    };
+    expect(await read({ main })).toEqual({
+      buckets: { 100: { lifecycle: { Rules: [rule] } } },
+      users: { ann: { policy: { Statement: { Condition } } } },
+    });
+  },
+);
+
+test('so does a text in a JSON file', async () => {
+  const files = { main: 'buckets.b.lifecycle.file = "rules"', rules: '{"Prefix":2024.10,"Days":7.0}' };
+  expect(await read(files)).toEqual({ buckets: { b: { lifecycle: { Prefix: '2024.10', Days: 7 } } } });
+});

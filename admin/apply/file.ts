@@ -14,6 +14,7 @@ import {
   refuse,
   type Table,
 } from '../../base/text/declaration_problems.ts';
+import { parseKeepingText } from './written_text.ts';
 
 const maxFileBytes = 4 * 1024 * 1024;
 
@@ -34,7 +35,7 @@ const documentPlaces = [
  */
 export async function readDeclaration(file: string, env: Environment): Promise<Table> {
   const text = await readText(file, '');
-  const content = /^\s*\{/.test(text) ? parseJson(text, '') : parseToml(text);
+  const content = parseKeepingText(text, /^\s*\{/.test(text) ? (json) => parseJson(json, '') : parseToml);
   if (Object.keys(content).length === 0) refuse('', 'the file declares nothing');
   const folder = dirname(file);
   // All places are found first, so that an included file can't name further ones.
@@ -45,7 +46,8 @@ export async function readDeclaration(file: string, env: Environment): Promise<T
     if (!isTable(value) || Object.keys(value).join() !== 'file' || typeof value['file'] !== 'string')
       continue;
     const path = resolve(folder, value['file']);
-    holder[key] = parseJson(await readText(path, `${place}: ${path}`), `${place}: ${path}`);
+    const where = `${place}: ${path}`;
+    holder[key] = parseKeepingText(await readText(path, where), (json) => parseJson(json, where));
   }
   for (const { holder, key, place } of keys) {
     const table = holder[key];
