@@ -12,12 +12,13 @@ import type {
 import { BackendError } from '../backend/errors.ts';
 import type { CredentialStore } from '../auth/credentials.ts';
 import { evaluateAccess } from '../auth/policy/access.ts';
+import type { AccessAnswer } from '../auth/policy/answer.ts';
 import { isRoot } from '../auth/policy/identity.ts';
 import { s3Arn } from '../auth/policy/own_rights.ts';
 import { hasDocuments, isUnrestricted } from '../auth/policy/reach.ts';
 import { grantsPermission } from './access/acl.ts';
 import { bucketAcl, hasAcls } from './access/bucket_access.ts';
-import { conditionValues } from './access/condition_keys.ts';
+import { conditionValues, type BucketFacts } from './access/condition_keys.ts';
 import { decide, type Decision } from './access/decide.ts';
 import { policySteps } from './access/policy_steps.ts';
 import { S3Error } from './errors.ts';
@@ -290,26 +291,28 @@ export function requireGrant(call: AccessCall, action: string, bucket: string): 
  * @throws S3Error AccessDenied for an anonymous caller
  */
 export function hasOwnRight(call: AccessCall, action: string, resource: string): boolean {
-  const owner = signedOwner(call);
-  const { decision } = evaluateAccess({
+  return ownDecision(call, { action, resource, owner: signedOwner(call) }) === 'allowed';
+}
+
+/** Decides by the caller's own policies and limits alone. */
+export function ownDecision(
+  call: AccessCall,
+  asked: {
+    readonly action: string;
+    readonly resource: string;
+    readonly owner: Owner;
+    readonly facts?: BucketFacts;
+  },
+): AccessAnswer['decision'] {
+  const { action, resource, owner, facts = {} } = asked;
+  return evaluateAccess({
     credential: call.caller.kind === 'signed' ? call.caller.credential : undefined,
     action,
     resource,
     resourceAccount: owner.id,
     steps: policySteps(call.access),
-    values: conditionValues(call, {
-      action,
-      bucket: { owner },
-      object: undefined,
-      versionId: undefined,
-      prefix: undefined,
-      requestTags: undefined,
-      requestLock: undefined,
-      ifMatch: undefined,
-      upload: undefined,
-    }),
-  });
-  return decision === 'allowed';
+    values: conditionValues(call, { action, bucket: { owner }, bucketFacts: facts }),
+  }).decision;
 }
 
 /**

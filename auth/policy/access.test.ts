@@ -1,12 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Credential, Limit } from '../credentials.ts';
-import {
-  credentialValues,
-  describeAnswer,
-  evaluateAccess,
-  principalArn,
-  type AccessRequest,
-} from './access.ts';
+import { describeAnswer, evaluateAccess, principalArn, type AccessRequest } from './access.ts';
+import { credentialValues } from './condition_keys.ts';
 import { isGrantedThroughout, isUnrestricted, mayBeGranted } from './reach.ts';
 
 const documentOf = (...statements: object[]): string =>

@@ -7,14 +7,15 @@ import type { Credential } from '../credentials.ts';
 import { StepBudget } from '../step_budget.ts';
 import { allowedBy, deniedBy, refusedBy, type AccessAnswer, type Decider } from './answer.ts';
 import { compiledDocument } from './compiled.ts';
+import { keyValues } from './condition_keys.ts';
 import type { ConditionValues } from './conditions.ts';
 import { evaluatePolicy, maxPolicySteps } from './evaluate.ts';
-import { credentialValues, principalOf } from './identity.ts';
+import { principalOf } from './identity.ts';
 import { isEnoughInAccount, noRights, ownRights, splitS3Arn } from './own_rights.ts';
 import type { Principal } from './principal.ts';
 
 export { describeAnswer } from './answer.ts';
-export { credentialValues, principalArn, principalId } from './identity.ts';
+export { principalArn, principalId } from './identity.ts';
 export { checkDocument, documentWarnings } from './new_policy.ts';
 
 export interface AccessRequest {
@@ -28,7 +29,7 @@ export interface AccessRequest {
   readonly resource: string;
   /** ID of the account that owns the resource. Only a trust policy lets other accounts in. */
   readonly resourceAccount: string;
-  /** Values of the request's condition keys. `credentialValues` supplies those that it leaves undefined. */
+  /** Values of the request's condition keys. Those of the caller and of the resource's account are added. */
   readonly values: ConditionValues;
   /** The trust policy of the role that is the resource. It must allow the request, even to an administrator. */
   readonly trustPolicy?: string | undefined;
@@ -49,18 +50,19 @@ export function evaluateAccess(request: AccessRequest): AccessAnswer {
     credential === undefined && federated !== undefined
       ? { kind: 'federated', providerArn: federated }
       : principalOf(credential);
-  const ofCaller = credentialValues(credential);
+  const { action, resourceAccount } = request;
+  const usual = keyValues({ action, credential, isAnonymous: credential === undefined, resourceAccount });
   const question = {
     principal,
-    action: request.action.toLowerCase(),
+    action: action.toLowerCase(),
     resource,
     bucket: splitS3Arn(resource).bucket,
-    values: (key: string) => request.values(key) ?? ofCaller(key),
+    values: (key: string) => request.values(key) ?? usual(key),
     steps: request.steps ?? new StepBudget(maxPolicySteps),
   };
   const own = credential === undefined ? noRights : ownRights(credential, question);
   if (own.denied !== undefined) return deniedBy(own.denied);
-  const inAccount = credential?.accountId === request.resourceAccount;
+  const inAccount = credential?.accountId === resourceAccount;
   if (trustPolicy === undefined) {
     if (own.allowed === undefined) return refusedBy(undefined);
     if (own.beyond !== undefined) return refusedBy(own.beyond);

@@ -5,6 +5,7 @@
 import { knownActions, knownObjectActions, listingActions } from '../actions.ts';
 import type { Credential } from '../credentials.ts';
 import { awsActions } from './aws_actions.ts';
+import type { ConditionValues } from './conditions.ts';
 import { matchesWildcard } from './grants.ts';
 import { isRoot, principalArn, principalId } from './identity.ts';
 import type { KeyFacts, TagPairs } from './key_facts.ts';
@@ -44,38 +45,61 @@ interface KeyWithValue extends NamedKey {
 
 type ConditionKey = KeyWithValue | (NamedKey & { readonly whyNone: string });
 
-/** @param lines names of actions, which may have wildcards */
+/** @param lines names of actions, which may have wildcards. Those that begin with `!` are left out. */
 function only(...lines: string[]): Scope {
   const patterns = lines.flatMap((line) => line.split(' '));
-  let actions: ReadonlySet<string> | undefined;
+  const matches = (name: string): boolean => patterns.some((pattern) => matchesWildcard(pattern, name));
   const expand = (): string[] =>
-    awsActions
-      .filter((name) => patterns.some((pattern) => matchesWildcard(pattern, name)))
-      .map((name) => name.toLowerCase());
-  return { text: patterns.join(', '), has: (action) => (actions ??= new Set(expand())).has(action) };
+    awsActions.filter((name) => matches(name) && !matches(`!${name}`)).map((name) => name.toLowerCase());
+  let actions: ReadonlySet<string> | undefined;
+  return {
+    text: patterns.join(', ').replaceAll('!', 'not '),
+    has: (action) => (actions ??= new Set(expand())).has(action),
+  };
 }
 
-const all: Scope = { text: 'all', has: () => true };
+const all: Scope = { text: 'all actions', has: () => true };
 /** PutBucketReplication asks for `iam:PassRole`. */
 const ofS3 = only('s3:* iam:PassRole');
 const onObjects: Scope = { text: 'actions on objects', has: (action) => knownObjectActions.has(action) };
 const listing = only(...listingActions);
 const putObject = only('s3:PutObject');
-const withAcl = only('s3:PutObject s3:PutObjectAcl s3:PutObjectVersionAcl s3:PutBucketAcl s3:CreateBucket');
-/** A request that writes an object can need all of these. */
-const writing =
-  's3:PutObject s3:PutObjectAcl s3:PutObjectTagging s3:PutObjectRetention s3:PutObjectLegalHold s3:ReplicateObject';
 const onUploads = 's3:AbortMultipartUpload s3:ListMultipartUploadParts';
-const tagging = only(writing, 's3:PutObjectVersionTagging s3:ReplicateTags', onUploads);
-const locking = only(writing, 's3:BypassGovernanceRetention s3:ReplicateTags', onUploads);
+const onStoredObjects = only('s3:*Object* s3:Replicate* s3:BypassGovernanceRetention !s3:*Bucket*');
+const storing = `s3:PutObject s3:ReplicateObject ${onUploads}`;
+const withContent = only(storing);
+const withAcl = only(storing, 's3:PutObjectAcl s3:PutObjectVersionAcl s3:PutBucketAcl s3:CreateBucket');
+/** A request that writes an object can need these too. */
+const marking = 's3:PutObjectAcl s3:PutObjectTagging s3:PutObjectRetention s3:PutObjectLegalHold';
+const tagging = only(storing, marking, 's3:PutObjectVersionTagging s3:ReplicateTags');
+const locking = only(storing, marking, 's3:BypassGovernanceRetention s3:ReplicateTags s3:ReplicateDelete');
 const copying = only(
-  writing,
-  's3:GetObject s3:GetObjectVersion s3:GetObjectTagging s3:GetObjectVersionTagging s3:ListBucket',
+  's3:PutObject',
+  marking,
+  's3:GetObject s3:GetObjectVersion s3:GetObject*Tagging s3:ListBucket',
 );
 const assuming = 'sts:AssumeRole sts:AssumeRoleWithWebIdentity sts:TagSession sts:SetSourceIdentity';
 const withToken = only('sts:AssumeRoleWithWebIdentity sts:TagSession sts:SetSourceIdentity');
 const settingTags = `s3:CreateBucket s3:TagResource iam:CreateUser iam:CreateRole iam:CreatePolicy iam:CreateOpenIDConnectProvider iam:CreateInstanceProfile iam:Tag* ${assuming}`;
-const onEntities = only('iam:*', assuming);
+const onUsersAndRoles = [
+  'iam:*User* iam:*Role* iam:*AccessKey* iam:*LoginProfile iam:ChangePassword iam:SimulatePrincipalPolicy',
+  'iam:ListMFADevices iam:ListSSHPublicKeys iam:ListSigningCertificates iam:ListServiceSpecificCredentials',
+  '!iam:ListUsers !iam:ListRoles !iam:*Group',
+];
+const withBoundary: Scope = {
+  ...only(...onUsersAndRoles, '!iam:*InstanceProfile'),
+  text: 'actions of IAM on one user or role',
+};
+const onEntities: Scope = {
+  ...only(
+    assuming,
+    ...onUsersAndRoles,
+    'iam:*Policy* iam:*OpenIDConnectProvider* iam:*InstanceProfile iam:ListInstanceProfileTags',
+    '!iam:*GroupPolicy !iam:*PasswordPolicy !iam:*CustomPolicy !iam:ListOpenIDConnectProviders',
+    '!iam:CreateUser !iam:CreateRole !iam:CreatePolicy !iam:CreateOpenIDConnectProvider !iam:CreateInstanceProfile',
+  ),
+  text: 'actions of IAM and STS on an existing user, role, policy, provider or instance profile',
+};
 
 type Row = readonly [name: string, type: KeyType, about: string, value: Read];
 
@@ -99,10 +123,10 @@ export const newObjectHeaders: ReadonlyMap<string, Scope> = new Map([
   ['x-amz-grant-read-acp', withAcl],
   ['x-amz-grant-write', withAcl],
   ['x-amz-grant-write-acp', withAcl],
-  ['x-amz-storage-class', putObject],
-  ['x-amz-website-redirect-location', putObject],
-  ['x-amz-server-side-encryption', putObject],
-  ['x-amz-server-side-encryption-aws-kms-key-id', putObject],
+  ['x-amz-storage-class', withContent],
+  ['x-amz-website-redirect-location', withContent],
+  ['x-amz-server-side-encryption', withContent],
+  ['x-amz-server-side-encryption-aws-kms-key-id', withContent],
   // Readers of objects send this one too.
   ['x-amz-server-side-encryption-customer-algorithm', ofS3],
 ]);
@@ -115,7 +139,7 @@ const providerClaim: KeyWithValue = {
   type: 'ArrayOfString',
   actions: withToken,
   about: 'any other claim of the token, such as `email` or `azp`; `oaud` is the claim `aud`',
-  value: fromContext,
+  value: (f, key) => f.claims?.(key),
 };
 
 export const conditionKeys: readonly ConditionKey[] = [
@@ -214,17 +238,26 @@ export const conditionKeys: readonly ConditionKey[] = [
     ),
     ['s3:VersionId', 'String', 'the version that the request names', (f) => f.versionId],
   ),
-  ...keys(onObjects, [
+  ...keys(onStoredObjects, [
     's3:ExistingObjectTag/KEY',
     'String',
     'a tag of the stored object',
     tagIn('objectTags'),
   ]),
-  ...keys(
-    onObjects,
-    ['s3:if-match', 'String', 'the ETag of the condition, or `*`', (f) => eTagList(f.ifMatch)],
-    ['s3:if-none-match', 'String', 'likewise, but in a write only `*`', (f) => eTagList(f.ifNoneMatch)],
-  ).map((key) => ({ ...key, spell: quotedETag })),
+  ...[
+    ...keys(onObjects, [
+      's3:if-match',
+      'String',
+      'the ETag of the condition, or `*`',
+      (f) => eTagList(f.ifMatch?.()),
+    ]),
+    ...keys(only('s3:PutObject s3:GetObject* s3:ListMultipartUploadParts'), [
+      's3:if-none-match',
+      'String',
+      'the ETag of the condition; in a write only `*`',
+      (f) => eTagList(f.ifNoneMatch?.()),
+    ]),
+  ].map((key) => ({ ...key, spell: quotedETag })),
   ...keys(
     tagging,
     ['s3:RequestObjectTag/KEY', 'String', 'a tag that the object gets', tagIn('newObjectTags')],
@@ -271,10 +304,10 @@ export const conditionKeys: readonly ConditionKey[] = [
   ]),
   ...keys(
     onEntities,
-    ['aws:ResourceTag/KEY', 'String', 'a tag of the user, role, policy or provider', tagIn('resourceTags')],
+    ['aws:ResourceTag/KEY', 'String', 'one of its tags', tagIn('resourceTags')],
     ['iam:ResourceTag/KEY', 'String', 'the same', tagIn('resourceTags')],
   ),
-  ...keys(only('iam:*'), [
+  ...keys(withBoundary, [
     'iam:PermissionsBoundary',
     'ARN',
     'the boundary that the request sets, or else that of the user or role',
@@ -372,19 +405,36 @@ export function namedKey(key: string): ConditionKey | undefined {
 
 /** An issuer can have any name, so each key that isn't in the table counts as a claim. */
 function entryOf(key: string): ConditionKey {
-  return namedKey(key) ?? byName.get(`ANY${key.slice(key.lastIndexOf(':'))}`) ?? providerClaim;
+  const exact = byName.get(key);
+  if (exact !== undefined) return exact;
+  // In `ldap:5556/dex:sub`, the first part is the host of an issuer.
+  const hasPort = /^\w+:\d+[/:]/.test(key);
+  return (
+    (hasPort ? undefined : namedKey(key)) ??
+    byName.get(`ANY${key.slice(key.lastIndexOf(':'))}`) ??
+    providerClaim
+  );
 }
 
 /** Returns a function that computes the values of a key, given in lower case, when a policy asks for them. */
-export function keyValues(facts: KeyFacts): (key: string) => readonly string[] | undefined {
+export function keyValues(facts: KeyFacts): ConditionValues {
   const action = facts.action?.toLowerCase();
   return (key) => {
     const entry = entryOf(key);
-    if ('whyNone' in entry || (action !== undefined && !entry.actions.has(action))) return undefined;
+    if ('whyNone' in entry) return undefined;
+    if (action === undefined ? key.startsWith('s3:') : !entry.actions.has(action)) return undefined;
     const value = entry.value(facts, key);
     if (typeof value === 'object') return value.length === 0 ? undefined : value;
     return value === undefined ? undefined : [String(value)];
   };
+}
+
+/**
+ * Returns the values of the condition keys that depend on the caller alone.
+ * @param credential undefined for anonymous callers.
+ */
+export function credentialValues(credential: Credential | undefined): ConditionValues {
+  return keyValues({ credential, isAnonymous: credential === undefined });
 }
 
 /** Returns a value of a policy or a simulation in the form that requests give it. */

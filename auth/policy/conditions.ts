@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { comparisons, type Comparison } from './comparisons.ts';
+import { spellValue } from './condition_keys.ts';
 import { PolicyError } from '../errors.ts';
 import type { PatternContext } from './pattern.ts';
 
@@ -91,7 +92,8 @@ function compileCondition(
   }
   const comparison = Object.hasOwn(comparisons, operator) ? comparisons[operator] : undefined;
   if (comparison === undefined) throw unknownOperator(name);
-  const holds = comparing({ ...found, comparison, variables: options.variables });
+  const spelt = operator.startsWith('String') ? values.map((value) => spellValue(key, value)) : values;
+  const holds = comparing({ ...found, values: spelt, comparison, variables: options.variables });
   const hasVariables = options.variables && values.some((value) => value.includes('${'));
   return { ...found, holds: hasVariables ? holds : oncePerRequest(key, holds) };
 }

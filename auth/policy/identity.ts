@@ -1,6 +1,5 @@
-/** How policies see a credential: as a principal, and as values of condition keys. */
+/** How policies see a credential as a principal. */
 import type { Credential } from '../credentials.ts';
-import type { ConditionValues } from './conditions.ts';
 import type { Principal } from './principal.ts';
 
 /**
@@ -51,52 +50,4 @@ export function principalId({ principal, accessKeyId }: Credential): string {
   if (principal?.kind === 'role') return `${principal.id}:${principal.sessionName}`;
   if (principal?.kind === 'external') return `${principal.provider}:${principal.subject}`;
   return principal?.id ?? accessKeyId;
-}
-
-const principalTypes = { user: 'User', role: 'AssumedRole', external: 'FederatedUser' } as const;
-
-/** A credential's `context` can't replace these keys. */
-const callerKeys = new Map<string, (credential: Credential) => string | undefined>([
-  [
-    'aws:principalarn',
-    (credential) => {
-      const { accountId, principal } = credential;
-      // As in AWS, all sessions of a role have the ARN of the role here.
-      if (principal?.kind !== 'role') return principalArn(credential);
-      return `arn:aws:iam::${accountId}:role${principal.path}${principal.name}`;
-    },
-  ],
-  ['aws:principalaccount', ({ accountId }) => accountId],
-  [
-    'aws:principaltype',
-    (credential) => (isRoot(credential) ? 'Account' : principalTypes[credential.principal?.kind ?? 'user']),
-  ],
-  ['aws:userid', principalId],
-  // Only users have it. Otherwise a person who is called `ann` at a provider would get the folder of the user `ann`.
-  [
-    'aws:username',
-    ({ principal, displayName }) => ((principal?.kind ?? 'user') === 'user' ? displayName : undefined),
-  ],
-  [
-    'aws:tokenissuetime',
-    ({ temporary }) => (temporary === undefined ? undefined : new Date(temporary.issuedMs).toISOString()),
-  ],
-  ['aws:multifactorauthpresent', ({ temporary }) => (temporary === undefined ? undefined : 'false')],
-]);
-
-/**
- * Returns the values of the condition keys that depend on the caller alone.
- * @param credential undefined for anonymous callers.
- */
-export function credentialValues(credential: Credential | undefined): ConditionValues {
-  return (key) => {
-    if (credential === undefined) return key === 'aws:principaltype' ? ['Anonymous'] : undefined;
-    const read = callerKeys.get(key);
-    if (read === undefined) {
-      const { context } = credential;
-      return context !== undefined && Object.hasOwn(context, key) ? context[key] : undefined;
-    }
-    const value = read(credential);
-    return value === undefined ? undefined : [value];
-  };
 }

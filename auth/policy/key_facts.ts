@@ -11,7 +11,7 @@ interface Fields {
 export type KeyFacts = { readonly [Name in keyof AllFacts]?: AllFacts[Name] | undefined };
 
 interface AllFacts {
-  /** If it is given, only the keys of this action have a value. */
+  /** Only the keys of this action have a value. Without it, all keys but those of S3 can have one. */
   action: string;
   credential: Credential;
   isAnonymous: boolean;
@@ -41,9 +41,9 @@ interface AllFacts {
   locationConstraint: string;
   /** Returns the source of a copy as `bucket/key`. */
   copySource: () => string | undefined;
-  /** ETags without their quotes, or `*`. */
-  ifMatch: readonly string[];
-  ifNoneMatch: readonly string[];
+  /** This and the next function return ETags without their quotes, or `*`. */
+  ifMatch: () => readonly string[];
+  ifNoneMatch: () => readonly string[];
   objectTags: TagPairs;
   newObjectTags: TagPairs;
   retention: { readonly mode: string; readonly untilMs: number };
@@ -59,6 +59,8 @@ interface AllFacts {
   sessionName: string;
   sourceIdentity: string;
   transitiveTagKeys: readonly string[];
-  /** For a caller who has a provider's token instead of a credential: the values that the token gives. */
+  /** For a caller who has a provider's token instead of a credential: the values that its session will keep. */
   context: Credential['context'];
+  /** Returns the values of the token's other claims. */
+  claims: (key: string) => readonly string[] | undefined;
 }

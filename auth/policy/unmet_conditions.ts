@@ -1,5 +1,6 @@
 import type { Credential } from '../credentials.ts';
 import { compiledDocument } from './compiled.ts';
+import { whyNoValue } from './condition_keys.ts';
 import type { Policy, Statement } from './document.ts';
 import { evaluatePolicy, statementsAbout, type PolicyQuestion } from './evaluate.ts';
 import { describePlace } from './places.ts';
@@ -31,10 +32,13 @@ export function unmetConditions(
       const unmet = statement.conditions.find((one) => !allows({ ...anywhere, conditions: [one] }));
       if (unmet === undefined) continue;
       const given = question.values(unmet.key) ?? [];
+      const kind = question.action.startsWith('sts:') ? 'trust' : 'identity';
+      const why = whyNoValue(unmet.key, { kind, actions: [question.action] });
       lines.push(
         `${describePlace(statement.place)} of ${source} covers the request, but its condition fails: ` +
           `${unmet.key} ${given.length === 0 ? 'has no value' : `is ${quoted(given)}`}, ` +
-          `which doesn't meet ${unmet.operator} ${quoted(unmet.values)}`,
+          `which doesn't meet ${unmet.operator} ${quoted(unmet.values)}` +
+          (why === undefined ? '' : `. No such request has this key, because ${why}`),
       );
     }
   }

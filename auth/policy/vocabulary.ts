@@ -1,58 +1,8 @@
 /** Names that policies may use. An unknown name is refused, because a `Deny` that depends on it would have no effect. */
 import { actionAdvice } from '../actions.ts';
 import { awsActions, pseudoActions } from './aws_actions.ts';
+import { namedKey } from './condition_keys.ts';
 import { wildcardMatcher } from './grants.ts';
-
-function keysOf(service: string, lines: readonly string[]): string[] {
-  return lines.flatMap((names) => names.split(' ').map((name) => `${service}:${name}`));
-}
-
-/** Condition keys of AWS, in lower case. Those for features that don't exist here never have a value. */
-const s3Keys: ReadonlySet<string> = new Set([
-  ...keysOf('aws', [
-    'assumedroot calledvia calledviafirst calledvialast chatbotsourcearn currenttime ec2instancesourceprivateipv4',
-    'ec2instancesourcevpc epochtime federatedprovider fipsrequest multifactorauthage multifactorauthpresent',
-    'principalaccount principalarn principalisawsservice principalorgid principalorgpaths principalservicename',
-    'principalservicenameslist principaltype referer requestedregion resourceaccount resourceorgid',
-    'resourceorgpaths securetransport sourceaccount sourcearn sourceidentity sourceip sourceorgid sourceorgpaths',
-    'sourceowner sourcevpc sourcevpcarn sourcevpce tagkeys tokenissuetime useragent userid username viaawsservice',
-    'vpceaccount vpceorgid vpceorgpaths vpcsourceip',
-  ]),
-  ...keysOf('s3', [
-    'accessgrantscope accessgrantsinstancearn accessgrantslocationscope accesspointnetworkorigin',
-    'dataaccesspointaccount dataaccesspointarn existingjoboperation existingjobpriority',
-    'inventoryaccessibleoptionalfields jobsuspendedcause objectcreationoperation requestjoboperation',
-    'requestjobpriority requestobjecttagkeys resourceaccount tlsversion authtype delimiter destinationregion',
-    'if-match if-none-match isreplicationpauserequest locationconstraint max-keys object-lock-legal-hold',
-    'object-lock-mode object-lock-remaining-retention-days object-lock-retain-until-date prefix signatureage',
-    'signatureversion versionid x-amz-acl x-amz-bucket-namespace x-amz-content-sha256 x-amz-copy-source',
-    'x-amz-grant-full-control x-amz-grant-read x-amz-grant-read-acp x-amz-grant-write x-amz-grant-write-acp',
-    'x-amz-metadata-directive x-amz-object-ownership x-amz-server-side-encryption',
-    'x-amz-server-side-encryption-aws-kms-key-id x-amz-server-side-encryption-customer-algorithm',
-    'x-amz-storage-class x-amz-website-redirect-location',
-  ]),
-]);
-const iamKeys: ReadonlySet<string> = new Set([
-  ...keysOf('iam', [
-    'awsservicename associatedresourcearn delegationduration delegationrequestowner',
-    'fido-fips-140-2-certification fido-fips-140-3-certification fido-certification notificationchannel',
-    'organizationspolicyid passedtoservice permissionsboundary policyarn registersecuritykey',
-    'servicespecificcredentialagedays servicespecificcredentialservicename templatearn',
-  ]),
-  ...keysOf('sts', [
-    'awsservicename durationseconds externalid identitytokenaudience requestcontextproviders rolesessionname',
-    'signingalgorithm sourceidentity taskpolicyarn transitivetagkeys',
-  ]),
-]);
-
-/** Beginnings of keys that end with the name of a tag, a claim or an attribute. */
-const s3KeyPrefixes = [
-  ...keysOf('aws', ['principaltag/ requesttag/ resourcetag/']),
-  ...keysOf('s3', ['accesspointtag/ buckettag/ existingobjecttag/ requestobjecttag/']),
-  'jwt:',
-  'ldap:',
-];
-const iamKeyPrefixes = ['iam:resourcetag/', 'sts:requestcontext/'];
 
 const ownServices = ['s3', 'iam', 'sts'];
 const ownKeyServices = [...ownServices, 'aws', 'jwt', 'ldap'];
@@ -69,13 +19,9 @@ const similarServices: ReadonlySet<string> = new Set([
   'wam',
 ]);
 
-function hasPrefix(key: string, prefixes: readonly string[]): boolean {
-  return prefixes.some((prefix) => key.startsWith(prefix) && key.length > prefix.length);
-}
-
 /** Returns whether a bucket policy may use a condition key, given in lower case. */
 export function isBucketKey(key: string): boolean {
-  return s3Keys.has(key) || hasPrefix(key, s3KeyPrefixes) || isProviderKey(key);
+  return (namedKey(key) !== undefined && !/^(?:iam|sts|saml):/.test(key)) || isProviderKey(key);
 }
 
 /** Returns whether a key is a claim of an OIDC provider, such as `login.example.com/realm:sub` or `idp:8080:aud`. */
@@ -87,12 +33,7 @@ function isProviderKey(key: string): boolean {
 
 /** Returns whether an identity, session or trust policy may use a condition key, given in lower case. */
 export function isIdentityKey(key: string): boolean {
-  return (
-    isBucketKey(key) ||
-    iamKeys.has(key) ||
-    hasPrefix(key, iamKeyPrefixes) ||
-    isOfOtherService(key, ownKeyServices)
-  );
+  return namedKey(key) !== undefined || isProviderKey(key) || isOfOtherService(key, ownKeyServices);
 }
 
 function isOfOtherService(name: string, own: readonly string[]): boolean {

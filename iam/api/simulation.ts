@@ -7,7 +7,7 @@ import {
   type ExplainAccess,
   type Explanation,
 } from '../../auth/policy/access.ts';
-import { credentialValues } from '../../auth/policy/identity.ts';
+import { simulatedValues } from '../../auth/policy/simulated_values.ts';
 import type { Position } from '../../auth/policy/places.ts';
 import {
   rightsOfExternal,
@@ -44,25 +44,23 @@ export const simulationActions: IamActions = {
     const rights = { accountId, displayName: '', admin: false, policy: [] };
     return simulate(call, {
       rights,
-      explain: parameters.has('ResourcePolicy') ? call.options.explain : withoutBuckets,
+      explain: parameters.has('ResourcePolicy') ? call.options.explain : withoutBuckets(call),
     });
   },
 };
 
 /** Evaluates the caller's documents alone. */
-const withoutBuckets: ExplainAccess = async (simulation) => {
-  const missing = new Set<string>();
-  const values = (key: string): readonly string[] | undefined => {
-    const known = simulation.values(key) ?? credentialValues(simulation.credential)(key);
-    if (known === undefined) missing.add(key);
-    return known;
+function withoutBuckets({ signed }: IamCall): ExplainAccess {
+  const facts = { nowMs: signed.nowMs, region: signed.values('aws:requestedregion')?.[0] };
+  return async (simulation) => {
+    const { values, missing } = simulatedValues(simulation, facts);
+    return {
+      ...evaluateAccess({ ...simulation, values }),
+      missingKeys: [...missing],
+      bucketAccount: undefined,
+    };
   };
-  return {
-    ...evaluateAccess({ ...simulation, values }),
-    missingKeys: [...missing],
-    bucketAccount: undefined,
-  };
-};
+}
 
 async function rightsOfSource(call: IamCall, view: DirectoryView): Promise<CredentialRights> {
   const { accountId } = call;
@@ -95,7 +93,7 @@ async function simulate(
   call: IamCall,
   { rights, explain }: { readonly rights: CredentialRights; readonly explain: ExplainAccess },
 ): Promise<Fields> {
-  const { parameters, accountId, signed } = call;
+  const { parameters, accountId } = call;
   const refused = unsupported.find((name) => parameters.has(name));
   if (refused !== undefined)
     throw new QueryError('NotImplemented', `s3d doesn't have the parameter ${refused}.`);
@@ -110,9 +108,7 @@ async function simulate(
     credential: credentialOf(parameters, rights),
     bucketPolicy: parameters.optional('ResourcePolicy'),
     isConfined: true,
-    values: (key: string) =>
-      context.get(key) ??
-      (/^aws:(?:currenttime|epochtime|requestedregion)$/.test(key) ? signed.values(key) : undefined),
+    values: (key: string) => context.get(key),
   };
   const questions = actions.flatMap((action) =>
     (resources.length === 0 ? ['*'] : resources).map((resource) => ({ action, resource })),

@@ -160,7 +160,7 @@ export function principalTags(tags: User['tags']): Record<string, readonly strin
 }
 
 /** Returns tags as the values of condition keys with a prefix. */
-export function tagValues(prefix: string, tags: User['tags']): [string, string[]][] {
+function tagValues(prefix: string, tags: User['tags']): [string, string[]][] {
   const byName = Map.groupBy(tags, ({ key }) => prefix + key.toLowerCase());
   return [...byName].map(([name, same]) => [name, same.map(({ value }) => value)]);
 }

@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto';
 import { authenticateCurrent } from '../../auth/authenticate.ts';
 import type { CredentialStore } from '../../auth/credentials.ts';
 import { wrongSignature } from '../../auth/errors.ts';
+import { keyValues } from '../../auth/policy/condition_keys.ts';
 import type { ConditionValues } from '../../auth/policy/conditions.ts';
 import type { QueryAnswer, QueryApi, QueryRequest } from '../../auth/query_api.ts';
 import type { Authenticated } from '../../auth/request.ts';
@@ -159,19 +160,13 @@ export function requestValues(
   { client, isSecure, headers }: Pick<QueryRequest, 'client' | 'isSecure' | 'headers'>,
   { nowMs, region }: { readonly nowMs: number; readonly region: string },
 ): ConditionValues {
-  const values = new Map([
-    ['aws:sourceip', client],
-    ['aws:securetransport', String(isSecure)],
-    ['aws:currenttime', new Date(nowMs).toISOString()],
-    ['aws:epochtime', String(Math.floor(nowMs / 1000))],
-    ['aws:requestedregion', region],
-    ['aws:useragent', headers.get('user-agent')?.[0]],
-    ['aws:referer', headers.get('referer')?.[0]],
-  ]);
-  return (key) => {
-    const value = values.get(key);
-    return value === undefined ? undefined : [value];
-  };
+  return keyValues({
+    address: client,
+    isSecure,
+    nowMs,
+    region,
+    headers: { get: (name) => headers.get(name)?.[0] },
+  });
 }
 
 function errorAnswer(

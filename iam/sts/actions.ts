@@ -1,5 +1,6 @@
 /** The signed actions of STS: https://docs.aws.amazon.com/STS/latest/APIReference/API_Operations.html */
 import { evaluateAccess, principalArn, principalId } from '../../auth/policy/access.ts';
+import { keyValues } from '../../auth/policy/condition_keys.ts';
 import { isRoot } from '../../auth/policy/identity.ts';
 import type { SessionTag, TokenSource } from '../credentials/tokens.ts';
 import type { Actions, SignedCall } from '../query/actions.ts';
@@ -37,8 +38,8 @@ export function stsActions(services: StsServices): Actions {
         max: 1224,
         pattern: /^[\w+=,.@:/-]+$/,
       });
-      const values: SignedCall['values'] = (key) =>
-        key === 'sts:externalid' && externalId !== undefined ? [externalId] : call.values(key);
+      const asked = keyValues({ externalId, durationS: durationOf(call.parameters) });
+      const values: SignedCall['values'] = (key) => asked(key) ?? call.values(key);
       const roleArn = roleArnOf(call.parameters);
       return roleArn === undefined
         ? narrowOwnRights({ ...call, values }, services)

@@ -1,8 +1,9 @@
 /** Assuming a role, for callers with a credential and for those whom a provider has verified. */
 import type { Credential } from '../../auth/credentials.ts';
 import { evaluateAccess } from '../../auth/policy/access.ts';
+import { keyValues } from '../../auth/policy/condition_keys.ts';
 import type { ConditionValues } from '../../auth/policy/conditions.ts';
-import { tagValues } from '../credentials/rights.ts';
+import type { KeyFacts } from '../../auth/policy/key_facts.ts';
 import {
   refOf,
   type EntityRef,
@@ -32,6 +33,8 @@ export interface RoleRequest {
   readonly sourceIdentity?: string | undefined;
   /** Values of condition keys for the trust policy, and for all requests of the session. */
   readonly context?: TokenContent['context'];
+  /** The claims of the caller's token. The trust policy must allow the call with each of these readings. */
+  readonly claimReadings?: readonly [ConditionValues, ...ConditionValues[]];
   readonly actor: Actor;
 }
 
@@ -90,6 +93,8 @@ async function trustingRole(call: UnsignedCall, request: RoleRequest & StsServic
       `User: ${actor.principal} is not authorized to perform: ${action} on resource: ${roleArn}`,
     );
   const { accountId, path, name } = parseRoleArn(roleArn);
+  // An invalid parameter must get the same answer whether or not the role exists.
+  const facts = sessionFacts(call, request);
   const role = await directory.find({ kind: 'role', accountId, name });
   if (role?.path !== path) throw refusal(`sts:${call.action}`);
   const question = {
@@ -98,32 +103,31 @@ async function trustingRole(call: UnsignedCall, request: RoleRequest & StsServic
     resource: arnOf('role', role),
     resourceAccount: accountId,
     trustPolicy: role.trustPolicy,
-    values: trustValues(call, { ...request, role }),
   };
+  const resourceTags = role.tags.map(({ key, value }) => [key, value] as const);
+  const isAllowed = (action: string): boolean =>
+    (request.claimReadings ?? [undefined]).every((claims) => {
+      const asked = keyValues({ ...facts, action, resourceTags, claims });
+      const values: ConditionValues = (key) => call.values(key) ?? asked(key);
+      return evaluateAccess({ ...question, action, values }).decision === 'allowed';
+    });
   const refused = [
     `sts:${call.action}`,
     ...(tags.length === 0 ? [] : ['sts:TagSession']),
     ...(sourceIdentity === undefined ? [] : ['sts:SetSourceIdentity']),
-  ].find((action) => evaluateAccess({ ...question, action }).decision !== 'allowed');
+  ].find((action) => !isAllowed(action));
   if (refused !== undefined) throw refusal(refused);
   return role;
 }
 
-function trustValues(call: UnsignedCall, request: RoleRequest & { readonly role: Role }): ConditionValues {
-  const { role, sessionName, sourceIdentity, tags = [] } = request;
-  const keysOf = (some: readonly SessionTag[]): string[] => [...new Set(some.map(({ key }) => key))];
-  const values = new Map<string, readonly string[]>([
-    ...Object.entries(request.context ?? {}),
-    ...tagValues('aws:requesttag/', tags),
-    ...tagValues('aws:resourcetag/', role.tags),
-    ...tagValues('iam:resourcetag/', role.tags),
-    ['aws:tagkeys', keysOf(tags)],
-    ['sts:transitivetagkeys', keysOf(tags.filter(({ isTransitive }) => isTransitive))],
-    ['sts:rolesessionname', [sessionName]],
-    ['sts:sourceidentity', sourceIdentity === undefined ? [] : [sourceIdentity]],
-  ]);
-  return (key) => {
-    const found = values.get(key) ?? [];
-    return call.values(key) ?? (found.length > 0 ? found : undefined);
+function sessionFacts(call: UnsignedCall, request: RoleRequest): KeyFacts {
+  const { context, sessionName, sourceIdentity, tags = [] } = request;
+  return {
+    context,
+    sessionName,
+    sourceIdentity,
+    durationS: durationOf(call.parameters),
+    requestTags: tags.map(({ key, value }) => [key, value]),
+    transitiveTagKeys: [...new Set(tags.filter(({ isTransitive }) => isTransitive).map(({ key }) => key))],
   };
 }

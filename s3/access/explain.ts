@@ -1,19 +1,15 @@
 import { keyActions, knownActions } from '../../auth/actions.ts';
-import {
-  credentialValues,
-  evaluateAccess,
-  type ExplainAccess,
-  type Explanation,
-} from '../../auth/policy/access.ts';
+import { evaluateAccess, type ExplainAccess, type Explanation } from '../../auth/policy/access.ts';
 import type { AccessAnswer } from '../../auth/policy/answer.ts';
 import { compiledDocument } from '../../auth/policy/compiled.ts';
 import type { Policy } from '../../auth/policy/document.ts';
 import { principalOf } from '../../auth/policy/identity.ts';
 import { splitS3Arn } from '../../auth/policy/own_rights.ts';
+import { simulatedValues } from '../../auth/policy/simulated_values.ts';
 import { unmetConditions } from '../../auth/policy/unmet_conditions.ts';
 import type { Backend, Bucket, ExistingObject } from '../../backend/backend.ts';
 import { BackendError } from '../../backend/errors.ts';
-import { accessPolicies, existingTagValues } from './condition_keys.ts';
+import { accessPolicies } from './condition_keys.ts';
 import { answerOf } from './decide.ts';
 
 interface ExplainerOptions {
@@ -40,23 +36,13 @@ export function accessExplainer({ backend, region, clock }: ExplainerOptions): E
     const account = bucketAccount ?? simulation.resourceAccount;
 
     const nowMs = clock();
-    const usual = new Map([
-      ['aws:currenttime', [new Date(nowMs).toISOString()]],
-      ['aws:epochtime', [String(Math.floor(nowMs / 1000))]],
-      ['aws:requestedregion', [region]],
-      ['aws:resourceaccount', [account]],
-      ['s3:resourceaccount', [account]],
-    ]);
-    const missing = new Set<string>();
-    const values = (conditionKey: string): readonly string[] | undefined => {
-      const known =
-        simulation.values(conditionKey) ??
-        usual.get(conditionKey) ??
-        existingTagValues(isHidden ? undefined : found?.object, conditionKey) ??
-        credentialValues(credential)(conditionKey);
-      if (known === undefined) missing.add(conditionKey);
-      return known;
-    };
+    const objectTags = isHidden ? undefined : found?.object?.tags;
+    const { values, missing } = simulatedValues(simulation, {
+      nowMs,
+      region,
+      resourceAccount: account,
+      objectTags,
+    });
     const explained = (answer: AccessAnswer, source: string, policy: Policy | undefined): Explanation => {
       const question = { credential, principal: principalOf(credential), action: lower, resource, values };
       const isWanted = simulation.withUnmetConditions === true && answer.decision === 'implicitDeny';

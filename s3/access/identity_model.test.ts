@@ -2,7 +2,8 @@
 import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type { Credential, Limit, PolicyGrant } from '../../auth/credentials.ts';
-import { credentialValues, evaluateAccess } from '../../auth/policy/access.ts';
+import { credentialValues } from '../../auth/policy/condition_keys.ts';
+import { evaluateAccess } from '../../auth/policy/access.ts';
 import type { Bucket } from '../../backend/backend.ts';
 import { accessPolicies } from './condition_keys.ts';
 import { answerOf } from './decide.ts';

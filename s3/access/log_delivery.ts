@@ -1,3 +1,4 @@
+import { keyValues } from '../../auth/policy/condition_keys.ts';
 import { evaluatePolicy } from '../../auth/policy/evaluate.ts';
 import type { Bucket, Owner } from '../../backend/backend.ts';
 import { bucketAcl, hasAcls } from './bucket_access.ts';
@@ -41,22 +42,18 @@ function policyAnswer(
   const text = target.settings.get('policy');
   if (text === undefined) return { denied: false, allowed: false };
   const { source, key, policies } = delivery;
-  const values: ReadonlyMap<string, string> = new Map([
-    ['aws:sourcearn', `arn:aws:s3:::${source.bucket}`],
-    ['aws:sourceaccount', source.owner.id],
-    ['aws:resourceaccount', target.owner.id],
-    ['aws:principalisawsservice', 'true'],
-    ['aws:principalservicename', service],
-    ['aws:securetransport', 'true'],
-  ]);
   const { denied, allowed } = evaluatePolicy(policies.of(text, target.name), {
     principal: { kind: 'service', name: service },
     action: 's3:putobject',
     resource: `arn:aws:s3:::${target.name}/${key}`,
-    values: (name) => {
-      const value = values.get(name);
-      return value === undefined ? undefined : [value];
-    },
+    values: keyValues({
+      action: 's3:PutObject',
+      delivery: { service, sourceArn: `arn:aws:s3:::${source.bucket}`, sourceAccount: source.owner.id },
+      resourceAccount: target.owner.id,
+      region: target.region,
+      nowMs: Date.now(),
+      isSecure: true,
+    }),
   });
   // The policy must name the service: a statement that allows everybody isn't meant for it.
   return { denied, allowed: allowed === 'named' };

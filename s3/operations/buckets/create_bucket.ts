@@ -1,9 +1,10 @@
-import type { BucketSetting, Owner } from '../../../backend/backend.ts';
+import type { BucketSetting, Owner, Tags } from '../../../backend/backend.ts';
 import { encodeLockConfiguration } from '../../../backend/object_lock_configuration.ts';
 import { BackendError } from '../../../backend/errors.ts';
 import { cannedAcl, encodeAcl } from '../../access/acl.ts';
 import { objectOwnerships } from '../../access/bucket_access.ts';
-import { requireGrant } from '../../authorization.ts';
+import { mayHaveRight, requireCreation } from '../../access/bucket_tags.ts';
+import { requireGrant, signedOwner } from '../../authorization.ts';
 import { S3Error } from '../../errors.ts';
 import type { Call } from '../../exchange.ts';
 import { emptyReply } from '../../http/reply.ts';
@@ -28,10 +29,15 @@ export const createBucket: Operation = {
   name: 'CreateBucket',
   async handle(call) {
     refuseUnsupportedFeatures(call.headers);
-    const owner = requireGrant(call, 's3:CreateBucket', call.bucket);
+    const owner = signedOwner(call);
+    if (!mayHaveRight(call, 's3:CreateBucket')) throw new S3Error('AccessDenied');
     const configuration = await readConfiguration(call);
-    checkLocation(call, configuration);
-    const settings = new Map([...(await headerSettings(call, owner)), ...tagSettings(call, configuration)]);
+    const location = configuration?.text('LocationConstraint')?.trim() ?? '';
+    const requestTags = tagsOf(configuration);
+    requireCreation(call, { requestTags, locationConstraint: location === '' ? undefined : location });
+    checkLocation(call, location);
+    const settings = await headerSettings(call, owner);
+    if (requestTags !== undefined) settings.set('tagging', JSON.stringify([...requestTags]));
     const { backend, region } = call.services;
     try {
       await backend.createBucket({ bucket: call.bucket, owner, region, settings });
@@ -96,13 +102,11 @@ function lockSettings(call: Call): ReadonlyMap<BucketSetting, string> {
   ]);
 }
 
-/** @throws S3Error InvalidTag, AccessDenied */
-function tagSettings(call: Call, configuration: XmlElement | undefined): ReadonlyMap<BucketSetting, string> {
+/** @throws S3Error InvalidTag */
+function tagsOf(configuration: XmlElement | undefined): Tags | undefined {
   const [set] = configuration?.all('Tags') ?? [];
-  const tags = set === undefined ? [] : [...readTagSet(set, { maxTags: maxBucketTags })];
-  if (tags.length === 0) return new Map();
-  requireGrant(call, 's3:PutBucketTagging', call.bucket);
-  return new Map([['tagging', JSON.stringify(tags)]]);
+  const tags = set && readTagSet(set, { maxTags: maxBucketTags });
+  return tags?.size === 0 ? undefined : tags;
 }
 
 /** Returns undefined if the request has no body. */
@@ -120,8 +124,7 @@ async function readConfiguration(call: Call): Promise<XmlElement | undefined> {
  * Checks that the requested region is the region of this store. A missing region is accepted, because clients of
  * S3-compatible stores often leave it out.
  */
-function checkLocation(call: Call, configuration: XmlElement | undefined): void {
-  const asked = configuration?.text('LocationConstraint')?.trim() ?? '';
+function checkLocation(call: Call, asked: string): void {
   const region = asked === 'EU' ? 'eu-west-1' : asked;
   if (region === '' || region === call.services.region) return;
   throw new S3Error(
