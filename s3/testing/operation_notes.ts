@@ -43,7 +43,7 @@ export const operationNotes: Readonly<Record<string, string>> = {
 export const generalNotes: readonly string[] = [
   'An operation that is missing answers 501 NotImplemented. It is never taken for another one.',
   '[IAM](iam.md) and [STS](../use/temporary.md) are served on the same port.',
-  "Of S3 Control, there are TagResource, UntagResource and ListTagsForResource, for buckets. They need the permissions of S3's own calls, `s3:PutBucketTagging` and `s3:GetBucketTagging`.",
+  "Of S3 Control, there are TagResource, UntagResource and ListTagsForResource, for buckets. They need [their own actions, or those of S3's calls for tags](condition-keys.md#tags-of-buckets).",
   "A bucket that [serves a directory](../use/buckets.md#serving-a-directory) has no events, and answers 501 for versions, object lock, lifecycle rules and object tags. A copy into it leaves the source's tags behind.",
   "Each version of a key is later than the one before. After a write by a gateway whose clock was ahead, the key's Last-Modified stays in the future, and lifecycle rules wait for that date.",
 ];
