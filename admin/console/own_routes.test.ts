@@ -70,6 +70,16 @@ describe('a user', () => {
     );
   });
 
+  test('is bound by a Deny on its own tags, as in IAM', async () => {
+    const Condition = { StringEquals: { 'aws:ResourceTag/kind': 'guest' } };
+    const Statement = [{ Effect: 'Deny', Action: 'iam:CreateAccessKey', Resource: '*', Condition }];
+    const ann = await asUser('ann', {
+      tags: [{ key: 'kind', value: 'guest' }],
+      inlinePolicies: [{ name: 'p', document: JSON.stringify({ Version: '2012-10-17', Statement }) }],
+    });
+    expect((await create(ann)).status).toBe(403);
+  });
+
   test('whose policy allows it makes no wider key with a key', async () => {
     const policy = document('Allow', 'iam:*');
     const ann = await asUser('ann', { inlinePolicies: [{ name: 'p', document: policy }] });

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Credential } from '../../auth/credentials.ts';
 import { evaluateAccess } from '../../auth/policy/access.ts';
+import { keyValues } from '../../auth/policy/condition_keys.ts';
 import type { ConditionValues } from '../../auth/policy/conditions.ts';
 import { ownUser, rightsOfKey, rightsOfUser, type CredentialRights } from '../credentials/rights.ts';
 import { arnOf } from '../store/arns.ts';
@@ -253,12 +254,16 @@ export class OwnAccess {
     }
     const isImplied = !needsAllow && (!isKey || harmless.has(action));
     const implied = isImplied ? [{ source: 'own access', rights: allowAll }] : [];
+    const ofUser = keyValues({
+      resourceTags: user?.tags.map(({ key, value }) => [key, value]),
+      boundaryArn: user?.boundary,
+    });
     const { decision, by } = evaluateAccess({
       credential: { ...credential, policies: [...(credential.policies ?? []), ...implied] },
       action: `iam:${action}`,
       resource: arnOf('user', named),
       resourceAccount: credential.accountId,
-      values,
+      values: (key) => values(key) ?? ofUser(key),
     });
     if (decision === 'allowed') return undefined;
     if (decision === 'explicitDeny') return `a policy denies iam:${action}`;
