@@ -45,7 +45,7 @@ test("a bucket policy's mistakes are named, and a public statement gets a warnin
 });
 
 test.each([
-  ['{\n"Statement": [\n{},\n]\n}', 4, 'not valid JSON'],
+  ['{\n"Statement": [\n{},\n]\n}', 3, 'not valid JSON'],
   ['{\n"a": 1\n"b": 2\n}', 3, 'not valid JSON'],
   ['{\n"a": "b\n}', 2, 'not valid JSON'],
   ['{\n"Statement": [\n\n', 2, 'ends too early'],

@@ -6,6 +6,7 @@ import { describePlace, statementSpans } from '../../auth/policy/places.ts';
 import { isPublicPolicy } from '../../auth/policy/public_policy.ts';
 import { actionMistake } from '../../auth/policy/vocabulary.ts';
 import { isTable } from '../../base/text/declaration_problems.ts';
+import { jsonMistake } from '../../base/text/json_mistake.ts';
 import { accessPolicies } from '../../s3/access/condition_keys.ts';
 import type { PolicyDraft, PolicyFinding } from './policy_api.ts';
 
@@ -20,7 +21,11 @@ export function policyFindings(draft: PolicyDraft): PolicyFinding[] {
   if (refusal !== undefined && Buffer.byteLength(document) > maxPolicyBytes)
     return [{ severity: 'error', line: 1, message: refusal }];
   const lines = document.split('\n');
-  if (syntaxOf(document) !== 'whole') return [syntaxFinding(lines)];
+  const syntax = jsonMistake(document);
+  if (syntax !== undefined) {
+    const { line, column, problem } = syntax;
+    return [{ severity: 'error', line, message: `This is not valid JSON in column ${column}: ${problem}` }];
+  }
 
   const { Version, Statement = [] } = (JSON.parse(document) ?? {}) as Fields;
   const spans = statementSpans(document);
@@ -127,34 +132,4 @@ function lineOf(
     }
   }
   return best.line;
-}
-
-/** `unfinished`: more text could make it JSON. */
-function syntaxOf(text: string): 'whole' | 'unfinished' | 'broken' {
-  try {
-    JSON.parse(text);
-    return 'whole';
-  } catch (error) {
-    const { message } = error as SyntaxError;
-    const position = /position (\d+)(?: \(line \d+ column \d+\))?$/.exec(message)?.[1];
-    const isAtEnd = message.startsWith('Unexpected end') || Number(position) >= text.length;
-    return isAtEnd ? 'unfinished' : 'broken';
-  }
-}
-
-/** The parser names no position for some mistakes, so this searches for the first line that it can't accept. */
-function syntaxFinding(lines: readonly string[]): PolicyFinding {
-  const isBroken = (count: number): boolean => syntaxOf(`${lines.slice(0, count).join('\n')}\n`) === 'broken';
-  if (!isBroken(lines.length)) {
-    const line = Math.max(1, lines.findLastIndex((text) => text.trim() !== '') + 1);
-    return { severity: 'error', line, message: 'The JSON ends too early; a closing } or ] is missing' };
-  }
-  let [good, line] = [0, lines.length];
-  while (line - good > 1) {
-    const middle = (good + line) >> 1;
-    if (isBroken(middle)) line = middle;
-    else good = middle;
-  }
-  const message = 'This is not valid JSON; check the commas and quotation marks here and in the line before';
-  return { severity: 'error', line, message };
 }

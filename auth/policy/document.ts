@@ -1,3 +1,4 @@
+import { whereJsonFails } from '../../base/text/json_mistake.ts';
 import { compileConditions, type Condition } from './conditions.ts';
 import { PolicyError } from '../errors.ts';
 import { StepBudget } from '../step_budget.ts';
@@ -79,10 +80,7 @@ export function parsePolicy(text: string, rules: PolicyRules | DocumentKind): Po
   if (typeof rules === 'string' && /^(?:\uFEFF|ï»¿)/.test(text)) {
     throw new PolicyError('The policy begins with a byte order mark; save its file as UTF-8 without BOM');
   }
-  const document = objectOf(
-    parseJson(text, { withLine: typeof rules === 'string' }),
-    "Policies must be valid JSON and the first byte must be '{'",
-  );
+  const document = objectOf(parseJson(text), "Policies must be valid JSON and the first byte must be '{'");
   onlyMembers(document, ['Version', 'Id', 'Statement']);
   const version = document['Version'] ?? '2008-10-17';
   if (version !== '2008-10-17' && version !== '2012-10-17') {
@@ -125,13 +123,11 @@ function wildcardActionsOf(item: unknown): unknown[] {
   return listOf(Action ?? NotAction).filter((action) => typeof action === 'string' && /[*?]/.test(action));
 }
 
-function parseJson(text: string, options: { readonly withLine: boolean }): unknown {
+function parseJson(text: string): unknown {
   try {
     return JSON.parse(text);
-  } catch (error) {
-    // The parser's message can quote the text, which may be a file with secrets that was given by mistake.
-    const line = options.withLine ? /\(line (\d+) column \d+\)$/.exec(String(error))?.[1] : undefined;
-    throw new PolicyError(`This policy contains invalid Json${line === undefined ? '' : ` in line ${line}`}`);
+  } catch {
+    throw new PolicyError(`This policy contains invalid Json${whereJsonFails(text)}`);
   }
 }
 

@@ -80,7 +80,9 @@ describe('an identity policy', () => {
   it('is refused if its variables would be plain text, or if it is no JSON', () => {
     const old = JSON.stringify({ Statement: { ...plain, Resource: 'arn:aws:s3:::b/${aws:username}' } });
     expect(() => checkDocument(old, 'session')).toThrow('"Version": "2012-10-17"');
-    expect(() => checkDocument('{\n"a": 1\n"secret"}', 'identity')).toThrow(/invalid Json in line 3$/);
+    expect(() => checkDocument('{\n"a": 1\n"secret"}', 'identity')).toThrow(
+      /invalid Json in line 3, column 1: expected a comma or the closing \}$/,
+    );
     for (const mark of ['\uFEFF', 'ï»¿'])
       expect(() => checkDocument(mark + documentOf(plain), 'identity')).toThrow('byte order mark');
   });
