@@ -7,6 +7,7 @@ import { checkDocument } from '../../auth/policy/access.ts';
 import { prefixPolicy } from '../../auth/policy/prefix_policy.ts';
 import { isBucketName } from '../../backend/engine/buckets/bucket_names.ts';
 import { parseBytes } from '../../base/text/byte_sizes.ts';
+import { whereJsonFails } from '../../base/text/json_mistake.ts';
 import { expectedIfMissing } from '../../base/text/missing_field.ts';
 import { pastedCharacter } from '../../base/text/pasted_characters.ts';
 import { importableKeyId, importableSecret } from '../../iam/store/path_names.ts';
@@ -70,12 +71,16 @@ function policy(kind: 'identity' | 'session' | 'trust' | 'bucket') {
       if (kind !== 'bucket') checkDocument(document, kind);
       return document;
     } catch (error) {
-      if (error instanceof SyntaxError)
-        return fail('the text is not JSON; for a file, write { file = "PATH" }');
+      if (error instanceof SyntaxError) return fail(notJson(String(value)));
       if (error instanceof PolicyError) return fail(error.message);
       throw error;
     }
   });
+}
+
+function notJson(written: string): string {
+  const advice = written.includes('{') ? whereJsonFails(written) : '; for a file, write { file = "PATH" }';
+  return `the text is not JSON${advice}`;
 }
 
 const namesFile =

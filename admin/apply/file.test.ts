@@ -39,7 +39,7 @@ const key = '[[users.ann.keys]]\naccess_key_id = "ann-1"\n';
 
 test.each([
   [`${key}secret_access_key = ${secret}`, /^line 3, column 21: /],
-  [`{"users": {"ann": ${secret}}}`, /^not valid JSON/],
+  [`{"users": {"ann": ${secret}}}`, /^not valid JSON in line 1, column \d+: expected a/],
   ['{"users": {}, "users": {}}', /'users' is there twice/],
   [`${key}secret_access_key_env = "${secret}"`, /^users.ann.keys\[0\].secret_access_key_env: .* not set/],
   [`${key}secret_access_key_file = "${secret}"`, /secret_access_key_file: the file can't be read \(ENOENT\)/],

@@ -5,6 +5,7 @@ import { dirname, resolve } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { parse, TomlError } from 'smol-toml';
 import { decodeText, TextEncodingError } from '../../base/files/text_file.ts';
+import { whereJsonFails } from '../../base/text/json_mistake.ts';
 import { pastedInLine } from '../../base/text/pasted_characters.ts';
 import { repeatedName } from '../../base/text/repeated_name.ts';
 import {
@@ -128,11 +129,8 @@ function parseJson(text: string, place: string): Table {
   let content: unknown;
   try {
     content = JSON.parse(text);
-  } catch (error) {
-    // The parser's message can quote the text, and names no place for an unexpected character.
-    const [where = ''] = / \(line \d+ column \d+\)$/.exec(String(error)) ?? [];
-    const pastedLine = text.split('\n').findIndex((line) => pastedInLine(line, 1) !== '') + 1;
-    refuse(place, `not valid JSON${where}${pastedInLine(text, pastedLine)}`);
+  } catch {
+    refuse(place, `not valid JSON${whereJsonFails(text)}`);
   }
   const repeated = repeatedName(text);
   if (repeated !== undefined) refuse(place, `the field '${repeated}' is there twice in one object`);
