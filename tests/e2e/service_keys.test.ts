@@ -228,7 +228,9 @@ it('imports the pairs of another product, all or none', async () => {
   ] as const) {
     expect(await load(JSON.stringify({ version: 1, users: [good, bad] }))).toContain(problem);
   }
-  expect(await load('{"secret_access_key": hidden}')).toMatch(/not valid JSON\n$/);
+  expect(await load('{"secret_access_key": hidden}')).toMatch(
+    /not valid JSON in line 1, column 23: expected a value, such as text in double quotes\n$/,
+  );
   await expect(get(keys)).rejects.toMatchObject({ name: 'InvalidAccessKeyId' });
 
   expect(await load(JSON.stringify({ version: 1, users: [good] }))).toContain('user backup created');

@@ -1,7 +1,7 @@
 import type { Policy } from '../../../admin/users/api.ts';
 import { PolicyError } from '../../../auth/errors.ts';
 import { prefixPolicy } from '../../../auth/policy/prefix_policy.ts';
-import { pastedInLine } from '../../../base/text/pasted_characters.ts';
+import { whereJsonFails } from '../../../base/text/json_mistake.ts';
 import { repeatedName } from '../../../base/text/repeated_name.ts';
 import { UsageError } from '../../../server/errors.ts';
 import type { Call } from '../../cli/call.ts';
@@ -29,8 +29,9 @@ export async function policyFields(call: Call): Promise<{ policy?: Policy; docum
   try {
     policy = JSON.parse(text);
   } catch {
+    const place = file !== undefined || /[{[]/.test(text) ? `; it has a mistake${whereJsonFails(text)}` : '';
     throw call.mistake(
-      `-policy expects JSON, such as [{"bucket":"*","actions":["s3:*"]}]${pastedInLine(text, 1) || ', or file://PATH'}`,
+      `-policy expects JSON, such as [{"bucket":"*","actions":["s3:*"]}], or file://PATH${place}`,
     );
   }
   const repeated = repeatedName(text);

@@ -1,7 +1,7 @@
 import type { Answer } from '../../../admin/api.ts';
 import { counted } from '../../../base/text/counted.ts';
 import { createFile } from '../../../base/files/durable_files.ts';
-import { pastedInLine } from '../../../base/text/pasted_characters.ts';
+import { whereJsonFails } from '../../../base/text/json_mistake.ts';
 import { repeatedName } from '../../../base/text/repeated_name.ts';
 import type { Call } from '../../cli/call.ts';
 import { UsageError } from '../../../server/errors.ts';
@@ -74,12 +74,8 @@ function parseUserFile(bytes: Buffer, file: string): Answer<'POST /users/export'
   let content: unknown;
   try {
     content = JSON.parse(text);
-  } catch (error) {
-    // The parser's message can quote the text, which has secrets.
-    const place = /\(line \d+ column \d+\)$/.exec(String(error instanceof Error ? error.message : error));
-    // The parser names no place for an unexpected character, so all lines are searched.
-    const pastedLine = text.split('\n').findIndex((line) => pastedInLine(line, 1) !== '') + 1;
-    throw refusal(['not valid JSON', ...(place ?? [])].join(' ') + pastedInLine(text, pastedLine));
+  } catch {
+    throw refusal(`not valid JSON${whereJsonFails(text)}`);
   }
   if (
     typeof content !== 'object' ||
