@@ -1,10 +1,11 @@
 /** Runs the checks that storing a policy would run, and finds the line of each mistake. */
 import { PolicyError } from '../../auth/errors.ts';
-import { checkDocument, documentWarnings } from '../../auth/policy/access.ts';
-import { hasTooManyWildcards, maxPolicyBytes, parsePolicy } from '../../auth/policy/document.ts';
-import { describePlace, statementSpans } from '../../auth/policy/places.ts';
+import { checkDocument } from '../../auth/policy/access.ts';
+import { hasTooManyWildcards, maxPolicyBytes } from '../../auth/policy/document.ts';
+import { statementSpans } from '../../auth/policy/places.ts';
 import { isPublicPolicy } from '../../auth/policy/public_policy.ts';
 import { actionMistake } from '../../auth/policy/vocabulary.ts';
+import { documentWarnings, type SignInFacts } from '../../auth/policy/warnings.ts';
 import { isTable } from '../../base/text/declaration_problems.ts';
 import { jsonMistake } from '../../base/text/json_mistake.ts';
 import { accessPolicies } from '../../s3/access/condition_keys.ts';
@@ -15,7 +16,7 @@ const maxFindings = 50;
 type Remark = Omit<PolicyFinding, 'line'>;
 type Fields = Readonly<Record<string, unknown>>;
 
-export function policyFindings(draft: PolicyDraft): PolicyFinding[] {
+export function policyFindings(draft: PolicyDraft, signIn?: SignInFacts): PolicyFinding[] {
   const { document } = draft;
   const refusal = refusalOf(draft);
   if (refusal !== undefined && Buffer.byteLength(document) > maxPolicyBytes)
@@ -39,7 +40,7 @@ export function policyFindings(draft: PolicyDraft): PolicyFinding[] {
       const range = { from: spans[at]?.start.line ?? 1, to: spans[at]?.end.line ?? lines.length };
       const version = Version === '2012-10-17' ? { Version } : {};
       const alone = { ...draft, document: JSON.stringify({ ...version, Statement: statement }) };
-      return Iterator.from(remarksOn(statement, alone)).map((remark) => ({
+      return Iterator.from(remarksOn(statement, alone, signIn)).map((remark) => ({
         ...remark,
         line: lineOf(remark.message, { lines, ...range }),
       }));
@@ -72,7 +73,7 @@ function withoutPlace(message: string): string {
 }
 
 /** @param alone a policy that has only this statement */
-function remarksOn(statement: Fields, alone: PolicyDraft): Remark[] {
+function remarksOn(statement: Fields, alone: PolicyDraft, signIn: SignInFacts | undefined): Remark[] {
   const { kind, document, bucket = '' } = alone;
   const refusal = refusalOf(alone);
   if (refusal !== undefined) {
@@ -80,15 +81,15 @@ function remarksOn(statement: Fields, alone: PolicyDraft): Remark[] {
     const message = withoutPlace(refusal);
     return [{ severity: 'error', message: advice === undefined ? message : `${message}: ${advice}` }];
   }
-  const warn = (message: string): Remark => ({ severity: 'warning', message });
-  if (kind === 'bucket') {
-    return isPublicPolicy(accessPolicies().read(document, bucket))
-      ? [warn('This Principal makes the bucket public: the statement allows everybody, even without a key')]
-      : [];
-  }
-  if (kind === 'trust') return [];
-  const places = parsePolicy(document, kind).statements.map(({ place }) => describePlace(place));
-  return documentWarnings(document).map((text) => warn(text.replace(places.join(), 'The statement')));
+  const isPublic = kind === 'bucket' && isPublicPolicy(accessPolicies().read(document, bucket));
+  return [
+    ...(isPublic
+      ? ['This Principal makes the bucket public: the statement allows everybody, even without a key']
+      : []),
+    ...documentWarnings(document, { kind, bucket, signIn }).map((text) =>
+      text.replace(/^statement 1 \((?:'.{0,64}', )?line 1\)/s, 'The statement'),
+    ),
+  ].map((message) => ({ severity: 'warning', message }));
 }
 
 /** S3's words for a mistake in a bucket policy don't say which part is wrong. */

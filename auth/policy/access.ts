@@ -16,7 +16,7 @@ import type { Principal } from './principal.ts';
 
 export { describeAnswer } from './answer.ts';
 export { principalArn, principalId } from './identity.ts';
-export { checkDocument, documentWarnings } from './new_policy.ts';
+export { checkDocument } from './new_policy.ts';
 
 export interface AccessRequest {
   /** Undefined for a caller without one, whom only a trust policy can allow anything. */

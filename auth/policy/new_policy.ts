@@ -4,8 +4,8 @@ import { PolicyError } from '../errors.ts';
 import { parsePolicy, type DocumentKind, type Policy, type Statement } from './document.ts';
 import { idleActionsOf } from './idle_actions.ts';
 import { variablesOf } from './pattern.ts';
-import { describePlace, errorAt } from './places.ts';
-import { actionMistake, isIdentityKey } from './vocabulary.ts';
+import { errorAt } from './places.ts';
+import { isIdentityKey } from './vocabulary.ts';
 
 /**
  * Checks a new bucket policy for parts that would have no effect, or another one than their author meant. Stored policies
@@ -44,16 +44,6 @@ export function checkDocument(text: string, kind: DocumentKind): void {
     if (sids.has(place.sid)) throw errorAt(place, 'An earlier statement has the same Sid');
     sids.add(place.sid);
   }
-}
-
-/** Returns a warning for each action without effect in an identity policy that `checkDocument` accepts. */
-export function documentWarnings(text: string): string[] {
-  return parsePolicy(text, 'identity').statements.flatMap((statement) =>
-    [
-      ...idleActionsOf(statement),
-      ...statement.namedActions.flatMap((action) => actionMistake(action, { isGranting: false }) ?? []),
-    ].map((reason) => `${describePlace(statement.place)} has an action without effect: ${reason}`),
-  );
 }
 
 function refuseRepeatedName(text: string): void {

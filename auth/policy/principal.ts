@@ -23,9 +23,17 @@ export type Principal =
  */
 export type PrincipalMatch = 'none' | 'account' | 'everyone' | 'role' | 'named';
 
+/** A member of a `Principal` element. */
+export interface WrittenPrincipal {
+  /** Such as `AWS` or `Federated`. */
+  readonly type: string;
+  readonly name: string;
+}
+
 /** The compiled `Principal` element of a statement. */
 export interface PrincipalSet {
   readonly everyone: boolean;
+  readonly written: readonly WrittenPrincipal[];
   match(principal: Principal): PrincipalMatch;
 }
 
@@ -83,6 +91,7 @@ export function compilePrincipals(value: unknown, options: { readonly isTrust: b
   }
   return {
     everyone,
+    written: entries.flatMap(([type, names]) => namesOf(names).map((name) => ({ type, name }))),
     match(principal) {
       const match = matchOf(named, principal);
       return everyone && match !== 'named' ? 'everyone' : match;
@@ -90,7 +99,7 @@ export function compilePrincipals(value: unknown, options: { readonly isTrust: b
   };
 }
 
-export const everybody: PrincipalSet = { everyone: true, match: () => 'everyone' };
+export const everybody: PrincipalSet = { everyone: true, written: [], match: () => 'everyone' };
 
 function matchOf(named: Named, principal: Principal): PrincipalMatch {
   switch (principal.kind) {

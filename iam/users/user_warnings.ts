@@ -1,7 +1,7 @@
 /** Warnings about users that are valid, but probably not what was meant. Each names the fix. */
 import type { PolicyGrant, Rights } from '../../auth/credentials.ts';
-import { documentWarnings } from '../../auth/policy/access.ts';
-import { isBucketName } from '../../backend/engine/buckets/bucket_names.ts';
+import { canMatchBucket } from '../../auth/policy/idle_resources.ts';
+import { documentWarnings, type SignInFacts } from '../../auth/policy/warnings.ts';
 import { nearest } from '../../base/text/nearest.ts';
 
 /** Account and email address of a user, from the config file or the database. */
@@ -27,7 +27,7 @@ const maxCompared = 100;
 /** Returns a warning for each grant that can never match a request. */
 export function grantWarnings(policy: readonly PolicyGrant[]): string[] {
   return policy.flatMap(({ bucket, actions }) => {
-    if (!canMatch(bucket)) return [`'${bucket}' matches no bucket; ${fixOf(bucket)}`];
+    if (!canMatchBucket(bucket)) return [`'${bucket}' matches no bucket; ${fixOf(bucket)}`];
     if (/^\*+$/.test(bucket)) return [];
     return actions
       .filter((action) => accountActions.has(action.toLowerCase()))
@@ -36,8 +36,10 @@ export function grantWarnings(policy: readonly PolicyGrant[]): string[] {
 }
 
 /** Returns the warnings about grants, or about a document that the directory has accepted. */
-export function rightsWarnings(rights: Rights): string[] {
-  return typeof rights === 'string' ? documentWarnings(rights) : grantWarnings(rights);
+export function rightsWarnings(rights: Rights, signIn?: SignInFacts): string[] {
+  return typeof rights === 'string'
+    ? documentWarnings(rights, { kind: 'identity', signIn })
+    : grantWarnings(rights);
 }
 
 /**
@@ -81,15 +83,10 @@ export function similarAccount(accountId: string, others: readonly string[]): st
   return others.find((other) => other.startsWith(accountId)) ?? nearest(accountId, others);
 }
 
-/** Returns whether a pattern matches any valid name. A letter is valid in every place, so only the length is varied. */
-function canMatch(pattern: string): boolean {
-  return ['aaa', 'a', ''].some((run) => isBucketName(pattern.replaceAll('?', 'a').replaceAll('*', run)));
-}
-
 function fixOf(pattern: string): string {
   const plain = pattern.trim().toLowerCase();
   const [bucket = '', ...folders] = plain.replace(/^(?:arn:aws:s3:::|s3:\/\/|\/)/, '').split('/');
-  if (!canMatch(bucket))
+  if (!canMatchBucket(bucket))
     return 'a grant names one bucket, by 3 to 63 lower-case letters, digits, dots and hyphens, or with * and ?';
   if (['', '*'].includes(folders.join('/'))) return `write '${bucket}'`;
   return `a grant is for whole buckets: '${bucket}' would grant all of it, and only an IAM document or a bucket policy can grant a prefix`;

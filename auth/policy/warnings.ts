@@ -1,0 +1,186 @@
+/** Finds the parts of an accepted policy that can never take effect. All warnings about documents come from here. */
+import { BoundedCache } from '../../base/bounded_cache.ts';
+import { keyActions, knownActions, knownObjectActions } from '../actions.ts';
+import { PolicyError } from '../errors.ts';
+import { StepBudget } from '../step_budget.ts';
+import { awsActions } from './aws_actions.ts';
+import type { Condition } from './conditions.ts';
+import { parsePolicy, type DocumentKind, type Policy, type Statement } from './document.ts';
+import { wildcardMatcher } from './grants.ts';
+import { idleActionsOf } from './idle_actions.ts';
+import {
+  whyAbsent,
+  whyNoMatch,
+  whyNoVariable,
+  whyUnfit,
+  type SignInFacts,
+  type StatementUse,
+} from './idle_conditions.ts';
+import { isAwsService, whyNoCaller } from './idle_principals.ts';
+import { resourceFit, whyNoResource } from './idle_resources.ts';
+import { describePlace } from './places.ts';
+import { actionMistake, isBucketKey } from './vocabulary.ts';
+
+export type { SignInFacts };
+
+export interface PolicyUse {
+  readonly kind: DocumentKind | 'bucket';
+  /** The bucket of a bucket policy. */
+  readonly bucket?: string | undefined;
+  readonly signIn?: SignInFacts | undefined;
+}
+
+export interface IdlePart {
+  /** Names the statement, the reason and the fix. */
+  readonly message: string;
+  /** Whether the policy denies less, or allows more, than it says. */
+  readonly opensAccess: boolean;
+}
+
+const maxParts = 20;
+/** A wider pattern, such as `iam:*`, isn't judged by itself. Any key can have a policy checked, so the work must be small. */
+const maxSparedActions = 50;
+/** AWS's other actions of S3 are for features that s3d lacks. */
+const ownActions = [
+  ...keyActions,
+  ...awsActions.filter((name) => !name.startsWith('s3:') || /tag.*resource/i.test(name)),
+].map((name) => name.toLowerCase());
+const expansions = new BoundedCache<readonly string[]>(
+  2 * 1024 ** 2,
+  (actions, pattern) => 128 + 2 * pattern.length + 8 * actions.length,
+);
+/** Keys by which a statement addresses requests from or for AWS's other services. */
+const serviceKey =
+  /^(?:aws:calledvia|iam:passedtoservice|(?:iam|sts):awsservicename|iam:associatedresourcearn|iam:servicespecific)/;
+
+/** Returns the first parts without effect. Those that open access come first. */
+export function idleParts(text: string, { kind, bucket = '', signIn }: PolicyUse): IdlePart[] {
+  const rules = { bucket, actions: knownActions, objectActions: knownObjectActions, knownKey: isBucketKey };
+  let policy: Policy;
+  try {
+    policy = parsePolicy(text, kind === 'bucket' ? rules : kind);
+  } catch (error) {
+    if (!(error instanceof PolicyError)) throw error;
+    const message = `this release can't read it, so it denies everything; replace it (${error.message})`;
+    return [{ message, opensAccess: false }];
+  }
+  return policy.statements
+    .flatMap((statement) => {
+      const { namedActions, notPrincipals, place } = statement;
+      const actions =
+        namedActions.length === 0
+          ? ownActions.filter(statement.coversAction)
+          : [...new Set(namedActions.flatMap(expand))];
+      const principals = notPrincipals ? [] : statement.principals.written;
+      return [...partsOf(statement, { kind, signIn, actions, principals, variables: policy.variables })].map(
+        (part) => ({ ...part, message: `${describePlace(place)} ${part.message}` }),
+      );
+    })
+    .sort((a, b) => Number(b.opensAccess) - Number(a.opensAccess))
+    .slice(0, maxParts);
+}
+
+/** Returns the warnings for somebody who stores a policy. */
+export function documentWarnings(text: string, use: PolicyUse): string[] {
+  return idleParts(text, use).map(({ message }) => message);
+}
+
+function expand(pattern: string): readonly string[] {
+  const known = expansions.get(pattern);
+  if (known !== undefined) return known;
+  const lower = pattern.toLowerCase();
+  const actions = ownActions.filter(/[*?]/.test(lower) ? wildcardMatcher(lower) : (name) => name === lower);
+  expansions.set(pattern, actions);
+  return actions;
+}
+
+function* partsOf(statement: Statement, use: StatementUse): Generator<IdlePart> {
+  if (isForOtherServices(statement, use)) return;
+  const { effect, namedActions, resourcePatterns, notResources, notPrincipals, conditions } = statement;
+  const isDeny = effect === 'Deny';
+  const whyOtherResource = resourceFit(notResources ? ['*'] : resourcePatterns);
+  const idleActions = [...new Set(namedActions)].map((action) => {
+    if (expand(action).length === 0) return actionMistake(action, { isGranting: false });
+    return whyOtherResource(action);
+  });
+  const idleResources = resourcePatterns.map(
+    (pattern) => whyNoVariable(pattern, use) ?? whyNoResource(pattern, resourcePatterns),
+  );
+  // Advice to add a resource would repeat the mistake of those that are there.
+  for (const reason of [
+    ...(idleResources.includes(undefined) ? idleActionsOf(statement) : []),
+    ...idleActions,
+  ])
+    if (reason !== undefined)
+      yield { message: `has an action without effect: ${reason}`, opensAccess: isDeny };
+  if (use.actions.length === 0) return;
+
+  const impossible = conditions
+    .map((condition) => (holdsWithoutValue(condition) ? undefined : whyAbsent(condition.key, use)))
+    .find((reason) => reason !== undefined);
+  if (impossible !== undefined) {
+    yield { message: `never applies: ${impossible}`, opensAccess: isDeny };
+    return;
+  }
+  // An entry that matches nothing narrows the statement, and widens it if the list is one of exceptions.
+  function* entry(what: string, reason: string | undefined, isException: boolean): Generator<IdlePart> {
+    if (reason === undefined) return;
+    const message = `has ${what}, which ${isException ? 'excludes' : 'matches'} nothing: ${reason}`;
+    yield { message, opensAccess: isDeny !== isException };
+  }
+  for (const [at, pattern] of resourcePatterns.entries())
+    yield* entry(`the resource ${quoted(pattern)}`, idleResources[at], notResources);
+  for (const principal of statement.principals.written)
+    yield* entry(`the principal ${quoted(principal.name)}`, whyNoCaller(principal, use), notPrincipals);
+  const isUnconditional = conditions.every(({ key }) => whyAbsent(key, use) !== undefined);
+  for (const condition of conditions.filter(({ key }) => !isServiceKey(key, statement))) {
+    const { key, operator, values } = condition;
+    const absent = whyAbsent(key, use);
+    if (absent !== undefined) {
+      // A fence often names both addresses and VPCs, and works as it should by its other conditions.
+      if (!isDeny || isUnconditional)
+        yield { message: `has a condition that always holds: ${absent}`, opensAccess: !isDeny };
+      continue;
+    }
+    const isNegated = operator.includes('Not');
+    yield* entry('a condition', whyUnfit(condition), isNegated);
+    for (const value of values)
+      yield* entry(`the value ${quoted(value)}`, whyNoMatch(value, condition, use), isNegated);
+    if (isDeny && !holdsWithoutValue(condition)) yield* sparedActions(statement, key, use);
+  }
+}
+
+/** Yields the named actions that a Deny spares, because they lack a key that its other actions have. */
+function* sparedActions({ namedActions }: Statement, key: string, use: StatementUse): Generator<IdlePart> {
+  for (const action of new Set(namedActions)) {
+    const actions = expand(action);
+    if (actions.length === 0 || actions.length > maxSparedActions) continue;
+    const reason = whyAbsent(key, { ...use, actions });
+    if (reason !== undefined)
+      yield { message: `never applies to ${action.slice(0, 64)}: there, ${reason}`, opensAccess: true };
+  }
+}
+
+/** Policies that are shared with AWS have such statements, and nobody expects them to apply here. */
+function isForOtherServices(statement: Statement, { principals }: StatementUse): boolean {
+  return (
+    (principals.length > 0 &&
+      principals.every((one) => isAwsService(one) && !one.name.startsWith('logging.s3.'))) ||
+    statement.conditions.some((one) => isServiceKey(one.key, statement) && !holdsWithoutValue(one))
+  );
+}
+
+function isServiceKey(key: string, { namedActions, coversAction }: Statement): boolean {
+  const [service] = /^(?!(?:aws|s3|iam|sts|jwt|ldap|saml):)[\w-]+:(?=[a-z])/.exec(key) ?? [];
+  if (service === undefined) return serviceKey.test(key);
+  return coversAction(service) || namedActions.some((action) => action.toLowerCase().startsWith(service));
+}
+
+/** Asks the evaluator, so that negations, `IfExists`, `Null` and `ForAllValues` mean here what they mean there. */
+function holdsWithoutValue(condition: Condition): boolean {
+  return condition.holds(() => undefined, { resolve: () => undefined, steps: new StepBudget(1) });
+}
+
+function quoted(text: string): string {
+  return `'${text.slice(0, 160)}'`;
+}
