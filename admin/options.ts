@@ -3,6 +3,7 @@ import type { HttpBindings } from '@hono/node-server';
 import type { Hono } from 'hono';
 import type { Registry } from 'prom-client';
 import type { AccountDirectory, Credential } from '../auth/credentials.ts';
+import type { SignInFacts } from '../auth/policy/warnings.ts';
 import type { PayloadCheck } from '../auth/request.ts';
 import type { Backend, Owner } from '../backend/backend.ts';
 import type { Tiers } from '../backend/engine/tiers/tiers.ts';
@@ -13,6 +14,7 @@ import type { Directory } from '../iam/store/directory.ts';
 import type { UserStore } from '../iam/users/user_store.ts';
 import type { S3App } from '../s3/app.ts';
 import type { LockApi } from '../s3db/locks/lock_api.ts';
+import type { PolicySurvey } from './access/policy_survey.ts';
 import type { AuditControl, ClusterControl } from './cluster/cluster_control.ts';
 import type { ClusterView } from './cluster/cluster_view.ts';
 import type { ConsoleOptions } from './console/options.ts';
@@ -37,6 +39,9 @@ export interface AdminOptions {
   readonly directory?: Directory | undefined;
   /** The keys of the config, and the time. If absent, there is no route that explains decisions. */
   readonly access?: { readonly configured: readonly Credential[]; readonly clock: () => number } | undefined;
+  /** Returns the present providers and their claims, for warnings about policies. */
+  readonly signIn?: (() => SignInFacts) | undefined;
+  readonly policySurvey?: PolicySurvey | undefined;
   /** Overview, background work, usage and inspection. If absent, there are no routes for them. */
   readonly maintenance?: Maintenance | undefined;
   /** Storage classes in remotes. If absent, there are no routes for them. */

@@ -59,7 +59,8 @@ export const access = {
   },
   'POST /access/check': {
     id: 'checkMovedPolicies',
-    summary: 'Looks at up to 100 buckets for policies from MinIO that mc has edited wrongly.',
+    summary:
+      'Looks at up to 100 buckets for policies from MinIO that mc has edited wrongly. The first page also lists all kinds of policies with parts that never apply.',
     grants: ['s3:ListAllMyBuckets', 's3:GetBucketPolicy'],
     body: z.strictObject({
       mend: z.boolean().default(false).describe('Removes the statements. Needs s3:PutBucketPolicy.'),
@@ -73,6 +74,17 @@ export const access = {
         named('MovedPolicy', { bucket: text, statements: z.array(text).describe('Each as JSON.') }),
       ),
       next_marker: text.nullable(),
+      idle_policies: z
+        .array(
+          named('IdlePolicy', {
+            policy: text.describe('Names the policy and what it belongs to.'),
+            opens_access: z.boolean().describe('Whether it denies less, or allows more, than it says.'),
+            warnings: z.array(text),
+          }),
+        )
+        .optional()
+        .describe('Up to 200 that open access, and then up to 200 others.'),
+      unlisted_policies: z.int().optional().describe('Number of further such policies.'),
     }),
   },
 } satisfies Routes;

@@ -17,10 +17,17 @@ import { access as api } from './api.ts';
 import { findCaller } from './callers.ts';
 import { withDraft } from './draft.ts';
 import { checkMovedPolicy } from './moved_policies.ts';
+import type { Survey } from './policy_survey.ts';
 
 const bucketsAtOnce = 8;
 
-export function accessRoutes({ access, directory, backend, region }: AdminOptions): Hono<AdminEnv> {
+export function accessRoutes({
+  access,
+  directory,
+  backend,
+  region,
+  policySurvey,
+}: AdminOptions): Hono<AdminEnv> {
   const router = new Router(api);
   router.serve('POST /access/check', async ({ body: { mend, marker } }, c) => {
     if (mend) requireGrants(c, ['s3:PutBucketPolicy']);
@@ -36,7 +43,8 @@ export function accessRoutes({ access, directory, backend, region }: AdminOption
     }));
     const buckets = checked.filter(({ statements }) => statements.length > 0);
     c.set('subject', { mend, buckets: buckets.map(({ bucket }) => bucket) });
-    return { buckets, next_marker: page.next ?? null };
+    const survey = marker === undefined ? await policySurvey?.run() : undefined;
+    return { buckets, next_marker: page.next ?? null, ...(survey && describeSurvey(survey)) };
   });
   if (access === undefined || directory === undefined) return router;
   const { configured, clock } = access;
@@ -82,6 +90,17 @@ export function accessRoutes({ access, directory, backend, region }: AdminOption
     };
   });
   return router;
+}
+
+type IdleFields = Pick<AnswerOf<(typeof api)['POST /access/check']>, 'idle_policies' | 'unlisted_policies'>;
+
+function describeSurvey({ open, harmless }: Survey): IdleFields {
+  const listed = [...open.listed, ...harmless.listed].map(({ source, parts }) => ({
+    policy: source,
+    opens_access: parts.some(({ opensAccess }) => opensAccess),
+    warnings: parts.map(({ message }) => message),
+  }));
+  return { idle_policies: listed, unlisted_policies: open.count + harmless.count - listed.length };
 }
 
 const listings: ReadonlySet<string> = new Set([...listingActions].map((action) => action.toLowerCase()));

@@ -15,7 +15,7 @@ export function accountRoutes(options: AdminOptions): Hono<AdminEnv> {
   });
   app.route('/', accountBucketRoutes(options));
   app.route('/', clientRoutes(options));
-  app.route('/', policyRoutes());
+  app.route('/', policyRoutes(options));
   app.route('/', lifecycleRoutes(options));
   app.route('/', offerRoutes(options));
   // The administrators' login would answer 401, which ends a console's session.

@@ -139,7 +139,7 @@ const erasureSet = named('ErasureSet', {
 export const risks = z.object({
   failed_disks: z.array(failedDisk).optional(),
   protection: protection.nullish().describe('Null while the database does not answer.'),
-  notes: z.array(text).optional().describe('Weaknesses of the layout.'),
+  notes: z.array(text).optional().describe('Weaknesses of the layout, and harmless mistakes in policies.'),
 });
 export type Risks = Json<typeof risks>;
 

@@ -29,6 +29,8 @@ export interface ClusterView {
   warnings?(): Promise<readonly Problem[]>;
   /** Weaknesses of the layout that the operator may have chosen, one line each. Only for administrators. */
   notes?(): Promise<readonly string[]>;
+  /** Lines about policies with parts that never apply; undefined if unknown. They have names, so only administrators see them. */
+  policies?(): Promise<Readonly<Record<'warnings' | 'notes', readonly string[]>> | undefined>;
   /** What may fail now. Absent for the filesystem backend, like `protectionOf`. */
   protection?(): Promise<ProtectionView>;
   /** What may fail for some content, of whose shards those with the indexes `usable` were found. */

@@ -50,6 +50,7 @@ export async function examine(view: ClusterView): Promise<Examination> {
     failed = [],
     notes,
     directories = [],
+    policies = { warnings: [], notes: [] },
   ] = await Promise.all([
     read('the readiness for requests', view.obstacles()),
     read('the readiness for uploads', view.writeObstacles()),
@@ -62,12 +63,13 @@ export async function examine(view: ClusterView): Promise<Examination> {
     read('the list of failed disks', view.failedDisks?.()),
     read('the layout', view.notes?.()),
     read('the paths of the disks', view.directories?.()),
+    read('the policies', view.policies?.()),
   ]);
   for (const one of [...(ofWrites ?? []), ...problems]) if (typeof one !== 'string') unknown.add(one.unknown);
   const isReady = obstacles?.length === 0;
   const isFailing = obstacles !== undefined && !isReady;
   // Clients before 0.9.0 ignore `unknown`, and would say that nothing is wrong.
-  const warnings = isFailing ? [] : [...known(problems), ...unknown];
+  const warnings = isFailing ? [] : [...known(problems), ...policies.warnings, ...unknown];
   const sizes = new Map(directories.map((one) => [diskNameOf(one), one.sizeBytes]));
   const found: Health = {
     status: isReady ? 'ok' : 'unavailable',
@@ -81,7 +83,7 @@ export async function examine(view: ClusterView): Promise<Examination> {
     repair: repair === undefined ? null : describeRepair(repair),
     failed_disks: view.failedDisks && failed.map(describeFailedDisk),
     protection: view.protection && (protection === undefined ? null : describeProtection(protection)),
-    notes,
+    notes: policies.notes.length === 0 ? notes : [...(notes ?? []), ...policies.notes],
     unknown: unknown.size === 0 ? undefined : [...unknown].sort(),
   };
   const health = { ...found, verdict: verdictOf(findingsOf(found)), summary: summaryOf(found, directories) };

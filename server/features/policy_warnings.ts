@@ -1,10 +1,14 @@
+import type { PolicySurvey, Survey } from '../../admin/access/policy_survey.ts';
+import type { ClusterView } from '../../admin/cluster/cluster_view.ts';
 import { unread, type Problem } from '../../admin/cluster/verdict.ts';
 import { findMisedited } from '../../auth/policy/anonymous_only.ts';
+import type { SignInFacts } from '../../auth/policy/warnings.ts';
 import type { EngineContext } from '../../backend/engine/context.ts';
 import { findBucket } from '../../backend/engine/read_bucket.ts';
 import { decodeBucket } from '../../backend/engine/rows/bucket_row.ts';
 import { scanPages } from '../../backend/state/state_rows.ts';
 import { mapConcurrently } from '../../base/async/concurrently.ts';
+import type { Config } from '../config/config.ts';
 import { sharedReading } from '../metrics/reading.ts';
 import { healthReading } from './feature.ts';
 
@@ -12,6 +16,41 @@ import { healthReading } from './feature.ts';
 const searchMs = 3_600_000;
 const recheckMs = 1000;
 const bucketsAtOnce = 8;
+
+/** The larger the store, the longer a survey is reused: ten seconds for 5,000 policies. */
+const surveyReading = { keepMs: ({ reads }: Survey): number => Math.min(2 * reads, 60_000), waitMs: 3000 };
+const maxNamed = 3;
+
+export function signInFacts({ oidc, ldap }: Pick<Config, 'oidc' | 'ldap'>): SignInFacts {
+  return {
+    providers: [...oidc.map(({ name }) => name), ...(ldap === undefined ? [] : ['ldap'])],
+    claims: oidc
+      .flatMap((table) => ['sub', 'iss', 'aud', ...table.context_claims])
+      .map((claim) => claim.toLowerCase()),
+  };
+}
+
+/** Returns the function that names the policies with parts that never apply. */
+export function idlePolicyLines(survey: PolicySurvey): NonNullable<ClusterView['policies']> {
+  const read = sharedReading(() => survey.run(), surveyReading);
+  const line = ({ count, listed }: Survey['open'], problem: string): string[] => {
+    const names = listed
+      .slice(0, maxNamed)
+      .map(({ source }) => source)
+      .join(', ');
+    const more = count > maxNamed ? ` and ${count - maxNamed} more` : '';
+    return count === 0 ? [] : [`${problem} in ${names}${more}; see 's3d admin access check'`];
+  };
+  return async () => {
+    const found = await read();
+    return (
+      found && {
+        warnings: line(found.open, 'access may be wider than meant, because a restriction never applies'),
+        notes: line(found.harmless, 'a part has no effect, which opens no access,'),
+      }
+    );
+  };
+}
 
 /** It is public, so it names neither the bucket nor what its policy allows. */
 const warning = "a migrated bucket's policy was edited wrongly; run 's3d admin access check -mend'";

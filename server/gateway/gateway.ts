@@ -1,5 +1,6 @@
 import { getCACertificates } from 'node:tls';
 import type { Registry } from 'prom-client';
+import { PolicySurvey } from '../../admin/access/policy_survey.ts';
 import type { AuditControl, ClusterControl } from '../../admin/cluster/cluster_control.ts';
 import { healthOf } from '../../admin/cluster/health_routes.ts';
 import { administrators } from '../../admin/http/authenticate.ts';
@@ -7,6 +8,7 @@ import { Sessions } from '../../admin/http/sessions.ts';
 import type { ClusterMaintenance } from '../../admin/maintenance/ports.ts';
 import type { JoinEndpoint } from '../../admin/options.ts';
 import { serveAdmin } from '../../admin/server.ts';
+import type { SignInFacts } from '../../auth/policy/warnings.ts';
 import type { Engine } from '../../backend/engine/engine.ts';
 import { resetTagIndex } from '../../backend/engine/objects/tag_backfill.ts';
 import { readUsages } from '../../backend/state/read_usage.ts';
@@ -17,6 +19,7 @@ import { listenAny } from '../../transport/listen_any.ts';
 import { expiryMetric, expiryWarnings } from '../certificates/expiry.ts';
 import { adminUsesTls, hostOf } from '../config/roles.ts';
 import type { OpenBackend } from '../features/feature.ts';
+import { idlePolicyLines, signInFacts } from '../features/policy_warnings.ts';
 import type { ThreadFeatures } from '../features/thread_features.ts';
 import { metadataMetrics } from '../metrics/backlogs.ts';
 import { jobMetrics } from '../metrics/jobs.ts';
@@ -72,8 +75,11 @@ export async function startGateway(
     ...served.view,
     obstacles: async () => [...(await served.view.obstacles()), ...backend.keyProblems()],
   };
+  const signIn = (): SignInFacts => signInFacts(context.settings.current);
+  const policySurvey = new PolicySurvey({ engine, state, signIn });
   const view = {
     ...ofStore,
+    policies: idlePolicyLines(policySurvey),
     obstacles: () =>
       notice.obstacles(async () => [...starting, ...(await ofStore.obstacles()), ...declared.obstacles()]),
     warnings: async () => [
@@ -122,6 +128,8 @@ export async function startGateway(
     users,
     directory,
     access: { configured: config.auth.map(toCredential), clock },
+    signIn,
+    policySurvey,
     clientTrust:
       config.tls && certificate !== undefined
         ? (name: string) =>

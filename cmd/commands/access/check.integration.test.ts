@@ -39,7 +39,8 @@ it('finds and closes a bucket that mc has opened, also in another account and on
   const status = async (target: string) => (await s3.send({ method: 'GET', target, as: null })).status;
 
   const { code, stdout, stderr } = await check();
-  expect(stderr).toBe('');
+  // Like a gateway of an earlier release, this listener has no survey of policies.
+  expect(stderr).toContain("doesn't look for statements that never apply");
   expect([code, stdout.match(/^\w+/gm), await status('/docs')]).toEqual([1, ['docs'], 200]);
   expect((await check('-mend')).code).toBe(0);
   expect([await status('/docs'), await status('/all1?prefix=pub/')]).toEqual([403, 200]);

@@ -1,3 +1,4 @@
+import type { Answer } from '../../../admin/api.ts';
 import { exitCodes } from '../../../server/errors.ts';
 import type { Call } from '../../cli/call.ts';
 import { AdminClient } from '../client/admin_client.ts';
@@ -10,9 +11,11 @@ export async function check(call: Call): Promise<number> {
     ? 'these statements are removed; open the public folders again with mc anonymous set'
     : 'mc could not edit these statements, so they may allow more than you meant; -mend removes them';
   let count = 0;
+  let isOpen = false;
   let marker: string | undefined;
   do {
     const page = await client.call('POST /access/check', { body: { mend, marker } });
+    if (marker === undefined) isOpen = printIdlePolicies(call, page);
     for (const found of page.buckets)
       call.output.listing(found, [
         `${found.bucket}: ${finding}`,
@@ -22,5 +25,21 @@ export async function check(call: Call): Promise<number> {
     marker = page.next_marker ?? undefined;
   } while (marker !== undefined);
   if (count === 0) call.output.note('no bucket has a moved policy that mc has edited wrongly');
-  return count === 0 || mend ? exitCodes.ok : exitCodes.failure;
+  return (count === 0 && !isOpen) || mend ? exitCodes.ok : exitCodes.failure;
+}
+
+/** Returns whether one of the policies opens access. */
+function printIdlePolicies({ output }: Call, page: Answer<'POST /access/check'>): boolean {
+  const { idle_policies: policies, unlisted_policies: unlisted = 0 } = page;
+  if (policies === undefined) {
+    output.warn("this gateway doesn't look for statements that never apply; upgrade it");
+    return false;
+  }
+  for (const found of policies) {
+    const effect = found.opens_access ? 'access may be wider than meant' : 'this opens no access';
+    output.listing(found, [`${found.policy}: ${effect}`, ...found.warnings.map((one) => `  ${one}`)]);
+  }
+  if (policies.length === 0) output.note('no statement was found that never applies');
+  if (unlisted > 0) output.note(`and ${unlisted} more; correct these policies, and run the command again`);
+  return policies.some((found) => found.opens_access);
 }

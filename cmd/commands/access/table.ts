@@ -24,11 +24,15 @@ export const accessCommands: readonly Command[] = [
   },
   {
     name: 'admin access check',
-    summary: 'find bucket policies from MinIO that mc has left more open than it was told to',
+    summary: 'find statements that never apply, and policies from MinIO that mc has left too open',
     details:
-      'It concerns buckets that a release before 0.10 has moved. The exit code is 1 if such a policy remains.',
+      'It reads the policies of all buckets, users, keys, groups and roles, and the managed ones. ' +
+      "mc's edits concern buckets that a release before 0.10 has moved. " +
+      'Without -mend, the exit code is 1 if a policy may give more access than it was meant to.',
     flags: {
-      mend: { help: 'remove the statements that it lists, which ends the public access that they give' },
+      mend: {
+        help: 'remove the statements that mc has edited wrongly, which ends the public access that they give',
+      },
     },
     shared: accessFlags,
     load: () => import('./check.ts').then(({ check }) => check),
