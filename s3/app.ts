@@ -59,6 +59,8 @@ export interface S3AppOptions {
   readonly transferMemory?: TransferMemory | undefined;
   /** Records every answered request in the access log of its bucket. Absent: no access logs are written. */
   readonly accessLog?: RequestLog | undefined;
+  /** For warnings about policies. Default: every provider and claim may exist. */
+  readonly signIn?: Services['signIn'];
   /** Shows requests to operators, and traces them. Default: nobody does. */
   readonly watcher?: Services['watcher'];
   /**
@@ -94,6 +96,7 @@ export function createS3App(options: S3AppOptions): S3App {
     accounts: options.accounts,
     adminAccounts: options.adminAccounts ?? [],
     policies: accessPolicies(),
+    signIn: options.signIn,
     cors: new CorsRules(),
     region: options.region,
     olderSignatures: options.olderSignatures ?? 'presigned',

@@ -1,3 +1,4 @@
+import type { SignInFacts } from '../auth/policy/warnings.ts';
 import type { Logger } from '../base/logger.ts';
 import type { RequestClient, TlsSession } from '../base/http/request_client.ts';
 import type { IncomingMessage, ServerResponse } from 'node:http';
@@ -29,6 +30,8 @@ export interface Services {
   /** Accounts of the config's administrators, to which the remotes belong. */
   readonly adminAccounts: readonly string[];
   readonly policies: Policies;
+  /** Returns the present providers and their claims, for warnings about policies. */
+  readonly signIn?: (() => SignInFacts) | undefined;
   readonly cors: CorsRules;
   readonly region: string;
   /** Value of `x-amz-id-2`: identifies the process that answers. */

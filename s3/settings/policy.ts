@@ -1,6 +1,7 @@
 import { PolicyError } from '../../auth/errors.ts';
 import { findMisedited, shownPolicy } from '../../auth/policy/anonymous_only.ts';
 import { isPublicPolicy } from '../../auth/policy/public_policy.ts';
+import { documentWarnings } from '../../auth/policy/warnings.ts';
 import { isPublicAcl } from '../access/acl.ts';
 import { hasAcls, isBlocked, shownBucketAcl } from '../access/bucket_access.ts';
 import { S3Error } from '../errors.ts';
@@ -43,8 +44,13 @@ const putBucketPolicy = putSetting({
     const text = decodePolicyText(body);
     const isPublic = isPublicPolicy(compile(call, text));
     refuseMisedited(text);
+    const { logger, signIn } = call.services;
+    const warnings = documentWarnings(text, { kind: 'bucket', bucket: call.bucket, signIn: signIn?.() });
     return (bucket) => {
       if (isPublic && isBlocked(bucket, 'BlockPublicPolicy')) throw new S3Error('AccessDenied');
+      // S3's answer has no place for warnings. They are logged once, even if the change is tried again.
+      for (const warning of warnings.splice(0))
+        logger.warn({ bucket: bucket.name }, `the policy of bucket '${bucket.name}': ${warning}`);
       return text;
     };
   },

@@ -13,6 +13,7 @@ import { serveS3, type S3Server, type TlsIdentity } from '../../s3/server.ts';
 import { listenAny, requireFreePort } from '../../transport/listen_any.ts';
 import { adminUsesTls } from '../config/roles.ts';
 import { accessLogMetrics } from '../metrics/backlogs.ts';
+import { signInFacts } from '../features/policy_warnings.ts';
 import type { ProcessContext } from '../process/context.ts';
 import { openListeners, s3Listener } from '../process/listener_failure.ts';
 import type { JobBoard } from '../process/job_board.ts';
@@ -55,6 +56,7 @@ export function openS3App(
     accounts: credentials,
     adminAccounts: config.auth.filter(({ admin }) => admin).map((key) => key.account_id),
     region: config.region,
+    signIn: () => signInFacts(context.settings.current),
     olderSignatures: config.signature_v2,
     detectsContentType: config.objects.detect_content_type,
     domain: config.domain === '' ? undefined : config.domain,
