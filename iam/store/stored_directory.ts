@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { GlobalState } from '../../backend/state/global_state.ts';
 import type { Logger } from '../../base/logger.ts';
 import { ConditionFailedError, UnknownOutcomeError } from '../../s3db/errors.ts';
-import { describeChange } from './audit.ts';
+import { describeChange, type EntityChange } from './audit.ts';
 import type {
   Actor,
   ChangeOptions,
@@ -31,7 +31,7 @@ export interface StoredDirectoryOptions extends TransactionOptions {
   readonly state: GlobalState;
   readonly logger: Pick<Logger, 'info' | 'debug'>;
   /** Called after every change through this directory. */
-  readonly onChange: () => void;
+  readonly onChange: (changes: readonly EntityChange[]) => void;
 }
 
 /** The directory in the table `users`. It has no cache, and its transactions are optimistic. */
@@ -169,7 +169,7 @@ export class StoredDirectory implements Directory {
     message: string,
   ): void {
     const { onChange, logger } = this.#options;
-    onChange();
+    onChange(changes);
     for (const change of changes)
       logger.info({ principal, accessKeyId, client, action, ...describeChange(change) }, message);
   }

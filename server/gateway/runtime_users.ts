@@ -5,14 +5,20 @@ import { UserCredentials } from '../../iam/credentials/user_credentials.ts';
 import { refreshLastingKeys } from '../../iam/login/lasting_keys.ts';
 import { Passwords } from '../../iam/login/passwords.ts';
 import type { Providers } from '../../iam/providers/providers.ts';
+import type { EntityChange } from '../../iam/store/audit.ts';
 import type { Directory } from '../../iam/store/directory.ts';
+import { changeWarnings } from '../../iam/store/documents.ts';
 import { SecretSealer } from '../../iam/store/sealed_secret.ts';
 import { StoredDirectory } from '../../iam/store/stored_directory.ts';
 import { Sessions } from '../../iam/sts/sessions.ts';
 import { UserStore } from '../../iam/users/user_store.ts';
+import { signInFacts } from '../features/policy_warnings.ts';
 import type { ProcessContext } from '../process/context.ts';
 import { openCredentials } from '../process/credentials.ts';
 import { openProviders } from './providers.ts';
+
+/** For one transaction, which can be an import of thousands of policies. */
+const maxLoggedWarnings = 20;
 
 /** Opens the users and access keys of the config, and those in the database, which can be changed at run time. */
 export function openUsers(
@@ -31,9 +37,12 @@ export function openUsers(
   const { config, settings, identity, clock, threads, mainThread, logger } = context;
   const sealer = new SecretSealer({ clusterSecret: identity.secret, randomBytes });
   const changes = (threads ?? mainThread)?.identityChanges ?? new Int32Array(1);
-  const onChange = (): void => {
+  const onChange = (changed: readonly EntityChange[]): void => {
     credentials.forget();
     Atomics.add(changes, 0, 1);
+    // IAM's answers have no place for warnings.
+    const warnings = changeWarnings(changed, signInFacts(settings.current)).take(maxLoggedWarnings);
+    for (const { accountId, warning } of warnings) logger.warn({ accountId }, warning);
   };
   const configured = openCredentials(config);
   const directory = new StoredDirectory({

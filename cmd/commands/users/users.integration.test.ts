@@ -34,7 +34,9 @@ async function openStore() {
   const directory = await mkdtemp(join(tmpdir(), 's3d-users-'));
   const state = await LocalState.open(join(directory, 'state'));
   const owner = { name: 'main', account_id: account, email: 'main@example.com' };
-  const oidc = [{ name: 'kc', issuer: 'https://127.0.0.1', account_id: account, audiences: [] }];
+  const oidc = [
+    { name: 'kc', issuer: 'https://127.0.0.1', account_id: account, audiences: [], context_claims: [] },
+  ];
   const config = { auth: [{ ...main, ...owner, admin: true, policy: everything }], oidc };
   const [secret, clock, region] = [Buffer.alloc(32, 7), Date.now, 'us-east-1'];
   const log: object[] = [];
@@ -217,7 +219,7 @@ test('a pasted no-break space is named in a file, a policy and a secret', async 
     await admin('user', 'policy', 'ann', '-policy', '[\u00a0]'),
     await load([{ ...ann, keys: [{ ...job, secret_access_key: 'pasted secret\u00a0' }] }]),
   ]) {
-    expect(stderr).toContain('has a no-break space');
+    expect(stderr).toContain('a no-break space');
   }
 });
 
