@@ -11,7 +11,7 @@ const generalWarnings = [
   'unlike in MinIO, listing the buckets needs s3:ListAllMyBuckets, and uploading an object with tags needs s3:PutObjectTagging',
 ];
 
-export function minioUserRoutes({ directory, accounts }: AdminOptions): Hono<AdminEnv> {
+export function minioUserRoutes({ directory, accounts, signIn }: AdminOptions): Hono<AdminEnv> {
   const router = new Router(minioUsers);
   if (directory === undefined) return router;
 
@@ -27,6 +27,7 @@ export function minioUserRoutes({ directory, accounts }: AdminOptions): Hono<Adm
     const actor = adminActor(c, 'user import');
     const outcome = await importMinio(Buffer.from(body.zip, 'base64'), {
       ...{ directory, actor, accountId, overwrite, isDryRun },
+      signIn: signIn?.(),
       rootUser: body.root_user,
     });
     return {
@@ -39,7 +40,7 @@ export function minioUserRoutes({ directory, accounts }: AdminOptions): Hono<Adm
       dry_run: isDryRun,
       widened: outcome.widened,
       kept: outcome.kept,
-      warnings,
+      warnings: [...warnings, ...outcome.warnings],
     };
   });
   return router;

@@ -1,6 +1,7 @@
 import type { Context, Hono } from 'hono';
 import { given } from '../../base/given.ts';
 import { pastedCharacter } from '../../base/text/pasted_characters.ts';
+import { importedDocumentWarnings } from '../../iam/store/documents.ts';
 import type { NewKey } from '../../iam/store/key_pair.ts';
 import { listProblems, UserRefusedError } from '../../iam/store/user_refusals.ts';
 import type { ImportedUser, OtherEntities } from '../../iam/users/user_import.ts';
@@ -20,7 +21,7 @@ import { describeExport, describeKey, describeUser, importedOthers, importedUser
 /** Limit for the warnings of an answer, and for the lines in an entry of the audit log. */
 const maxLines = 100;
 
-export function userRoutes({ users }: AdminOptions): Hono<AdminEnv> {
+export function userRoutes({ users, signIn }: AdminOptions): Hono<AdminEnv> {
   const router = new Router(api);
   if (users === undefined) return router;
 
@@ -44,7 +45,7 @@ export function userRoutes({ users }: AdminOptions): Hono<AdminEnv> {
       );
     }
     const key = await by(c, 'user add').add({ ...user, policy: document ?? user.policy });
-    return answerKey(c, key, [...warnings, ...rightsWarnings(document ?? [])]);
+    return answerKey(c, key, [...warnings, ...rightsWarnings(document ?? [], signIn?.())]);
   });
   router.serve('POST /users/export', async ({ body: { secrets } }, c) => {
     c.set('subject', { secrets });
@@ -73,7 +74,7 @@ export function userRoutes({ users }: AdminOptions): Hono<AdminEnv> {
       unchanged,
       skipped_keys: skippedKeys,
       dry_run: isDryRun,
-      warnings,
+      warnings: [...warnings, ...limited(importedDocumentWarnings({ ...rest, users: wanted }, signIn?.()))],
       ...(others.length > 0 && { others }),
     };
   });
@@ -82,7 +83,7 @@ export function userRoutes({ users }: AdminOptions): Hono<AdminEnv> {
     const others = await by(c, 'user policy').setPolicy(path.name, document ?? policy);
     return {
       status: 'done' as const,
-      ...warningsField(rightsWarnings(document ?? policy)),
+      ...warningsField(rightsWarnings(document ?? policy, signIn?.())),
       ...(others.length > 0 && { other_policies: others }),
     };
   });
@@ -108,7 +109,7 @@ export function userRoutes({ users }: AdminOptions): Hono<AdminEnv> {
       return answerKey(
         c,
         await by(c, 'key add').addKey(path.name, terms),
-        rightsWarnings(terms.policy ?? []),
+        rightsWarnings(terms.policy ?? [], signIn?.()),
       );
     },
   );

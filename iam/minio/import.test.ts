@@ -70,6 +70,26 @@ function reasons({ differences }: MinioOutcome): string {
 }
 
 describe('importMinio', () => {
+  it("warns of a Deny that never applies, but not of policies like MinIO's own", async () => {
+    const allowing = (...Action: string[]): object => ({
+      Version: '2012-10-17',
+      Statement: [{ Effect: 'Allow', Action, Resource: ['arn:aws:s3:::*'] }],
+    });
+    const policies = {
+      all: allowing('s3:*'),
+      readonly: allowing('s3:GetBucketLocation', 's3:GetObject'),
+      writeonly: allowing('s3:PutObject'),
+      diagnostics: allowing('admin:ServerInfo'),
+      fence: {
+        Version: '2012-10-17',
+        Statement: [{ Effect: 'Deny', Action: ['s3:GetObject'], Resource: ['arn:aws:s3:::Payroll/*'] }],
+      },
+    };
+    expect((await setUp().run({ policies })).warnings).toEqual([
+      expect.stringMatching(/^policy 'fence': .*no bucket can have this name/),
+    ]);
+  });
+
   it('keeps secrets, groups and the limits of service accounts, and can be repeated', async () => {
     const { run, reads, log, directory } = setUp();
     const files = {

@@ -1,8 +1,10 @@
 /** Imports the users of MinIO in one transaction. */
 import { isDeepStrictEqual } from 'node:util';
+import type { SignInFacts } from '../../auth/policy/warnings.ts';
 import { given } from '../../base/given.ts';
 import { arnOf } from '../store/arns.ts';
 import type { Actor, Directory, DirectoryChange } from '../store/directory.ts';
+import { importedDocumentWarnings } from '../store/documents.ts';
 import type { AccessKey, Entities, ManagedPolicy, User } from '../store/entities.ts';
 import { defaultDocument, withVersion } from '../store/policy_versions.ts';
 import { listProblems, UserRefusedError } from '../store/user_refusals.ts';
@@ -10,12 +12,15 @@ import { readExport } from './archive.ts';
 import { planImport, type Difference, type Plan, type PlannedKey, type PlannedUser } from './plan.ts';
 import { losesDeny, Revocations } from './revocations.ts';
 
+const maxWarnings = 100;
+
 export interface MinioImportOptions {
   readonly directory: Directory;
   readonly actor: Actor;
   readonly accountId: string;
   /** Name of MinIO's root user, whose service accounts are left out without it. */
   readonly rootUser?: string | undefined;
+  readonly signIn?: SignInFacts | undefined;
   readonly overwrite: boolean;
   readonly isDryRun: boolean;
 }
@@ -29,6 +34,8 @@ export interface MinioOutcome extends Record<ImportedKind, Effects> {
   readonly widened: readonly string[];
   /** A line for each revocation that stays, although MinIO lacks it. */
   readonly kept: readonly string[];
+  /** The first parts of the imported policies that never apply. */
+  readonly warnings: readonly string[];
   readonly differences: readonly Difference[];
   /** IDs of the keys that are left out. */
   readonly skippedKeys: readonly string[];
@@ -86,7 +93,10 @@ class Importer {
         await this.#put({ kind: 'user', name: user.name }, (before) => this.#userFields(user, before));
     if (this.#problems.length > 0)
       throw new UserRefusedError('AlreadyExists', `nothing was imported: ${listProblems(this.#problems)}`);
-    return { ...this.#effects, widened: this.#widened, kept: this.#revocations.kept, ...leftOut };
+    const warnings = [
+      ...importedDocumentWarnings({ policies, users }, this.#options.signIn).take(maxWarnings),
+    ];
+    return { ...this.#effects, warnings, widened: this.#widened, kept: this.#revocations.kept, ...leftOut };
   }
 
   async #put<K extends ImportedKind>(
