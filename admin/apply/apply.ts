@@ -1,3 +1,4 @@
+import type { SignInFacts } from '../../auth/policy/warnings.ts';
 import { BackendError } from '../../backend/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Actor, Directory } from '../../iam/store/directory.ts';
@@ -7,6 +8,7 @@ import { describeRefusal, planBuckets, type BucketOptions, type BucketStep } fro
 import type { Declaration } from './declaration.ts';
 import { changeIdentities, type IdentityOptions, type IdentityOutcome } from './identities.ts';
 import { refuse } from '../../base/text/declaration_problems.ts';
+import { declaredPolicyWarnings } from './policy_warnings.ts';
 import { send, type S3Caller } from './s3_calls.ts';
 
 /** For more, reading the whole directory at once is faster than reading row by row. */
@@ -17,6 +19,7 @@ export interface ApplyOptions
   readonly caller: S3Caller;
   readonly actor: Actor;
   readonly directory: Directory;
+  readonly signIn?: SignInFacts | undefined;
   readonly isDryRun: boolean;
   readonly logger: Logger;
   /** Called before each step. If it throws, the rest is not done. */
@@ -82,7 +85,11 @@ export async function applyDeclaration(declaration: Declaration, options: ApplyO
     dry_run: isDryRun,
     changes: changes.map((change) => ({ ...change, done: done.has(change) })),
     leftovers: [...plan.leftovers, ...outcome.leftovers],
-    warnings: [...declaration.warnings, ...outcome.warnings],
+    warnings: [
+      ...declaration.warnings,
+      ...outcome.warnings,
+      ...declaredPolicyWarnings(declaration, options.signIn),
+    ],
     failure,
   };
 }

@@ -95,7 +95,9 @@ class BucketPlan {
     this.#options = options;
     this.#store = call.services.backend;
     this.#rehearsal = rehearsal(options.isOffline === true ? undefined : this.#store);
-    const services = { ...call.services, backend: overriding(this.#store, this.#rehearsal) };
+    // A rehearsal stores nothing, so it must not log warnings about what it stores.
+    const logger = overriding(call.services.logger, { warn: () => undefined });
+    const services = { ...call.services, logger, backend: overriding(this.#store, this.#rehearsal) };
     this.#call = { ...call, services: caller.services?.(services) ?? services };
   }
 

@@ -21,6 +21,7 @@ export function applyRoutes({
   accounts,
   configuredBuckets = [],
   logger,
+  signIn,
 }: AdminOptions): Hono<AdminEnv> {
   const router = new Router(apply);
   if (directory === undefined) return router;
@@ -38,6 +39,7 @@ export function applyRoutes({
         actor: adminActor(c, 'apply'),
         directory,
         configured: configuredBuckets,
+        signIn: signIn?.(),
         prune,
         isDryRun,
         logger,

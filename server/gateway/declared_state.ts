@@ -11,6 +11,7 @@ import type { ClusterView } from '../../admin/cluster/cluster_view.ts';
 import type { Credential } from '../../auth/credentials.ts';
 import type { Authorize } from '../../backend/backend.ts';
 import { BackendError } from '../../backend/errors.ts';
+import type { SignInFacts } from '../../auth/policy/warnings.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
 import { backoffMs } from '../../base/async/backoff.ts';
 import { abortable, withTimeout } from '../../base/async/waiting.ts';
@@ -40,6 +41,7 @@ interface Parts {
   readonly s3: S3App;
   readonly directory: Directory;
   readonly state: GlobalState;
+  readonly signIn?: () => SignInFacts;
   /** Health of the store, without the declaration. */
   readonly view: Pick<ClusterView, 'obstacles'>;
 }
@@ -137,7 +139,7 @@ export class DeclaredState {
     }
   }
 
-  async #apply({ declaration, caller, directory, state }: Work): Promise<void> {
+  async #apply({ declaration, caller, directory, state, signIn }: Work): Promise<void> {
     const { config, logger, identity } = this.#context;
     const { file } = config.apply;
     const keys = await UsedKeys.read(declaration, { state, clusterSecret: identity.secret });
@@ -147,6 +149,7 @@ export class DeclaredState {
       directory,
       configured: config.buckets,
       usedKeys: keys.used,
+      signIn: signIn?.(),
       prune: false,
       isDryRun: false,
       logger,

@@ -221,7 +221,7 @@ export async function startGateway(
     return { url: adminUrl, lines: [`admin ${adminUrl}`] };
   }
 
-  await declared.start({ s3: app, directory, state, view: ofStore });
+  await declared.start({ s3: app, directory, state, signIn, view: ofStore });
   // PostgreSQL may have connections only for the main thread.
   const gatewayThreads = threads?.gateways === 1 ? undefined : threads;
   if (threads !== undefined && (config.tls || config.backend === 'distributed')) {
