@@ -47,6 +47,13 @@ const subjects: Readonly<Record<string, readonly string[]>> = {
   redis_cache: ['backend/content/cache/'],
   remotes_and_full_disk: [...remotes, ...disks],
   replication: [...remotes, 'backend/replication/', 's3/replication/', 'docs/use/replicate.md'],
+  policy_warnings: [
+    ...identities,
+    'admin/access/',
+    'admin/apply/',
+    'server/features/',
+    'cmd/commands/access/',
+  ],
   service_keys: [...identities, 'server/certificates/'],
   settings: ['server/config/', 'server/gateway/', 'admin/settings/', 'cmd/commands/settings/'],
   site: ['docs/', 'packaging/site.ts'],
