@@ -74,7 +74,7 @@ export async function rightsOfRole(
   };
 }
 
-/** Returns the rights of a person who signed in through a provider. A policy or group that doesn't exist grants nothing. */
+/** Returns the rights of a person who signed in through a provider. */
 export async function rightsOfExternal(
   view: DirectoryView,
   { accountId, identity }: { readonly accountId: string; readonly identity: ExternalIdentity },
@@ -83,11 +83,11 @@ export async function rightsOfExternal(
   const policies = await Promise.all([
     ...identity.policies.map(async (name) => {
       const policy = await view.findPolicy(accountId, name);
-      return policy === undefined ? [] : [namedPolicy(policy)];
+      return policy === undefined ? [missing(`policy '${name}'`)] : [namedPolicy(policy)];
     }),
     ...identity.groups.map(async (name) => {
       const group = await view.find({ kind: 'group', accountId, name });
-      return group === undefined ? [] : policiesOf(view, group, 'group');
+      return group === undefined ? [missing(`group '${name}'`)] : policiesOf(view, group, 'group');
     }),
   ]);
   return {

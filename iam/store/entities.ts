@@ -48,7 +48,7 @@ export const externalIdentity = record({
   subject: z.string(),
   displayName: z.string(),
   admin: z.boolean(),
-  /** Names of managed policies and of groups. One that doesn't exist grants nothing. */
+  /** Names of managed policies and of groups. While one doesn't exist, everything is denied. */
   policies: list(z.string()),
   groups: list(z.string()),
   /** Values of condition keys, such as `jwt:email` and `ldap:username`. */
