@@ -66,9 +66,11 @@ export interface DirectoryChange extends DirectoryView {
   ): Promise<Entities[K]>;
   /**
    * Deletes an entity with all that it holds.
-   * @throws UserRefusedError NoSuchEntity, or DeleteConflict if it has `holders`
+   * @throws UserRefusedError NoSuchEntity, or DeleteConflict if it has `holders` or a sign-in rule names it
    */
   delete(name: EntityName): Promise<void>;
+  /** Describes a sign-in rule that names this policy or group, which then can't be deleted or renamed. */
+  ruleNaming(name: EntityName): Promise<string | undefined>;
   /** Returns a key for a user's `keys`, with its secret encrypted. Default: a random pair. */
   makeKey(pair?: NewKey): { readonly pair: NewKey; readonly key: AccessKey };
   /** Returns whether this is the key's secret. */

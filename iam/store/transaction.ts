@@ -4,7 +4,7 @@ import { essential, type Batch, type Operation } from '../../s3db/database.ts';
 import { arnOf } from './arns.ts';
 import type { EntityChange } from './audit.ts';
 import { awsAccount } from './aws_policies.ts';
-import { checkEntity, exceeded, invalid, limits } from './checks.ts';
+import { checkEntity, exceeded, invalid, isSameName, limits } from './checks.ts';
 import type { DirectoryChange, NameRules } from './directory.ts';
 import { endAllSessions, forgetSessions, personId } from './ended_sessions.ts';
 import {
@@ -29,6 +29,7 @@ import {
 import { isPossibleKeyId, makeKeyPair, type NewKey } from './key_pair.ts';
 import { noSuchEntity, Reader } from './reader.ts';
 import { isSame, textOf, type Rows } from './rows.ts';
+import { findRuleName, type RuleName } from './rule_names.ts';
 import type { SecretSealer } from './sealed_secret.ts';
 import { UserRefusedError } from './user_refusals.ts';
 
@@ -39,6 +40,8 @@ const maxBatchBytes = 6 * 1024 * 1024;
 export interface TransactionOptions {
   /** Keys of the config file. Their IDs and the names of their users are taken. */
   readonly configured: readonly Pick<Credential, 'accessKeyId' | 'accountId' | 'displayName'>[];
+  /** Returns what the present sign-in rules name. Default: nothing. */
+  readonly ruleNames?: (() => readonly RuleName[]) | undefined;
   readonly sealer: SecretSealer;
   readonly clock: () => number;
   readonly randomBytes: (length: number) => Uint8Array;
@@ -101,6 +104,7 @@ export class Transaction extends Reader implements DirectoryChange {
     const canMove = kind === 'user' || (kind === 'group' && draft.accountId === before.accountId);
     if (!canMove && arnOf(kind, draft) !== arnOf(kind, before))
       invalid(`the name, path and account of ${kind} '${before.name}' can't be changed`);
+    if (!isSameName(draft.name, before.name)) await this.#refuseIfInRule(name, 'InvalidArgument');
     const entity = await this.#checked(kind, { before, draft, rules });
     if (isDeepStrictEqual(entity, before)) return before;
     await this.#write(kind, { before: stored, after: await this.#placed(entity) });
@@ -117,7 +121,17 @@ export class Transaction extends Reader implements DirectoryChange {
       const holder = `${first.value.kind} '${first.value.name}'`;
       throw new UserRefusedError('DeleteConflict', `${kind} '${name.name}' is still in use by ${holder}`);
     }
+    await this.#refuseIfInRule(name, 'DeleteConflict');
     await this.#write(kind, { before });
+  }
+
+  async ruleNaming({ kind, accountId, name }: EntityName): Promise<string | undefined> {
+    for (const named of this.#options.ruleNames?.() ?? []) {
+      if (named.kind !== kind || !isSameName(named.name.split('/').at(-1) ?? '', name)) continue;
+      // The rule may mean a policy of AWS or an entity of another account.
+      if ((await findRuleName(this, named))?.accountId === accountId) return named.rule;
+    }
+    return undefined;
   }
 
   makeKey(chosen?: NewKey): { readonly pair: NewKey; readonly key: AccessKey } {
@@ -155,6 +169,15 @@ export class Transaction extends Reader implements DirectoryChange {
     if (conditions.length + operations.length > maxBatchItems || bytes > maxBatchBytes)
       throw new UserRefusedError('TooLarge', 'these are too many changes for one transaction; split them');
     return { conditions, operations };
+  }
+
+  async #refuseIfInRule(name: EntityName, code: UserRefusedError['code']): Promise<void> {
+    const rule = await this.ruleNaming(name);
+    if (rule === undefined) return;
+    throw new UserRefusedError(
+      code,
+      `${name.kind} '${name.name}' is still in use by ${rule}; change that rule first`,
+    );
   }
 
   async #changeable<K extends Kind>(name: EntityName<K>): Promise<Stored<K>> {
