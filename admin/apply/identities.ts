@@ -332,7 +332,13 @@ class Identities implements IdentityOutcome {
       for await (const holder of this.#change.holders(entity.accountId, use))
         return `${holder.kind} '${holder.name}' has it`;
     }
-    return undefined;
+    const { accountId, name } = entity;
+    const rule = await this.#change.ruleNaming({ kind, accountId, name });
+    if (rule === undefined) return undefined;
+    this.warnings.push(
+      `${below(tables[kind], name)}: it stays, because ${rule} names it; declare it, or change the rule`,
+    );
+    return `${rule} names it`;
   }
 
   #callersOwn({ kind, accountId, name }: EntityName): string | undefined {
