@@ -79,7 +79,8 @@ export async function rightsOfExternal(
   view: DirectoryView,
   { accountId, identity }: { readonly accountId: string; readonly identity: ExternalIdentity },
 ): Promise<CredentialRights> {
-  const { provider, subject, displayName, admin, context } = identity;
+  const whole = await view.wholeIdentity(identity);
+  const { provider, subject, displayName, admin, context } = whole ?? identity;
   const policies = await Promise.all([
     ...identity.policies.map(async (name) => {
       const policy = await view.findPolicy(accountId, name);
@@ -92,7 +93,7 @@ export async function rightsOfExternal(
   ]);
   return {
     ...{ accountId, displayName, admin, policy: [], context },
-    policies: distinct(policies.flat()),
+    policies: whole === undefined ? [missing('the list of groups of this login')] : distinct(policies.flat()),
     principal: { kind: 'external', provider, subject },
   };
 }

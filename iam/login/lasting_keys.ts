@@ -27,7 +27,10 @@ export async function findHolder(view: DirectoryView, person: ExternalPerson): P
  * @throws UserRefusedError InvalidArgument if the person has lost all rights since
  */
 export async function openHolder(change: DirectoryChange, person: ExternalPerson): Promise<User> {
-  const { identity: external } = person;
+  // The keys outlive the row that a token may refer to.
+  const external = await change.wholeIdentity(person.identity);
+  if (external === undefined)
+    throw new UserRefusedError('InvalidArgument', 'your login has ended; sign in again');
   const user =
     (await findHolder(change, person)) ??
     (await change.create(holderName(person), { external, admin: external.admin }));

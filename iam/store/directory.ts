@@ -1,4 +1,12 @@
-import type { AccessKey, Entities, EntityName, Kind, ManagedPolicy, User } from './entities.ts';
+import type {
+  AccessKey,
+  Entities,
+  EntityName,
+  ExternalIdentity,
+  Kind,
+  ManagedPolicy,
+  User,
+} from './entities.ts';
 import type { NewKey } from './key_pair.ts';
 
 /** Membership of a group by its name, or the use of a managed policy by its ARN. */
@@ -33,6 +41,8 @@ export interface DirectoryView {
   /** Returns the users of all accounts that have exactly this name. */
   usersNamed(name: string): Promise<User[]>;
   userOfKey(accessKeyId: string): Promise<User | undefined>;
+  /** Returns the identity of a token with all of its `context`, or undefined if the stored part is gone. */
+  wholeIdentity(identity: ExternalIdentity): Promise<ExternalIdentity | undefined>;
   /** Finds a key. It reads less than `userOfKey`. */
   keyHolder(accessKeyId: string): Promise<KeyHolder | undefined>;
   /** Finds a managed policy of the account, or one of AWS's, by its ARN or name. The account's own name comes first. */

@@ -53,6 +53,8 @@ export const externalIdentity = record({
   groups: list(z.string()),
   /** Values of condition keys, such as `jwt:email` and `ldap:username`. */
   context: z.record(z.string(), list(z.string())).readonly(),
+  /** Only in tokens: the row with the rest of `context`. `DirectoryView.wholeIdentity` reads it. */
+  storedContext: z.string().optional(),
 });
 
 const user = record({

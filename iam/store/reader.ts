@@ -1,6 +1,14 @@
 import { awsAccount, awsPolicies } from './aws_policies.ts';
 import type { DirectoryView, Holding, KeyHolder } from './directory.ts';
-import type { AccessKey, Entities, EntityName, Kind, ManagedPolicy, User } from './entities.ts';
+import type {
+  AccessKey,
+  Entities,
+  EntityName,
+  ExternalIdentity,
+  Kind,
+  ManagedPolicy,
+  User,
+} from './entities.ts';
 import {
   decodeEntity,
   decodeName,
@@ -14,6 +22,7 @@ import {
   type Stored,
   type UserRow,
 } from './entity_rows.ts';
+import { loadContext } from './login_contexts.ts';
 import { rowsPerLargePage, textOf, type Rows } from './rows.ts';
 import { UserRefusedError } from './user_refusals.ts';
 
@@ -65,6 +74,10 @@ export class Reader implements DirectoryView {
   async *all<K extends Exclude<Kind, 'user'>>(kind: K): AsyncGenerator<Entities[K]> {
     for await (const { value } of this.rows.scan(rowKeys.entities(kind)))
       yield decodeEntity(kind, value).entity;
+  }
+
+  wholeIdentity(identity: ExternalIdentity): Promise<ExternalIdentity | undefined> {
+    return loadContext(identity, this.rows);
   }
 
   async usersNamed(name: string): Promise<User[]> {

@@ -13,7 +13,7 @@ import type {
   KeyHolder,
   KeyUse,
 } from './directory.ts';
-import type { Entities, EntityName, Kind, ManagedPolicy, User } from './entities.ts';
+import type { Entities, EntityName, ExternalIdentity, Kind, ManagedPolicy, User } from './entities.ts';
 import { decodeUser, rowKeys } from './entity_rows.ts';
 import { KeyUses } from './key_uses.ts';
 import { nameInSlot, Reader } from './reader.ts';
@@ -62,6 +62,10 @@ export class StoredDirectory implements Directory {
 
   all<K extends Exclude<Kind, 'user'>>(kind: K): AsyncIterable<Entities[K]> {
     return this.#reader().all(kind);
+  }
+
+  wholeIdentity(identity: ExternalIdentity): Promise<ExternalIdentity | undefined> {
+    return this.#reader().wholeIdentity(identity);
   }
 
   usersNamed(name: string): Promise<User[]> {
