@@ -5,12 +5,14 @@ import type { Clock } from '../../base/time/clock.ts';
 import { causesOf } from '../../base/text/error_causes.ts';
 import { boundedFetch, checkReach } from './bounded_fetch.ts';
 import { ProviderError } from './errors.ts';
-import type { Issuer, VerifiedToken } from './issuer.ts';
+import { invalid, type Claims, type Issuer, type VerifiedToken } from './issuer.ts';
 import type { OidcOptions } from './options.ts';
 import { unavailable } from './remote_document.ts';
 
 /** Exchanges of a code that may run at once. */
 const maxRunning = 32;
+/** Keycloak's claims with roles. By default they are only in the access token. */
+const roleClaims = ['realm_access', 'resource_access'];
 
 /**
  * A login that has begun. The caller keeps it where only the same browser can bring it back, and nobody can change it,
@@ -90,16 +92,41 @@ export class CodeFlow {
       pkceCodeVerifier: pending.verifier,
     };
     const tokens = await authorizationCodeGrant(configuration, url, checks).catch((error: unknown) => {
+      // openid-client checks `azp` itself, but only if there are several audiences.
+      if (causesOf(error).some(({ cause }) => (cause as Claims | undefined)?.['claim'] === 'azp'))
+        throw otherClient();
       if (!(error instanceof ResponseBodyError)) throw error;
       if (error.error !== 'invalid_grant') throw new Error(`its token endpoint answers ${error.error}`);
       throw new ProviderError('InvalidToken', 'the login has expired or was used before; sign in again');
     });
     // openid-client relies on TLS instead of the signature, but `allow_http` may be set.
     const token = await this.#issuer.verify(tokens.id_token ?? '', [this.#options.client.id]);
-    if (configuration.serverMetadata().userinfo_endpoint === undefined) return token;
+    if ((token.claims['azp'] ?? token.audience) !== token.audience) throw otherClient();
     // By the standard, the claims of scopes are at this endpoint, and many providers leave them out of the ID token.
-    const more = await fetchUserInfo(configuration, tokens.access_token, token.subject);
-    return { ...token, claims: { ...more, ...token.claims } };
+    const more =
+      configuration.serverMetadata().userinfo_endpoint === undefined
+        ? {}
+        : await fetchUserInfo(configuration, tokens.access_token, token.subject).catch(explainLongToken);
+    const known = { ...token, claims: { ...more, ...token.claims } };
+    return { ...known, claims: { ...(await this.#roles(tokens.access_token, known)), ...known.claims } };
+  }
+
+  /** Reads the roles that the settings use and the login lacks from the access token, if that can be verified. */
+  async #roles(accessToken: string, login: VerifiedToken): Promise<Claims> {
+    const { rules, policyClaim, groupsClaim, contextClaims } = this.#options;
+    const used = [...rules.map(({ claim }) => claim), policyClaim, groupsClaim, ...contextClaims];
+    const wanted = roleClaims.filter(
+      (name) => !(name in login.claims) && used.some((path) => path?.split('.')[0] === name),
+    );
+    if (wanted.length === 0) return {};
+    try {
+      const claims = await this.#issuer.verifyAccessToken(accessToken, login);
+      return Object.fromEntries(wanted.map((name) => [name, claims[name]]));
+    } catch (error) {
+      // A provider may give its access tokens any form, so one that says nothing here is no reason to refuse the login.
+      if (error instanceof ProviderError && error.code === 'InvalidToken') return {};
+      throw error;
+    }
   }
 
   async #configuration(): Promise<Configuration> {
@@ -131,4 +158,16 @@ export class CodeFlow {
     this.#issuer.warn(error);
     return unavailable();
   }
+}
+
+function otherClient(): ProviderError {
+  return invalid("its claim 'azp' names another client");
+}
+
+function explainLongToken(error: unknown): never {
+  if (!causesOf(error).some(({ cause }) => cause instanceof Response && cause.status === 431)) throw error;
+  throw new ProviderError(
+    'NoRights',
+    'your access token is too long for the identity provider itself; its administrator must leave the groups out of access tokens',
+  );
 }

@@ -19,6 +19,8 @@ const algorithms = [
 const maxTokenLength = 20_000;
 /** How far the provider's clock may be ahead. */
 const clockSkewS = 60;
+/** The end of the address of a discovery document, which other programs ask for in place of the issuer. */
+export const discoverySuffix = /\/\.well-known\/openid-configuration\/?$/;
 
 export type Claims = Readonly<Record<string, unknown>>;
 
@@ -40,7 +42,10 @@ export interface Ports {
  * @throws ProviderError InvalidToken
  */
 export async function peekToken(token: string): Promise<{ issuer: string; audiences: readonly unknown[] }> {
-  if (token.length > maxTokenLength) throw invalid(`it has more than ${maxTokenLength} characters`);
+  if (token.length > maxTokenLength)
+    throw invalid(
+      `it has more than ${maxTokenLength} characters; let the provider put fewer groups or claims into it`,
+    );
   const { decodeJwt } = await import('jose');
   let claims: JWTPayload;
   try {
@@ -96,6 +101,22 @@ export class Issuer {
     return { issuer: this.#options.issuer, subject: claims.sub, audience, claims };
   }
 
+  /**
+   * Returns the claims of an access token that was issued together with an ID token. Its audience is another service.
+   * @throws ProviderError InvalidToken, ExpiredToken, Unavailable
+   */
+  async verifyAccessToken(text: string, { subject, audience }: VerifiedToken): Promise<Claims> {
+    const claims = await this.#signedClaims(text);
+    if (claims.sub !== subject || (claims['azp'] ?? claims['client_id']) !== audience)
+      throw invalid('it is for another person or client than the ID token');
+    return claims;
+  }
+
+  /** Loads the discovery document and the keys anew. Its errors have the reason, so they are only for administrators. */
+  async probe(): Promise<void> {
+    await this.#loadKeys(await this.#discover());
+  }
+
   async #signedClaims(token: string): Promise<JWTPayload> {
     const { jwtVerify, errors } = await import('jose');
     const checks = {
@@ -132,6 +153,8 @@ export class Issuer {
 
   async #discover(): Promise<ServerMetadata> {
     const { issuer } = this.#options;
+    if (discoverySuffix.test(issuer))
+      throw new Error('remove /.well-known/openid-configuration from the end of its issuer');
     const url = new URL(issuer);
     url.pathname = `${url.pathname.replace(/\/$/, '')}/.well-known/openid-configuration`;
     const metadata = (await this.#getJson(url)) as Partial<ServerMetadata> | null;
@@ -140,12 +163,12 @@ export class Issuer {
     return metadata as ServerMetadata;
   }
 
-  async #loadKeys(): Promise<JWTVerifyGetKey> {
+  async #loadKeys(metadata?: ServerMetadata): Promise<JWTVerifyGetKey> {
     const { jwksFile, jwksUrl } = this.#options;
     const { createLocalJWKSet } = await import('jose');
     if (jwksFile !== undefined)
       return createLocalJWKSet(JSON.parse(await readTextFile(jwksFile)) as JSONWebKeySet);
-    const url = URL.parse(jwksUrl ?? (await this.metadata()).jwks_uri ?? '');
+    const url = URL.parse(jwksUrl ?? (metadata ?? (await this.metadata())).jwks_uri ?? '');
     if (url === null) throw new Error('its discovery document has no jwks_uri');
     return createLocalJWKSet((await this.#getJson(url)) as JSONWebKeySet);
   }
@@ -159,7 +182,10 @@ export class Issuer {
     const answer = await boundedFetch(url, { from: this.#options, clock: this.#ports.clock, headers });
     if (answer.status !== 200)
       throw new Error(`${url.origin}${url.pathname} answers with status ${answer.status}`);
-    return answer.json();
+    return answer.json().catch(() => {
+      // The parser's error would quote the answer.
+      throw new Error(`${url.origin}${url.pathname} doesn't answer with JSON`);
+    });
   }
 }
 

@@ -1,9 +1,14 @@
 import { once } from 'node:events';
 import { createServer, connect, type AddressInfo, type Socket } from 'node:net';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { quietLogger } from '../../base/testing/quiet_logger.ts';
 import { canRunSlapd, ldapNames, startSlapd, type LdapServer } from '../../tests/harness/ldap_server.ts';
+import { openHolder, refreshLastingKeys } from '../login/lasting_keys.ts';
+import { holderName } from '../store/people.ts';
+import { memoryDirectory, testActor } from '../testing/memory_directory.ts';
 import { providerTimeoutMs } from './bounded_fetch.ts';
 import type { LdapOptions } from './options.ts';
+import { probeLdap } from './probe.ts';
 import { accountId, noRights, outcomeOf, testProviders } from './testing/providers.ts';
 
 let server: LdapServer;
@@ -35,7 +40,7 @@ function open(more: Partial<LdapOptions> = {}) {
   const opened = testProviders({ ldap });
   const signIn = (username: string, password = `password-of-${username}`, address = '192.0.2.1') =>
     opened.providers.verifyPassword({ username, password, address });
-  return { ...opened, signIn };
+  return { ...opened, ldap, signIn };
 }
 
 /** Returns the URL of a listener that hands over its connections. */
@@ -116,8 +121,66 @@ describe.skipIf(!canRunSlapd)('sign-in (needs slapd)', () => {
       lookup: { dn: ldapNames.lookupDn, password: () => Promise.resolve('outdated') },
     });
     expect(await outcomeOf(signIn('ann'))).toBe('Unavailable');
-    expect(warnings.join()).toContain('bind_dn');
+    expect(warnings.join()).toContain('the bind as bind_dn failed: invalid credentials (LDAP result 49)');
     expect(warnings.join()).not.toMatch(/outdated|password-of/);
+  });
+
+  test('says in words that a base is missing', async () => {
+    const { signIn, warnings } = open({ userBase: `ou=none,${ldapNames.people}` });
+    expect(await outcomeOf(signIn('ann'))).toBe('Unavailable');
+    expect(warnings.join()).toContain('the search in user_base failed: no such object');
+  });
+
+  test.each(['none', '=r'])(
+    "refuses a person whose groups can't all be read, with access %s to their IDs",
+    async (access) => {
+      const settings = ['sizelimit 5', `access to attrs=entryUUID by * ${access}`];
+      await using small = await startSlapd({ groupCounts: [8], settings });
+      const rules = [{ ...noRights, dn: '*', policies: ['read'] }];
+      await expect(open({ url: small.url, caFile: small.caFile, rules }).signIn('in8')).rejects.toThrow(
+        'raise its size limit',
+      );
+    },
+  );
+
+  test('a rule with a missing group refuses its people, whatever other rules give', async () => {
+    const { signIn } = open({
+      rules: [
+        { ...noRights, dn: '*', policies: ['read'] },
+        { ...noRights, dn: `cn=analysts,${ldapNames.groups}`, groups: ['fenced'] },
+      ],
+    });
+    await expect(signIn('ann')).rejects.toThrow("sign-in rule 2 of 'ldap' names the group 'fenced'");
+    expect(await outcomeOf(signIn('bob'))).toBe('accepted');
+  });
+
+  test("a login under a wrong rule keeps the person's lasting keys, but denies them everything", async () => {
+    const { directory, credentials } = memoryDirectory();
+    const signInWith = (...policies: string[]) =>
+      testProviders({
+        ldap: open({ rules: [{ ...noRights, dn: '*', policies }] }).ldap,
+        directory,
+        onSignIn: (identity) => refreshLastingKeys(directory, { accountId, identity }),
+      }).providers.verifyPassword({ username: 'ann', password: 'password-of-ann', address: '' });
+    const person = await signInWith('AmazonS3FullAccess');
+    const { keys } = await directory.change(testActor, async (change) => {
+      await openHolder(change, person);
+      return change.update(holderName(person), () => ({
+        keys: [{ ...change.makeKey().key, terms: { expiresMs: change.nowMs + 3_600_000 } }],
+      }));
+    });
+    expect(await outcomeOf(signInWith('AmazonS3FullAccess', 'no-payrol'))).toBe('NoRights');
+    const key = await credentials.find(keys[0]!.accessKeyId);
+    expect(key?.policies?.at(-1)?.rights).toContain('"Deny","Action":"*"');
+  });
+
+  test('a probe tries the bases', async () => {
+    const { ldap, clock } = open();
+    const ports = { clock, logger: quietLogger };
+    expect(await probeLdap(ldap, ports)).toBeUndefined();
+    expect(await probeLdap({ ...ldap, groupBase: 'dc=none' }, ports)).toContain(
+      'group_base failed: no such object',
+    );
   });
 
   test('throttles wrong passwords for all spellings of a name, from all addresses', async () => {

@@ -1,12 +1,14 @@
 import type { Client, Entry } from 'ldapts';
-import { causesOf, joinMessages } from '../../base/text/error_causes.ts';
+import { causesOf } from '../../base/text/error_causes.ts';
 import { LoginThrottle } from '../../base/http/login_throttle.ts';
 import { ProviderError } from './errors.ts';
 import type { Ports } from './issuer.ts';
-import { withLdapClient } from './ldap_connection.ts';
+import { bindForLookup, failed, ldapReason, withLdapClient } from './ldap_connection.ts';
+import { findGroups } from './ldap_groups.ts';
 import { listed, type Mapped } from './mapping.ts';
 import type { LdapOptions } from './options.ts';
 import { unavailable } from './remote_document.ts';
+import { namesInRules } from './rules.ts';
 
 /** Name of the directory in `ExternalIdentity.provider`. */
 export const ldapName = 'ldap';
@@ -14,7 +16,6 @@ export const ldapName = 'ldap';
 const maxRunning = 32;
 /** Passwords for one name that may be tried at once. The throttle counts a wrong one only when its answer is there. */
 const maxPasswordsOfName = 5;
-const maxGroups = 1000;
 
 export interface PasswordLogin {
   readonly username: string;
@@ -43,7 +44,7 @@ export class LdapLogins {
     this.#throttle = new LoginThrottle(() => ports.clock.monotonicMs());
   }
 
-  /** @throws ProviderError WrongPassword, Throttled, Unavailable */
+  /** @throws ProviderError WrongPassword, Throttled, Unavailable, NoRights */
   async verify(login: PasswordLogin): Promise<Mapped> {
     const { username, password, address } = login;
     // A bind with an empty password is an anonymous bind, which succeeds (RFC 4513, 5.1.2).
@@ -85,30 +86,23 @@ export class LdapLogins {
         this.#authenticate(client, login),
       );
     } catch (error) {
-      this.#ports.logger.warn(
-        { url, reason: joinMessages(causesOf(error)) },
-        "the LDAP server can't be used",
-      );
-      throw unavailable();
+      this.#ports.logger.warn({ url, reason: ldapReason(error) }, "the LDAP server can't be used");
+      throw causesOf(error).find((cause) => cause instanceof ProviderError) ?? unavailable();
     }
   }
 
   async #authenticate(client: Client, { username, password }: PasswordLogin): Promise<Person | undefined> {
     const { InvalidCredentialsError } = await import('ldapts');
-    const { lookup, userBase, userFilter, nameAttribute, groupBase, groupFilter } = this.#options;
-    const bindForLookup = async (): Promise<void> => {
-      if (lookup === undefined) return;
-      await client.bind(lookup.dn, await lookup.password()).catch((cause: unknown) => {
-        throw new Error('the bind as bind_dn failed', { cause });
-      });
-    };
-    await bindForLookup();
+    const { userBase, userFilter, nameAttribute, groupBase, groupFilter } = this.#options;
+    await bindForLookup(client, this.#options);
     const filter = fillFilter(userFilter, { username });
-    const { searchEntries } = await client.search(userBase, {
-      filter,
-      attributes: [nameAttribute],
-      sizeLimit: 2,
-    });
+    const { searchEntries } = await client
+      .search(userBase, {
+        filter,
+        attributes: [nameAttribute],
+        sizeLimit: 2,
+      })
+      .catch(failed('the search in user_base'));
     const [entry, second] = searchEntries;
     if (second !== undefined)
       this.#ports.logger.warn({ dn: second.dn }, 'user_filter of [ldap] finds several people');
@@ -121,15 +115,12 @@ export class LdapLogins {
     }
     const person = { dn: entry.dn, username: nameOf(entry, nameAttribute) };
     if (groupBase === undefined) return { ...person, groups: [] };
-    await bindForLookup();
-    // With a `sizeLimit`, ldapts would accept a list that the server has cut short, and a group may carry a Deny.
-    const groups = await client.search(groupBase, {
+    await bindForLookup(client, this.#options);
+    const groups = await findGroups(client, {
+      base: groupBase,
       filter: fillFilter(groupFilter, person),
-      attributes: ['1.1'],
-    });
-    if (groups.searchEntries.length > maxGroups)
-      throw new Error(`${entry.dn} is in more than ${maxGroups} groups`);
-    return { ...person, groups: groups.searchEntries.map(({ dn }) => dn) };
+    }).catch(failed(`the search in group_base for ${entry.dn}`));
+    return { ...person, groups };
   }
 }
 
@@ -169,6 +160,7 @@ function mapPerson(person: Person, { accountId, rules }: LdapOptions): Mapped {
   const subject = normalDn(person.dn);
   const groups = person.groups.map(normalDn);
   const names = new Set(['*', subject, ...groups]);
+  const matching = rules.filter(({ dn }) => names.has(normalDn(dn)));
   return {
     accountId,
     provider: ldapName,
@@ -179,7 +171,8 @@ function mapPerson(person: Person, { accountId, rules }: LdapOptions): Mapped {
       'ldap:username': [person.username],
       ...(groups.length === 0 ? {} : { 'ldap:groups': groups }),
     },
-    rights: rules.filter(({ dn }) => names.has(normalDn(dn))),
+    rights: matching,
+    required: namesInRules({ name: ldapName, accountId, rules }, matching),
     evidence: `DN: '${subject}'; groups: ${listed(groups)}`,
   };
 }

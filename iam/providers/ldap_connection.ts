@@ -3,6 +3,7 @@ import { connect as connectTls, type ConnectionOptions } from 'node:tls';
 import type { Client } from 'ldapts';
 import type { Clock } from '../../base/time/clock.ts';
 import { readPemFile } from '../../base/files/text_file.ts';
+import { causesOf, joinMessages } from '../../base/text/error_causes.ts';
 import { abortable, withTimeout } from '../../base/async/waiting.ts';
 import { providerTimeoutMs } from './bounded_fetch.ts';
 import type { LdapOptions } from './options.ts';
@@ -41,7 +42,7 @@ export async function withLdapClient<T>(
       : { url, createConnection: once(() => connect(address)) },
   );
   const exchange = async (): Promise<T> => {
-    if (startTls && !isLdaps) await client.startTLS(tls);
+    if (startTls && !isLdaps) await client.startTLS(tls).catch(failed('StartTLS'));
     return work(client);
   };
   try {
@@ -55,6 +56,35 @@ export async function withLdapClient<T>(
   } finally {
     socket?.destroy();
   }
+}
+
+/** Binds as the entry that looks people up, if there is one. */
+export async function bindForLookup(client: Client, { lookup }: Pick<LdapOptions, 'lookup'>): Promise<void> {
+  if (lookup !== undefined)
+    await client.bind(lookup.dn, await lookup.password()).catch(failed('the bind as bind_dn'));
+}
+
+/** Returns a handler that adds the name of a step to its error. */
+export function failed(step: string): (cause: unknown) => never {
+  return (cause) => {
+    throw new Error(`${step} failed`, { cause });
+  };
+}
+
+/** Describes a failure in words. For most results, servers send only a code, which ldapts turns into the name of a class. */
+export function ldapReason(error: unknown): string {
+  return joinMessages(
+    causesOf(error).map((cause) => {
+      const code = / Code: (0x[\da-f]+)$/.exec(cause.message);
+      if (code === null) return cause;
+      const words = cause.name
+        .replace(/Error$/, '')
+        .replace(/(?<=[a-z])(?=[A-Z])/g, ' ')
+        .toLowerCase();
+      const detail = cause.message.slice(0, code.index);
+      return new Error(`${words} (LDAP result ${Number(code[1])})${detail && `: ${detail}`}`);
+    }),
+  );
 }
 
 function closed(): Error {

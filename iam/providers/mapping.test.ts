@@ -60,3 +60,8 @@ test('gives a readable name, and the chosen claims as condition keys', async () 
   });
   expect((await map({ ...claims, preferred_username: 'ann\n' })).displayName).toBe('ann\\u000a');
 });
+
+test('finds the one known name among 2,000 groups of a claim', async () => {
+  const groups = [...Array.from({ length: 2000 }, (_, at) => `team-${at}`), 'staff'];
+  expect((await map({ groups }, { groupsClaim: 'groups' })).groups).toEqual(['staff']);
+});

@@ -1,12 +1,20 @@
 /** Maps what a provider says about a person to rights. */
+import { mapConcurrently } from '../../base/async/concurrently.ts';
 import { visibleLine } from '../../base/text/visible_text.ts';
+import { arnOf } from '../store/arns.ts';
+import { awsAccount, awsPolicies } from '../store/aws_policies.ts';
+import { isSameName } from '../store/checks.ts';
 import type { DirectoryView } from '../store/directory.ts';
 import type { ExternalIdentity } from '../store/entities.ts';
+import { findRuleName, type RuleName } from '../store/rule_names.ts';
 import { ProviderError } from './errors.ts';
 import type { Claims, VerifiedToken } from './issuer.ts';
 import type { MappedRights, OidcOptions } from './options.ts';
+import { lookupsAtOnce, namesInRules } from './rules.ts';
 
 /** Names of policies and groups that one login may have looked up. */
+const maxLookups = 5000;
+/** Policies, and groups, that a person may have here. Gateways read them every few seconds. */
 const maxNames = 500;
 
 /** A person whom a provider has vouched for. */
@@ -19,6 +27,8 @@ export interface SignedIn {
 export interface Mapped extends Omit<ExternalIdentity, keyof MappedRights> {
   readonly accountId: string;
   readonly rights: readonly MappedRights[];
+  /** The names in `rights` that come from rules. Unlike those from claims, they must exist. */
+  readonly required: readonly RuleName[];
   /** Says what the rules were compared with, for a person who gets nothing. */
   readonly evidence: string;
 }
@@ -69,6 +79,7 @@ export function mapToken(token: VerifiedToken, options: OidcOptions): Mapped {
     groups: values(groupsClaim).map((name) => name.replace(/^\//, '')),
     admin: false,
   };
+  const matching = rules.filter(({ claim, value }) => values(claim).some((one) => matches(value, one)));
   const used = new Set(
     [...rules.map(({ claim }) => claim), policyClaim, groupsClaim].filter((one) => one !== undefined),
   );
@@ -78,10 +89,8 @@ export function mapToken(token: VerifiedToken, options: OidcOptions): Mapped {
     subject: token.subject,
     displayName: [nameClaim, 'preferred_username', 'email'].flatMap(values)[0] ?? token.subject,
     context: tokenContext(token, options.contextClaims),
-    rights: [
-      ...rules.filter(({ claim, value }) => values(claim).some((one) => matches(value, one))),
-      claimed,
-    ],
+    rights: [...matching, claimed],
+    required: namesInRules(options, matching),
     evidence: [...used].map((claim) => `claim '${claim}': ${listed(values(claim))}`).join('; '),
   };
 }
@@ -90,25 +99,37 @@ export function listed(values: readonly string[]): string {
   return values.length === 0 ? 'none' : values.map((value) => `'${value}'`).join(', ');
 }
 
-/** Keeps the policies and groups that exist. People are in many groups that mean nothing here. */
+/** Drops the names from claims that don't exist. People are in many groups that mean nothing here. */
 export async function identityOf(
   mapped: Mapped,
   directory: Pick<DirectoryView, 'find' | 'findPolicy'>,
 ): Promise<ExternalIdentity> {
   const { accountId, provider, subject, context, rights } = mapped;
   const displayName = visibleLine(mapped.displayName).slice(0, 128).toWellFormed();
-  const existing = async (
-    kind: 'policies' | 'groups',
-    find: (name: string) => Promise<unknown>,
-  ): Promise<string[]> => {
-    const names = namesOf(mapped, kind);
-    if (names.length > maxNames)
-      throw new ProviderError('NoRights', `'${displayName}' has more than ${maxNames} ${kind}`);
-    const found = await Promise.all(names.map(find));
-    return names.filter((_, at) => found[at] !== undefined);
+  const existing = async (field: 'policies' | 'groups', kind: RuleName['kind']): Promise<string[]> => {
+    const atMost = (max: number, names: string[]): string[] => {
+      if (names.length <= max) return names;
+      throw new ProviderError('NoRights', `'${displayName}' has more than ${max} ${field}`);
+    };
+    const required = new Set(mapped.required.flatMap((one) => (one.kind === kind ? one.name : [])));
+    const kept = await mapConcurrently(
+      atMost(maxLookups, namesOf(mapped, field)),
+      lookupsAtOnce,
+      async (name) => {
+        const found = await findRuleName(directory, { kind, accountId, name });
+        if (found === undefined) return required.has(name) ? [name] : [];
+        // After a deletion, the bare name would mean AWS's policy, which may allow more.
+        const hidesAws =
+          kind === 'policy' &&
+          found.accountId !== awsAccount &&
+          awsPolicies.some((one) => isSameName(one.name, name));
+        return [hidesAws ? arnOf(kind, found) : name];
+      },
+    );
+    return atMost(maxNames, kept.flat());
   };
-  const policies = await existing('policies', (name) => directory.findPolicy(accountId, name));
-  const groups = await existing('groups', (name) => directory.find({ kind: 'group', accountId, name }));
+  const policies = await existing('policies', 'policy');
+  const groups = await existing('groups', 'group');
   return {
     provider,
     subject,
@@ -130,6 +151,13 @@ export function requireRights(identity: ExternalIdentity, mapped: Mapped): void 
       : `no rule of '${mapped.provider}' in the config matches${mapped.evidence === '' ? '' : ` (${mapped.evidence})`}`;
   const message = `'${identity.displayName}' is signed in, but has no rights here: ${visibleLine(reason).slice(0, 600).toWellFormed()}`;
   throw new ProviderError('NoRights', message);
+}
+
+/** Returns the names in the policy claim that `identityOf` has dropped. */
+export function skippedPolicies({ policies }: ExternalIdentity, mapped: Mapped): string[] {
+  const bare = (name: string): string => name.slice(name.lastIndexOf('/') + 1).toLowerCase();
+  const kept = new Set(policies.map(bare));
+  return namesOf(mapped, 'policies').filter((name) => !kept.has(bare(name)));
 }
 
 function namesOf({ rights }: Mapped, kind: 'policies' | 'groups'): string[] {

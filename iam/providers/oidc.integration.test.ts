@@ -247,6 +247,43 @@ describe('the code flow', () => {
     await expect(login).rejects.toMatchObject({ name: 'ProviderError' });
   });
 
+  /** Finishes a login at a provider that answers with an ID token of these claims, and this access token. */
+  async function finishWith(claims: object, accessToken = 'opaque') {
+    const { providers } = open({
+      client: { id: idp.clientId, scopes: [] },
+      rules: [
+        { ...noRights, claim: 'sub', value: '*', policies: ['read'] },
+        { ...noRights, claim: 'realm_access.roles', value: 'ops', admin: true },
+      ],
+    });
+    idp.intercept = undefined;
+    await providers.verifyToken(await idp.token());
+    const { pending } = await providers.beginLogin('company', redirectUri);
+    const idToken = await idp.token({ nonce: pending.nonce, ...claims });
+    idp.intercept = json({ sub: 'ann', token_type: 'Bearer', id_token: idToken, access_token: accessToken });
+    const query = new URLSearchParams({ code: 'code', state: pending.state, iss: idp.issuer });
+    return (await providers.finishLogin(pending, query)).identity;
+  }
+
+  test.each([['s3d'], [['s3d', 'wiki']]])(
+    'refuses a token for %j that another client got, unlike STS',
+    async (aud) => {
+      expect(await open().verify(idp.token({ aud, azp: 'wiki' }))).toBe('accepted');
+      expect(await outcomeOf(finishWith({ aud, azp: 's3d' }))).toBe('accepted');
+      await expect(finishWith({ aud, azp: 'wiki' })).rejects.toThrow("'azp' names another client");
+    },
+  );
+
+  test('takes roles from a signed access token of the same issuer, person and client', async () => {
+    const claims = { aud: 'account', azp: 's3d', realm_access: { roles: ['ops'] } };
+    const token = await idp.token(claims);
+    expect((await finishWith({}, token)).admin).toBe(true);
+    expect((await finishWith({ realm_access: { roles: [] } }, token)).admin).toBe(false);
+    for (const wrong of [{ sub: 'bob' }, { azp: 'wiki' }, { azp: undefined }, { iss: other.issuer }])
+      expect((await finishWith({}, await idp.token({ ...claims, ...wrong }))).admin).toBe(false);
+    expect((await finishWith({}, await other.token({ ...claims, iss: idp.issuer }))).admin).toBe(false);
+  });
+
   test('tells a person without rights from a wrong client secret', async () => {
     const { pending, query } = await begin('eve');
     const { providers, warnings } = gateway('outdated');

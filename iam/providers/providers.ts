@@ -3,12 +3,22 @@ import type { RoleOrigin } from '../credentials/tokens.ts';
 import { arnOf } from '../store/arns.ts';
 import type { DirectoryView } from '../store/directory.ts';
 import type { ExternalIdentity } from '../store/entities.ts';
+import type { RuleName } from '../store/rule_names.ts';
 import { CodeFlow, type PendingLogin } from './code_flow.ts';
 import { ProviderError } from './errors.ts';
 import { invalid, Issuer, peekToken, type Ports, type VerifiedToken } from './issuer.ts';
 import { LdapLogins, ldapName, type PasswordLogin } from './ldap.ts';
-import { identityOf, mapToken, requireRights, tokenContext, type Mapped, type SignedIn } from './mapping.ts';
-import type { LdapOptions, OidcOptions } from './options.ts';
+import {
+  identityOf,
+  mapToken,
+  requireRights,
+  skippedPolicies,
+  tokenContext,
+  type Mapped,
+  type SignedIn,
+} from './mapping.ts';
+import type { LdapOptions, MappedRights, OidcOptions } from './options.ts';
+import { missingNames, namesInRules } from './rules.ts';
 
 /** Issuers of the IAM API whose keys are kept. */
 const maxRegistered = 100;
@@ -19,6 +29,8 @@ export interface ProvidersOptions extends Ports {
   readonly directory: Pick<DirectoryView, 'find' | 'findPolicy'>;
   /** Called for each person whom a provider of the config has verified, also before a refusal for lack of rights. */
   readonly onSignIn?: ((identity: ExternalIdentity, accountId: string) => Promise<void>) | undefined;
+  /** Returns an admitted identity in the form that goes into its token. Default: as it is. */
+  readonly forToken?: ((identity: ExternalIdentity) => Promise<ExternalIdentity>) | undefined;
 }
 
 /** A way to sign in. `oidc` goes through `beginLogin`, and `ldap` through `verifyPassword`. */
@@ -51,6 +63,7 @@ export class Providers {
   #configured: readonly Configured[] = [];
   readonly #registered = new Map<string, Issuer>();
   #ldap: LdapLogins | undefined;
+  #ruleNames: readonly RuleName[] = [];
 
   constructor(options: ProvidersOptions) {
     this.#options = options;
@@ -68,6 +81,14 @@ export class Providers {
       return { options: one, issuer, flow };
     });
     this.#ldap = ldap && new LdapLogins(ldap, options);
+    this.#ruleNames = [...oidc, ...(ldap ? [{ ...ldap, name: ldapName }] : [])].flatMap((one) =>
+      namesInRules<MappedRights>(one),
+    );
+  }
+
+  /** Returns the policies and groups that the rules of all providers name. */
+  ruleNames(): readonly RuleName[] {
+    return this.#ruleNames;
   }
 
   /** Lists the providers for a login page. */
@@ -150,10 +171,26 @@ export class Providers {
   }
 
   async #admit(mapped: Mapped): Promise<SignedIn> {
-    const identity = await identityOf(mapped, this.#options.directory);
-    await this.#options.onSignIn?.(identity, mapped.accountId);
+    const { directory, logger, onSignIn, forToken } = this.#options;
+    const { accountId, provider } = mapped;
+    const identity = await identityOf(mapped, directory);
+    const person = identity.displayName;
+    const [reason] = await missingNames(mapped.required, directory);
+    // The identity keeps a missing name, so the person's lasting keys are denied everything, but aren't deleted.
+    await onSignIn?.(reason === undefined ? identity : { ...identity, admin: false }, accountId);
+    if (reason !== undefined) {
+      // What is missing may have a Deny that limits the other rules, so they give nothing either.
+      logger.warn({ provider, person, reason }, 'a login is refused because of a wrong sign-in rule');
+      throw new ProviderError('NoRights', `'${person}' is signed in, but has no rights here: ${reason}`);
+    }
     requireRights(identity, mapped);
-    return { accountId: mapped.accountId, identity };
+    const skipped = skippedPolicies(identity, mapped).slice(0, 20);
+    if (skipped.length > 0)
+      logger.warn(
+        { provider, person, skipped },
+        "policy_claim names policies that don't exist; they are skipped",
+      );
+    return { accountId, identity: (await forToken?.(identity)) ?? identity };
   }
 
   #withFlow(provider: string): { readonly flow: CodeFlow; readonly options: OidcOptions } {

@@ -1,5 +1,6 @@
 /** Debian's slapd on loopback, with a few people and groups. */
 import { execFileSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
 import { existsSync, globSync } from 'node:fs';
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -38,6 +39,34 @@ const entries = [
   ),
 ];
 
+/** Returns the DN of one of many groups. Their names can't be compressed, like those that programs make. */
+export function teamDn(at: number): string {
+  return `cn=${createHash('sha256').update(String(at)).digest('hex').slice(0, 32)},${ldapNames.groups}`;
+}
+
+interface SlapdOptions {
+  /** For each number N, adds the person `inN`, who is in the first N groups of `teamDn`. */
+  readonly groupCounts?: readonly number[];
+  /** Lines of slapd.conf, before the rule on access. */
+  readonly settings?: readonly string[];
+}
+
+function teamEntries(counts: readonly number[]): string[] {
+  const dn = (count: number): string => `uid=in${count},${ldapNames.people}`;
+  return [
+    ...counts.map(
+      (count) =>
+        `dn: ${dn(count)}\nobjectClass: inetOrgPerson\ncn: Jo\nsn: Roe\nuserPassword: password-of-in${count}`,
+    ),
+    ...Array.from({ length: Math.max(0, ...counts) }, (_, at) =>
+      [
+        `dn: ${teamDn(at)}\nobjectClass: groupOfNames`,
+        ...counts.filter((count) => at < count).map((count) => `member: ${dn(count)}`),
+      ].join('\n'),
+    ),
+  ];
+}
+
 const root = resolve(import.meta.dirname, '../../artifacts/clients/slapd');
 /** Only root can install what is missing. For other users, `make clients` must have run. */
 export const canRunSlapd = process.getuid?.() === 0 || existsSync(root);
@@ -55,6 +84,7 @@ export async function unpackSlapd(): Promise<void> {
 /** Writes the config, the data and the certificates of a server. Returns its program with the first arguments. */
 export async function prepareSlapd(
   folder: string,
+  { groupCounts = [], settings = [] }: SlapdOptions = {},
 ): Promise<{ command: string; args: string[]; caFile: string }> {
   await unpackSlapd();
   const nowMs = Date.now();
@@ -67,11 +97,12 @@ export async function prepareSlapd(
     // As in Active Directory, a bind with a DN and an empty password succeeds.
     'allow bind_anon_dn',
     ...['database mdb', `suffix ${base}`, `directory ${folder}/data`, 'dbnosync'],
+    ...settings,
     `access to * by dn.exact="${ldapNames.lookupDn}" read by * auth`,
   ];
   const files = {
     'slapd.conf': config.join('\n'),
-    'data.ldif': entries.join('\n\n'),
+    'data.ldif': [...entries, ...teamEntries(groupCounts)].join('\n\n'),
     'ca.pem': authority.certificatePem,
     'cert.pem': pair.certificatePem,
     'key.pem': pair.privateKeyPem,
@@ -91,9 +122,9 @@ export interface LdapServer extends AsyncDisposable {
   readonly caFile: string;
 }
 
-export async function startSlapd(): Promise<LdapServer> {
+export async function startSlapd(options: SlapdOptions = {}): Promise<LdapServer> {
   const folder = await mkdtemp(join(tmpdir(), 's3d-slapd-'));
-  const { command, args, caFile } = await prepareSlapd(folder);
+  const { command, args, caFile } = await prepareSlapd(folder, options);
   const [plain, secure] = await freePorts(2);
   const [url, ldapsUrl] = [`ldap://127.0.0.1:${plain}`, `ldaps://127.0.0.1:${secure}`];
   const server = await ServerProcess.start({

@@ -35,7 +35,14 @@ async function openStore() {
   const state = await LocalState.open(join(directory, 'state'));
   const owner = { name: 'main', account_id: account, email: 'main@example.com' };
   const oidc = [
-    { name: 'kc', issuer: 'https://127.0.0.1', account_id: account, audiences: [], context_claims: [] },
+    {
+      name: 'kc',
+      issuer: 'https://127.0.0.1',
+      account_id: account,
+      audiences: [],
+      rules: [],
+      context_claims: [],
+    },
   ];
   const config = { auth: [{ ...main, ...owner, admin: true, policy: everything }], oidc };
   const [secret, clock, region] = [Buffer.alloc(32, 7), Date.now, 'us-east-1'];
