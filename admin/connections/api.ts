@@ -11,6 +11,10 @@ const connection = named('Connection', {
   source: z.enum(['file', 'runtime']),
   table: table.describe('Its keys, as in a config file. Secrets are replaced by `[withheld]`.'),
   problem: text.nullable().describe('Reason why this gateway ignores it.'),
+  warnings: z
+    .array(text)
+    .optional()
+    .describe("Policies and groups that its rules name, but that don't exist."),
 });
 
 export type Connection = Json<typeof connection>;
@@ -28,10 +32,19 @@ export const connections = {
     id: 'setConnection',
     summary: 'Adds or replaces an event destination or a login provider for all gateways.',
     path,
+    query: z.object({
+      strict: z
+        .boolean()
+        .default(false)
+        .describe('Refuses a provider that has warnings, with `CheckFailed`.'),
+    }),
     body: table.describe(
       'Keys as in a config file. `[withheld]` keeps a secret, unless the address changes.',
     ),
-    answer: outcome,
+    answer: named('ConnectionOutcome', {
+      ...outcome.shape,
+      warnings: z.array(text).describe("Reasons why people can't sign in through this provider."),
+    }),
   },
   'DELETE /connections/{kind}/{name}': {
     id: 'deleteConnection',

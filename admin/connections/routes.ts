@@ -8,9 +8,9 @@ export function connectionRoutes({ connections }: AdminOptions): Hono<AdminEnv> 
   if (connections === undefined) return router;
 
   router.serve('GET /connections', async () => ({ connections: await connections.list() }));
-  router.serve('PUT /connections/{kind}/{name}', async ({ path, body }) => {
-    await connections.set(path, body);
-    return { status: 'done' } as const;
+  router.serve('PUT /connections/{kind}/{name}', async ({ path, query, body }) => {
+    const warnings = await connections.set(path, body, { isStrict: query.strict });
+    return { status: 'done', warnings } as const;
   });
   router.serve('DELETE /connections/{kind}/{name}', async ({ path }) => {
     await connections.remove(path);

@@ -1,6 +1,7 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Connection, ConnectionName } from '../../admin/connections/api.ts';
+import { ApiError } from '../api/http.ts';
 import type { Session } from '../api/session.ts';
 import { Code } from '../ui/code.tsx';
 import { DestroyForm, Dialog } from '../ui/dialog.tsx';
@@ -27,14 +28,16 @@ export function ConnectionList(props: {
     return connections.filter(({ kind }) => variants.some((variant) => variant.kind === kind));
   }, []);
   const close = (): void => setDialog(undefined);
-  const change = async ({ kind, name }: ConnectionName, table?: object): Promise<void> => {
+  const change = async ({ kind, name }: ConnectionName, table?: object, query = ''): Promise<void> => {
     const request =
       table === undefined ? { method: 'DELETE' } : { method: 'PUT', body: JSON.stringify(table) };
-    await session.send(`/connections/${kind}/${encodeURIComponent(name)}`, request);
+    await session.send(`/connections/${kind}/${encodeURIComponent(name)}${query}`, request);
     loaded.reload();
     close();
   };
   const edit = (variant: Variant, existing?: Connection): void => {
+    // A provider may be down, or a policy may come later, so the same table is stored at the second attempt.
+    let warnedOf: string | undefined;
     const save = async (table: Connection['table']): Promise<void> => {
       const { kind } = variant;
       const name = existing?.name ?? (textOf(table['name']) || kind);
@@ -46,7 +49,12 @@ export function ConnectionList(props: {
       await change(
         { kind, name },
         { ...(variant.ruleFields && { account_id: session.person.account_id }), ...table },
-      );
+        `?strict=${String(JSON.stringify(table) !== warnedOf)}`,
+      ).catch((error: unknown) => {
+        if (!(error instanceof ApiError) || error.code !== 'CheckFailed') throw error;
+        warnedOf = JSON.stringify(table);
+        throw new Error(`Not saved: ${error.message}. To keep it as it is, save again.`);
+      });
     };
     setDialog(<ConnectionDialog variant={variant} existing={existing} onSave={save} onClose={close} />);
   };
@@ -65,13 +73,18 @@ export function ConnectionList(props: {
       </Dialog>,
     );
   const row = (one: Connection): VNode[] => {
-    const { name, table, source, problem } = one;
+    const { name, table, source, problem, warnings = [] } = one;
     const variant = variants.find(({ kind, fixed }) => kind === one.kind && fixed['type'] === table['type']);
     return [
       <Name text={name} />,
       <Name text={variant?.title ?? ''} />,
       problem === null ? (
-        <Name text={textOf(table['url'] ?? table['issuer'] ?? table['servers'])} />
+        <>
+          <Name text={textOf(table['url'] ?? table['issuer'] ?? table['servers'])} />
+          {warnings.map((warning) => (
+            <Alert key={warning} message={warning} />
+          ))}
+        </>
       ) : (
         <Alert message={`Ignored: ${problem}`} />
       ),

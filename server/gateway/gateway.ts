@@ -34,6 +34,7 @@ import { readVersion } from '../version.ts';
 import { DeclaredState } from './declared_state.ts';
 import type { JobBoard } from '../process/job_board.ts';
 import { metricsReaders } from './metrics_token.ts';
+import { providerChecks, ruleWarnings } from './provider_checks.ts';
 import { warnOfUnreadableFiles } from './providers.ts';
 import { openPublicCertificates } from './public_certificates.ts';
 import { openQueryApi } from './query_api.ts';
@@ -87,6 +88,8 @@ export async function startGateway(
         await Promise.all([
           ofStore.warnings?.() ?? [],
           jobs.delays(),
+          // During the start, `[apply]` may still make what the rules name.
+          starting.length === 0 ? checkRules() : [],
           ...features.warnings.map((read) => read()),
         ])
       ).flat(),
@@ -106,6 +109,7 @@ export async function startGateway(
   await warnOfUnreadableFiles(context);
   const identities = openUsers(context, state);
   const { directory, users, credentials } = identities;
+  const checkRules = ruleWarnings(context, identities);
   const locks = new LockService({ database: state, logger });
   shutdown.add('locks', async () => locks.close());
 
@@ -155,7 +159,11 @@ export async function startGateway(
         ]
       : undefined,
     config: served.storedSettings,
-    connections: connectionControl(served.storedSettings, context.settings),
+    connections: connectionControl(
+      served.storedSettings,
+      context.settings,
+      providerChecks(context, directory),
+    ),
     backend,
     s3: app,
     accounts: credentials,
@@ -241,6 +249,7 @@ export async function startGateway(
   }) ?? listen());
   s3App = app;
   starting = [];
+  void checkRules();
   shutdown.add(
     'S3 listener',
     async () => {

@@ -15,7 +15,7 @@ import type { ProcessContext } from '../process/context.ts';
  */
 export function openProviders(
   { settings, logger, clock }: Pick<ProcessContext, 'settings' | 'logger' | 'clock'>,
-  users: Pick<ProvidersOptions, 'directory' | 'onSignIn'>,
+  users: Pick<ProvidersOptions, 'directory' | 'onSignIn' | 'forToken'>,
 ): Providers {
   const optionsOf = (config: Config): Pick<ProvidersOptions, 'oidc' | 'ldap'> => ({
     oidc: config.oidc.map((table) => oidcOptions(config, table)),
@@ -57,7 +57,7 @@ export async function warnOfUnreadableFiles({
   }
 }
 
-function oidcOptions(config: Config, table: Config['oidc'][number]): OidcOptions {
+export function oidcOptions(config: Config, table: Config['oidc'][number]): OidcOptions {
   const {
     client_id: id,
     client_secret: value,
@@ -87,7 +87,7 @@ function oidcOptions(config: Config, table: Config['oidc'][number]): OidcOptions
   };
 }
 
-function ldapOptions(config: Config, table: NonNullable<Config['ldap']>): LdapOptions {
+export function ldapOptions(config: Config, table: NonNullable<Config['ldap']>): LdapOptions {
   const { bind_dn: dn, bind_password: value, bind_password_file: file, bind_password_env: variable } = table;
   const password = secretOf(config, { value, file, variable });
   return {

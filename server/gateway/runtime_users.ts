@@ -8,10 +8,13 @@ import type { Providers } from '../../iam/providers/providers.ts';
 import type { EntityChange } from '../../iam/store/audit.ts';
 import type { Directory } from '../../iam/store/directory.ts';
 import { changeWarnings } from '../../iam/store/documents.ts';
+import type { ExternalIdentity } from '../../iam/store/entities.ts';
+import { fitsIntoToken, storeContext } from '../../iam/store/login_contexts.ts';
 import { SecretSealer } from '../../iam/store/sealed_secret.ts';
 import { StoredDirectory } from '../../iam/store/stored_directory.ts';
 import { Sessions } from '../../iam/sts/sessions.ts';
 import { UserStore } from '../../iam/users/user_store.ts';
+import { formatGate } from '../cluster/format_gate.ts';
 import { signInFacts } from '../features/policy_warnings.ts';
 import type { ProcessContext } from '../process/context.ts';
 import { openCredentials } from '../process/credentials.ts';
@@ -51,6 +54,7 @@ export function openUsers(
       accountId: auth.account_id,
       displayName: auth.name,
     })),
+    ruleNames: () => providers.ruleNames(),
     ...{ state, sealer, clock, randomBytes, logger, onChange },
   });
   const users = new UserStore({
@@ -58,8 +62,9 @@ export function openUsers(
     hasProviders: () => settings.current.oidc.length > 0 || settings.current.ldap !== undefined,
     ...{ directory, sealer, clock },
   });
-  const providers = openProviders(context, {
+  const providers: Providers = openProviders(context, {
     directory,
+    forToken: identityShortener(context, state),
     onSignIn: (external, accountId) => refreshLastingKeys(directory, { accountId, identity: external }),
   });
   const tokens = new TokenSealer({ clusterSecret: identity.secret, randomBytes });
@@ -80,6 +85,28 @@ export function openUsers(
     sealer,
     passwords: new Passwords(),
     sessions: new Sessions({ tokens, clock, logger }),
+  };
+}
+
+/** Returns the function that moves long lists of groups from a person's token into the database. */
+function identityShortener(
+  { config, clock, logger }: ProcessContext,
+  state: GlobalState,
+): (identity: ExternalIdentity) => Promise<ExternalIdentity> {
+  const requireFormat = config.backend === 'distributed' ? formatGate(state, clock) : undefined;
+  return async (identity) => {
+    if (fitsIntoToken(identity)) return identity;
+    try {
+      await requireFormat?.(6);
+      return await storeContext(identity, { state, nowMs: clock() });
+    } catch (error) {
+      // A token of STS has more room than a cookie, so the login may still work.
+      logger.warn(
+        { err: error, person: identity.displayName },
+        "a person's groups can't be stored, and may not fit into their token",
+      );
+      return identity;
+    }
   };
 }
 

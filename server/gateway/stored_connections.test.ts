@@ -34,7 +34,8 @@ async function open(state = new MemoryState(), secret = Buffer.alloc(32)) {
     { settings, shutdown, logger: quietLogger, identity: { secret } },
     state,
   );
-  return { state, settings, stored, control: connectionControl(stored, settings) };
+  const checks = { rules: async () => [], probe: async () => ({ warnings: [] }) };
+  return { state, settings, stored, control: connectionControl(stored, settings, checks) };
 }
 
 test('a connection reaches other gateways beside the settings, and its secrets are neither shown nor stored in plain', async () => {

@@ -3,10 +3,12 @@ import type { Connection, ConnectionName } from '../../admin/connections/api.ts'
 import type { ConnectionControl } from '../../admin/connections/ports.ts';
 import { ControlRefusedError } from '../../admin/http/refused_error.ts';
 import { SealedSecretError } from '../../iam/store/sealed_secret.ts';
+import type { Config } from '../config/config.ts';
 import { connectionKey, connectionOfKey, connectionsOf, withConnection } from '../config/connections.ts';
 import type { Settings } from '../config/settings.ts';
 import { openTable, sealTable } from '../config/stored_values.ts';
 import { PublicConfig, withheld } from '../process/diagnostics/public_config.ts';
+import type { ProviderChecks } from './provider_checks.ts';
 import type { StoredSettings } from './stored_settings.ts';
 
 type Table = Connection['table'];
@@ -18,27 +20,32 @@ const maxStoredBytes = 256 * 1024;
 const addressKeys = ['url', 'servers', 'issuer', 'start_tls'];
 
 /** Lists and changes the connections among the stored values of the config. */
-export function connectionControl(stored: StoredSettings, settings: Settings): ConnectionControl {
+export function connectionControl(
+  stored: StoredSettings,
+  settings: Settings,
+  checks: ProviderChecks,
+): ConnectionControl {
   return {
     async list() {
       const ignored = await stored.ignored();
       const inFile = new Set(connectionsOf(settings.fromFile).map(connectionKey));
-      const used = connectionsOf(settings.current).map((one): Connection => ({
+      const used = connectionsOf(settings.current).map(async (one): Promise<Connection> => ({
         ...one,
         source: inFile.has(connectionKey(one)) ? 'file' : 'runtime',
         table: publicTable(one.kind, one.table),
         problem: null,
+        warnings: await checks.rules(only(one, settings.current)),
       }));
       const unused = [...ignored].flatMap(([key, problem]): Connection[] => {
         const which = connectionOfKey(key);
         return which === undefined ? [] : [{ ...which, source: 'runtime', table: {}, problem }];
       });
-      return [...used, ...unused];
+      return [...(await Promise.all(used)), ...unused];
     },
 
-    set: (which, given) =>
-      stored.update((values, sealer) => {
-        const key = connectionKey(which);
+    async set(which, given, { isStrict = false } = {}) {
+      const key = connectionKey(which);
+      const { table, config } = await stored.inspect((values, sealer) => {
         const table = withKeptSecrets(given, () => {
           try {
             return values[key] === undefined ? {} : effective(which, openTable(sealer, key, values[key]));
@@ -48,8 +55,13 @@ export function connectionControl(stored: StoredSettings, settings: Settings): C
             throw error;
           }
         });
-        withConnection(settings.fromFile, which, table);
-        const changed = { ...values, [key]: sealTable(sealer, key, table) };
+        return { table, config: only(which, withConnection(settings.fromFile, which, table)) };
+      });
+      const { warnings: failures, ...corrected } = await checks.probe(config);
+      const warnings = [...failures, ...(await checks.rules(config))];
+      if (isStrict && warnings.length > 0) throw new ControlRefusedError('CheckFailed', warnings.join('; '));
+      await stored.update((values, sealer) => {
+        const changed = { ...values, [key]: sealTable(sealer, key, { ...table, ...corrected }) };
         const count = Object.keys(changed).filter((one) => connectionOfKey(one) !== undefined).length;
         if (count > maxConnections || JSON.stringify(changed).length > maxStoredBytes) {
           throw new ControlRefusedError(
@@ -58,7 +70,11 @@ export function connectionControl(stored: StoredSettings, settings: Settings): C
           );
         }
         return changed;
-      }),
+      });
+      // This gateway takes the table at once, so that what its rules name is in use when the caller goes on.
+      await stored.ignored();
+      return warnings;
+    },
 
     remove: (which) =>
       stored.update((values) => {
@@ -75,6 +91,12 @@ export function connectionControl(stored: StoredSettings, settings: Settings): C
     const empty = { ...settings.fromFile, notifications: [], oidc: [], ldap: undefined };
     return connectionsOf(withConnection(empty, which, table))[0]?.table ?? {};
   }
+}
+
+/** Returns the config without the other providers. */
+function only({ kind, name }: ConnectionName, config: Config): Config {
+  const oidc = config.oidc.filter((table) => kind === 'oidc' && table.name === name);
+  return { ...config, oidc, ldap: kind === 'ldap' ? config.ldap : undefined };
 }
 
 function publicTable(kind: Connection['kind'], table: Table): Table {

@@ -96,6 +96,12 @@ export class StoredSettings implements ConfigControl {
     return this.#settings.ignored;
   }
 
+  /** Returns what `look` makes of the stored values. Its mistakes are refused like those of a change. */
+  async inspect<T>(look: (values: ConfigValues, sealer: SecretSealer) => T): Promise<T> {
+    const values = decodeValues(await this.#state.get(row.table, row.key));
+    return refusing(() => look(values, this.#sealer));
+  }
+
   /** Replaces the stored values by the result of `change`, which may be called repeatedly. Null removes a value. */
   async update(change: (values: ConfigValues, sealer: SecretSealer) => ConfigValues): Promise<void> {
     for (let attempt = 0; attempt < maxAttempts; attempt++) {

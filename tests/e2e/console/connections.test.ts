@@ -78,12 +78,15 @@ onAnyBackend((visit) => {
     await fill(page, {
       Name: 'company',
       'Name on the login page': markup,
-      Issuer: provider.issuer,
+      Issuer: `${provider.issuer}/wrong`,
       'Client ID': provider.clientId,
       'Client secret': provider.clientSecret,
       'Has the value': 'staff',
       'Gets the policies': 'AmazonS3ReadOnlyAccess',
     });
+    await page.keyboard.press('Enter');
+    await page.getByText(/Not saved.*status 404/).waitFor();
+    await fill(page, { Issuer: `${provider.issuer}/.well-known/openid-configuration` });
     await inspect(visit, 'new-provider');
     await save(page);
     await button(page, 'Show company').waitFor();
