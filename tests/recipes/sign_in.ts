@@ -52,6 +52,38 @@ const people: Recipe = {
   },
 };
 
+const keycloak: Recipe = {
+  name: 'sign-in-keycloak',
+  page,
+  headings: ['Company login'],
+  needs: { named: { KEYCLOAK: 'keycloak' } },
+  version: 'cat bin/keycloak/version.txt',
+  async run(terminal) {
+    await terminal.serve(
+      `KC_BOOTSTRAP_ADMIN_USERNAME=admin KC_BOOTSTRAP_ADMIN_PASSWORD=password JAVA_OPTS_APPEND=-XX:TieredStopAtLevel=1 \\
+        bin/keycloak/bin/kc.sh start-dev --db dev-mem --http-host 127.0.0.1`,
+      'curl -fs http://127.0.0.1:8080/realms/master',
+    );
+    await startStore(terminal);
+    await terminal.shell(`drive() { NODE_EXTRA_CA_CERTS=$AWS_CA_BUNDLE node "$DRIVERS/keycloak.ts" "$@"; }
+      echo secret-of-the-client > data/oidc.secret; drive realm; drive token ann > token`);
+    const inConsole = (name: string): Promise<string> => terminal.shell(`drive console ${name}`);
+    for (const name of ['ann', 'max'])
+      assert.match(await inConsole(name), /"admin":false.*AmazonS3ReadOnlyAccess/);
+    assert.match(await inConsole('bob'), /"admin":true/);
+    assert.match(await inConsole('eve'), /no rights here.*canteen/);
+
+    assert.match(await terminal.next(), /figures/);
+    assert.match(await refusalOf(terminal, 'aws s3 mb s3://of-ann'), /AccessDenied/);
+    const as = (name: string, command: string): string =>
+      `{ drive token ${name} > token; AWS_ROLE_SESSION_NAME=${name} aws ${command}; }`;
+    assert.match(await terminal.shell(as('max', 's3 ls')), /figures/);
+    assert.match(await refusalOf(terminal, as('bob', 'iam list-users')), /'realm_access.roles': none/);
+    await terminal.shell('drive roles');
+    assert.match(await terminal.shell(as('bob', 'iam list-users')), /Users/);
+  },
+};
+
 const minioGo: Recipe = {
   name: 'sign-in-minio-go',
   page,
@@ -112,4 +144,4 @@ const kubernetes: Recipe = {
   },
 };
 
-export const signInRecipes: readonly Recipe[] = [people, minioGo, kubernetes];
+export const signInRecipes: readonly Recipe[] = [people, keycloak, minioGo, kubernetes];
