@@ -97,7 +97,7 @@ describe('selectOperation', () => {
     expect(select('GET', 'object', '1700000000')).toBe('GetObject');
   });
 
-  it.each(['download', 'download=', 'x', 'somethingNew', 'no-cache'])(
+  it.each(['download', 'download=', 'x', 'somethingNew', 'lockV2', 'no-cache'])(
     'ignores the word %s only in a read',
     (word) => {
       const chosen = (method: string): string[] => [

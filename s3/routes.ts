@@ -187,7 +187,7 @@ export function isSubresource(name: string): boolean {
 
 /**
  * Chooses the operation for a request.
- * @throws S3Error NotImplemented if no row fits, MethodNotAllowed for writes to the service itself.
+ * @throws S3Error NotImplemented if no row fits, MethodNotAllowed for writes to the service itself, InvalidRequest.
  */
 export function selectOperation(request: {
   readonly method: string;
@@ -204,15 +204,32 @@ export function selectOperation(request: {
     if (operation === undefined) throw missingControlCall();
     return operation;
   }
+  const meant = query.get('x-id');
   for (const row of routesOf.get(`${method} ${level}`) ?? []) {
-    if (row.header !== undefined && !headers.has(row.header)) continue;
-    if (!row.query.every((name) => query.has(name))) continue;
+    if (
+      (row.header !== undefined && !headers.has(row.header)) ||
+      !row.query.every((name) => query.has(name))
+    ) {
+      if (row.operation.name === meant) throw incomplete(row);
+      continue;
+    }
     if (query.size > 0) refuseOtherParameters(row, query);
     return row.operation;
   }
   if (level === 'service')
     throw new S3Error('MethodNotAllowed', '', { Method: method, ResourceType: 'SERVICE' });
   throw new S3Error('NotImplemented', `${method} isn't implemented for this resource.`, { Method: method });
+}
+
+/**
+ * Returns the error for a request that lacks a part of the operation that its `x-id` names. The SDK for JavaScript sends
+ * such requests, and a later row would take an AbortMultipartUpload without its ID for the deletion of the object.
+ */
+function incomplete({ operation, query, header }: Route): S3Error {
+  return new S3Error(
+    'InvalidRequest',
+    `${operation.name} needs ${query.concat(header ?? []).join(' and ')}.`,
+  );
 }
 
 /**
@@ -224,7 +241,7 @@ function refuseOtherParameters(row: Route, query: Query): void {
   const isRead = row.method === 'GET' || row.method === 'HEAD';
   for (const [name, value] of query.entries()) {
     if (row.query.includes(name) || row.optional.includes(name) || neutralParameter.test(name)) continue;
-    const ignorable = !isSubresource(name) && (isRead || value !== '' || !/^[a-z][a-z_-]*$/i.test(name));
+    const ignorable = !isSubresource(name) && (isRead || value !== '' || !/^[a-z][\w-]*$/i.test(name));
     if (!ignorable) throw new S3Error('NotImplemented', '', { Parameter: name });
   }
 }
