@@ -24,6 +24,7 @@ import { answerQueryCall } from './middleware/query_call.ts';
 import { sampleBodies } from './middleware/request_log.ts';
 import { findResource } from './middleware/resource.ts';
 import type { S3Metrics } from './observe.ts';
+import { refuseUnsupportedFeatures } from './request/unsupported.ts';
 import { selectOperation } from './routes.ts';
 import { serveWebsite } from './website/serve.ts';
 import { memoryReserver, reserveForRequest } from './middleware/reserve_memory.ts';
@@ -158,6 +159,7 @@ export function createS3App(options: S3AppOptions): S3App {
     });
     const call = callOf(exchange, { services, reserveMemory });
     await refuseBeforeBody(call);
+    refuseUnsupportedFeatures(call);
     await reserveForRequest(exchange, call);
     return answerer.answer(c, await operation.handle(call));
   });

@@ -12,7 +12,6 @@ import type { Operation } from '../../operation.ts';
 import { headerAcl, namesGrantees } from '../../access/acl_request.ts';
 import { invalidArgument } from '../../request/parameters.ts';
 import { maxBucketTags, readTagSet } from '../../request/tags.ts';
-import { refuseUnsupportedFeatures } from '../../request/unsupported.ts';
 import { readXmlBody } from '../../request/xml_body.ts';
 import { readDocument } from '../../xml/documents.ts';
 import type { XmlElement } from '../../xml/read.ts';
@@ -28,7 +27,6 @@ const knownElements: ReadonlySet<string> = new Set(['LocationConstraint', 'Tags'
 export const createBucket: Operation = {
   name: 'CreateBucket',
   async handle(call) {
-    refuseUnsupportedFeatures(call.headers);
     const owner = signedOwner(call);
     if (!mayHaveRight(call, 's3:CreateBucket')) throw new S3Error('AccessDenied');
     const configuration = await readConfiguration(call);

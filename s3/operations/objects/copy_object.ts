@@ -22,14 +22,12 @@ import { lockHeaders } from '../../request/object_lock.ts';
 import { objectMarks } from '../../request/object_marks.ts';
 import { invalidArgument } from '../../request/parameters.ts';
 import { writePreconditions } from '../../request/preconditions.ts';
-import { refuseUnsupportedFeatures } from '../../request/unsupported.ts';
 import { element, isoTime, root } from '../../xml/write.ts';
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_CopyObject.html */
 export const copyObject: Operation = {
   name: 'CopyObject',
   async handle(call) {
-    refuseUnsupportedFeatures(call.headers);
     const range = call.headers.get('x-amz-copy-source-range');
     // Ignoring it would store the whole source where the client expects a piece.
     if (range !== undefined)

@@ -12,6 +12,7 @@ import { readXmlBody } from '../../request/xml_body.ts';
 import { readDocument } from '../../xml/documents.ts';
 import { malformedXml } from '../../xml/read.ts';
 import { element, root } from '../../xml/write.ts';
+import { noEventHolds } from '../../request/unsupported.ts';
 
 const maxXmlBytes = 64 * 1024;
 
@@ -104,9 +105,11 @@ export function checkingBypass(call: Call, check: Authorize): Authorize {
 /** Parses a `<Retention>` document. An empty one removes the retention. */
 function readRetention(xml: Uint8Array): Retention | 'none' {
   const document = readDocument(xml, 'Retention');
+  if ((document.text('EventHold')?.trim() ?? 'OFF') !== 'OFF') throw noEventHolds('EventHold');
+  if (document.names.includes('EventHoldDuration')) throw noEventHolds('EventHoldDuration');
+  if (document.names.length === 0) return 'none';
   const modeText = document.text('Mode')?.trim();
   const untilText = document.text('RetainUntilDate')?.trim();
-  if (modeText === undefined && untilText === undefined) return 'none';
   const mode = parseMode(modeText ?? '');
   const untilMs = parseUntil(untilText ?? '');
   if (mode === undefined) throw malformedXml('Mode must be GOVERNANCE or COMPLIANCE');

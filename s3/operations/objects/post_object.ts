@@ -18,6 +18,7 @@ import { checkKey } from '../../resource.ts';
 import { readDocument } from '../../xml/documents.ts';
 import { element, parent, xmlDeclaration } from '../../xml/write.ts';
 import { storeObject } from './put_object.ts';
+import { refuseUnsupportedFeatures } from '../../request/unsupported.ts';
 
 /** Limit for all fields before the file, as in S3. */
 const maxFieldsBytes = 20 * 1024;
@@ -137,6 +138,7 @@ async function upload(call: Call, form: Form): Promise<Reply> {
   call.takeSlot(caller);
   await call.reserveMemory('upload', Number(call.headers.get('content-length') ?? Infinity));
   const posted: Call = { ...call, key, caller, headers: objectHeaders(call.headers, fields) };
+  refuseUnsupportedFeatures(posted);
   const stored = await storeObject(posted, () => formBody(posted, { stream: file.body, ...range }));
   return answer(posted, fields, stored);
 }

@@ -20,7 +20,6 @@ import { objectMarks } from '../../request/object_marks.ts';
 import { objectBody } from '../../request/object_body.ts';
 import { originOf } from '../../request/origin.ts';
 import { writePreconditions } from '../../request/preconditions.ts';
-import { refuseUnsupportedFeatures } from '../../request/unsupported.ts';
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutObject.html */
 export const putObject: Operation = {
@@ -39,7 +38,6 @@ export async function storeObject(
   call: Call,
   bodyOf: () => IncomingBody,
 ): Promise<{ readonly etag: string; readonly headers: Record<string, string> }> {
-  refuseUnsupportedFeatures(call.headers);
   const preconditions = writePreconditions(call.headers);
   const marks = await objectMarks(call, { preconditions });
   const replica = replicaRequest(call, marks);

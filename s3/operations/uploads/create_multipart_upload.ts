@@ -18,14 +18,12 @@ import {
 } from '../../request/encryption.ts';
 import { readMetadata } from '../../request/metadata.ts';
 import { objectMarks } from '../../request/object_marks.ts';
-import { refuseUnsupportedFeatures } from '../../request/unsupported.ts';
 import { element, root } from '../../xml/write.ts';
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_CreateMultipartUpload.html */
 export const createMultipartUpload: Operation = {
   name: 'CreateMultipartUpload',
   async handle(call) {
-    refuseUnsupportedFeatures(call.headers);
     const owner = signedOwner(call);
     const marks = await objectMarks(call, { preconditions: undefined });
     const encryption = await refusedToTheAuthorized(call, marks.authorize, () =>

@@ -7,7 +7,6 @@ import { writeChecksum } from '../../request/checksums.ts';
 import { encryptionHeaders, refusedToTheAuthorized, requestKey } from '../../request/encryption.ts';
 import { objectBody } from '../../request/object_body.ts';
 import { partNumber, uploadId } from '../../request/parameters.ts';
-import { refuseUnsupportedFeatures } from '../../request/unsupported.ts';
 
 /**
  * Uploads one part. The encryption was chosen when the upload began, so only the customer-provided key is read here.
@@ -17,7 +16,6 @@ import { refuseUnsupportedFeatures } from '../../request/unsupported.ts';
 export const uploadPart: Operation = {
   name: 'UploadPart',
   async handle(call) {
-    refuseUnsupportedFeatures(call.headers);
     signedOwner(call);
     const customerKey = await refusedToTheAuthorized(call, 's3:PutObject', () => requestKey(call));
     const part = await call.services.backend.uploadPart({

@@ -10,7 +10,6 @@ import { copySource } from '../../request/copy_source.ts';
 import { encryptionHeaders, refusedToTheAuthorized, requestKey } from '../../request/encryption.ts';
 import { invalidArgument, partNumber, uploadId } from '../../request/parameters.ts';
 import { parseRange } from '../../request/range.ts';
-import { refuseUnsupportedFeatures } from '../../request/unsupported.ts';
 import { element, isoTime, root } from '../../xml/write.ts';
 import { asCopyRefusal } from '../objects/copy_object.ts';
 
@@ -18,7 +17,6 @@ import { asCopyRefusal } from '../objects/copy_object.ts';
 export const uploadPartCopy: Operation = {
   name: 'UploadPartCopy',
   async handle(call) {
-    refuseUnsupportedFeatures(call.headers);
     signedOwner(call);
     const { source, customerKey } = await refusedToTheAuthorized(call, 's3:PutObject', () => ({
       source: copySource(call),

@@ -190,6 +190,7 @@ describe('the headers', () => {
     [{ 'x-amz-object-lock-legal-hold': 'ON' }, { write: 400 }],
     [{ 'x-amz-storage-class': 'NONE' }, { write: 400 }],
     [{ 'x-amz-write-offset-bytes': '3' }, { write: 501 }],
+    [{ 'x-amz-object-lock-event-hold': 'ON' }, { write: 501 }],
     [{ 'x-amz-expected-bucket-owner': '333333333333' }, all(403)],
   ])('%j are refused', async (headers, statuses) => {
     const bucket = await newBucket();
