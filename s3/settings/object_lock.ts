@@ -9,6 +9,7 @@ import { parseMode } from '../request/object_lock.ts';
 import type { XmlElement } from '../xml/read.ts';
 import { element, parent, root } from '../xml/write.ts';
 import { documentSetting } from './operations.ts';
+import { noEventHolds } from '../request/unsupported.ts';
 
 const units = ['Days', 'Years'] as const;
 const longest = { Days: 36_500, Years: 100 } as const;
@@ -28,7 +29,14 @@ export const objectLock = documentSetting({
     root: 'ObjectLockConfiguration',
     elements: {
       ObjectLockEnabled: 'text',
-      Rule: { DefaultRetention: { Mode: 'text', Days: 'text', Years: 'text' } },
+      Rule: {
+        DefaultRetention: {
+          Mode: 'text',
+          Days: 'text',
+          Years: 'text',
+          DefaultEventHold: { Days: 'text', Years: 'text' },
+        },
+      },
     },
   },
   apply: { key: 'object_lock' },
@@ -77,6 +85,7 @@ function readRule(rules: readonly XmlElement[]): DefaultRetention | undefined {
   if (rule === undefined) return undefined;
   const [retention, ...others] = rule.all('DefaultRetention');
   if (retention === undefined || others.length > 0) throw new S3Error('MalformedXML');
+  if (retention.names.includes('DefaultEventHold')) throw noEventHolds('DefaultEventHold');
   const mode = parseMode(retention.requiredText('Mode'));
   const [unit, ...otherUnits] = units.filter((name) => retention.text(name) !== undefined);
   if (mode === undefined || unit === undefined || otherUnits.length > 0) throw new S3Error('MalformedXML');

@@ -58,7 +58,12 @@ const documents = {
     Quiet: text,
   },
   LegalHold: { Status: text },
-  Retention: { Mode: text, RetainUntilDate: text },
+  Retention: {
+    Mode: text,
+    RetainUntilDate: text,
+    EventHold: text,
+    EventHoldDuration: { Days: text, Years: text },
+  },
   TagResourceRequest: { Tags: tags },
   Tagging: { TagSet: tags },
 } satisfies Record<string, Elements>;
