@@ -10,6 +10,9 @@ const clientIdRule = { max: 255 };
 export const providerActions: IamActions = {
   async CreateOpenIDConnectProvider(call) {
     const { parameters } = call;
+    const refused = ['ContextProvider', 'IdentityCenterInstanceArn'].find((name) => parameters.has(name));
+    if (refused !== undefined)
+      throw new QueryError('NotImplemented', `s3d doesn't have the parameter ${refused}.`);
     const url = parameters.required('Url', { max: 255, pattern: /^https?:\/\/[^\s?#@]+$/ });
     // Anybody on the way could replace the keys of such a provider, and the server would fetch from any internal address.
     if (url.startsWith('http:') && !call.credential.admin) {
