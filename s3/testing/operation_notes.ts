@@ -7,7 +7,7 @@ export const operationNotes: Readonly<Record<string, string>> = {
   CopyObject:
     "After a second the answer begins early, as in S3, and lacks the headers of version ID and encryption. Tags from the source can make a policy deny the copy, but don't meet a condition that requires them: send them with `x-amz-tagging-directive: REPLACE`.",
   CreateBucket:
-    "New buckets have ACLs (`ObjectWriter`) and no public access block, unlike those of S3 since 2023; both can be set. Creating one's own bucket again in us-east-1 keeps its ACL, which S3 resets.",
+    "New buckets have ACLs (`ObjectWriter`) and no public access block, unlike those of S3 since 2023; both can be set. Creating one's own bucket again in us-east-1 keeps its ACL, which S3 resets. It gets 409 if it asks for an object lock that the bucket lacks.",
   DeleteObjects:
     'Ignores `x-amz-bypass-governance-retention` in a bucket without object lock, where S3 answers 400, because programs that empty buckets always send it.',
   GetBucketEncryption: 'Leaves out `BlockedEncryptionTypes`.',

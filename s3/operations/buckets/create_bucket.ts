@@ -44,9 +44,20 @@ export const createBucket: Operation = {
       const again = error instanceof BackendError && error.code === 'BucketAlreadyOwnedByYou';
       if (!again || region !== 'us-east-1') throw error;
     }
+    if (region === 'us-east-1' && settings.has('object-lock')) await requireLock(call);
     return emptyReply(200, { location: `/${encodeURIComponent(call.bucket)}` });
   },
 };
+
+/** A bucket that existed already stays as it is, so a success must not promise an object lock that it lacks. */
+async function requireLock({ services, bucket, signal }: Call): Promise<void> {
+  const { settings } = await services.backend.headBucket({ bucket, signal, authorize: () => undefined });
+  if (settings.has('object-lock')) return;
+  throw new S3Error(
+    'BucketAlreadyOwnedByYou',
+    'You own this bucket already, and it has no object lock. Enable it with PutObjectLockConfiguration.',
+  );
+}
 
 /** Returns the settings that the request's headers give to a new bucket. */
 export async function headerSettings(call: Call, owner: Owner): Promise<Map<BucketSetting, string>> {
