@@ -20,12 +20,14 @@ export const listBuckets: Operation = {
       maxBuckets: askedBuckets(optional(call.query, 'max-buckets')),
       ...given({ prefix, startAfter: token === undefined ? undefined : readContinuationToken(token) }),
     });
+    const region = optional(call.query, 'bucket-region');
+    const buckets = page.buckets.filter((bucket) => region === undefined || bucket.region === region);
     const body = root(
       'ListAllMyBucketsResult',
       ownerElement('Owner', owner),
       parent(
         'Buckets',
-        ...page.buckets.map((bucket) =>
+        ...buckets.map((bucket) =>
           parent(
             'Bucket',
             element('Name', bucket.name),
