@@ -8,8 +8,14 @@ export interface ExternalPerson {
   readonly identity: ExternalIdentity;
 }
 
+/** The fields that tell one person from another. */
+export interface PersonName {
+  readonly accountId: string;
+  readonly identity: Pick<ExternalIdentity, 'provider' | 'subject'>;
+}
+
 /** Returns the name of the person's user. It depends on nothing that the person can choose, such as an email address. */
-export function holderName({ accountId, identity }: ExternalPerson): EntityName<'user'> {
+export function holderName({ accountId, identity }: PersonName): EntityName<'user'> {
   const hash = createHash('sha256').update(JSON.stringify([accountId, identity.provider, identity.subject]));
   return { kind: 'user', accountId, name: `sso+${hash.digest('hex').slice(0, 32)}` };
 }
@@ -27,6 +33,6 @@ export const unknownPerson: ExternalIdentity = {
 };
 
 /** The name alone counts, because the user may be an `unknownPerson`. */
-export async function isDisabled(view: DirectoryView, person: ExternalPerson): Promise<boolean> {
+export async function isDisabled(view: DirectoryView, person: PersonName): Promise<boolean> {
   return (await view.find(holderName(person)))?.disabled === true;
 }
