@@ -18,6 +18,11 @@ export interface UnsignedCall {
 export interface SignedCall extends UnsignedCall {
   /** The caller's rights as they are now, not from a cache. */
   readonly credential: Credential;
+  /**
+   * Reads the caller's rights again, for a call that has waited.
+   * @throws QueryError InvalidClientTokenId, AuthError ExpiredToken
+   */
+  readonly currentCredential: () => Promise<Credential>;
 }
 
 /** Content of the `<ActionResult>` element. Undefined for an action that has none. */

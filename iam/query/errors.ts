@@ -2,6 +2,7 @@ import { AuthError, PolicyError, StepsExceededError } from '../../auth/errors.ts
 import { BackendError } from '../../backend/errors.ts';
 import { StorageFullError, UnavailableError, UnknownOutcomeError } from '../../s3db/errors.ts';
 import { TokenTooLargeError } from '../credentials/tokens.ts';
+import type { Actor } from '../store/directory.ts';
 import { UserRefusedError } from '../store/user_refusals.ts';
 
 /** The error codes of IAM and STS, with the statuses that AWS gives them. */
@@ -49,6 +50,17 @@ export class QueryError extends Error {
     super(message, options);
     this.code = code;
     this.status = statuses[code];
+  }
+}
+
+/** A wrong password, or the login of somebody who may not sign in. It goes to the audit log. */
+export class LoginRefusedError extends QueryError {
+  /** The signer of the call, if it has one. */
+  readonly actor: Actor | undefined;
+
+  constructor(message: string, actor?: Actor) {
+    super('AccessDenied', message);
+    this.actor = actor;
   }
 }
 

@@ -1,7 +1,12 @@
 /** AWS's Query protocol: https://smithy.io/2.0/aws/protocols/aws-query-protocol.html */
 import { createHash } from 'node:crypto';
 import { authenticateCurrent } from '../../auth/authenticate.ts';
-import type { CredentialStore } from '../../auth/credentials.ts';
+import {
+  currentCredentials,
+  findAgain,
+  type Credential,
+  type CredentialStore,
+} from '../../auth/credentials.ts';
 import { wrongSignature } from '../../auth/errors.ts';
 import { keyValues } from '../../auth/policy/condition_keys.ts';
 import type { ConditionValues } from '../../auth/policy/conditions.ts';
@@ -12,7 +17,7 @@ import { readWhole } from '../../base/bytes/read_whole.ts';
 import { UnverifiedBodies } from '../../base/http/unverified_bodies.ts';
 import { withTimeout } from '../../base/async/waiting.ts';
 import type { Action, Actions, Result, UnsignedCall } from './actions.ts';
-import { QueryError, refusalOf } from './errors.ts';
+import { LoginRefusedError, QueryError, refusalOf } from './errors.ts';
 import { Parameters } from './parameters.ts';
 import { xmlDocument } from './xml.ts';
 
@@ -32,7 +37,7 @@ interface QueryOptions extends Readonly<Record<Service, Actions>> {
   /** Value of `aws:RequestedRegion`. Signatures may name any region. */
   readonly region: string;
   readonly clock: () => number;
-  readonly logger: Pick<Logger, 'error'>;
+  readonly logger: Pick<Logger, 'warn' | 'error'>;
 }
 
 /** Returns the API that serves the actions of IAM and STS. */
@@ -40,12 +45,13 @@ export function queryProtocol(options: QueryOptions): QueryApi {
   const unverified = new UnverifiedBodies();
   return {
     async answer(request) {
-      const { requestId } = request;
+      const { requestId, client } = request;
       let service: Service = 'iam';
+      let name: string | undefined;
       try {
         const body = await readBody(request, unverified);
         const parameters = Parameters.parse(request.rawQuery, body.toString());
-        const name = parameters.optional('Action');
+        name = parameters.optional('Action');
         if (name === undefined) throw new QueryError('MissingAction', 'The parameter Action is required.');
         const version = parameters.optional('Version');
         if (version === services.sts.version || Object.hasOwn(options.sts, name)) service = 'sts';
@@ -61,6 +67,13 @@ export function queryProtocol(options: QueryOptions): QueryApi {
         const fields = { [`${name}Result`]: result, ResponseMetadata: { RequestId: requestId } };
         return { status: 200, xml: xmlDocument({ ...services[service], name: `${name}Response` }, fields) };
       } catch (error) {
+        if (error instanceof LoginRefusedError) {
+          const { actor, message: reason } = error;
+          options.logger.warn(
+            { audit: 'login', requestId, client, action: name, ...actor, reason },
+            'login failed',
+          );
+        }
         const refusal = refusalOf(error);
         if (refusal === undefined) {
           options.logger.error({ requestId, err: error }, 'request failed with an unexpected error');
@@ -94,7 +107,14 @@ async function run(parsed: Parsed, options: QueryOptions): Promise<Result> {
   }
   const caller = await signerOf(parsed, options);
   admit(request, caller);
-  return action({ ...call, credential: caller.credential });
+  const { credential } = caller;
+  const currentCredential = async (): Promise<Credential> => {
+    const current = await findAgain(currentCredentials(options.credentials), credential);
+    if (current?.secretAccessKey === credential.secretAccessKey && current.accountId === credential.accountId)
+      return current;
+    throw new QueryError('InvalidClientTokenId', "The caller's credentials were revoked during the call.");
+  };
+  return action({ ...call, credential, currentCredential });
 }
 
 function admit(request: QueryRequest, caller: Authenticated): void {

@@ -42,7 +42,8 @@ export async function openGateway() {
   const own = memoryDirectory({ ...shared, hasProvider: (name) => providers.has(name) });
   const other = memoryDirectory(shared);
   const { credentials } = own;
-  const logger = { error: (fields: object) => void own.log.push(fields) };
+  const record = (fields: object): void => void own.log.push(fields);
+  const logger = { warn: record, error: record };
   const queryApi = queryProtocol({ iam: {}, sts: stsActions(own), credentials, region, clock, logger });
   const harness = await openHarness({ credentials, clock, queryApi });
 
