@@ -1,6 +1,7 @@
 import type { Credential, CredentialStore, NamedPolicy } from '../../auth/credentials.ts';
 import type { Directory, DirectoryView } from '../store/directory.ts';
 import { isDisabled } from '../store/people.ts';
+import { personOfRole, policyArnsOf } from './ancestry.ts';
 import { ReadCache } from './read_cache.ts';
 import {
   namedPolicy,
@@ -51,13 +52,15 @@ export class Sources {
   }
 
   /** Returns undefined if anything that the token depends on is gone. A missing policy may have had a Deny. */
-  async standingOf({ source, limits }: TokenContent, freshness: Freshness): Promise<Standing | undefined> {
-    const rights = await this.#rightsOf(source, freshness);
-    if (rights === undefined) return undefined;
+  async standingOf(content: TokenContent, freshness: Freshness): Promise<Standing | undefined> {
+    const rights = await this.#rightsOf(content.source, freshness);
+    if (rights === undefined || (await this.#isRoleOfLockedPerson(content, freshness))) return undefined;
     const policies = new Map<string, NamedPolicy>();
-    for (const arn of limits.flatMap(({ arns }) => arns)) {
-      const policy = await this.#read(['policy', rights.accountId, arn], freshness, async (view) => {
-        const found = await view.findPolicy(rights.accountId, arn);
+    for (const arn of policyArnsOf(content)) {
+      // An earlier session of the chain may belong to another account.
+      const accountId = arn.slice('arn:aws:iam::'.length, arn.indexOf(':policy/'));
+      const policy = await this.#read(['policy', arn], freshness, async (view) => {
+        const found = await view.findPolicy(accountId, arn);
         return found && namedPolicy(found);
       });
       if (policy === undefined) return undefined;
@@ -88,6 +91,13 @@ export class Sources {
         }
         return this.#role(source.role, freshness);
     }
+  }
+
+  async #isRoleOfLockedPerson({ source, context }: TokenContent, freshness: Freshness): Promise<boolean> {
+    const person = source.kind === 'role' ? personOfRole(source.origin, context) : undefined;
+    return (
+      person !== undefined && this.#read(['lock', person], freshness, (view) => isDisabled(view, person))
+    );
   }
 
   async #exists(origin: RoleOrigin, freshness: Freshness): Promise<boolean> {

@@ -2,6 +2,7 @@
 import { evaluateAccess, principalArn, principalId } from '../../auth/policy/access.ts';
 import { keyValues } from '../../auth/policy/condition_keys.ts';
 import { isRoot } from '../../auth/policy/identity.ts';
+import { inheritedContext } from '../credentials/ancestry.ts';
 import type { SessionTag, TokenSource } from '../credentials/tokens.ts';
 import type { Actions, SignedCall } from '../query/actions.ts';
 import { QueryError } from '../query/errors.ts';
@@ -21,6 +22,7 @@ import {
   type StsServices,
 } from './requests.ts';
 import { assumeRole, type RoleRequest } from './roles.ts';
+import { belowLogin } from './sessions.ts';
 
 export function stsActions(services: StsServices): Actions {
   return {
@@ -87,7 +89,13 @@ async function narrowOwnRights(call: SignedCall, { directory, sessions }: StsSer
   const terms = sessions.termsOf(credential);
   const session = sessions.issue({
     ...terms,
-    limits: [...terms.limits, ...(await sessionLimitsOf(parameters, { directory, accountId }))],
+    limits: [
+      ...terms.limits,
+      ...(credential.temporary?.isLogin === true ? [belowLogin] : []),
+      ...(await sessionLimitsOf(parameters, { directory, accountId })),
+    ],
+    // With a new time, a session would escape the Deny on `aws:TokenIssueTime` that has ended it.
+    issuedMs: credential.temporary?.issuedMs,
     durationS: durationOf(parameters),
     notAfterMs: credential.expiresMs,
     actor: actorOf(call),
@@ -122,6 +130,7 @@ function assumeNamedRole(
   return assumeRole(call, {
     ...options,
     ...ancestryOf(terms.source),
+    context: inheritedContext(terms),
     sessionName: parameters.required('RoleSessionName', sessionNameRule),
     caller: { credential },
     tags: [...inherited, ...tags],

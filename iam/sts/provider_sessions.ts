@@ -1,11 +1,15 @@
 /** The parts that AssumeRoleWithWebIdentity and AssumeRoleWithLDAPIdentity share. */
 import { principalArn, principalId } from '../../auth/policy/access.ts';
+import { personOfRole } from '../credentials/ancestry.ts';
+import type { RoleOrigin, TokenContent } from '../credentials/tokens.ts';
 import { ProviderError } from '../providers/errors.ts';
 import type { SignedIn } from '../providers/mapping.ts';
 import type { Providers } from '../providers/providers.ts';
 import type { UnsignedCall } from '../query/actions.ts';
-import { QueryError } from '../query/errors.ts';
+import { LoginRefusedError, QueryError } from '../query/errors.ts';
 import type { Fields } from '../query/xml.ts';
+import type { DirectoryView } from '../store/directory.ts';
+import { holderName, isDisabled } from '../store/people.ts';
 import { assumedAnswer, durationOf, hourS, sessionLimitsOf, type StsServices } from './requests.ts';
 
 export interface ProviderServices extends StsServices {
@@ -28,7 +32,22 @@ const codes = {
 /** Throws a provider's refusal as an error of STS, and any other error as it is. */
 export function refuseLogin(error: unknown): never {
   if (!(error instanceof ProviderError)) throw error;
-  throw new QueryError(codes[error.code], `${error.message.replace(/^./, (first) => first.toUpperCase())}.`);
+  const code = codes[error.code];
+  const message = `${error.message.replace(/^./, (first) => first.toUpperCase())}.`;
+  // Strangers can send any number of invalid tokens, so those stay out of the audit log.
+  throw code === 'AccessDenied' ? new LoginRefusedError(message) : new QueryError(code, message);
+}
+
+/** Refuses a role to the token of a person who is locked out. */
+export async function refuseLockedOut(
+  directory: DirectoryView,
+  { origin, context = {} }: { readonly origin: RoleOrigin; readonly context?: TokenContent['context'] },
+): Promise<void> {
+  const person = personOfRole(origin, context);
+  if (person !== undefined && (await isDisabled(directory, person)))
+    throw new LoginRefusedError(
+      `The token's user ${holderName(person).name} is disabled here; ask an administrator.`,
+    );
 }
 
 /** Issues a session with the rights that the config gives a person. It reads `DurationSeconds`, `Policy` and `PolicyArns`. */

@@ -1,10 +1,34 @@
 import type { Credential } from '../../auth/credentials.ts';
 import type { Logger } from '../../base/logger.ts';
-import type { KeySource, PasswordSource, Session, TokenContent, TokenSealer } from '../credentials/tokens.ts';
+import { personOf } from '../credentials/ancestry.ts';
+import type {
+  KeySource,
+  PasswordSource,
+  Session,
+  SessionLimit,
+  TokenContent,
+  TokenSealer,
+} from '../credentials/tokens.ts';
 import { QueryError } from '../query/errors.ts';
 import type { Actor } from '../store/directory.ts';
 import type { User } from '../store/entities.ts';
 import { holderName } from '../store/people.ts';
+
+/**
+ * Gives a token that a login by password asks for the rights of a key's token: it can't call IAM, and is no administrator.
+ * As a session policy, it also binds at gateways of earlier releases.
+ */
+export const belowLogin: SessionLimit = {
+  kind: 'key',
+  arns: [],
+  policy: JSON.stringify({
+    Version: '2012-10-17',
+    Statement: [
+      { Effect: 'Allow', Action: '*', Resource: '*' },
+      { Sid: 'TokensCannotCallIam', Effect: 'Deny', Action: 'iam:*', Resource: '*' },
+    ],
+  }),
+};
 
 /** The part of a token that says which rights it has. */
 export type SessionTerms = Pick<TokenContent, 'source' | 'limits' | 'tags' | 'context'>;
@@ -13,6 +37,8 @@ export interface SessionRequest extends Pick<SessionTerms, 'source'>, Partial<Om
   readonly durationS: number;
   /** Shortens the session, so that it doesn't outlive the credential that asks for it. */
   readonly notAfterMs?: number | undefined;
+  /** The value of `aws:TokenIssueTime`. Default: now. */
+  readonly issuedMs?: number | undefined;
   readonly actor: Actor;
   /** Further fields for the audit log. */
   readonly notes?: Readonly<Record<string, unknown>>;
@@ -39,22 +65,22 @@ export class Sessions {
   issue(request: SessionRequest): Session {
     const { tokens, clock, logger } = this.#options;
     const { source, limits = [], tags = [], context = {}, notAfterMs = Infinity } = request;
-    const issuedMs = Math.floor(clock());
+    const nowMs = Math.floor(clock());
+    const { issuedMs = nowMs } = request;
     // Clients are told the expiry in whole seconds.
-    const expiresMs = Math.floor(Math.min(issuedMs + request.durationS * 1000, notAfterMs) / 1000) * 1000;
-    if (expiresMs <= issuedMs) throw new QueryError('ExpiredToken', "The caller's credentials have expired.");
+    const expiresMs = Math.floor(Math.min(nowMs + request.durationS * 1000, notAfterMs) / 1000) * 1000;
+    if (expiresMs <= nowMs) throw new QueryError('ExpiredToken', "The caller's credentials have expired.");
     const session = tokens.seal({ source, issuedMs, expiresMs, limits, tags, context });
+    const person = personOf(session.content);
     logger.info(
       {
         audit: 'session',
         ...request.actor,
         issuedKeyId: session.accessKeyId,
         expires: new Date(expiresMs).toISOString(),
-        hasSessionPolicy: limits.length > 0,
-        ...(source.kind === 'external' && {
-          person: source.identity.displayName,
-          user: `${source.accountId}:${holderName(source).name}`,
-        }),
+        hasSessionPolicy: limits.some(({ policy }) => policy !== belowLogin.policy),
+        ...(source.kind === 'external' && { person: source.identity.displayName }),
+        ...(person && { user: `${person.accountId}:${holderName(person).name}` }),
         ...request.notes,
       },
       'temporary credentials issued',
