@@ -17,6 +17,7 @@ import type { Fields } from '../query/xml.ts';
 import { arnOf } from '../store/arns.ts';
 import type { Actor } from '../store/directory.ts';
 import type { Role } from '../store/entities.ts';
+import { refuseLockedOut } from './provider_sessions.ts';
 import { assumedAnswer, durationOf, hourS, sessionLimitsOf, type StsServices } from './requests.ts';
 
 const maxEarlierRoles = 8;
@@ -61,6 +62,7 @@ export async function assumeRole(call: UnsignedCall, request: RoleRequest & StsS
   const { directory, sessions, sessionName, origin, caller, sourceIdentity } = request;
   const { earlierRoles = [], tags = [] } = request;
   const role = await trustingRole(call, request);
+  await refuseLockedOut(directory, request);
   if (earlierRoles.length > maxEarlierRoles) {
     throw new QueryError('ValidationError', `A chain may have at most ${maxEarlierRoles + 1} roles.`);
   }
