@@ -6,6 +6,7 @@ import type { Engine } from '../backend/engine/engine.ts';
 import type { GlobalState } from '../backend/state/global_state.ts';
 import type { Calls } from '../base/threads/calls.ts';
 import { ProviderError } from '../iam/providers/errors.ts';
+import { UserRefusedError } from '../iam/store/user_refusals.ts';
 import type { S3App } from '../s3/app.ts';
 import type { Health, HealthCheck } from '../s3/middleware/minio_api.ts';
 import type { RequestObservation, S3Metrics } from '../s3/observe.ts';
@@ -35,7 +36,7 @@ const healthMs = 10_000;
 
 await runThread({
   offer: gateway,
-  errors: [ProviderError, UnavailableError, UnknownOutcomeError],
+  errors: [ProviderError, UnavailableError, UnknownOutcomeError, UserRefusedError],
   addsMetric: isAddedByGateways,
 });
 
@@ -90,7 +91,7 @@ function gateway(ofProcess: RoleContext, main: Calls<GatewayHostOffer>): Gateway
         backend,
         credentials: identities.credentials,
         queryApi: openQueryApi(context, {
-          identities,
+          identities: { ...identities, checkGuess: (guess) => main.call('checkGuess', guess) },
           backend,
           ldap: { verifyPassword: (login) => main.call('verifyPassword', login) },
         }),

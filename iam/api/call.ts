@@ -1,6 +1,7 @@
 import type { Credential } from '../../auth/credentials.ts';
 import { evaluateAccess, principalArn, type ExplainAccess } from '../../auth/policy/access.ts';
 import { ownUser } from '../credentials/rights.ts';
+import type { CheckGuess } from '../login/password_guesses.ts';
 import type { Passwords } from '../login/passwords.ts';
 import type { Result, SignedCall } from '../query/actions.ts';
 import { QueryError } from '../query/errors.ts';
@@ -15,7 +16,8 @@ import { findNamed, nameParameter, noSuchEntity, subjects } from './subjects.ts'
 
 export interface IamOptions {
   readonly directory: Directory;
-  readonly passwords: Pick<Passwords, 'hash' | 'verify'>;
+  readonly passwords: Pick<Passwords, 'hash'>;
+  readonly checkGuess: CheckGuess;
   readonly explain: ExplainAccess;
 }
 
@@ -32,17 +34,22 @@ export class IamCall {
   readonly options: IamOptions;
   readonly directory: Directory;
   readonly parameters: Parameters;
-  readonly credential: Credential;
   readonly accountId: string;
   readonly signed: SignedCall;
+  #credential: Credential;
 
   constructor(signed: SignedCall, options: IamOptions) {
     this.signed = signed;
     this.options = options;
     this.directory = options.directory;
     this.parameters = signed.parameters;
-    this.credential = signed.credential;
+    this.#credential = signed.credential;
     this.accountId = signed.credential.accountId;
+  }
+
+  /** The caller, with the rights that were read last. */
+  get credential(): Credential {
+    return this.#credential;
   }
 
   /**
@@ -90,8 +97,12 @@ export class IamCall {
     return entity;
   }
 
+  /** Each attempt reads the caller's rights again. With older ones, a call could undo the change that took them away. */
   change<T>(work: (change: DirectoryChange) => Promise<T>): Promise<T> {
-    return this.directory.change(actorOf(this.signed), work);
+    return this.directory.change(actorOf(this.signed), async (change) => {
+      this.#credential = await this.signed.currentCredential();
+      return work(change);
+    });
   }
 
   /** Adds an entity. As in AWS, tags need the permission to tag it too. */
@@ -102,9 +113,9 @@ export class IamCall {
     const { accountId } = this;
     const { name, path, tags = [], boundary } = fields;
     const arn = arnOf(kind, { accountId, path, name });
-    this.authorize(arn, { tags, boundary });
-    if (tags.length > 0) this.authorize(arn, { tags, action: `Tag${subjects[kind].word}` });
     return this.change(async (change) => {
+      this.authorize(arn, { tags, boundary });
+      if (tags.length > 0) this.authorize(arn, { tags, action: `Tag${subjects[kind].word}` });
       if (boundary !== undefined) await this.requirePolicy(change, boundary);
       return change.create({ kind, accountId, name }, fields);
     });

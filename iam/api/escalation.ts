@@ -29,18 +29,21 @@ export function refuseProtectedUser(
  * of a login counts as its password, and an administrator's key can make any key with `s3d admin` anyway.
  */
 export function refuseWidening(credential: Credential, user: User): void {
-  const { accessKeyId, displayName, principal, limits = [], expiresMs, temporary, admin } = credential;
-  const isOwnUser =
-    temporary === undefined
-      ? user.keys.some((key) => key.accessKeyId === accessKeyId)
-      : (principal?.kind ?? 'user') === 'user' && displayName === user.name;
-  if (!isOwnUser || admin) return;
+  const { limits = [], expiresMs, temporary, admin } = credential;
+  if (!isOwnUser(credential, user) || admin) return;
   const ends = temporary === undefined ? expiresMs !== undefined : temporary.isLogin !== true;
   if (!ends && limits.every(({ kind }) => kind === 'boundary')) return;
   throw new QueryError(
     'AccessDenied',
     "A token, or a key with a policy or an expiry, can't give its own user a key, a password or another name.",
   );
+}
+
+function isOwnUser({ accessKeyId, displayName, principal, temporary }: Credential, user: User): boolean {
+  if (temporary === undefined) return user.keys.some((key) => key.accessKeyId === accessKeyId);
+  if (principal?.kind === 'external')
+    return principal.provider === user.external?.provider && principal.subject === user.external.subject;
+  return principal?.kind !== 'role' && displayName === user.name;
 }
 
 /**

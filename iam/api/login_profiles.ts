@@ -1,6 +1,7 @@
-import { passwordLength } from '../login/passwords.ts';
-import { QueryError } from '../query/errors.ts';
+import { isSamePassword, passwordLength } from '../login/passwords.ts';
+import { LoginRefusedError, QueryError } from '../query/errors.ts';
 import type { Fields } from '../query/xml.ts';
+import { actorOf } from '../store/audit.ts';
 import type { User } from '../store/entities.ts';
 import type { IamActions, IamCall } from './call.ts';
 import { refuseWidening } from './escalation.ts';
@@ -51,17 +52,33 @@ export const loginProfileActions: IamActions = {
     const self = await call.read('user', orSelf);
     refuseWidening(call.credential, self);
     const oldHash = profileOf(self).hash;
-    const wrong = new QueryError('AccessDenied', 'The old password is wrong.');
-    if (!(await call.options.passwords.verify(call.parameters.required('OldPassword'), oldHash))) throw wrong;
+    const password = call.parameters.required('OldPassword');
+    await requirePassword(call, self, password);
+    if (isSamePassword(password, call.parameters.required('NewPassword')))
+      throw new QueryError('PasswordPolicyViolation', 'The new password must differ from the old one.');
     const hash = await newHash(call, 'NewPassword');
     await call.edit('user', orSelf, (user) => {
       const old = profileOf(user);
-      if (old.hash !== oldHash) throw wrong;
+      if (old.hash !== oldHash)
+        throw new QueryError('AccessDenied', 'The password was changed in the meantime.');
       return { loginProfile: { ...old, hash, mustChange: false } };
     });
     return undefined;
   },
 };
+
+async function requirePassword({ options, signed }: IamCall, user: User, password: string): Promise<void> {
+  const { accountId, name } = user;
+  const guess = { password, accountId, name, hash: profileOf(user).hash, address: signed.client };
+  const { isRight, waitMs } = await options.checkGuess(guess);
+  if (waitMs > 0) {
+    throw new QueryError(
+      'Throttling',
+      `Too many wrong passwords; try again in ${Math.ceil(waitMs / 1000)} seconds.`,
+    );
+  }
+  if (!isRight) throw new LoginRefusedError('The old password is wrong.', actorOf(signed));
+}
 
 /** Hashing is slow, so it happens outside the transaction, and only for a caller who has the permission. */
 async function newHash(call: IamCall, parameter: string): Promise<string> {

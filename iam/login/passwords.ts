@@ -98,6 +98,11 @@ export class Passwords {
   }
 }
 
+/** Returns whether two texts count as one password. */
+export function isSamePassword(a: string, b: string): boolean {
+  return a.normalize('NFKC') === b.normalize('NFKC');
+}
+
 function busy(): UserRefusedError {
   return new UserRefusedError('Busy', 'too many passwords are being checked; try again');
 }

@@ -181,6 +181,7 @@ export async function startGateway(
     }),
     hosts: config.admin.hosts,
     mayReadMetrics: await metricsReaders(context),
+    loginThrottle: identities.loginThrottle,
     onFailedLogin: adminLoginMetric(registry),
     console: {
       sessions: new Sessions({ clusterSecret: identity.secret, credentials, state, clock }),
@@ -246,6 +247,7 @@ export async function startGateway(
     listen,
     shareStorage: served.shareStorage,
     verifyPassword: (login) => identities.providers.verifyPassword(login),
+    checkGuess: identities.checkGuess,
   }) ?? listen());
   s3App = app;
   starting = [];

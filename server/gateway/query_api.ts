@@ -22,7 +22,7 @@ export function openQueryApi(
 ): QueryApi {
   const { config, clock, logger } = context;
   const { identities, ldap = identities.providers } = gateway;
-  const { credentials, directory, passwords } = identities;
+  const { credentials, directory, passwords, checkGuess } = identities;
   const explain = accessExplainer({ backend: gateway.backend, region: config.region, clock });
   return queryProtocol({
     sts: {
@@ -30,7 +30,7 @@ export function openQueryApi(
       AssumeRoleWithWebIdentity: { unsigned: (call) => assumeRoleWithWebIdentity(call, identities) },
       AssumeRoleWithLDAPIdentity: { unsigned: (call) => assumeRoleWithLdapIdentity(call, identities, ldap) },
     },
-    iam: iamActions({ directory, passwords, explain }),
+    iam: iamActions({ directory, passwords, checkGuess, explain }),
     credentials,
     region: config.region,
     clock,

@@ -1,8 +1,10 @@
 import { randomBytes } from 'node:crypto';
 import type { GlobalState } from '../../backend/state/global_state.ts';
+import { LoginThrottle } from '../../base/http/login_throttle.ts';
 import { TokenSealer } from '../../iam/credentials/tokens.ts';
 import { UserCredentials } from '../../iam/credentials/user_credentials.ts';
 import { refreshLastingKeys } from '../../iam/login/lasting_keys.ts';
+import { guessChecker, type CheckGuess } from '../../iam/login/password_guesses.ts';
 import { Passwords } from '../../iam/login/passwords.ts';
 import type { Providers } from '../../iam/providers/providers.ts';
 import type { EntityChange } from '../../iam/store/audit.ts';
@@ -36,6 +38,9 @@ export function openUsers(
   readonly sealer: SecretSealer;
   /** The one queue of this thread for hashing passwords. */
   readonly passwords: Passwords;
+  /** Counts wrong secrets for `checkGuess`, and for the admin listener with its console. */
+  readonly loginThrottle: LoginThrottle;
+  readonly checkGuess: CheckGuess;
 } {
   const { config, settings, identity, clock, threads, mainThread, logger } = context;
   const sealer = new SecretSealer({ clusterSecret: identity.secret, randomBytes });
@@ -77,13 +82,17 @@ export function openUsers(
     hasProvider: (name, accountId) => providers.has(name, accountId),
     monotonicMs: () => performance.now(),
   });
+  const passwords = new Passwords();
+  const loginThrottle = new LoginThrottle(() => performance.now());
   return {
     directory,
     users,
     credentials,
     providers,
     sealer,
-    passwords: new Passwords(),
+    passwords,
+    loginThrottle,
+    checkGuess: guessChecker({ passwords, throttle: loginThrottle }),
     sessions: new Sessions({ tokens, clock, logger }),
   };
 }

@@ -1,9 +1,11 @@
 import { IAM } from '@aws-sdk/client-iam';
 import type { Credential } from '../../../auth/credentials.ts';
+import { LoginThrottle } from '../../../base/http/login_throttle.ts';
 import { quietLogger } from '../../../base/testing/quiet_logger.ts';
 import { accessExplainer } from '../../../s3/access/explain.ts';
 import { alice, bob, createHarness, region } from '../../../s3/testing/harness.ts';
 import { openRecordedBackend } from '../../../s3/testing/recorded_backend.ts';
+import { guessChecker } from '../../login/password_guesses.ts';
 import { Passwords } from '../../login/passwords.ts';
 import { queryProtocol } from '../../query/protocol.ts';
 import { memoryDirectory } from '../../testing/memory_directory.ts';
@@ -33,7 +35,13 @@ export async function openIam(configured: readonly Credential[] = []) {
   const backend = await openRecordedBackend(region);
   const common = { region, clock: Date.now };
   const passwords = new Passwords({ ln: 4, p: 1 });
-  const actions = iamActions({ directory, passwords, explain: accessExplainer({ ...common, backend }) });
+  const checkGuess = guessChecker({ passwords, throttle: new LoginThrottle(Date.now) });
+  const actions = iamActions({
+    directory,
+    passwords,
+    checkGuess,
+    explain: accessExplainer({ ...common, backend }),
+  });
   const queryApi = queryProtocol({ ...common, iam: actions, sts: {}, credentials, logger: quietLogger });
   const s3 = createHarness({ backend, credentials, queryApi });
 

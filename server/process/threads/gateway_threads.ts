@@ -24,7 +24,7 @@ const retry = { firstMs: 10_000, maxMs: 3_600_000 };
 const noLoad: Load = { busy: 0, running: 0, requests: 0 };
 
 /** Parts of the main thread that the gateway threads need. */
-export interface GatewayHost extends Pick<GatewayHostOffer, 'verifyPassword'> {
+export interface GatewayHost extends Pick<GatewayHostOffer, 'verifyPassword' | 'checkGuess'> {
   readonly metrics: S3Metrics;
   readonly health: Health;
   /** Gives a new thread its connections to the storage of this process. */
@@ -147,7 +147,7 @@ export class GatewayThreads {
   }
 
   #start(fatal: (error: Error) => void): Thread<GatewayOffer> {
-    const { shared, secrets, shareStorage, metrics, health, verifyPassword } = this.#options;
+    const { shared, secrets, shareStorage, metrics, health, verifyPassword, checkGuess } = this.#options;
     const position = this.threads.length + 1;
     const offer: GatewayHostOffer = {
       report: ({ started, finished, ...figures }) => {
@@ -157,6 +157,7 @@ export class GatewayThreads {
       },
       health,
       verifyPassword,
+      checkGuess,
       pass: this.#pass,
     };
     const thread = new Thread<GatewayOffer>(

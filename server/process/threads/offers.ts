@@ -4,6 +4,7 @@ import type { MessagePort } from 'node:worker_threads';
 import type { OwnServers } from '../../../transport/drivers/in_process.ts';
 import type { ContentStats } from '../../../backend/engine/content/content_control.ts';
 import type { JobStatus } from '../../../base/async/job.ts';
+import type { CheckGuess } from '../../../iam/login/password_guesses.ts';
 import type { Providers } from '../../../iam/providers/providers.ts';
 import type { SharedFiles } from '../../../backend/filesystem/filesystem_backend.ts';
 import type { HealthCheck } from '../../../s3/middleware/minio_api.ts';
@@ -128,5 +129,6 @@ export interface GatewayHostOffer {
   health(check: HealthCheck): Promise<boolean>;
   /** The main thread counts wrong passwords for all, so that more threads don't allow more guesses. */
   verifyPassword: Providers['verifyPassword'];
+  checkGuess: CheckGuess;
   pass(socket: Socket, to: number): void;
 }

@@ -5,7 +5,9 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
+import { IAM } from '@aws-sdk/client-iam';
 import { CreateBucketCommand, ListObjectsV2Command, type S3Client } from '@aws-sdk/client-s3';
+import { Agent, request } from 'undici';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { runInProcess } from '../../../cmd/commands/testing/run_in_process.ts';
 import { ServerProcess } from '../../harness/server_process.ts';
@@ -179,6 +181,47 @@ describe('a process with `gateways = 3`', { timeout: 600_000 }, () => {
       await hasLogged(`node ${String(node)} is in service again`);
     }
     expect(stores).toHaveLength(2);
+  });
+
+  test("counts wrong passwords of IAM's ChangePassword and of the console together, in all threads", async () => {
+    const ca = await readFile(join(config.basePath, 'certs/ca.pem'));
+    // An address of its own keeps the other tests' commands from waiting.
+    const connect = { ca, localAddress: '127.0.0.2' };
+    await using stack = new AsyncDisposableStack();
+    const iam = (credentials = testKeys): IAM => {
+      const settings = { endpoint: server.url, region: 'us-east-1', credentials, maxAttempts: 1 };
+      return stack.adopt(new IAM({ ...settings, requestHandler: { httpsAgent: connect } }), (one) =>
+        one.destroy(),
+      );
+    };
+    const [root, UserName] = [iam(), 'guesser'];
+    await root.createUser({ UserName });
+    await root.attachUserPolicy({ UserName, PolicyArn: 'arn:aws:iam::aws:policy/IAMUserChangePassword' });
+    await root.createLoginProfile({ UserName, Password: 'the right one' });
+    const { AccessKeyId, SecretAccessKey } = (await root.createAccessKey({ UserName })).AccessKey!;
+    const dispatcher = stack.adopt(new Agent({ connect, localAddress: connect.localAddress }), (one) =>
+      one.close(),
+    );
+    const atConsole = async (): Promise<boolean> => {
+      const body = JSON.stringify({ user_name: UserName, password: 'a guess' });
+      const url = `https://127.0.0.1:${config.port + 1000}/console/session`;
+      return (await (await request(url, { method: 'POST', body, dispatcher })).body.text()).includes(
+        'wrong secrets',
+      );
+    };
+    const atIam = (): Promise<boolean> =>
+      iam({ accessKeyId: AccessKeyId!, secretAccessKey: SecretAccessKey! })
+        .changePassword({ OldPassword: 'a guess', NewPassword: 'another one' })
+        .then(
+          () => false,
+          (error: unknown) => String(error).includes('wrong passwords'),
+        );
+    // Neither API gets more than five. The wait doubles with each guess, so a slow machine meets it too.
+    const hadToWait: boolean[] = [];
+    for (let round = 0; round < 5; round++) hadToWait.push(await atConsole(), await atIam());
+    expect(hadToWait.indexOf(true)).toBeGreaterThanOrEqual(5);
+    // Those of IAM came through several threads, and not all of them were answered.
+    expect(hadToWait.filter((waits, at) => waits && at % 2 === 1)).not.toEqual([]);
   });
 
   test('stops cleanly', async () => {
