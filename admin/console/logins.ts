@@ -4,6 +4,8 @@ import { currentCredentials, type Credential } from '../../auth/credentials.ts';
 import { equalInConstantTime, sha256Hex } from '../../auth/signature.ts';
 import type { LoginThrottle } from '../../base/http/login_throttle.ts';
 import { TokenTooLargeError, type TokenSource } from '../../iam/credentials/tokens.ts';
+import { guessChecker } from '../../iam/login/password_guesses.ts';
+import { isSamePassword } from '../../iam/login/passwords.ts';
 import { ProviderError } from '../../iam/providers/errors.ts';
 import type { SignedIn } from '../../iam/providers/mapping.ts';
 import { arnOf } from '../../iam/store/arns.ts';
@@ -61,16 +63,15 @@ export class Logins {
     user: User | undefined,
     { password, name }: { readonly password: string; readonly name: string },
   ): Promise<User> {
-    // A slash keeps these counts apart from those of access keys.
-    const counter = `${user?.accountId ?? ''}/${(user?.name ?? name).toLowerCase()}`;
-    const matches = await this.#throttled(counter, () =>
-      this.#options.passwords.verify(password, user?.loginProfile?.hash, this.#client),
-    );
-    if (user !== undefined && matches && !user.disabled) {
-      this.#count(counter, 'succeeded');
-      return user;
-    }
-    this.#count(counter, 'failed');
+    const { isRight, waitMs } = await guessChecker(this.#options)({
+      password,
+      accountId: user?.accountId ?? '',
+      name: user?.name ?? name,
+      hash: user?.disabled === false ? user.loginProfile?.hash : undefined,
+      address: this.#client,
+    });
+    if (waitMs > 0) throw this.#slowDown(waitMs, waitMessage(waitMs));
+    if (user !== undefined && isRight) return user;
     // A name without a user may be a password that was typed into the wrong field.
     const attempt = { login: 'password', principal: user && arnOf('user', user) };
     throw this.#refusal(attempt, 'the user name, the account or the password is wrong');
@@ -79,7 +80,7 @@ export class Logins {
   /** Replaces the password that `checkPassword` has accepted for this version of the user. */
   async replacePassword(user: User, { old, next }: Readonly<Record<'old' | 'next', string>>): Promise<User> {
     const { passwords, directory } = this.#options;
-    if (next.normalize('NFKC') === old.normalize('NFKC'))
+    if (isSamePassword(next, old))
       throw new ConsoleError('InvalidArgument', 'the new password must differ from the old one');
     const hash = await passwords.hash(next);
     const actor = { principal: arnOf('user', user), client: this.#client, action: 'ChangePassword' };
