@@ -476,7 +476,7 @@ describe('object ownership', () => {
     await setPolicy(b, { Action: 's3:PutObject' });
     expect(await put(`/${b}/theirs`, bob)).toBe('200');
     expect([await get(`/${b}/theirs`), await get(`/${b}/theirs`, bob)]).toEqual(['200', denied]);
-    for (const headers of [{ 'x-amz-acl': 'private' }, { 'x-amz-grant-read': `id="${bob.accountId}"` }]) {
+    for (const headers of [{ 'x-amz-acl': 'public-read' }, { 'x-amz-grant-read': `id="${bob.accountId}"` }]) {
       const wanted = '400 AccessControlListNotSupported';
       const given = headers as Record<string, string>;
       expect(await put(`/${b}/n`, alice, given)).toBe(wanted);
@@ -487,6 +487,25 @@ describe('object ownership', () => {
     expect(await del(`/${b}?ownershipControls`)).toBe('204');
     expect(await get(`/${b}/k`, null)).toBe('200');
     expect(await get(`/${b}?ownershipControls`)).toBe('404 OwnershipControlsNotFoundError');
+  });
+
+  it('enforced for the bucket owner accepts the ACL private, which grants nothing', async () => {
+    const b = await newBucket();
+    const headers = { 'x-amz-acl': 'private' };
+    await put(`/${b}/old`, alice, { 'x-amz-acl': 'public-read' });
+    await put(`/${b}?ownershipControls`, alice, {}, controls('BucketOwnerEnforced'));
+    await setPolicy(b, { Action: 's3:PutObject' });
+    expect(await put(`/${b}/k`, bob, headers)).toBe('200');
+    expect(await put(`/${b}/copy`, alice, { ...headers, 'x-amz-copy-source': `/${b}/k` }, '')).toBe('200');
+    expect((await send({ method: 'POST', target: `/${b}/parts?uploads`, headers })).status).toBe(200);
+    for (const target of [`/${b}?acl`, `/${b}/old?acl`]) {
+      expect(await put(target, bob, headers, '')).toBe(denied);
+      expect(await put(target, alice, headers, '')).toBe('200');
+    }
+    // With ACLs on again, the writer has gained nothing, and the older grant doesn't come back.
+    await del(`/${b}?ownershipControls`);
+    expect([await get(`/${b}/k`), await get(`/${b}/k`, bob)]).toEqual(['200', denied]);
+    expect(await get(`/${b}/old`, null)).toBe(denied);
   });
 
   it('preferred for the bucket owner takes what is offered', async () => {

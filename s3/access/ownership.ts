@@ -29,8 +29,7 @@ export function decideOwnership(caller: Caller, asked: AskedAcl | undefined): De
   return (bucket) => {
     const rule = ownershipSetting(bucket);
     if (rule === 'BucketOwnerEnforced') {
-      if (asked !== undefined && !givesBucketOwnerAll(asked, bucket))
-        throw new S3Error('AccessControlListNotSupported');
+      if (asked !== undefined && !givesBucketOwnerAll(asked, bucket)) requireAcls(bucket, asked);
       return { owner: bucket.owner };
     }
     const givesAway =
@@ -61,11 +60,13 @@ export function refuseBlockedAcl(bucket: Bucket, acl: Acl): void {
 }
 
 /**
- * Checks that the bucket uses ACLs.
+ * Checks that the bucket uses ACLs, unless the request asks for `private`. That grants nothing, and clients such as
+ * Ansible send it by default.
  * @throws S3Error AccessControlListNotSupported
  */
-export function requireAcls(bucket: Bucket): void {
-  if (!hasAcls(bucket)) throw new S3Error('AccessControlListNotSupported');
+export function requireAcls(bucket: Bucket, asked?: AskedAcl): void {
+  const isPrivate = asked !== undefined && 'canned' in asked && asked.canned === 'private';
+  if (!hasAcls(bucket) && !isPrivate) throw new S3Error('AccessControlListNotSupported');
 }
 
 function givesBucketOwnerAll(asked: AskedAcl, bucket: Bucket): boolean {

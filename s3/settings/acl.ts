@@ -36,7 +36,7 @@ const putBucketAcl: SettingOperation = {
     await backend.updateBucketSettings({
       ...request,
       change: (bucket) => {
-        requireAcls(bucket);
+        requireAcls(bucket, asked);
         if (ownerId !== undefined && ownerId !== bucket.owner.id) throw new S3Error('AccessDenied');
         return { acl: encodeAcl(askedBucketAcl(asked, bucket), bucket.owner.id) };
       },

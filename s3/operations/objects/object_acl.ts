@@ -64,7 +64,7 @@ export const putObjectAcl: Operation = {
       ...where,
       authorize: check,
       change: (bucket, object) => {
-        requireAcls(bucket);
+        requireAcls(bucket, asked);
         if (ownerId !== undefined && ownerId !== object.owner.id) throw new S3Error('AccessDenied');
         return encodeAcl(objectAcl(asked, { bucket, owner: object.owner }), object.owner.id);
       },
