@@ -27,6 +27,8 @@ export type IamActions = Readonly<Record<string, (call: IamCall) => Promise<Resu
 interface TargetOptions extends Pick<Facts, 'tags' | 'tagKeys' | 'boundary' | 'policyArn'> {
   /** Lets the caller's own user stand in for an absent `UserName`. */
   readonly orSelf?: boolean;
+  /** Action that the caller needs on the entity. Default: that of the call. */
+  readonly action?: string;
 }
 
 /** One call of the IAM API. It reaches only the caller's account, and checks permissions for each entity that it returns. */
@@ -143,11 +145,16 @@ export class IamCall {
    */
   async delete<K extends Kind>(
     kind: K,
-    held: (entity: Entities[K]) => Record<string, number>,
+    held: (
+      entity: Entities[K],
+      view: DirectoryView,
+    ) => Record<string, number> | Promise<Record<string, number>>,
   ): Promise<undefined> {
     await this.change(async (change) => {
       const entity = await this.#changeable(kind, {}, change);
-      const left = Object.entries(held(entity)).flatMap(([sort, count]) => (count > 0 ? [sort] : []));
+      const left = Object.entries(await held(entity, change)).flatMap(([sort, count]) =>
+        count > 0 ? [sort] : [],
+      );
       if (left.length > 0) {
         throw new QueryError(
           'DeleteConflict',
