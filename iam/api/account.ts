@@ -15,6 +15,8 @@ export const accountActions: IamActions = {
       GroupsQuota: perAccount.group,
       Roles: await countOf(call, 'role'),
       RolesQuota: perAccount.role,
+      InstanceProfiles: await countOf(call, 'instance-profile'),
+      InstanceProfilesQuota: perAccount['instance-profile'],
       Policies: await countOf(call, 'policy'),
       PoliciesQuota: perAccount.policy,
       Providers: await countOf(call, 'provider'),
@@ -29,18 +31,15 @@ export const accountActions: IamActions = {
       RolePolicySizeQuota: inlineCharacters,
       AccountMFAEnabled: 0,
       MFADevices: 0,
-      InstanceProfiles: 0,
       ServerCertificates: 0,
     };
     return { SummaryMap: new Map(Object.entries(summary)) };
   },
 };
 
-/** Terraform and other tools ask for these before they delete a user or a role. */
+/** Terraform and other tools ask for these before they delete a user. */
 export const emptyActions: IamActions = {
   ListAccountAliases: emptyList('AccountAliases'),
-  ListInstanceProfiles: emptyList('InstanceProfiles'),
-  ListInstanceProfilesForRole: emptyList('InstanceProfiles', 'role'),
   ListMFADevices: emptyList('MFADevices', 'user'),
   ListSAMLProviders: emptyList('SAMLProviderList'),
   ListSSHPublicKeys: emptyList('SSHPublicKeys', 'user'),
@@ -54,10 +53,10 @@ export const emptyActions: IamActions = {
   },
 };
 
-function emptyList(field: string, owner?: 'user' | 'role'): IamActions[string] {
+function emptyList(field: string, owner?: 'user'): IamActions[string] {
   return async (call) => {
     if (owner === undefined) call.authorize('*');
-    else await call.read(owner, { orSelf: owner === 'user' });
+    else await call.read(owner, { orSelf: true });
     return { [field]: [], IsTruncated: false };
   };
 }

@@ -154,7 +154,7 @@ describe('entities', () => {
       ClientIDList: ['a', 'b'],
     });
     expect((await iam.listInstanceProfilesForRole(role)).InstanceProfiles).toEqual([]);
-    expect(await outcome(iam.createInstanceProfile({ InstanceProfileName: 'p' }))).toBe('501 NotImplemented');
+    expect(await outcome(iam.createAccountAlias({ AccountAlias: 'ours' }))).toBe('501 NotImplemented');
   });
 
   it('sets a password, which its user can change with the old one', async () => {
@@ -204,7 +204,7 @@ describe('permissions', () => {
         Url: 'https://id.test',
         OpenIDConnectProviderArn: arn('oidc-provider/id.test'),
       },
-      ...{ ClientID: 'c', PolicySourceArn: arn('user/ann') },
+      ...{ ClientID: 'c', InstanceProfileName: 'p', PolicySourceArn: arn('user/ann') },
     };
     for (const name of Object.values(actionsBySubject).flatMap((actions) => Object.keys(actions))) {
       const call = client[name.charAt(0).toLowerCase() + name.slice(1)]?.(input) ?? Promise.resolve();

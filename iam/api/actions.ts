@@ -7,6 +7,7 @@ import { attachmentActions, boundaryActions } from './attachments.ts';
 import { IamCall, type IamActions, type IamOptions } from './call.ts';
 import { groupActions } from './groups.ts';
 import { inlinePolicyActions } from './inline_policies.ts';
+import { instanceProfileActions } from './instance_profiles.ts';
 import { loginProfileActions } from './login_profiles.ts';
 import { policyActions } from './policies.ts';
 import { providerActions } from './providers.ts';
@@ -34,6 +35,7 @@ export const actionsBySubject: Readonly<Record<string, IamActions>> = {
     ...boundaryActions('role'),
     ...tagActions('role'),
   },
+  'instance profiles': { ...instanceProfileActions, ...tagActions('instance-profile') },
   'managed policies': { ...policyActions, ...tagActions('policy') },
   'OIDC providers': { ...providerActions, ...tagActions('provider') },
   simulation: simulationActions,

@@ -71,7 +71,7 @@ export type Usage = 'PermissionsPolicy' | 'PermissionsBoundary';
 export async function usesOf(
   { directory, accountId }: IamCall,
   policy: ManagedPolicy,
-): Promise<Record<Usage, EntityName<HolderKind>[]>> {
+): Promise<Record<Usage, EntityName[]>> {
   const arn = arnOf('policy', policy);
   return {
     PermissionsPolicy: await Array.fromAsync(directory.holders(accountId, { attached: arn })),

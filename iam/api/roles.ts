@@ -48,9 +48,11 @@ export const roleActions: IamActions = {
   },
 
   DeleteRole: (call) =>
-    call.delete('role', (role) => ({
+    call.delete('role', async (role, view) => ({
       'inline policies': role.inlinePolicies.length,
       'attached policies': role.attachedPolicies.length,
+      'links to instance profiles': (await Array.fromAsync(view.holders(role.accountId, { role: role.id })))
+        .length,
     })),
 };
 
@@ -61,7 +63,7 @@ function settingsOf(parameters: Parameters): Partial<Role> {
   });
 }
 
-function listedRole(role: Role): Fields {
+export function listedRole(role: Role): Fields {
   return {
     ...summaryOf('role', role),
     AssumeRolePolicyDocument: documentOf(role.trustPolicy),

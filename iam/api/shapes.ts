@@ -1,11 +1,11 @@
 /** The structures that several actions answer with. */
 import type { Fields } from '../query/xml.ts';
 import { arnOf } from '../store/arns.ts';
-import type { Entities, User } from '../store/entities.ts';
-import { subjects, type HolderKind } from './subjects.ts';
+import type { Entities, Kind, User } from '../store/entities.ts';
+import { subjects } from './subjects.ts';
 
 /** Returns the fields that all lists show of an entity. */
-export function summaryOf<K extends HolderKind | 'policy'>(kind: K, entity: Entities[K]): Fields {
+export function summaryOf<K extends Exclude<Kind, 'provider'>>(kind: K, entity: Entities[K]): Fields {
   const { word } = subjects[kind];
   return {
     Path: entity.path,

@@ -13,6 +13,7 @@ export const subjects = {
   role: { word: 'Role', byArn: false },
   policy: { word: 'Policy', byArn: true },
   provider: { word: 'OpenIDConnectProvider', byArn: true },
+  'instance-profile': { word: 'InstanceProfile', byArn: false },
 } as const;
 
 /** The kinds that have policies. */

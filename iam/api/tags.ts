@@ -1,10 +1,11 @@
 import { isSameName } from '../store/checks.ts';
+import type { Kind } from '../store/entities.ts';
 import type { IamActions } from './call.ts';
 import { pageOf } from './paging.ts';
 import { tagOf } from './shapes.ts';
 import { subjects } from './subjects.ts';
 
-export function tagActions(kind: 'user' | 'role' | 'policy' | 'provider'): IamActions {
+export function tagActions(kind: Exclude<Kind, 'group'>): IamActions {
   const { word } = subjects[kind];
   return {
     async [`Tag${word}`](call) {

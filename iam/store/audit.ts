@@ -14,7 +14,7 @@ export interface EntityChange {
 /** Fields whose new values are logged. Of all others only the name is, so a new field can't bring a secret into the log. */
 const shownFields = new Set([
   ...['accountId', 'name', 'path', 'admin', 'disabled', 'groups', 'attachedPolicies', 'boundary'],
-  ...['defaultVersion', 'maxSessionS', 'url', 'clientIds'],
+  ...['defaultVersion', 'maxSessionS', 'url', 'clientIds', 'role'],
 ]);
 
 /** Describes the caller of a signed request for the audit log. */

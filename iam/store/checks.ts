@@ -9,8 +9,8 @@ import { UserRefusedError } from './user_refusals.ts';
 /** Limits of the directory; docs/reference/limits.md lists them. */
 export const limits = {
   /** Maximum number of entities in an account. Users that have only grants (*plain* in ../FORMAT.md) aren't counted. */
-  perAccount: { user: 5000, group: 1000, role: 1000, policy: 5000, provider: 100 },
-  nameLength: { user: 64, group: 128, role: 64, policy: 128, provider: 255 },
+  perAccount: { user: 5000, group: 1000, role: 1000, policy: 5000, provider: 100, 'instance-profile': 1000 },
+  nameLength: { user: 64, group: 128, role: 64, policy: 128, provider: 255, 'instance-profile': 128 },
   /** Maximum number of keys of one user, because all of them are stored in the user's row. */
   keys: { plain: 4, service: 100 },
   groupsPerUser: 20,

@@ -9,9 +9,12 @@ import type {
 } from './entities.ts';
 import type { NewKey } from './key_pair.ts';
 
-/** Membership of a group by its name, or the use of a managed policy by its ARN. */
+/** Membership of a group by its name, the use of a managed policy by its ARN, or an instance profile's role by its ID. */
 export type Holding =
-  { readonly group: string } | { readonly attached: string } | { readonly boundary: string };
+  | { readonly group: string }
+  | { readonly attached: string }
+  | { readonly boundary: string }
+  | { readonly role: string };
 
 export interface KeyHolder {
   /** Its `keys` may lack the others. */
@@ -47,8 +50,8 @@ export interface DirectoryView {
   keyHolder(accessKeyId: string): Promise<KeyHolder | undefined>;
   /** Finds a managed policy of the account, or one of AWS's, by its ARN or name. The account's own name comes first. */
   findPolicy(accountId: string, arnOrName: string): Promise<ManagedPolicy | undefined>;
-  /** Yields the members of a group, or the entities of the account that have a policy attached or as their boundary. */
-  holders(accountId: string, of: Holding): AsyncIterable<EntityName<'user' | 'group' | 'role'>>;
+  /** Yields the members of a group, the instance profiles of a role, or the entities of the account that have a policy attached or as their boundary. */
+  holders(accountId: string, of: Holding): AsyncIterable<EntityName>;
 }
 
 /** One transaction. Its reads see its own writes. */

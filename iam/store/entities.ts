@@ -1,4 +1,4 @@
-/** Users, groups, roles, policies and providers. Each schema is also the stored form; see ../FORMAT.md. */
+/** Users, groups, roles, policies, providers and instance profiles. Each schema is also the stored form; see ../FORMAT.md. */
 import { z } from 'zod';
 
 /** Readers refuse fields that they don't know, because a field of a later version may take rights away. */
@@ -106,7 +106,14 @@ const provider = record({
   tags,
 });
 
-export const entitySchemas = { user, group, role, policy, provider };
+const instanceProfile = record({
+  ...entity,
+  /** The role may have been deleted since, so read it with `roleOf`. */
+  role: record({ name: z.string(), id: z.string() }).optional(),
+  tags,
+});
+
+export const entitySchemas = { user, group, role, policy, provider, 'instance-profile': instanceProfile };
 
 export type Entities = {
   readonly [K in keyof typeof entitySchemas]: Readonly<z.output<(typeof entitySchemas)[K]>>;
@@ -117,6 +124,7 @@ export type Group = Entities['group'];
 export type Role = Entities['role'];
 export type ManagedPolicy = Entities['policy'];
 export type OidcProvider = Entities['provider'];
+export type InstanceProfile = Entities['instance-profile'];
 export type AccessKey = z.output<typeof accessKey>;
 export type KeyTerms = z.output<typeof keyTerms>;
 export type ExternalIdentity = z.output<typeof externalIdentity>;

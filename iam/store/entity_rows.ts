@@ -87,9 +87,9 @@ export function decodeServiceKey(bytes: Uint8Array): { readonly user: string; re
 }
 
 /** Decodes the value of a row that points to an entity. */
-export function decodeName(bytes: Uint8Array): EntityName<'user' | 'group' | 'role'> {
+export function decodeName(bytes: Uint8Array): EntityName {
   const record = decodeRecord(bytes, { kind: 'index', newest: version });
-  const kind = z.enum(['user', 'group', 'role']).parse(record.text('kind'));
+  const kind = z.enum(['user', 'group', 'role', 'instance-profile']).parse(record.text('kind'));
   return { kind, accountId: record.text('accountId'), name: record.text('name') };
 }
 
@@ -102,7 +102,14 @@ export function originOf(row: UserRow, bytes: Uint8Array | undefined): Pick<User
   return { id: idOf('user', digest), createdMs: row.keys[0]?.createdMs ?? 0 };
 }
 
-const idPrefixes = { user: 'AIDA', group: 'AGPA', role: 'AROA', policy: 'ANPA', provider: 'AOPA' };
+const idPrefixes = {
+  user: 'AIDA',
+  group: 'AGPA',
+  role: 'AROA',
+  policy: 'ANPA',
+  provider: 'AOPA',
+  'instance-profile': 'AIPA',
+};
 
 /** Makes an ID like those of AWS from 17 bytes. */
 export function idOf(kind: Kind, bytes: Uint8Array): string {
@@ -162,7 +169,7 @@ export function isPlain(user: { readonly keys: readonly Pick<AccessKey, 'terms'>
   );
 }
 
-/** Returns the ways in which other entities can refer to this one. */
+/** Returns the references that keep an entity from being deleted. An instance profile doesn't keep its role here. */
 export function usesOf(kind: Kind, entity: Entities[Kind]): Holding[] {
   if (kind === 'group') return [{ group: entity.name }];
   const arn = arnOf(kind, entity);
@@ -175,6 +182,7 @@ export function holdingsOf(entity: Entities[Kind]): Holding[] {
     ...('groups' in entity ? entity.groups.map((group) => ({ group })) : []),
     ...('attachedPolicies' in entity ? entity.attachedPolicies.map((attached) => ({ attached })) : []),
     ...('boundary' in entity && entity.boundary !== undefined ? [{ boundary: entity.boundary }] : []),
+    ...('role' in entity && entity.role !== undefined ? [{ role: entity.role.id }] : []),
   ];
 }
 

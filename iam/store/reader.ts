@@ -124,7 +124,7 @@ export class Reader implements DirectoryView {
     return policy && arnOrName === `arn:aws:iam::${owner}:policy${policy.path}${name}` ? policy : undefined;
   }
 
-  async *holders(accountId: string, of: Holding): AsyncGenerator<EntityName<'user' | 'group' | 'role'>> {
+  async *holders(accountId: string, of: Holding): AsyncGenerator<EntityName> {
     const prefix = rowKeys.holders(accountId, of);
     for await (const { value } of this.rows.scan(prefix)) {
       const name = decodeName(value);

@@ -85,7 +85,7 @@ export class StoredDirectory implements Directory {
     return this.#reader().findPolicy(accountId, arnOrName);
   }
 
-  holders(accountId: string, of: Holding): AsyncIterable<EntityName<'user' | 'group' | 'role'>> {
+  holders(accountId: string, of: Holding): AsyncIterable<EntityName> {
     return this.#reader().holders(accountId, of);
   }
 

@@ -54,6 +54,7 @@ const emptyFields = {
   role: { ...noPolicies, trustPolicy: '', maxSessionS: 3600, tags: [] },
   policy: { tags: [], lastVersion: 1, defaultVersion: 1, versions: [] },
   provider: { clientIds: [], thumbprints: [], tags: [] },
+  'instance-profile': { tags: [] },
 };
 
 /** One attempt at a change: checks each step, and collects the rows to write. A step that is refused writes nothing. */
