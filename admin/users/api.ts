@@ -155,6 +155,7 @@ const userExport = named('UserExport', {
     thumbprints: z.array(text).optional(),
     tags,
   }),
+  instance_profiles: others('PortableInstanceProfile', { role: text.nullish(), tags }),
 });
 export type UserExport = Json<typeof userExport>;
 export type ParsedExport = z.output<typeof userExport>;
@@ -177,7 +178,7 @@ const userImport = named('UserImport', {
   others: z
     .array(named('ImportedEntity', { kind: text, name: text, effect: z.enum(['created', 'replaced']) }))
     .optional()
-    .describe('Groups, roles, policies and providers that change.'),
+    .describe('Groups, roles, policies, providers and instance profiles that change.'),
   skipped_keys: z.array(text).describe('Keys whose secret is neither in the request nor in the store.'),
   dry_run: z.boolean(),
   widened: z.array(text).optional().describe('Each way in which a user or key that exists gets more access.'),

@@ -29,6 +29,7 @@ export function importedOthers({
   roles = [],
   policies = [],
   providers = [],
+  instance_profiles: profiles = [],
 }: ParsedExport): OtherEntities {
   return {
     groups: groups.map(importedHolder),
@@ -43,6 +44,7 @@ export function importedOthers({
       accountId,
       clientIds,
     })),
+    profiles: profiles.map(({ account_id: accountId, ...profile }) => ({ ...profile, accountId })),
   };
 }
 
@@ -91,6 +93,12 @@ export function describeExport({
       client_ids: [...provider.clientIds],
       thumbprints: unlessEmpty(provider.thumbprints),
       tags: unlessEmpty(provider.tags),
+    })),
+    // Earlier versions refuse a file that has this field.
+    instance_profiles: unlessEmpty(others.profiles)?.map((profile) => ({
+      ...describeEntity(profile),
+      role: profile.role?.name,
+      tags: unlessEmpty(profile.tags),
     })),
   };
 }

@@ -33,6 +33,8 @@ export interface OtherEntities {
   /** `document` is the default version. */
   readonly policies?: readonly (Imported<'policy'> & { readonly document: string })[];
   readonly providers?: readonly Imported<'provider'>[];
+  /** `role` is a name, because IDs differ between stores. */
+  readonly profiles?: readonly (Omit<Imported<'instance-profile'>, 'role'> & Changes<{ role: string }>)[];
 }
 
 export interface ImportOptions {
@@ -46,7 +48,7 @@ export interface ImportOutcome {
   readonly created: string[];
   readonly replaced: string[];
   readonly unchanged: string[];
-  /** Groups, roles, policies and providers that are created or replaced. */
+  /** Groups, roles, policies, providers and instance profiles that are created or replaced. */
   readonly others: { readonly kind: Kind; readonly name: string; readonly effect: 'created' | 'replaced' }[];
   /** IDs of the keys that are left out, because neither the import nor the store has their secret. */
   readonly skippedKeys: string[];
@@ -109,6 +111,15 @@ export async function importEntities(
   ] as const) {
     for (const wanted of entities)
       await store(kind, { before: await change.find({ ...wanted, kind }), wanted });
+  }
+  for (const { role: name, ...profile } of input.profiles ?? []) {
+    const kind = 'instance-profile';
+    const role =
+      typeof name === 'string'
+        ? await change.get({ kind: 'role', accountId: profile.accountId, name })
+        : name;
+    const wanted = { ...profile, role: role && { name: role.name, id: role.id } };
+    await store(kind, { before: await change.find({ ...profile, kind }), wanted });
   }
 
   const usersByName = new Map<string, User[]>();

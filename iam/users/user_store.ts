@@ -6,6 +6,7 @@ import type {
   AccessKey,
   EntityName,
   Group,
+  InstanceProfile,
   KeyTerms,
   ManagedPolicy,
   OidcProvider,
@@ -15,6 +16,7 @@ import type {
 import type { NewKey } from '../store/key_pair.ts';
 import { refusePastExpiry, withEditedTerms, type TermsEdit } from '../store/key_terms.ts';
 import { parseHolderName, unknownPerson } from '../store/people.ts';
+import { roleOf } from '../store/profile_role.ts';
 import { nameInSlot } from '../store/reader.ts';
 import type { SecretSealer } from '../store/sealed_secret.ts';
 import type { StoredDirectory } from '../store/stored_directory.ts';
@@ -100,6 +102,10 @@ export class UserStore {
         roles: await Array.fromAsync(view.all('role')),
         policies: await Array.fromAsync(view.all('policy')),
         providers: await Array.fromAsync(view.all('provider')),
+        profiles: await Array.fromAsync(view.all('instance-profile'), async (profile) => ({
+          ...profile,
+          role: await roleOf(view, profile),
+        })),
       }),
       { isDryRun: true, isLarge: true },
     );
@@ -322,6 +328,7 @@ export interface StoredOthers {
   readonly roles: Role[];
   readonly policies: ManagedPolicy[];
   readonly providers: OidcProvider[];
+  readonly profiles: InstanceProfile[];
 }
 
 /** Puts the first key that `edit` returns in the place of a key, and any other at the end. */

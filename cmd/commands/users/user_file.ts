@@ -14,7 +14,7 @@ import { printWarnings } from './users.ts';
 const maxFileMiB = 16;
 
 /** The request has further fields, such as `overwrite`, which a file must not set. */
-const fileFields = ['version', 'users', 'groups', 'roles', 'policies', 'providers'];
+const fileFields = ['version', 'users', 'groups', 'roles', 'policies', 'providers', 'instance_profiles'];
 
 export async function exportUsers(call: Call): Promise<void> {
   const file = call.arg(0);
