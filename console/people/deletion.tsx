@@ -1,6 +1,6 @@
 /** Deletes entities with all that they hold, and counts that first. */
 import type { VNode } from 'preact';
-import { textOf } from '../api/http.ts';
+import { hasCode, textOf } from '../api/http.ts';
 import { iamList } from '../api/iam.ts';
 import type { Session } from '../api/session.ts';
 import { counted } from '../ui/format.ts';
@@ -150,7 +150,20 @@ async function planDeletion(session: Session, entities: readonly Entity[]): Prom
             run: () => callOn(session, { entity, action: 'DeleteLoginProfile' }),
           });
       }
-      if (kind !== 'role') await unlink(kind === 'user' ? 'groups' : 'members', 'membership');
+      if (kind === 'role') {
+        // Deleting a role doesn't need the right to list its profiles. If it is in one, the last step says so.
+        const profiles = await members('ListInstanceProfilesForRole', 'InstanceProfileName').catch(
+          (error: unknown) => {
+            if (!hasCode(error, 'AccessDenied')) throw error;
+            return [];
+          },
+        );
+        const ids = profiles.map(({ textContent }) => textContent);
+        remove('instance profile link', 'RemoveRoleFromInstanceProfile', {
+          field: 'InstanceProfileName',
+          ids,
+        });
+      } else await unlink(kind === 'user' ? 'groups' : 'members', 'membership');
       await unlink('policies', 'policy attachment');
       remove('inline policy document', 'Delete*Policy', {
         field: 'PolicyName',

@@ -297,6 +297,8 @@ onAnyBackend((visit) => {
       MaxSessionDuration: 14_400,
     });
     await inspect(visit, 'role');
+    await iam().createInstanceProfile({ InstanceProfileName: 'host' });
+    await iam().addRoleToInstanceProfile({ InstanceProfileName: 'host', RoleName: 'backup' });
     await button(page, 'Delete').click();
     await destroy('backup');
     await page.getByText('No roles yet').waitFor();
