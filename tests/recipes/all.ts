@@ -1,3 +1,4 @@
+import { ansible } from './ansible.ts';
 import { gitLab, iceberg, nextcloud, pgBackRest, terraform } from './applications.ts';
 import { clientRecipes } from './clients.ts';
 import { guideRecipes } from './guide.ts';
@@ -15,7 +16,7 @@ export const allRecipes: readonly Recipe[] = [
   ...guideRecipes,
   ...temporaryRecipes,
   ...signInRecipes,
-  ...[pgBackRest, velero, iceberg, terraform, thanos, loki, nextcloud, gitLab],
+  ...[pgBackRest, velero, iceberg, terraform, ansible, thanos, loki, nextcloud, gitLab],
   ...openTofuRecipes,
   ...migrationRecipes,
 ];

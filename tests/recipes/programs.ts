@@ -49,6 +49,12 @@ export async function provide(recipe: { name: string; needs: Needs }, bin: strin
   if (pypi === undefined) return [bin];
   const venv = resolve('artifacts/clients/python', recipe.name);
   if (!existsSync(join(venv, 'bin/pip'))) await run('python3', ['-m', 'venv', venv]);
-  await run(join(venv, 'bin/pip'), ['install', '--quiet', '--disable-pip-version-check', ...pypi]);
+  await run(join(venv, 'bin/pip'), [
+    'install',
+    '--quiet',
+    '--no-compile',
+    '--disable-pip-version-check',
+    ...pypi,
+  ]);
   return [bin, join(venv, 'bin')];
 }
