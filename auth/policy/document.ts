@@ -285,7 +285,9 @@ function compileResource(
   const mistake = typeof rules === 'string' ? resourceMistake(widest) : undefined;
   if (mistake !== undefined) throw new PolicyError(mistake);
   try {
-    const test = compilePattern(source, { wildcards: true, variables });
+    // A remote has two ARNs, and is checked by the one of s3d.
+    const pattern = source.replace(/^arn:aws:remote:/, 'arn:s3d:remote:');
+    const test = compilePattern(pattern, { wildcards: true, variables });
     if (typeof rules === 'string' || source === '*') return test;
     const [bucketPart = ''] = widest.startsWith(resourcePrefix)
       ? widest.slice(resourcePrefix.length).split('/')
