@@ -4,6 +4,8 @@ import type { Bucket, Tags } from './requests/buckets.ts';
 /** The bucket setting `replication`, which is stored as JSON. */
 export interface ReplicationConfiguration {
   readonly remote: string;
+  /** Whether the client wrote the remote's ARN with `arn:aws:`. */
+  readonly hasAwsArn?: true;
   readonly rules: readonly ReplicationRule[];
 }
 
@@ -25,6 +27,16 @@ export interface ReplicationRule {
   readonly existingObjects?: boolean;
   /** Whether changes to the tags and locks of replicas are sent back. Default: false. */
   readonly replicaModifications?: boolean;
+  readonly spelling?: RuleSpelling;
+}
+
+/** Elements of a rule that change nothing. Declarative tools expect to read them back. */
+export interface RuleSpelling {
+  /** An `And` around fewer than two conditions. */
+  readonly hasNeedlessAnd?: true;
+  readonly hasEmptyPrefix?: true;
+  readonly disabledMetrics?: { readonly minutes?: number };
+  readonly disabledTime?: { readonly minutes?: number };
 }
 
 /** A bucket of this store together with one bucket to which it replicates. */

@@ -12,6 +12,7 @@ import { conditionsOf, freshId, ruleStates, withConditions } from './rules.ts';
 import { xmlSetting, type FormProps } from './setting.tsx';
 
 const remoteArn = 'arn:s3d:remote:::';
+const awsRemoteArn = 'arn:aws:remote:::';
 const bucketArn = 'arn:aws:s3:::';
 
 export const replication = xmlSetting({
@@ -99,7 +100,7 @@ function ReplicationFields({ target: { session, bucket }, value, onInput }: Form
         <ArnName
           at={at}
           path="Role"
-          start={remoteArn}
+          start={textAt(value, 'Role').startsWith(awsRemoteArn) ? awsRemoteArn : remoteArn}
           label="Remote"
           hint="The name that an administrator gave the other store."
           suggestions={remotes?.map(({ name }) => name)}

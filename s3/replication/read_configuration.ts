@@ -1,5 +1,9 @@
 import { randomUUID } from 'node:crypto';
-import type { ReplicationConfiguration, ReplicationRule } from '../../backend/replication_configuration.ts';
+import type {
+  ReplicationConfiguration,
+  ReplicationRule,
+  RuleSpelling,
+} from '../../backend/replication_configuration.ts';
 import { given } from '../../base/given.ts';
 import { S3Error } from '../errors.ts';
 import { invalidArgument } from '../request/parameters.ts';
@@ -19,12 +23,13 @@ const maxPriority = 2 ** 31 - 1;
  */
 export function readReplicationConfiguration(document: XmlElement): ReplicationConfiguration {
   const role = document.requiredText('Role').trim();
-  const remote = /^arn:s3d:remote:::([\w.-]{1,63})$/.exec(role)?.[1];
+  // Terraform's provider takes only ARNs of AWS's partitions.
+  const remote = /^arn:(?:s3d|aws):remote:::([\w.-]{1,63})$/.exec(role)?.[1];
   if (remote === undefined) {
     throw invalidArgument(
       'Role',
       role,
-      "Role must be arn:s3d:remote:::NAME, with a name from 's3d admin remote list'.",
+      "Role must be arn:s3d:remote:::NAME or arn:aws:remote:::NAME, with a name from 's3d admin remote list'.",
     );
   }
   const elements = document.all('Rule');
@@ -32,7 +37,7 @@ export function readReplicationConfiguration(document: XmlElement): ReplicationC
     throw malformedXml(`it must have 1 to ${maxRules} rules`);
   const rules = elements.map(readRule);
   checkTogether(rules);
-  return { remote, rules };
+  return { remote, rules, ...(role.startsWith('arn:aws:') && { hasAwsArn: true }) };
 }
 
 function checkTogether(rules: readonly ReplicationRule[]): void {
@@ -74,6 +79,7 @@ function readRule(rule: XmlElement): ReplicationRule {
     ...given({
       existingObjects: statusOf(rule, 'ExistingObjectReplication'),
       replicaModifications: statusOf(criteria, 'ReplicaModifications'),
+      spelling: readSpelling(rule),
     }),
   };
 }
@@ -101,6 +107,28 @@ function readSelection(
   if (deleteMarkers && tags.length > 0)
     refuse('Delete marker replication is not supported if any Tag filter is specified.');
   return { priority: Number(priority), prefix: readPrefix(conditions), tags, deleteMarkers };
+}
+
+function readSpelling(rule: XmlElement): RuleSpelling | undefined {
+  const [filter] = rule.all('Filter');
+  const and = filter?.all('And')[0];
+  const [destination] = rule.all('Destination');
+  const spelling: RuleSpelling = {
+    ...(and !== undefined &&
+      and.texts('Prefix').length + and.all('Tag').length < 2 && { hasNeedlessAnd: true }),
+    ...((and ?? filter)?.text('Prefix') === '' && { hasEmptyPrefix: true }),
+    ...given({
+      disabledMetrics: readMinutes(destination?.all('Metrics')[0], 'EventThreshold'),
+      disabledTime: readMinutes(destination?.all('ReplicationTime')[0], 'Time'),
+    }),
+  };
+  return Object.keys(spelling).length === 0 ? undefined : spelling;
+}
+
+function readMinutes(option: XmlElement | undefined, child: string): RuleSpelling['disabledTime'] {
+  if (option === undefined) return undefined;
+  const text = option.all(child)[0]?.text('Minutes')?.trim() ?? '';
+  return /^\d{1,9}$/.test(text) ? { minutes: Number(text) } : {};
 }
 
 function readPrefix(parent: XmlElement): string {

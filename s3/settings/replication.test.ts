@@ -4,6 +4,7 @@ import type { Credential } from '../../auth/credentials.ts';
 import type { Backend } from '../../backend/backend.ts';
 import { openFixture } from '../../backend/engine/testing/fixture.ts';
 import { BackendError } from '../../backend/errors.ts';
+import { routesOf } from '../../backend/replication_configuration.ts';
 import { alice, bob, createHarness, region, textOf, type Harness } from '../testing/harness.ts';
 import { TestRemotes } from '../testing/remotes.ts';
 
@@ -66,6 +67,16 @@ test.each([
   rule('<Prefix>a&amp;</Prefix>') + rule('<Prefix>b</Prefix>', { id: 'b' }),
   rule(filter('<Prefix> a</Prefix>', on)),
   rule(filter(tag)).replace(on, off),
+  ...[
+    '',
+    '<Prefix></Prefix>',
+    `<And>${tag}</And>`,
+    `<And><Prefix></Prefix>${tag}</And>`,
+    '<And><Prefix>a</Prefix></And>',
+  ].map((conditions) => rule(filter(conditions))),
+  rule(filter(tag), {
+    destination: `<ReplicationTime>${off}<Time><Minutes>15</Minutes></Time></ReplicationTime><Metrics>${off}</Metrics>`,
+  }),
   rule(
     filter(`<And><Prefix>a</Prefix>${tag}</And>`) +
       `<SourceSelectionCriteria><SseKmsEncryptedObjects>${on}</SseKmsEncryptedObjects><ReplicaModifications>${on}</ReplicaModifications></SourceSelectionCriteria>` +
@@ -133,4 +144,29 @@ test("a bucket's owner needs iam:PassRole on the remote, in an administrator's a
   expect(await put(rule(''))).toBe('AccessDenied');
   caller = bob;
   expect(await put(rule(''))).toBe('');
+});
+
+test.each([
+  ['s3d', 'aws'],
+  ['aws', 's3d'],
+  ['aws', 'aws'],
+])('a policy with arn:%s:remote applies to a role with arn:%s:remote', async (inPolicy, inRole) => {
+  const written = role.replace('s3d', inRole);
+  const allow = { Effect: 'Allow', Action: 'iam:PassRole', Resource: `arn:${inPolicy}:remote:::far` };
+  const putWith = (...Statement: object[]): Promise<string> => {
+    caller = {
+      ...alice,
+      admin: false,
+      policies: [{ source: 'test', rights: JSON.stringify({ Statement }) }],
+    };
+    return put(rule(''), written);
+  };
+  expect(await putWith({ ...allow, Resource: '*' }, { ...allow, Effect: 'Deny' })).toBe('AccessDenied');
+  expect(await putWith(allow)).toBe('');
+  expect(await send('GET', '?replication')).toContain(written);
+  const bucket = await s3.backend.headBucket({
+    bucket: `of-${alice.displayName}`,
+    authorize: () => undefined,
+  });
+  expect(routesOf(bucket)).toMatchObject([{ remote: 'far' }]);
 });
