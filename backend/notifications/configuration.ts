@@ -10,6 +10,8 @@ export interface NotificationRule {
   readonly events: readonly string[];
   readonly prefix: string;
   readonly suffix: string;
+  /** Names of the filters in the client's spelling and order. Earlier releases don't store them. */
+  readonly filterNames?: readonly string[];
 }
 
 export type NotificationKind = 'topic' | 'queue' | 'function';

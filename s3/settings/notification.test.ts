@@ -38,7 +38,7 @@ describe('the notification configuration of a bucket', () => {
     const xml = await (await s3.send({ target: '/b?notification' })).text();
     expect(textsOf(xml, 'Id')).toEqual(['q', 'f']);
     expect(textsOf(xml, 'Event')).toEqual(['s3:ObjectCreated:*', 's3:ObjectRemoved:Delete']);
-    expect(xml).toContain('<FilterRule><Name>prefix</Name><Value>in/</Value></FilterRule>');
+    expect(xml).toContain('<FilterRule><Name>Prefix</Name><Value>in/</Value></FilterRule>');
     expect(xml).toContain('<CloudFunction>arn:s3d:lambda::hook:webhook</CloudFunction>');
     expect(await errorOf(await s3.send({ target: '/b?notification', as: bob }))).toBe('403 AccessDenied');
     expect((await configure(s3, '')).status).toBe(200);

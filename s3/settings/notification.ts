@@ -121,7 +121,7 @@ function readRule(
 }
 
 /** Parses a rule's filter: at most one prefix and one suffix. */
-function readFilter(child: XmlElement): { readonly prefix: string; readonly suffix: string } {
+function readFilter(child: XmlElement): Pick<NotificationRule, 'prefix' | 'suffix' | 'filterNames'> {
   const found = new Map<string, string>();
   const rules = child
     .all('Filter')
@@ -144,15 +144,18 @@ function readFilter(child: XmlElement): { readonly prefix: string; readonly suff
     }
     found.set(name, value);
   }
-  return { prefix: found.get('prefix') ?? '', suffix: found.get('suffix') ?? '' };
+  const filterNames = rules.map((rule) => rule.requiredText('Name'));
+  return { prefix: found.get('prefix') ?? '', suffix: found.get('suffix') ?? '', filterNames };
 }
 
 function notificationXml(setting: string): string {
   const rules = notificationRulesOf(setting).map((rule) => {
     const names = kinds.find(({ kind }) => kind === rule.kind) ?? kinds[0];
-    const filters = (['prefix', 'suffix'] as const)
-      .filter((name) => rule[name] !== '')
-      .map((name) => parent('FilterRule', element('Name', name), element('Value', rule[name])));
+    const { filterNames = (['prefix', 'suffix'] as const).filter((name) => rule[name] !== '') } = rule;
+    const filters = filterNames.map((name) => {
+      const value = name.toLowerCase() === 'prefix' ? rule.prefix : rule.suffix;
+      return parent('FilterRule', element('Name', name), element('Value', value));
+    });
     return parent(
       names?.rule ?? '',
       element('Id', rule.id),
