@@ -17,6 +17,7 @@ export interface BucketCall {
   readonly bucket: string;
   readonly subresource?: string;
   readonly body?: string;
+  readonly headers?: Readonly<Record<string, string>>;
 }
 
 export interface S3Caller {
@@ -39,13 +40,20 @@ export function reading<T>(caller: S3Caller, work: (call: Call) => Promise<T>): 
 }
 
 /** Runs an operation with the caller and the services of another call. */
-export async function run(call: Call, { method, operation, bucket, body = '' }: BucketCall): Promise<void> {
+export async function run(
+  call: Call,
+  { method, operation, bucket, body = '', headers = {} }: BucketCall,
+): Promise<void> {
   await operation.handle({
     ...call,
     method,
     bucket,
     operation: operation.name,
-    headers: RequestHeaders.fromRaw(['content-md5', createHash('md5').update(body).digest('base64')]),
+    headers: RequestHeaders.fromRaw([
+      'content-md5',
+      createHash('md5').update(body).digest('base64'),
+      ...Object.entries(headers).flat(),
+    ]),
     body: new WebClientBody(new Request(url, { method: 'PUT', body })),
     access: call.bucket === bucket ? call.access : {},
   });
