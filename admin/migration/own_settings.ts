@@ -20,7 +20,7 @@ export function reviewOwnSettings(plan: StartPlan, { settings: theirs, without }
   const { settings: own, hasForeignIds } = plan.bucket.row;
   const startsAgain = hasForeignIds === true && !plan.isContinued;
   for (const [name, text] of own) {
-    if (name === 'lifecycle' || isSame(name, text, theirs.get(name))) continue;
+    if (name === 'lifecycle' || name === 'no-mfa-delete' || isSame(name, text, theirs.get(name))) continue;
     const isReplaced = plan.settings.has(name);
     // Replacing any of these settings can grant access. A policy can also grant access if it is kept.
     const mayOpen = optionalSettings.some((one) => one === name) && (isReplaced || name === 'policy');

@@ -24,6 +24,7 @@ export type BucketSetting =
   | 'lifecycle'
   | 'logging'
   | 'migration'
+  | 'no-mfa-delete'
   | 'notification'
   | 'object-lock'
   | 'ownership'

@@ -8,7 +8,7 @@ import { readXml } from '../xml/read.ts';
 import { element, root } from '../xml/write.ts';
 import { bucketRequest } from '../request/bucket_request.ts';
 import { isTable } from '../../base/text/declaration_problems.ts';
-import type { ServedSetting, SettingOperation } from './setting.ts';
+import type { LocalSetting, ServedSetting, SettingOperation } from './setting.ts';
 
 const document: XmlDocument = {
   root: 'VersioningConfiguration',
@@ -32,7 +32,7 @@ const getBucketVersioning: SettingOperation = {
         if (call.headers.has(PROBE_HEADER)) headers[PROBE_HEADER] = probeAnswer(bucket);
       },
     });
-    return xmlReply(versioningXml(settings.get('versioning')), { headers });
+    return xmlReply(versioningXml(settings.get('versioning'), settings.get('no-mfa-delete')), { headers });
   },
 };
 
@@ -71,7 +71,7 @@ const putBucketVersioning: SettingOperation = {
             'A replication configuration is present on this bucket, so the versioning state cannot be changed. Delete it first.',
           );
         }
-        return { versioning: status };
+        return { versioning: status, ...(mfaDelete !== undefined && { 'no-mfa-delete': mfaDelete }) };
       },
     });
     return emptyReply(200);
@@ -107,6 +107,19 @@ export const versioning: ServedSetting = {
   export: { leftOut: 'suspension of versioning', inUse: /Suspended/ },
 };
 
-function versioningXml(status: string | undefined): string {
-  return root(document.root, element('Status', status));
+const withoutEffect = { skipped: 'MFA delete is off with or without it.' };
+
+/**
+ * Records that a client has sent `MfaDelete` as `Disabled`, which S3 returns only then. It can't be part of `versioning`,
+ * whose text earlier releases compare as a whole.
+ */
+export const noMfaDelete: LocalSetting = {
+  name: 'no-mfa-delete',
+  apply: withoutEffect,
+  migration: withoutEffect,
+  export: withoutEffect,
+};
+
+function versioningXml(status: string | undefined, mfaDelete?: string): string {
+  return root(document.root, element('Status', status), element('MfaDelete', mfaDelete));
 }
