@@ -79,6 +79,19 @@ groups.staff.inline_policies.more = [{ bucket = "logs", access = "read" }, { buc
   ]);
 });
 
+test('a block of SSE-C and the minimum size of transitions can be declared', async () => {
+  const { apply, s3 } = await openStore();
+  const before = `[buckets.photos]
+encryption.Rules = [{ BlockedEncryptionTypes.EncryptionType = ["SSE-C"] }]
+lifecycle.Rules = [{ Status = "Enabled", Filter = {}, Expiration.Days = 7 }]
+`;
+  const after = `${before}lifecycle.TransitionDefaultMinimumObjectSize = "varies_by_storage_class"`;
+  await apply(before);
+  expect(steps(await apply(after))).toEqual(['change buckets.photos.lifecycle']);
+  expect(steps(await apply(after))).toEqual([]);
+  expect(await (await s3.send({ target: '/photos?encryption' })).text()).toContain('SSE-C');
+});
+
 test('the difference names the fields that change', async () => {
   const { apply, credentials } = await openStore();
   await apply(everything);

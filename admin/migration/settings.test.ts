@@ -70,6 +70,17 @@ describe('carrySettings', () => {
     expect(await carry()).toEqual({ settings, notes: [], obstacles: [] });
   });
 
+  it('keeps a block of SSE-C and the minimum size of transitions', async () => {
+    const { old, carry } = await open();
+    const rule = { id: 'a', enabled: true, filter: { form: 'filter' }, abortDays: 1 };
+    const stored = {
+      encryption: JSON.stringify({ bucketKey: false, blocked: 'SSE-C' }),
+      lifecycle: JSON.stringify([{ ...rule, minimumSize: 'varies_by_storage_class' }]),
+    };
+    await old.backend.updateBucketSettings({ bucket, authorize: () => undefined, change: () => stored });
+    expect(Object.fromEntries((await carry()).settings)).toEqual(stored);
+  });
+
   it('reports what it leaves out', async () => {
     const { old, carry } = await open({
       cors: '<CORSConfiguration><Odd/></CORSConfiguration>',

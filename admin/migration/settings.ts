@@ -67,7 +67,8 @@ export async function carrySettings(
         quotaBytes: () => source.quotaBytes(),
       });
       if (text === undefined) return;
-      if (setting === 'encryption') checkEncryption(parseBucketEncryption(text));
+      const encryption = setting === 'encryption' ? parseBucketEncryption(text) : undefined;
+      if (encryption?.type !== undefined) checkEncryption(encryption);
       settings.set(setting, text);
     } catch (error) {
       if (!isRefusal(error)) throw error;
@@ -89,15 +90,18 @@ export async function carrySettings(
       if (!('skipped' in migration)) await attempt({ ...migration, setting }, migration.read);
       continue;
     }
-    const { subresource, put: operation, migration } = declared;
+    const { subresource, put: operation, header, migration } = declared;
     if ('skipped' in migration) continue;
     const { protects, adapt = (text: string): string => text } = migration;
-    const put = (body: string): ReturnType<typeof rehearse> =>
-      rehearse(call, { method: 'PUT', bucket: source.name, operation, body, settings });
+    const put = (body: string, headers: Record<string, string> = {}): ReturnType<typeof rehearse> =>
+      rehearse(call, { method: 'PUT', bucket: source.name, operation, body, headers, settings });
     const read = async (from: MigrationSource): Promise<string | undefined> => {
       const theirs = await source.document(subresource);
-      const body = theirs === undefined ? undefined : await adapt(theirs, from);
-      return body === undefined ? undefined : (await put(body))?.get(setting);
+      const body = theirs === undefined ? undefined : await adapt(theirs.text, from);
+      const value = header && theirs?.headers[header.name];
+      const isSet = header !== undefined && value !== undefined && value !== header.fallback;
+      const headers = isSet ? { [header.name]: value } : {};
+      return body === undefined ? undefined : (await put(body, headers))?.get(setting);
     };
     await attempt({ setting, protects }, read, (body) => put(body).then(() => undefined, describeProblem));
   }
@@ -120,7 +124,7 @@ async function notesOnOthers(source: SourceBucket): Promise<string[]> {
     notes.push("quota: can't be read from an s3d; if the bucket has one, set it with s3d admin bucket quota");
   for (const name of ['accelerate', ...configurationLists.map(({ subresource }) => subresource)]) {
     try {
-      if (/<Id>|<Status>Enabled</.test((await source.document(name)) ?? ''))
+      if (/<Id>|<Status>Enabled</.test((await source.document(name))?.text ?? ''))
         notes.push(`${name}: not carried over, because s3d has no such setting`);
     } catch (error) {
       if (!(error instanceof RemoteError)) throw error;

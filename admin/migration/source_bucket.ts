@@ -34,12 +34,13 @@ export class SourceBucket {
     return new SourceBucket({ product: await productOf(bucket), name: place.bucket }, [bucket, minioApi]);
   }
 
-  /** Returns the document of a setting, or undefined if the bucket or the store doesn't have the setting. */
-  async document(subresource: string): Promise<string | undefined> {
+  /** Returns the answer with the document of a setting, or undefined if the bucket or the store doesn't have the setting. */
+  async document(subresource: string): Promise<Awaited<ReturnType<RemoteBucket['send']>> | undefined> {
     try {
-      const { text } = await this.#bucket.send({ method: 'GET', query: { [subresource]: '' } });
+      const answer = await this.#bucket.send({ method: 'GET', query: { [subresource]: '' } });
+      const { text } = answer;
       // SeaweedFS answers with a listing if it doesn't know the subresource.
-      return text === '' || /^(?:<\?[^>]*>\s*)?<ListBucketResult/.test(text) ? undefined : text;
+      return text === '' || /^(?:<\?[^>]*>\s*)?<ListBucketResult/.test(text) ? undefined : answer;
     } catch (error) {
       if (error instanceof RemoteError && [404, 405, 501].includes(error.status ?? 0)) return undefined;
       throw error;

@@ -3,6 +3,7 @@ import { named, outcome, text, time, type Json, type Routes } from '../http/rout
 
 const tier = named('Tier', {
   name: text.describe('The storage class that lifecycle rules name.'),
+  aliases: z.array(text).optional().describe('Other names for it in lifecycle rules.'),
   remote: text,
   bucket: text,
   prefix: text,
@@ -48,6 +49,17 @@ export const tiers = {
   'DELETE /tiers/{name}': {
     id: 'removeTier',
     summary: 'Removes a tier. Fails with TierInUse while it holds content or a lifecycle rule names it.',
+    answer: outcome,
+  },
+  'PUT /tiers/{name}/aliases/{alias}': {
+    id: 'addTierAlias',
+    summary:
+      "Lets lifecycle rules name a tier as GLACIER or DEEP_ARCHIVE. Its objects keep the tier's own name as their class.",
+    answer: outcome,
+  },
+  'DELETE /tiers/{name}/aliases/{alias}': {
+    id: 'removeTierAlias',
+    summary: 'Removes an alias of a tier. Fails with TierInUse while a lifecycle rule names it.',
     answer: outcome,
   },
   'POST /tiers/{name}/recall': {

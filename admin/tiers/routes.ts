@@ -25,6 +25,12 @@ export function tierRoutes({ tiers }: AdminOptions): Hono<AdminEnv> {
     await tiers.check(path.name);
     return { status: 'accepted' } as const;
   });
+  for (const method of ['PUT', 'DELETE'] as const) {
+    router.serve(`${method} /tiers/{name}/aliases/{alias}`, async ({ path }) => {
+      await tiers.setAlias(path.name, path.alias, method === 'PUT');
+      return { status: 'done' } as const;
+    });
+  }
   for (const order of ['recall', 'resume'] as const) {
     router.serve(`POST /tiers/{name}/${order}`, async ({ path }) => {
       await tiers.setRecalled(path.name, order === 'recall');
@@ -51,6 +57,7 @@ function describeTier(tier: TierStatus): DescribedTier {
   const state = tier.isRecalled ? recall : 'active';
   return {
     ...{ name, remote, bucket, prefix, state, versions, bytes },
+    aliases: [...(tier.aliases ?? [])],
     created: new Date(tier.createdMs).toISOString(),
     remote_objects: tier.remoteObjects,
     remote_bytes: tier.remoteBytes,

@@ -1,10 +1,10 @@
 import { coveringPrefixes } from '../../base/text/covering_prefixes.ts';
 import type { Tags } from '../backend.ts';
-import type { LifecycleFilter, LifecycleRule } from './rules.ts';
+import { archiveClasses, type LifecycleFilter, type LifecycleRule, type Transition } from './rules.ts';
 
 const dayMs = 24 * 60 * 60 * 1000;
-/** Size below which a version stays out of tiers, unless the rule filters by size. It is S3's default for transitions. */
-const minTieredBytes = 128 * 1024;
+/** S3's default for the size below which transitions leave a version alone. */
+const minMovedBytes = 128 * 1024;
 
 /** Creation time of a version or upload. */
 export interface MakingTime {
@@ -109,17 +109,28 @@ export function transitionOf(
   const isLocal = (kinds.get(version.storageClass) ?? 'local') === 'local';
   const steps = rules
     .filter((rule) => rule.enabled && matches(rule.filter, version))
-    .flatMap((rule) => {
-      const { largerThan, smallerThan } = rule.filter;
-      const fitsTier = version.sizeBytes >= minTieredBytes || (largerThan ?? smallerThan) !== undefined;
-      return stepsOf(rule, version, now).filter((step) => {
+    .flatMap((rule) =>
+      stepsOf(rule, version, now).filter((step) => {
         if (step.storageClass === version.storageClass) return true;
         const kind = kinds.get(step.storageClass);
-        return step.isDue && ((kind === 'local' && isLocal) || (kind === 'tier' && fitsTier));
-      });
-    });
+        if (!step.isDue || !(kind === 'tier' || (kind === 'local' && isLocal))) return false;
+        return version.sizeBytes >= minMovedBytes || movesSmallVersions(rule, step, kind);
+      }),
+    );
   const last = steps.sort((a, b) => a.atMs - b.atMs).at(-1)?.storageClass;
   return last === version.storageClass ? undefined : last;
+}
+
+function movesSmallVersions(
+  { filter, minimumSize }: LifecycleRule,
+  step: Transition,
+  kind: 'local' | 'tier',
+): boolean {
+  if ((filter.largerThan ?? filter.smallerThan) !== undefined) return true;
+  if (minimumSize === undefined) return kind === 'local';
+  return (
+    minimumSize === 'varies_by_storage_class' && archiveClasses.includes(step.alias ?? step.storageClass)
+  );
 }
 
 /** Returns the transitions of a rule for a version in its position. */
@@ -127,7 +138,7 @@ function stepsOf(
   rule: LifecycleRule,
   version: RuledVersion & { readonly position: Position },
   now: RuleTime,
-): { readonly storageClass: string; readonly atMs: number; readonly isDue: boolean }[] {
+): (Transition & { readonly atMs: number; readonly isDue: boolean })[] {
   const { position } = version;
   const since = position.newest ? version : position.noncurrentSince;
   const transitions = position.newest
@@ -146,8 +157,11 @@ function stepsOf(
 
 /** Returns the storage classes that the rules name, including disabled rules. */
 export function classesOf(rules: readonly LifecycleRule[]): ReadonlySet<string> {
-  const all = rules.flatMap((rule) => [...(rule.transitions ?? []), ...(rule.noncurrentTransitions ?? [])]);
-  return new Set(all.map(({ storageClass }) => storageClass));
+  return new Set(allTransitions(rules).map(({ storageClass }) => storageClass));
+}
+
+export function allTransitions(rules: readonly LifecycleRule[]): Transition[] {
+  return rules.flatMap((rule) => [...(rule.transitions ?? []), ...(rule.noncurrentTransitions ?? [])]);
 }
 
 /** Returns the largest number of noncurrent versions that any rule leaves alone whatever their age. */

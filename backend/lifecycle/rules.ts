@@ -1,4 +1,5 @@
 import { LRUCache } from 'lru-cache';
+import { given } from '../../base/given.ts';
 import type { Bucket, LifecycleRule } from '../backend.ts';
 
 export type {
@@ -16,6 +17,20 @@ export function encodeLifecycle(rules: readonly LifecycleRule[]): string {
 
 export function decodeLifecycle(text: string): readonly LifecycleRule[] {
   return JSON.parse(text) as LifecycleRule[];
+}
+
+/** S3's archive classes. No upload can name them here, so they can be aliases of tiers. */
+export const archiveClasses: readonly string[] = ['GLACIER', 'DEEP_ARCHIVE'];
+
+export function minimumSizeOf(text = '[]'): LifecycleRule['minimumSize'] {
+  return decodeLifecycle(text)[0]?.minimumSize;
+}
+
+export function withMinimumSize(
+  rules: readonly LifecycleRule[],
+  minimumSize: LifecycleRule['minimumSize'],
+): LifecycleRule[] {
+  return rules.map((rule) => ({ ...rule, ...given({ minimumSize }) }));
 }
 
 /** Cache of decoded lifecycle rules, by the text of the bucket setting. */

@@ -11,6 +11,7 @@ import { orderedPrefix } from '../engine/rows/row_keys.ts';
 import { decodeLifecycle } from '../lifecycle/rules.ts';
 import { migrationRows, type MigrationRow } from './rows.ts';
 import { isSameBucket } from './source.ts';
+import { checkEncryptionFormat } from '../engine/content/blocked_encryption.ts';
 
 export interface StartPlace {
   readonly remote: string;
@@ -77,6 +78,7 @@ export async function planStart(context: EngineContext, request: StartRequest): 
   const place = await readPlace(context, request);
   const { bucket, migration, isContinued } = place;
   const { bucket: name, lifecycle, checked } = request;
+  if (!isContinued) await checkEncryptionFormat(context, request.settings.get('encryption'));
   if (bucket === undefined) return { ...place, settings: request.settings, lifecycle };
   const own = bucket.row.settings;
   if (checked !== undefined && !isDeepStrictEqual(new Map(checked.bucket?.row.settings), new Map(own)))
@@ -98,9 +100,11 @@ export async function planStart(context: EngineContext, request: StartRequest): 
   return { ...place, settings, lifecycle: isContinued && wasFinished ? own.get('lifecycle') : lifecycle };
 }
 
-/** A rule without an ID gets another one each time that it is read from the source. */
+/** A rule without an ID gets another one each time that it is read from the source. The minimum size deletes nothing. */
 function withoutIds(lifecycle = '[]'): string {
-  return JSON.stringify(decodeLifecycle(lifecycle).map((rule) => ({ ...rule, id: '' })));
+  return JSON.stringify(
+    decodeLifecycle(lifecycle).map((rule) => ({ ...rule, id: '', minimumSize: undefined })),
+  );
 }
 
 export function refuseState(message: string): never {

@@ -13,6 +13,7 @@ import { RemoteError, type RemoteHead } from '../remotes/remote.ts';
 import { migrationOf, ROWS, type Migration, type VersionName } from './rows.ts';
 import { compareKeys, readOf, type Source, type SourceVersion } from './source.ts';
 import { unchanged } from '../state/state_rows.ts';
+import { bucketEncryption } from '../content/encryption/bucket_encryption.ts';
 
 /** Both ends of a migration. */
 export interface Transfer {
@@ -144,7 +145,7 @@ export async function writeOf(
   const encryption = head.headers['x-amz-server-side-encryption'];
   // The source's KMS keys don't exist here, so such a version gets the bucket's default if there is one.
   const needsSse =
-    encryption === 'AES256' || (encryption !== undefined && !bucket.settings.has('encryption'));
+    encryption === 'AES256' || (encryption !== undefined && bucketEncryption(bucket) === undefined);
   return {
     ...request,
     key: version.key,

@@ -11,6 +11,8 @@ export interface LifecycleRule {
   readonly noncurrentTransitions?: readonly NoncurrentTransition[];
   /** Days after which an unfinished multipart upload is aborted. */
   readonly abortDays?: number;
+  /** Which transitions leave out small objects, if the client has said so. It is the same in all rules of a bucket. */
+  readonly minimumSize?: 'all_storage_classes_128K' | 'varies_by_storage_class';
 }
 
 /** Conditions for a rule. All given ones must match. */
@@ -36,14 +38,16 @@ export interface NoncurrentExpiration {
   readonly newer?: number;
 }
 
-/** Moves the current version to another storage class. */
-export type Transition = { readonly storageClass: string } & (
-  { readonly days: number } | { readonly dateMs: number }
-);
-
-export interface NoncurrentTransition extends NoncurrentExpiration {
+interface TransitionTarget {
   readonly storageClass: string;
+  /** Name that the client wrote, if it is an alias of the tier `storageClass`. */
+  readonly alias?: string;
 }
+
+/** Moves the current version to another storage class. */
+export type Transition = TransitionTarget & ({ readonly days: number } | { readonly dateMs: number });
+
+export type NoncurrentTransition = TransitionTarget & NoncurrentExpiration;
 
 /** Asks what rules would do if they were executed now. One request reads a bounded number of rows. */
 export interface LifecyclePreviewRequest extends BucketRequest {

@@ -22,6 +22,7 @@ export const lifecycle = xmlSetting({
   root,
   absent: 'NoSuchLifecycleConfiguration',
   removal: 'DELETE',
+  headers: { 'x-amz-transition-default-minimum-object-size': 'unchanged' },
   summary({ children }) {
     const [first] = children;
     if (first === undefined) return 'No rules: nothing is deleted by age';

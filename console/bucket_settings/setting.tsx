@@ -58,12 +58,22 @@ interface XmlDescription extends Pick<Setting, 'title' | 'hint' | 'rights' | 're
   readonly absent?: string;
   /** Request that makes the setting blank, if one does. */
   readonly removal?: 'DELETE' | 'PUT';
+  /** Further headers of the request that saves it. */
+  readonly headers?: Readonly<Record<string, string>>;
   readonly summary: (root: Xml) => string;
   readonly Fields: (props: FormProps<Xml>) => VNode;
 }
 
 /** Describes a setting that S3 reads and replaces as one XML document. */
-export function xmlSetting({ subresource, root, absent, removal, Fields, ...rest }: XmlDescription): Setting {
+export function xmlSetting({
+  subresource,
+  root,
+  absent,
+  removal,
+  headers,
+  Fields,
+  ...rest
+}: XmlDescription): Setting {
   const query = { [subresource]: '' };
   const blank = formatXml(element(root));
   return {
@@ -82,7 +92,13 @@ export function xmlSetting({ subresource, root, absent, removal, Fields, ...rest
     save({ session, bucket }, body) {
       if (removal === 'DELETE' && formatXml(parseXml(body)) === blank)
         return s3(session, { bucket, query, method: 'DELETE' });
-      return s3(session, { bucket, query, method: 'PUT', body, headers: checksumHeaders(body) });
+      return s3(session, {
+        bucket,
+        query,
+        method: 'PUT',
+        body,
+        headers: { ...headers, ...checksumHeaders(body) },
+      });
     },
     summary: (text) => rest.summary(parseXml(text)),
     form({ target, value, onInput }) {

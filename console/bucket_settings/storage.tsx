@@ -2,11 +2,12 @@
 import { readableBytes } from '../../base/text/byte_sizes.ts';
 import { counted } from '../ui/format.ts';
 import { Flag, inside, Tags, Text } from './fields.tsx';
-import { Input, Select } from './inputs.tsx';
+import { Checkbox, Input, Select } from './inputs.tsx';
 import { xmlSetting, type Setting, type Target } from './setting.tsx';
 import { childrenOf, element, find, textAt, withAt } from '../api/xml.ts';
 
 const byDefault = 'Rule/ApplyServerSideEncryptionByDefault';
+const blockedType = 'Rule/BlockedEncryptionTypes/EncryptionType';
 const algorithms = new Map([
   ['', 'No default'],
   ['AES256', "With the store's key (SSE-S3)"],
@@ -22,11 +23,17 @@ export const encryption = xmlSetting({
   absent: 'ServerSideEncryptionConfigurationNotFoundError',
   removal: 'DELETE',
   summary: (root) =>
-    `${algorithms.get(textAt(root, `${byDefault}/SSEAlgorithm`)) ?? ''} ${textAt(root, `${byDefault}/KMSMasterKeyID`)}`.trim(),
+    `${algorithms.get(textAt(root, `${byDefault}/SSEAlgorithm`)) ?? ''} ${textAt(root, `${byDefault}/KMSMasterKeyID`)}`.trim() +
+    (textAt(root, blockedType) === 'SSE-C' ? '; SSE-C is blocked' : ''),
   Fields: (at) => {
     const algorithm = textAt(at.value, `${byDefault}/SSEAlgorithm`);
+    const isBlocked = textAt(at.value, blockedType) === 'SSE-C';
+    // Only NONE lifts a stored block.
+    const block = (isOn: boolean): void =>
+      at.onInput(withAt(at.value, blockedType, element('EncryptionType', isOn ? 'SSE-C' : 'NONE')));
     const choose = (next: string): void => {
-      if (next === '') at.onInput(element(at.value.name));
+      if (next === '')
+        at.onInput(isBlocked ? withAt(at.value, byDefault, undefined) : element(at.value.name));
       else
         at.onInput(
           withAt(
@@ -53,6 +60,9 @@ export const encryption = xmlSetting({
             </Flag>
           </>
         )}
+        <Checkbox isChecked={isBlocked} onInput={block}>
+          Refuse uploads with a key of the client (SSE-C)
+        </Checkbox>
       </>
     );
   },

@@ -77,7 +77,7 @@ function Moves({ at, classes }: StorageClasses & { readonly at: At }): VNode {
         )}
       </Each>
       {classes.some(({ tier }) => tier) && (
-        <small>Objects under 128 KiB move to a tier only if the rule names a size.</small>
+        <small>By default, objects under 128 KiB move to a tier only if the rule names a size.</small>
       )}
     </>
   );

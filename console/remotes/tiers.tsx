@@ -100,6 +100,7 @@ export function Tiers({ session }: PageProps): VNode {
         <Facts
           rows={[
             ['Place', `${tier.remote}/${tier.bucket}/${tier.prefix}`],
+            ['Names in rules', [tier.name, ...(tier.aliases ?? [])].join(', ')],
             ['Holds', `${counted(tier.versions, 'version')} (${readableBytes(tier.bytes)})`],
             ['Space there', `${readableBytes(tier.remote_bytes)}, with what waits to be deleted`],
             ['Last check', `${results[tier.check.state]}${tier.check.running ? '; a check is running' : ''}`],

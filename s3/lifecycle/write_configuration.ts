@@ -19,14 +19,14 @@ function ruleElement(rule: LifecycleRule): string {
     filterElement(rule.filter),
     element('Status', rule.enabled ? 'Enabled' : 'Disabled'),
     ...(rule.transitions ?? []).map((step) =>
-      parent('Transition', timeElement(step), element('StorageClass', step.storageClass)),
+      parent('Transition', timeElement(step), element('StorageClass', step.alias ?? step.storageClass)),
     ),
-    ...(rule.noncurrentTransitions ?? []).map(({ days, newer, storageClass }) =>
+    ...(rule.noncurrentTransitions ?? []).map(({ days, newer, storageClass, alias }) =>
       parent(
         'NoncurrentVersionTransition',
         element('NoncurrentDays', days),
         element('NewerNoncurrentVersions', newer),
-        element('StorageClass', storageClass),
+        element('StorageClass', alias ?? storageClass),
       ),
     ),
     rule.expiration === undefined ? '' : parent('Expiration', timeElement(rule.expiration)),

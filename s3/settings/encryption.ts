@@ -1,12 +1,13 @@
 import { given } from '../../base/given.ts';
 import {
+  blocksCustomerKeys,
   encodeBucketEncryption,
   parseBucketEncryption,
-  type BucketEncryption,
+  type EncryptionSetting,
 } from '../../backend/content/encryption/bucket_encryption.ts';
 import { S3Error } from '../errors.ts';
 import { invalidArgument } from '../request/parameters.ts';
-import type { XmlElement } from '../xml/read.ts';
+import { malformedXml, type XmlElement } from '../xml/read.ts';
 import { element, parent, root } from '../xml/write.ts';
 import { documentSetting } from './operations.ts';
 
@@ -16,7 +17,12 @@ export const encryption = documentSetting({
   get: ['GetBucketEncryption', 's3:GetEncryptionConfiguration'],
   put: ['PutBucketEncryption', 's3:PutEncryptionConfiguration'],
   delete: ['DeleteBucketEncryption', 's3:PutEncryptionConfiguration'],
-  read: (document) => encodeBucketEncryption(readConfiguration(document)),
+  read(document) {
+    const setting = readConfiguration(document);
+    // A client that knows only the default encryption must not lift a block.
+    return (bucket) =>
+      encodeBucketEncryption({ ...(blocksCustomerKeys(bucket) && { blocked: 'SSE-C' }), ...setting });
+  },
   write: bucketEncryptionXml,
   implied: (bucket) =>
     bucket.isEncryptedAtRest === true ? encodeBucketEncryption({ type: 'AES256' }) : undefined,
@@ -33,20 +39,31 @@ export const encryption = documentSetting({
   },
   apply: { key: 'encryption' },
   migration: { protects: true },
-  export: { leftOut: 'default encryption', inUse: /<SSEAlgorithm>/ },
+  export: { leftOut: 'default encryption', inUse: /<SSEAlgorithm>|>SSE-C</ },
 });
 
-/** As in S3, the KMS key needn't exist yet: it is looked up when an object is written. */
-function readConfiguration(document: XmlElement): BucketEncryption {
+function readConfiguration(document: XmlElement): EncryptionSetting {
   const [rule, ...others] = document.all('Rule');
   if (rule === undefined || others.length > 0) throw new S3Error('MalformedXML');
-  const blocked = 'BlockedEncryptionTypes';
-  const types = rule.all(blocked).flatMap((list) => list.texts('EncryptionType'));
-  if (types.some((type) => type.trim() !== 'NONE'))
-    throw new S3Error('NotImplemented', '', { Element: blocked });
+  const setting: EncryptionSetting = { ...readDefault(rule), ...given({ blocked: readBlocked(rule) }) };
+  if (setting.type === undefined && setting.blocked === undefined)
+    throw malformedXml('a rule needs ApplyServerSideEncryptionByDefault or BlockedEncryptionTypes');
+  return setting;
+}
+
+function readBlocked(rule: XmlElement): EncryptionSetting['blocked'] {
+  const types = rule.all('BlockedEncryptionTypes').flatMap((list) => list.texts('EncryptionType'));
+  const [type, ...others] = new Set(types.map((text) => text.trim()));
+  if (others.length === 0 && (type === undefined || type === 'SSE-C' || type === 'NONE')) return type;
+  throw malformedXml('EncryptionType must be either SSE-C or NONE');
+}
+
+/** As in S3, the KMS key needn't exist yet: it is looked up when an object is written. */
+function readDefault(rule: XmlElement): EncryptionSetting {
   const [byDefault, ...more] = rule.all('ApplyServerSideEncryptionByDefault');
-  if (byDefault === undefined || more.length > 0) throw new S3Error('MalformedXML');
+  if (more.length > 0) throw new S3Error('MalformedXML');
   const bucketKey = readFlag(rule.text('BucketKeyEnabled'));
+  if (byDefault === undefined) return given({ bucketKey });
   const keyId = byDefault.text('KMSMasterKeyID')?.trim();
   switch (byDefault.requiredText('SSEAlgorithm').trim()) {
     case 'aws:kms':
@@ -82,12 +99,17 @@ function bucketEncryptionXml(text: string): string {
     encryption.document.root,
     parent(
       'Rule',
-      parent(
-        'ApplyServerSideEncryptionByDefault',
-        element('SSEAlgorithm', stored.type),
-        element('KMSMasterKeyID', kms?.keyId),
-      ),
+      stored.type === undefined
+        ? ''
+        : parent(
+            'ApplyServerSideEncryptionByDefault',
+            element('SSEAlgorithm', stored.type),
+            element('KMSMasterKeyID', kms?.keyId),
+          ),
       element('BucketKeyEnabled', stored.bucketKey === true),
+      stored.blocked === undefined
+        ? ''
+        : parent('BlockedEncryptionTypes', element('EncryptionType', stored.blocked)),
     ),
   );
 }

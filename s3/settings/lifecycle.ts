@@ -1,3 +1,5 @@
+import { decodeLifecycle, encodeLifecycle, withMinimumSize } from '../../backend/lifecycle/rules.ts';
+import { minimumSizeHeader, readMinimumSize } from '../lifecycle/minimum_size.ts';
 import { readLifecycleConfiguration } from '../lifecycle/read_configuration.ts';
 import { lifecycleConfigurationXml } from '../lifecycle/write_configuration.ts';
 import { tags, type Elements } from '../xml/documents.ts';
@@ -22,10 +24,12 @@ export const lifecycle = documentSetting({
   delete: ['DeleteBucketLifecycle', 's3:PutLifecycleConfiguration'],
   // Enough for the 1,000 rules that a configuration can have.
   maxBytes: 1024 * 1024,
-  read: readLifecycleConfiguration,
+  read(document, { headers }) {
+    const rules = decodeLifecycle(readLifecycleConfiguration(document));
+    return (bucket) => encodeLifecycle(withMinimumSize(rules, readMinimumSize(headers, bucket)));
+  },
   write: lifecycleConfigurationXml,
-  // Terraform waits until it reads back this default of S3.
-  headers: { 'x-amz-transition-default-minimum-object-size': 'all_storage_classes_128K' },
+  header: minimumSizeHeader,
   absent: 'NoSuchLifecycleConfiguration',
   document: {
     root: 'LifecycleConfiguration',

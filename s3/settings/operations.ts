@@ -1,14 +1,22 @@
 import type { Bucket, BucketSetting } from '../../backend/backend.ts';
+import { given } from '../../base/given.ts';
 import { S3Error, type S3ErrorCode } from '../errors.ts';
 import type { Call } from '../exchange.ts';
 import { emptyReply, xmlReply } from '../http/reply.ts';
 import { readXmlBody } from '../request/xml_body.ts';
 import { bucketRequest } from '../request/bucket_request.ts';
-import { isTable, type Table } from '../../base/text/declaration_problems.ts';
+import { below, isTable, refuse, type Table } from '../../base/text/declaration_problems.ts';
 import { fromXml, toXml } from '../xml/aws_json.ts';
 import { readDocument, type XmlDocument } from '../xml/documents.ts';
 import type { XmlElement } from '../xml/read.ts';
-import type { Applied, ServedSetting, SettingOperation, SettingRequest, Skipped } from './setting.ts';
+import type {
+  Applied,
+  ServedSetting,
+  SettingHeader,
+  SettingOperation,
+  SettingRequest,
+  Skipped,
+} from './setting.ts';
 
 /** Default limit for the size of a configuration document. */
 const defaultMaxBytes = 256 * 1024;
@@ -26,6 +34,7 @@ type SettingText = string | undefined | ((bucket: Bucket) => string | undefined)
 interface ReplacedSetting<Body> {
   readonly name: BucketSetting;
   readonly put: NameAndAction;
+  readonly header?: SettingHeader;
   /** Whether the request must have a Content-MD5 or a checksum, as in S3; default: true. */
   readonly digestRequired?: boolean;
   /** Maximum size of the document; default: 256 KiB. */
@@ -51,8 +60,6 @@ interface DocumentSetting
   readonly absent: S3ErrorCode | (() => string);
   /** Returns the text that applies to a bucket without the setting, if any does. */
   readonly implied?: (bucket: Bucket) => string | undefined;
-  /** Headers of the answer with the document. */
-  readonly headers?: Readonly<Record<string, string>>;
   readonly apply: AppliedDocument | Skipped;
 }
 
@@ -64,19 +71,28 @@ interface AppliedDocument extends Pick<Applied, 'key'>, Partial<Pick<Applied, 's
 
 /** Declares a setting that clients read and replace as one XML document. */
 export function documentSetting(of: DocumentSetting): ServedSetting & { readonly document: XmlDocument } {
-  const { name, document, absent } = of;
+  const { name, document, header, absent } = of;
   const put = putSetting({ ...of, read: (body, call) => of.read(readDocument(body, document), call) });
   const deletion = of.delete && deleteSetting(name, of.delete);
   const applied = ({ key, prepare = (value) => value, show }: AppliedDocument): Applied => {
     const request = (body: string): SettingRequest => ({ method: 'PUT', operation: put, body });
     // S3 removes logging and events by an empty document.
     const emptied = typeof absent === 'string' ? undefined : request(absent());
+    const declared = (value: Table, place: string): SettingRequest => {
+      if (header === undefined || !(header.key in value)) return request(toXml(value, { document, place }));
+      const { [header.key]: text, ...rest } = value;
+      if (typeof text !== 'string') refuse(below(place, header.key), 'expected text');
+      return { ...declared(rest, place), headers: { [header.name]: text } };
+    };
+    const shown = (text: string): Table => ({
+      ...fromXml(of.write(text), document),
+      ...(header && given({ [header.key]: header.stored(text) })),
+    });
     return {
       key,
-      put: ({ [key]: value }, place) =>
-        isTable(value) ? request(toXml(prepare(value), { document, place })) : undefined,
+      put: ({ [key]: value }, place) => (isTable(value) ? declared(prepare(value), place) : undefined),
       remove: deletion === undefined ? emptied : { method: 'DELETE', operation: deletion },
-      show: show ?? ((text) => fromXml(of.write(text), document)),
+      show: show ?? shown,
     };
   };
   const apply = 'skipped' in of.apply ? of.apply : applied(of.apply);
@@ -85,7 +101,7 @@ export function documentSetting(of: DocumentSetting): ServedSetting & { readonly
 
 /** Returns the operation that reads a setting. */
 function getSetting(of: DocumentSetting): SettingOperation {
-  const { name: setting, get, write, absent, implied, headers } = of;
+  const { name: setting, get, write, absent, implied, header } = of;
   const [name, action] = get;
   return {
     name,
@@ -93,7 +109,7 @@ function getSetting(of: DocumentSetting): SettingOperation {
     async handle(call) {
       const bucket = await call.services.backend.headBucket(bucketRequest(call, action));
       const text = bucket.settings.get(setting) ?? implied?.(bucket);
-      if (text !== undefined) return xmlReply(write(text), { headers: { ...headers } });
+      if (text !== undefined) return xmlReply(write(text), { headers: headersOf(header, text) });
       if (typeof absent === 'string') throw new S3Error(absent, '', { BucketName: call.bucket });
       return xmlReply(absent());
     },
@@ -112,8 +128,8 @@ export function putSetting(replaced: ReplacedSetting<Uint8Array>): SettingOperat
       await call.services.backend.headBucket(bucketRequest(call, action));
       const body = await readXmlBody(call, { maxBytes, digestRequired });
       const text = await replaced.read(body, call);
-      await change(call, { setting, action, text });
-      return emptyReply(status);
+      const stored = await change(call, { setting, action, text });
+      return emptyReply(status, headersOf(replaced.header, stored));
     },
   };
 }
@@ -130,13 +146,24 @@ export function deleteSetting(setting: BucketSetting, [name, action]: NameAndAct
   };
 }
 
+function headersOf(header: SettingHeader | undefined, text: string | undefined): Record<string, string> {
+  if (header === undefined || text === undefined) return {};
+  return { [header.name]: header.stored(text) ?? header.fallback };
+}
+
+/** Returns the setting's new text. */
 async function change(
   call: Call,
   to: { readonly setting: BucketSetting; readonly action: string; readonly text: SettingText },
-): Promise<void> {
+): Promise<string | undefined> {
   const { setting, action, text } = to;
+  let stored: string | undefined;
   await call.services.backend.updateBucketSettings({
     ...bucketRequest(call, action),
-    change: (bucket) => ({ [setting]: typeof text === 'function' ? text(bucket) : text }),
+    change(bucket) {
+      stored = typeof text === 'function' ? text(bucket) : text;
+      return { [setting]: stored };
+    },
   });
+  return stored;
 }

@@ -14,6 +14,17 @@ export interface SettingOperation extends Operation {
   readonly action: string;
 }
 
+/** A part of a setting that S3 takes and returns in a header, beside the document. */
+export interface SettingHeader {
+  readonly name: string;
+  /** Name in the JSON of aws-cli. */
+  readonly key: string;
+  /** Returns the value in the setting's text, if it has one. */
+  readonly stored: (text: string) => string | undefined;
+  /** Value in the answer if none is stored. */
+  readonly fallback: string;
+}
+
 /** A setting that clients reach through the S3 API. */
 export interface ServedSetting {
   readonly name: BucketSetting;
@@ -25,6 +36,7 @@ export interface ServedSetting {
   readonly controlsAccess?: boolean;
   /** Absent if the document isn't XML. */
   readonly document?: XmlDocument;
+  readonly header?: SettingHeader;
   readonly get: SettingOperation;
   readonly put: SettingOperation;
   /** Undefined if S3 has no operation that deletes the setting. */
@@ -58,6 +70,7 @@ export interface SettingRequest {
   readonly method: string;
   readonly operation: Operation;
   readonly body?: string;
+  readonly headers?: Readonly<Record<string, string>>;
 }
 
 /** What `apply` does with a setting. */

@@ -20,25 +20,36 @@ const lifecycle = (filter: string) =>
     e('Rule', e('ID', 'r'), filter, e('Status', 'Enabled'), e('Expiration', e('Days', 1))),
   );
 
+const encryption = (...parts: string[]) => e('ServerSideEncryptionConfiguration', e('Rule', ...parts));
+const byDefault = (name: string) =>
+  e('ApplyServerSideEncryptionByDefault', e('SSEAlgorithm', name)) + e('BucketKeyEnabled', true);
+const blocked = (...types: string[]) =>
+  e('BlockedEncryptionTypes', ...types.map((type) => e('EncryptionType', type)));
+const filterRule = (name: string, value: string) => e('FilterRule', e('Name', name), e('Value', value));
+
 const documents: Record<string, string[]> = {
   cors: [e('CORSConfiguration', e('CORSRule', e('AllowedMethod', 'GET'), e('AllowedOrigin', '*')))],
-  encryption: ['AES256', 'aws:kms'].map((name) =>
-    e(
-      'ServerSideEncryptionConfiguration',
-      e(
-        'Rule',
-        e('ApplyServerSideEncryptionByDefault', e('SSEAlgorithm', name)),
-        e('BucketKeyEnabled', true),
-      ),
-    ),
-  ),
+  encryption: [
+    encryption(byDefault('AES256')),
+    encryption(byDefault('aws:kms')),
+    encryption(byDefault('aws:kms'), blocked('SSE-C')),
+    encryption(byDefault('AES256'), blocked('NONE')),
+    encryption(e('BucketKeyEnabled', false), blocked('SSE-C')),
+  ],
   lifecycle: [
     e('Prefix'),
     e('Filter'),
     e('Filter', e('Prefix')),
+    e('Filter', tag),
+    e('Filter', e('And', tag)),
+    e('Filter', e('And', e('Prefix'), e('ObjectSizeGreaterThan', 0), e('ObjectSizeLessThan', 9))),
     e('Filter', e('And', e('Prefix', 'p'), tag)),
   ].map(lifecycle),
-  logging: [logging(), logging(e('TargetObjectKeyFormat', e('SimplePrefix')))],
+  logging: [
+    logging(),
+    logging(e('TargetObjectKeyFormat', e('SimplePrefix'))),
+    logging(e('TargetObjectKeyFormat', e('PartitionedPrefix', e('PartitionDateSource', 'EventTime')))),
+  ],
   notification: [
     e(
       'NotificationConfiguration',
@@ -47,6 +58,7 @@ const documents: Record<string, string[]> = {
         e('Id', 'n'),
         e('Queue', 'arn:s3d:sqs::hook:webhook'),
         e('Event', 's3:ObjectCreated:*'),
+        e('Filter', e('S3Key', filterRule('Suffix', ''), filterRule('prefix', 'in/'))),
       ),
     ),
   ],
@@ -69,7 +81,15 @@ const documents: Record<string, string[]> = {
   ],
   requestPayment: [e('RequestPaymentConfiguration', e('Payer', 'BucketOwner'))],
   tagging: [e('Tagging', e('TagSet', tag))],
-  website: [website(), website(e('HttpRedirectCode', 301))],
+  versioning: ['', e('MfaDelete', 'Disabled')].map((more) =>
+    e('VersioningConfiguration', e('Status', 'Enabled'), more),
+  ),
+  website: [
+    e('WebsiteConfiguration', e('RedirectAllRequestsTo', e('HostName', 'h'))),
+    website(e('ReplaceKeyPrefixWith')),
+    website(),
+    website(e('HttpRedirectCode', 301)),
+  ],
 };
 
 let s3: Harness;
@@ -84,8 +104,8 @@ beforeEach(async () => {
   });
 });
 
-async function put(subresource: string, body: string) {
-  const headers = { 'content-md5': createHash('md5').update(body).digest('base64') };
+async function put(subresource: string, body: string, more: Record<string, string> = {}) {
+  const headers = { ...more, 'content-md5': createHash('md5').update(body).digest('base64') };
   return s3.send({ method: 'PUT', target: `/bkt?${subresource}`, body, headers });
 }
 
@@ -96,8 +116,8 @@ async function get(subresource: string) {
 
 describe('the configuration of a bucket', () => {
   // Rules of replication need a remote, so replication.test.ts has their round trip.
-  // The other three have operations of their own, with their own tests.
-  const elsewhere = ['replication', 'versioning', 'acl', 'policy'];
+  // The other two have operations of their own, with their own tests.
+  const elsewhere = ['replication', 'acl', 'policy'];
   it.each(servedSettings.filter(({ subresource }) => !elsewhere.includes(subresource)))(
     'comes back as it was sent: $subresource',
     async ({ subresource }) => {
@@ -108,23 +128,32 @@ describe('the configuration of a bucket', () => {
     },
   );
 
-  it.each([
-    ['NONE', 200],
-    ['SSE-C', 501],
-  ])('that blocks the encryption type %s gets a %i', async (type, status) => {
-    const blocked = e('BlockedEncryptionTypes', e('EncryptionType', type));
-    const document = documents['encryption']![0]!.replace('</Rule>', `${blocked}</Rule>`);
-    expect((await put('encryption', document)).status).toBe(status);
+  it('keeps a block of SSE-C that a new default does not mention', async () => {
+    await put('encryption', encryption(blocked('SSE-C')));
+    await put('encryption', encryption(byDefault('AES256')));
+    expect(await get('encryption')).toBe(encryption(byDefault('AES256'), blocked('SSE-C')));
+  });
+
+  it.each([blocked(), blocked('SSE-S3'), blocked('NONE', 'SSE-C')])('is refused with %s', async (part) => {
+    expect((await put('encryption', encryption(part))).status).toBe(400);
   });
 
   it('has the tags that the bucket was created with', async () => {
     expect([await get('tagging')]).toEqual(documents['tagging']);
   });
 
-  it('names the default of S3 for transitions with its lifecycle rules', async () => {
-    await put('lifecycle', lifecycle(e('Filter')));
-    const { headers } = await s3.send({ target: '/bkt?lifecycle' });
-    expect(headers.get('x-amz-transition-default-minimum-object-size')).toBe('all_storage_classes_128K');
+  it('names the minimum size of transitions with its lifecycle rules', async () => {
+    const name = 'x-amz-transition-default-minimum-object-size';
+    for (const [value, status, expected] of [
+      ['varies_by_storage_class', 200, 'varies_by_storage_class'],
+      ['unchanged', 200, 'varies_by_storage_class'],
+      ['small', 400, 'varies_by_storage_class'],
+      [undefined, 200, 'all_storage_classes_128K'],
+    ] as const) {
+      const answer = await put('lifecycle', lifecycle(e('Filter')), value && { [name]: value });
+      expect([answer.status, answer.headers.get(name)]).toEqual([status, answer.ok ? expected : null]);
+      expect((await s3.send({ target: '/bkt?lifecycle' })).headers.get(name)).toBe(expected);
+    }
   });
 
   it.each(['metrics', 'analytics', 'intelligent-tiering', 'inventory'])('has no %s', async (name) => {

@@ -1,6 +1,7 @@
+import { given } from '../../../base/given.ts';
 import type { Condition } from '../../../s3db/database.ts';
 import { classesOf } from '../../lifecycle/due.ts';
-import type { LifecycleRule } from '../../lifecycle/rules.ts';
+import { archiveClasses, type LifecycleRule, type Transition } from '../../lifecycle/rules.ts';
 import { refuse, type EngineContext } from '../context.ts';
 import { knownClasses } from '../known_classes.ts';
 import { readTiers, tierRows } from '../rows/tier_rows.ts';
@@ -8,6 +9,34 @@ import { readTiers, tierRows } from '../rows/tier_rows.ts';
 /** Returns the classes whose content is in the data store. */
 export function localClasses(context: EngineContext): ReadonlySet<string> {
   return new Set([...knownClasses, ...context.storageClasses]);
+}
+
+/**
+ * Returns the rules with tiers in the place of their aliases, or the same array if they name no archive class. Rules are
+ * stored in this form, so nothing that executes them needs to know aliases.
+ */
+export async function resolveAliases(
+  context: EngineContext,
+  rules: readonly LifecycleRule[],
+): Promise<readonly LifecycleRule[]> {
+  const named = archiveClasses.filter(
+    (name) => classesOf(rules).has(name) && !context.storageClasses.has(name),
+  );
+  if (named.length === 0) return rules;
+  const tiers = await readTiers(context.state);
+  const resolve = <Step extends Transition>(step: Step): Step => {
+    const alias = step.storageClass;
+    const isClass = !named.includes(alias) || tiers.some(({ name }) => name === alias);
+    const tier = isClass ? undefined : tiers.find(({ aliases }) => aliases?.includes(alias));
+    return tier === undefined ? step : { ...step, storageClass: tier.name, alias };
+  };
+  return rules.map((rule) => ({
+    ...rule,
+    ...given({
+      transitions: rule.transitions?.map(resolve),
+      noncurrentTransitions: rule.noncurrentTransitions?.map(resolve),
+    }),
+  }));
 }
 
 /**
@@ -24,9 +53,16 @@ export async function checkTransitions(
   const known = [...localClasses(context), ...tiers];
   const unknown = classes.find((name) => !known.includes(name));
   if (unknown !== undefined) {
-    refuse('InvalidStorageClass', `The storage class of a transition must be one of ${known.join(', ')}.`, {
-      StorageClassRequested: unknown,
-    });
+    const advice = archiveClasses.includes(unknown)
+      ? ` An administrator can give a tier this name with 's3d admin tier alias TIER ${unknown}'.`
+      : '';
+    refuse(
+      'InvalidStorageClass',
+      `The storage class of a transition must be one of ${known.join(', ')}.${advice}`,
+      {
+        StorageClassRequested: unknown,
+      },
+    );
   }
   await context.requireFormat(3);
   return tiers

@@ -7,8 +7,9 @@ import { refuse, type EngineContext } from '../context.ts';
 import { encodeBucket } from '../rows/bucket_row.ts';
 import { bucketUnchanged, readBucket, sourceOf } from '../read_bucket.ts';
 import { restartRoutes } from '../versions/replication_queue.ts';
-import { decodeLifecycle } from '../../lifecycle/rules.ts';
-import { checkTransitions } from './check_transitions.ts';
+import { decodeLifecycle, encodeLifecycle } from '../../lifecycle/rules.ts';
+import { checkEncryptionFormat } from '../content/blocked_encryption.ts';
+import { checkTransitions, resolveAliases } from './check_transitions.ts';
 
 /**
  * Sets and deletes settings of a bucket in one batch. Writers that have read the old bucket row fail to commit and must
@@ -22,13 +23,17 @@ export async function updateBucketSettings(
   await commit(context, async () => {
     const bucket = await readBucket(context, request);
     const changes = Object.entries(request.change(bucket.row)) as [BucketSetting, string | undefined][];
-    const replication = new Map(changes).get('replication');
+    const texts = new Map(changes);
+    await checkEncryptionFormat(context, texts.get('encryption'));
+    const replication = texts.get('replication');
     await checkReplication(context, replication);
     if (replication !== undefined)
       await sourceOf(context, bucket.row)?.checkReplication?.(bucket.row, replication);
-    const rules = decodeLifecycle(new Map(changes).get('lifecycle') ?? '[]');
+    const written = decodeLifecycle(texts.get('lifecycle') ?? '[]');
+    const rules = await resolveAliases(context, written);
+    if (rules !== written) texts.set('lifecycle', encodeLifecycle(rules));
     const tiersExist = await checkTransitions(context, rules);
-    const { places, operations } = changeSettings(bucket.row, changes);
+    const { places, operations } = changeSettings(bucket.row, texts);
     const routes = changes.flatMap(([name, text]) =>
       name === 'replication' ? restartRoutes(context, bucket.row, text) : [],
     );

@@ -15,6 +15,7 @@ import type { VaultWriteOptions, VaultWritten, WrapUnder } from '../../content/f
 import type { LoadedBucket } from '../bucket_settings.ts';
 import { bucketEncryption } from '../../content/encryption/bucket_encryption.ts';
 import { refuse, type EngineContext } from '../context.ts';
+import { checkNotBlocked } from './blocked_encryption.ts';
 
 const saltBytes = 16;
 const etagKeyBytes = 32;
@@ -56,6 +57,7 @@ export async function protectionOf(
   },
 ): Promise<Protection> {
   await context.protection.start.passed();
+  checkNotBlocked(object.bucket, object.asked);
   const sse = sseFor(context, object.asked ?? defaultEncryption(context, object.bucket));
   const customerKey = object.asked?.type === 'customer' ? object.asked.key : undefined;
   const { bucket, storageClass, metadata } = object;

@@ -19,7 +19,7 @@ import { decodeVersion, type VersionRow } from '../rows/version_row.ts';
 import { isLocked } from '../versions/object_lock.ts';
 import { existingObject } from '../versions/targets.ts';
 import { NULL_VERSION, versioningOf } from '../versions/versioning.ts';
-import { checkTransitions } from '../buckets/check_transitions.ts';
+import { checkTransitions, resolveAliases } from '../buckets/check_transitions.ts';
 import {
   classesFor,
   KeyEvaluation,
@@ -30,6 +30,7 @@ import {
   type Place,
 } from './lifecycle_evaluation.ts';
 import { startsWith } from '../../../s3db/key_bytes.ts';
+import { minimumSizeOf, withMinimumSize } from '../../lifecycle/rules.ts';
 
 const maxExamples = 5;
 const maxScans = 20;
@@ -57,8 +58,9 @@ export async function previewLifecycle(
   request: LifecyclePreviewRequest,
   options: { readonly debugDayMs: number | undefined; readonly rowsPerPage: number },
 ): Promise<LifecyclePreview> {
-  const { rules } = request;
   const { row: bucket } = await readBucket(context, request);
+  const minimumSize = minimumSizeOf(bucket.settings.get('lifecycle'));
+  const rules = withMinimumSize(await resolveAliases(context, request.rules), minimumSize);
   const now = ruleTime(context, options.debugDayMs);
   // Everything would count as young, and the answer would promise that nothing is deleted.
   if (now.storeMs === -Infinity) refuse('ServiceUnavailable', "The store's time isn't known yet.");
@@ -79,7 +81,7 @@ export async function previewLifecycle(
   );
   await checkTransitions(context, rules);
   const { kinds } = await classesFor(context, rules);
-  const tally = new Tally(context, { request, bucket, now, kinds });
+  const tally = new Tally(context, { request: { ...request, rules }, bucket, now, kinds });
   let marker = request.marker === undefined ? { range: 0 } : decodeMarker(request.marker, ranges);
   for (let scans = 0; scans < maxScans && tally.examined < limit; scans++) {
     const range = ranges[marker.range];

@@ -27,6 +27,7 @@ import type { ContentRow } from '../rows/content_row.ts';
 import { encodeVersion, type VersionRow } from '../rows/version_row.ts';
 import { readTarget, type Target, type TargetName, existingObject } from '../versions/targets.ts';
 import { WriteQueues } from './write_queues.ts';
+import { checkNotBlocked } from '../content/blocked_encryption.ts';
 
 /** Returns the owner and the ACL of a new object. */
 export function ownershipOf(
@@ -161,6 +162,8 @@ async function propose(
   round: number,
 ): Promise<ProposedWrite> {
   const { content, target } = request;
+  // The block may have been set while the content arrived.
+  checkNotBlocked(target.bucket.row, content.sse);
   checkWritePreconditions(request.preconditions, target.current?.row);
   const etag = request.foreign?.etag ?? Buffer.from(content.md5).toString('hex');
   const { sealed, conditions: keyConditions } = await sealContent(context, content, round);

@@ -19,6 +19,7 @@ import { protectionOf } from '../content/protection.ts';
 import { commitContent, ownershipOf } from './commit_content.ts';
 import { storageClassOf } from './storage_classes.ts';
 import { readTarget } from '../versions/targets.ts';
+import { bucketEncryption } from '../../content/encryption/bucket_encryption.ts';
 
 /** Copies an object by reading its content and writing it again. The copy has no parts, even if the source has. */
 export async function copyObject(context: EngineContext, request: CopyObjectRequest): Promise<ObjectCopied> {
@@ -31,7 +32,7 @@ export async function copyObject(context: EngineContext, request: CopyObjectRequ
   checkLockAsked(context, request.lock, target.bucket.row);
   const asked = sourceRequest(source, request.signal);
   // A copy onto itself is a way to apply the bucket's encryption.
-  if (!target.bucket.row.settings.has('encryption')) refuseOntoItself(request);
+  if (bucketEncryption(target.bucket.row) === undefined) refuseOntoItself(request);
   const { sizeBytes } = (await findObject(context, asked, checkSourcePreconditions)).head;
   if (sizeBytes > maxSinglePutBytes) {
     refuse(

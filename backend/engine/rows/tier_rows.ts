@@ -14,6 +14,8 @@ export interface TierRow extends BucketPlace {
   readonly isRecalled: boolean;
   /** Why the recall has left a version behind. */
   readonly lastError?: string | undefined;
+  /** Other names by which lifecycle rules can name the tier. */
+  readonly aliases?: readonly string[] | undefined;
 }
 
 /** A version whose content is in a tier. */
@@ -102,6 +104,7 @@ export const tierRows = defineRow<TierRow>({
     createdMs: integer,
     isRecalled: boolean,
     lastError: optional(text),
+    aliases: optional(arrayOf(text)),
   },
 });
 

@@ -3,7 +3,8 @@ import { buffer } from 'node:stream/consumers';
 import type { Condition } from '../../../s3db/database.ts';
 import type { GlobalState } from '../../state/global_state.ts';
 import type { LeasedLoop } from '../../jobs/leased_loop.ts';
-import { classesOf } from '../../lifecycle/due.ts';
+import { allTransitions } from '../../lifecycle/due.ts';
+import { archiveClasses } from '../../lifecycle/rules.ts';
 import { scanPages } from '../../state/state_rows.ts';
 import { localClasses } from '../buckets/check_transitions.ts';
 import { commit } from '../commit.ts';
@@ -88,9 +89,8 @@ export class Tiers {
     await context.requireFormat(3);
     const { marks } = this.#worker;
     await commit(context, async () => {
+      await this.#checkUnused(name);
       const classes = await this.classes();
-      if (classes.some((known) => known.name === name))
-        throw new TierRefusedError('TierExists', `there is a storage class ${name} already`);
       if (classes.filter((known) => known.tier).length >= maxTiers)
         refuse('InvalidArgument', `a store can have at most ${maxTiers} tiers`);
       await this.#probe(tier);
@@ -124,6 +124,37 @@ export class Tiers {
       return { conditions: [unchanged, ...conditions], operations, freesSpace: true, result };
     });
     if (removed.owner !== undefined) await this.#worker.marks.release(removed.tier, removed.owner);
+  }
+
+  /**
+   * Lets lifecycle rules name a tier as one of S3's archive classes, or ends that. S3's other classes can't be aliases,
+   * because existing rules that name them would begin to send content away.
+   */
+  async setAlias(name: string, alias: string, isWanted: boolean): Promise<void> {
+    const context = this.#context;
+    if (!archiveClasses.includes(alias))
+      refuse('InvalidArgument', `an alias is ${archiveClasses.join(' or ')}`);
+    // Earlier releases drop the aliases when they write the row.
+    if (isWanted) await context.requireFormat(6);
+    await commit(context, async () => {
+      // Every tier must stay unchanged, so that no two get the same alias.
+      const all = await Promise.all(
+        (await readTiers(context.state)).map((one) => readTier(context, one.name)),
+      );
+      const { tier, unchanged } = await readTier(context, name);
+      const { aliases: before = [] } = tier;
+      if (before.includes(alias) === isWanted) return { conditions: [], operations: [], result: undefined };
+      if (isWanted) await this.#checkUnused(alias);
+      const rule = isWanted ? undefined : await this.#ruleNaming(alias);
+      if (rule !== undefined) throw new TierRefusedError('TierInUse', `${alias} is named by ${rule}`);
+      const aliases = isWanted ? [...before, alias] : before.filter((other) => other !== alias);
+      return {
+        conditions: [unchanged, ...all.map((one) => one.unchanged)],
+        operations: [tierRows.at(name).put({ ...tier, aliases })],
+        freesSpace: true,
+        result: undefined,
+      };
+    });
   }
 
   /** Makes this store the one that deletes at the tier's remote, in place of any other copy of it. */
@@ -163,18 +194,35 @@ export class Tiers {
     return this.#checker.runNow();
   }
 
-  async #useOf(tier: TierRow, { versions, remoteObjects }: TierUsage): Promise<string | undefined> {
+  async #checkUnused(name: string): Promise<void> {
+    if ((await this.classes()).some((known) => known.name === name))
+      throw new TierRefusedError('TierExists', `there is a storage class ${name} already`);
+    const tier = (await readTiers(this.#context.state)).find(({ aliases }) => aliases?.includes(name));
+    if (tier !== undefined)
+      throw new TierRefusedError('TierExists', `${name} is an alias of tier ${tier.name} already`);
+  }
+
+  /** Describes a lifecycle rule that names a tier or an alias, if any does. */
+  async #ruleNaming(name: string): Promise<string | undefined> {
     const context = this.#context;
-    const { name } = tier;
-    if (versions > 0) return `still holds content; bring it back with 's3d admin tier recall ${name}'`;
     const request = { table: 'buckets', prefix: new Uint8Array(0), limit: 1000 } as const;
     for await (const page of scanPages(context.state, request)) {
       for (const row of page.items.map(({ value }) => decodeBucket(value))) {
         const bucket = row.settingPlaces.has('lifecycle') ? await findBucket(context, row.name) : undefined;
-        if (bucket !== undefined && classesOf(context.lifecycleRules.of(bucket.row)).has(name))
-          return `is named by a lifecycle rule of bucket '${row.name}'`;
+        const steps = bucket === undefined ? [] : allTransitions(context.lifecycleRules.of(bucket.row));
+        if (steps.some(({ storageClass, alias }) => storageClass === name || alias === name))
+          return `a lifecycle rule of bucket '${row.name}'`;
       }
     }
+    return undefined;
+  }
+
+  async #useOf(tier: TierRow, { versions, remoteObjects }: TierUsage): Promise<string | undefined> {
+    const context = this.#context;
+    const { name } = tier;
+    if (versions > 0) return `still holds content; bring it back with 's3d admin tier recall ${name}'`;
+    const rule = await this.#ruleNaming(name);
+    if (rule !== undefined) return `is named by ${rule}`;
     if (remoteObjects === 0) return undefined;
     const { ownershipProblem } = await readOwnership(context, tier);
     if (ownershipProblem !== undefined) return `still has old copies at its remote; ${ownershipProblem}`;

@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { buffer } from 'node:stream/consumers';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { lifecycleConfigurationXml } from '../../../s3/lifecycle/write_configuration.ts';
 import { openHarness } from '../../../s3/testing/harness.ts';
 import { TestRemotes } from '../../../s3/testing/remotes.ts';
 import { UnavailableError } from '../../../s3db/errors.ts';
@@ -205,6 +206,57 @@ describe('a transition', () => {
     expect(await classes()).toEqual(['STANDARD', 'STANDARD', 'COLD', 'COLD']);
     await recall();
     expect(await classes()).not.toContain('COLD');
+  });
+
+  it.each([
+    [undefined, 'STANDARD_IA', 'STANDARD_IA'],
+    [undefined, 'GLACIER', 'STANDARD'],
+    ['all_storage_classes_128K', 'STANDARD_IA', 'STANDARD'],
+    ['all_storage_classes_128K', 'GLACIER', 'STANDARD'],
+    ['varies_by_storage_class', 'STANDARD_IA', 'STANDARD'],
+    ['varies_by_storage_class', 'COLD', 'STANDARD'],
+    ['varies_by_storage_class', 'GLACIER', 'COLD'],
+  ] as const)(
+    'with the minimum %s to %s leaves a small object in %s',
+    async (minimumSize, storageClass, small) => {
+      if (storageClass === 'GLACIER') await engine.tiers.setAlias('COLD', storageClass, true);
+      await put(engine, 'large', content.subarray(0, 128 * 1024));
+      await put(engine, 'small', content.subarray(1, 128 * 1024));
+      await nextPass();
+      const transitions = [{ days: 0, storageClass }];
+      await set('lifecycle', encodeLifecycle(rules({ transitions, ...(minimumSize && { minimumSize }) })));
+      const preview = await engine.previewLifecycle({
+        ...named,
+        rules: rules({ transitions }),
+        authorizeTags: () => authorize,
+      });
+      expect(preview.effects.moved.count).toBe(small === 'STANDARD' ? 1 : 2);
+      await nextPass();
+      expect(await classes()).toEqual([storageClass.replace('GLACIER', 'COLD'), small]);
+    },
+  );
+
+  it('can name an alias, which means one tier for as long as a rule has it', async () => {
+    const { tiers } = engine;
+    await tiers.add({ ...place, name: 'DEEP_ARCHIVE', prefix: 'deep' });
+    await expect(moveTo('GLACIER')).rejects.toThrow('s3d admin tier alias');
+    await tiers.setAlias('COLD', 'GLACIER', true);
+    await tiers.setAlias('COLD', 'GLACIER', true);
+    await expect(tiers.setAlias('COLD', 'GLACIER_IR', true)).rejects.toThrow('an alias is');
+    await expect(tiers.setAlias('COLD', 'DEEP_ARCHIVE', true)).rejects.toThrow('there is a storage class');
+    await expect(tiers.setAlias('DEEP_ARCHIVE', 'GLACIER', true)).rejects.toThrow('alias of tier COLD');
+    await expect(tiers.add({ ...place, name: 'GLACIER' })).rejects.toThrow('alias of tier COLD');
+
+    const steps = [{ days: 1, storageClass: 'GLACIER' }];
+    const written = encodeLifecycle(rules({ transitions: steps, noncurrentTransitions: steps }));
+    await set('lifecycle', written);
+    const { settings } = await engine.headBucket(named);
+    expect(lifecycleConfigurationXml(settings.get('lifecycle')!)).toBe(lifecycleConfigurationXml(written));
+    await expect(tiers.remove('COLD')).rejects.toThrow('named by a lifecycle rule');
+    await expect(tiers.setAlias('COLD', 'GLACIER', false)).rejects.toThrow('named by a lifecycle rule');
+    await moveTo('COLD');
+    await tiers.setAlias('COLD', 'GLACIER', false);
+    await expect(moveTo('GLACIER')).rejects.toMatchObject({ code: 'InvalidStorageClass' });
   });
 
   it('is refused for an unknown class, and while a process is too old for it', async () => {

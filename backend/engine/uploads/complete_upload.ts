@@ -18,6 +18,7 @@ import { completedUploads, type CompletedRow, type UploadRow } from '../rows/upl
 import { headOf, readTarget, type Target } from '../versions/targets.ts';
 import { rowUnchanged, type ReadRow } from '../read_bucket.ts';
 import { endUpload, existingUpload, findUpload, refuseUpload } from './find_upload.ts';
+import { checkNotBlocked } from '../content/blocked_encryption.ts';
 
 const minPartBytes = 5 * 1024 ** 2;
 
@@ -60,6 +61,7 @@ async function propose(
     }),
     chooseParts(context, { request, uploadId, upload: upload.row }),
   ]);
+  checkNotBlocked(target.bucket.row, upload.row.sse);
   checkWritePreconditions(request.preconditions, target.current?.row);
   if (request.preconditions !== undefined) checkSameSince(upload.row, target);
   const object = assemble(context, { request, upload, parts });

@@ -15,6 +15,7 @@ import { storedAt } from '../store_time.ts';
 import { storageClassOf } from '../objects/storage_classes.ts';
 import { headOf, readHead } from '../versions/targets.ts';
 import { bucketUnchanged, readBucket, sourceOf } from '../read_bucket.ts';
+import { checkNotBlocked } from '../content/blocked_encryption.ts';
 
 export async function createMultipartUpload(
   context: EngineContext,
@@ -29,6 +30,7 @@ export async function createMultipartUpload(
     const bucket = await readBucket(context, request);
     const { owner, acl } = ownershipOf(request, bucket.row);
     checkLockAsked(context, request.lock, bucket.row);
+    checkNotBlocked(bucket.row, request.encryption);
     const asked = request.encryption ?? defaultEncryption(context, bucket.row);
     const { sse: encryption, conditions } = await protectUpload(context, asked, round);
     await sourceOf(context, bucket.row)?.admit(bucket.row, request);

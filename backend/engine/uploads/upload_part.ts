@@ -28,6 +28,7 @@ import { encodeContent } from '../rows/content_row.ts';
 import { decodePart, encodePart, type UploadRow } from '../rows/upload_rows.ts';
 import { rowUnchanged } from '../read_bucket.ts';
 import { readUpload, uploadUnchanged, type UploadTarget } from './find_upload.ts';
+import { checkNotBlocked } from '../content/blocked_encryption.ts';
 
 const maxPartNumber = 10_000;
 
@@ -92,6 +93,7 @@ async function writePart(
   const { uploadId, upload } = part.target;
   const algorithm = upload.row.checksum.algorithm;
   const { sse, metadata } = upload.row;
+  checkNotBlocked(part.target.bucket.row, sse);
   const content = await ingest(context, {
     contentId: contentIdOf(request.bucket, request.key, mintId(context)),
     body: part.body,

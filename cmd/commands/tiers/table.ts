@@ -19,6 +19,16 @@ export const tierCommands: readonly Command[] = [
     load: () => import('./tiers.ts').then(({ addTier }) => addTier),
   },
   {
+    ...named,
+    name: 'admin tier alias',
+    args: 'CLASS ALIAS',
+    summary: 'let lifecycle rules name a tier as GLACIER or DEEP_ARCHIVE',
+    details:
+      "Terraform takes only AWS's names of classes. Objects keep the tier's own name, so the AWS CLI still downloads them.",
+    flags: { remove: { help: 'remove the alias, if no rule names it' } },
+    load: () => import('./tiers.ts').then(({ aliasTier }) => aliasTier),
+  },
+  {
     name: 'admin tier list',
     summary: 'list the tiers with what they hold',
     shared: accessFlags,

@@ -15,11 +15,23 @@ export async function addTier(call: Call): Promise<void> {
   call.output.result(tier, `tier ${tier.name} was added; lifecycle rules can name it as their StorageClass`);
 }
 
+/** `s3d admin tier alias`. */
+export async function aliasTier(call: Call): Promise<void> {
+  const path = { name: call.arg(0), alias: call.arg(1) };
+  const removes = call.has('remove');
+  const client = await AdminClient.open(call);
+  const answer = await client.call(`${removes ? 'DELETE' : 'PUT'} /tiers/{name}/aliases/{alias}`, { path });
+  call.output.result(
+    answer,
+    `lifecycle rules ${removes ? "can't" : 'can'} name tier ${path.name} as ${path.alias}`,
+  );
+}
+
 /** `s3d admin tier list`. */
 export async function listTiers(call: Call): Promise<void> {
   const answer = await (await AdminClient.open(call)).call('GET /tiers');
   const rows = answer.tiers.map((tier) => [
-    tier.name,
+    [tier.name, ...(tier.aliases ?? [])].join('='),
     tier.remote,
     `${tier.bucket}/${tier.prefix}`,
     tier.state,

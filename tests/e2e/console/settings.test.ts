@@ -66,6 +66,39 @@ onAnyBackend((visit) => {
     return { accessKeyId: key.access_key_id, secretAccessKey: key.secret_access_key };
   }
 
+  test('forms keep a block of SSE-C and the minimum size of transitions', async () => {
+    const { page, s3 } = visit;
+    const Bucket = 'declared';
+    const minimum = { TransitionDefaultMinimumObjectSize: 'varies_by_storage_class' } as const;
+    const Rules = [{ ID: 'a', Status: 'Enabled' as const, Filter: {}, Expiration: { Days: 9 } }];
+    await s3.send(new aws.CreateBucketCommand({ Bucket }));
+    await s3.send(
+      new aws.PutBucketLifecycleConfigurationCommand({
+        Bucket,
+        ...minimum,
+        LifecycleConfiguration: { Rules },
+      }),
+    );
+    await open(Bucket, 'lifecycle');
+    await field('Name').fill('b');
+    await save();
+    expect(await s3.send(new aws.GetBucketLifecycleConfigurationCommand({ Bucket }))).toMatchObject({
+      ...minimum,
+      Rules: [{ ID: 'b' }],
+    });
+
+    const stored = async () => JSON.stringify(await s3.send(new aws.GetBucketEncryptionCommand({ Bucket })));
+    await section('Encryption');
+    await field('Encrypt new objects').selectOption('AES256');
+    await page.getByLabel('(SSE-C)').check();
+    await field('Encrypt new objects').selectOption('');
+    await save();
+    expect(await stored()).toContain('SSE-C');
+    await page.getByLabel('(SSE-C)').uncheck();
+    await save();
+    expect(await stored()).not.toContain('SSE-C');
+  });
+
   test('versioning, a lifecycle rule and object lock are set by keyboard', async () => {
     const { page, s3 } = visit;
     const { keyboard } = page;

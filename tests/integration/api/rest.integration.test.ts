@@ -225,6 +225,7 @@ describe('the OpenAPI document', () => {
     const { text } = await ok('GET /metrics');
     expect(text).toContain('s3d_tier_owned{tier="FAR"} 1');
     expect(text).toContain('s3d_tier_unreadable_versions{tier="FAR"} 0');
+    for (const method of ['PUT', 'DELETE']) await ok(`${method} /tiers/FAR/aliases/GLACIER`);
     await ok('DELETE /tiers/FAR');
     await ok('DELETE /remotes/self');
   });
