@@ -10,17 +10,15 @@ export const operationNotes: Readonly<Record<string, string>> = {
     "New buckets have ACLs (`ObjectWriter`) and no public access block, unlike those of S3 since 2023; both can be set. Creating one's own bucket again in us-east-1 keeps its ACL, which S3 resets. It gets 409 if it asks for an object lock that the bucket lacks.",
   DeleteObjects:
     'Ignores `x-amz-bypass-governance-retention` in a bucket without object lock, where S3 answers 400, because programs that empty buckets always send it.',
-  GetBucketEncryption: 'Leaves out `BlockedEncryptionTypes`.',
   GetBucketLogging: 'Adds the default `PartitionDateSource`.',
-  GetBucketNotificationConfiguration: 'The names of filters are in lower case.',
-  GetBucketVersioning: 'Leaves out `MfaDelete`.',
+  GetBucketNotificationConfiguration: 'The names of filters are spelt as they were sent.',
   GetObject:
     'For a minute after a write, `If-Range` with a date returns the whole object, because two versions of the same second have the same date. With an ETag, it works at once. A wrong SSE-C key gets 400, where S3 answers 403.',
   GetObjectAttributes: 'Returns a composite checksum with its `-N`, as Ceph does. S3 leaves that out.',
   PostObject: 'The log shows the upload without its key and access key ID.',
   PutBucketAcl: '`aws-exec-read` gets 501.',
   PutBucketEncryption:
-    'Every account may name the keys. `aws:kms:dsse` is refused, and so is `BlockedEncryptionTypes` other than `NONE` (501). A bucket key is remembered, but changes nothing.',
+    'Every account may name the keys. `aws:kms:dsse` is refused (501). New buckets allow SSE-C. A block of it stays until `BlockedEncryptionTypes` is `NONE` or the setting is deleted. A bucket key is remembered, but changes nothing.',
   PutBucketLifecycleConfiguration:
     "Transitions have no order of classes and no minimum age. One pass a day looks at every version under the rules' prefixes.",
   PutBucketLogging:
