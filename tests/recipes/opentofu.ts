@@ -5,6 +5,8 @@ import type { Recipe } from './recipe.ts';
 import type { Terminal } from './terminal.ts';
 
 const domain = 's3.example.com';
+const listAll = `aws s3 ls; aws iam list-policies --scope Local
+  for kind in users groups roles instance-profiles open-id-connect-providers; do aws iam list-$kind; done`;
 
 /** Replacements in the page's resources: one change of each kind that the provider makes in place. */
 const changes = [
@@ -53,10 +55,7 @@ async function runLifeCycle(terminal: Terminal): Promise<void> {
 
   await terminal.next();
   await assert.rejects(aws('s3 ls'), { output: /InvalidAccessKeyId/ });
-  const left = await terminal.shell(
-    'aws s3 ls; aws iam list-users; aws iam list-groups; aws iam list-roles; aws iam list-policies --scope Local',
-  );
-  assert.doesNotMatch(left, /reports|scanner|senders|uploaders|auditor/);
+  assert.doesNotMatch(await terminal.shell(listAll), /reports|scanner|senders|uploaders|auditor/);
 }
 
 const byAddress: Recipe = {
@@ -85,4 +84,40 @@ const byDomain: Recipe = {
   },
 };
 
-export const openTofuRecipes: readonly Recipe[] = [byAddress, byDomain];
+/** Applies the files of opentofu/, which have every setting and IAM resource. The store is its own remote. */
+const everything: Recipe = {
+  ...byAddress,
+  name: 'opentofu-everything',
+  async run(terminal, store) {
+    await terminal.shell(`printf '%s\\n' '[[notifications]]' 'name = "tofu"' 'type = "webhook"' \\
+      'url = "http://127.0.0.1:8080/events"' >> "$STORE/config/server.toml"`);
+    await store.restart();
+    await useLocalProvider(terminal);
+    await terminal.shell(`
+      cp '${join(import.meta.dirname, 'opentofu')}'/*.tf .
+      aws s3 mb s3://far-tier
+      aws s3api create-bucket --bucket far-replicas --object-lock-enabled-for-bucket
+      cd "$STORE"
+      echo "$AWS_SECRET_ACCESS_KEY" | s3d admin remote add far -endpoint "$AWS_ENDPOINT_URL" \\
+        -access-key "$AWS_ACCESS_KEY_ID" -secret-file - -ca "$AWS_CA_BUNDLE"
+      s3d admin tier add COLD -remote far -bucket far-tier
+      s3d admin tier alias COLD GLACIER
+      cd`);
+    await terminal.next();
+    await terminal.shell('tofu plan -detailed-exitcode -no-color -concise -compact-warnings');
+
+    await terminal.until('aws s3api head-object --bucket tofu-two --key old/note | grep COLD');
+    assert.equal(
+      await terminal.shell('aws s3 sync --quiet s3://tofu-two/old old; cat old/note'),
+      'from the tier',
+    );
+    const upload = `aws s3 cp --sse-c AES256 --sse-c-key ${'k'.repeat(32)} main.tf`;
+    await terminal.shell(`${upload} s3://tofu-two/`);
+    await assert.rejects(terminal.shell(`${upload} s3://tofu-one/`), { output: /AccessDenied/ });
+
+    await terminal.next();
+    assert.doesNotMatch(await terminal.shell(listAll), /tofu-/);
+  },
+};
+
+export const openTofuRecipes: readonly Recipe[] = [byAddress, byDomain, everything];
