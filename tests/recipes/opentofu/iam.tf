@@ -146,3 +146,9 @@ resource "aws_iam_role_policy_attachments_exclusive" "ci" {
   role_name   = aws_iam_role.ci.name
   policy_arns = [aws_iam_role_policy_attachment.ci.policy_arn]
 }
+
+resource "aws_iam_instance_profile" "ci" {
+  name = "ci"
+  role = aws_iam_role.ci.name
+  tags = { team = "build" }
+}
