@@ -7,6 +7,8 @@ import { sha256Hex } from '../../../auth/signature.ts';
 import { setRequestClient } from '../../../base/http/request_client.ts';
 import { quietLogger } from '../../../base/testing/quiet_logger.ts';
 import { iamActions } from '../../../iam/api/actions.ts';
+import { LoginThrottle } from '../../../base/http/login_throttle.ts';
+import { guessChecker } from '../../../iam/login/password_guesses.ts';
 import { Passwords } from '../../../iam/login/passwords.ts';
 import { oidcOptions, testProviders } from '../../../iam/providers/testing/providers.ts';
 import { queryProtocol } from '../../../iam/query/protocol.ts';
@@ -36,9 +38,11 @@ export async function openGateway(idp: OidcProvider) {
   const backend = await openRecordedBackend(region);
   const common = { backend, credentials, region, clock: Date.now };
   const explain = accessExplainer(common);
+  const passwords = new Passwords({ ln: 4, p: 1 });
+  const checkGuess = guessChecker({ passwords, throttle: new LoginThrottle(Date.now) });
   const queryApi = queryProtocol({
     ...common,
-    iam: iamActions({ ...own, explain, passwords: new Passwords({ ln: 4, p: 1 }) }),
+    iam: iamActions({ ...own, explain, passwords, checkGuess }),
     sts: {
       ...stsActions(own),
       AssumeRoleWithWebIdentity: {
