@@ -134,9 +134,29 @@ test.each([
   ],
   [
     'lifecycle.Rules = [{ Status = "Enabled", Filter.Prefix = "" }]',
-    /^buckets.last.lifecycle: At least one action/,
+    /^buckets.last.lifecycle.Rules\[0\]: At least one action/,
   ],
-  ['lifecycle.Rules = [{ Status = "on" }]', /^buckets.last.lifecycle: a key is missing, or has a value/],
+  [
+    'lifecycle.Rules = [{ Status = "Enabled", Filter = {}, Expiration.Days = 1 }, { Status = "enabled" }]',
+    'buckets.last.lifecycle.Rules[1].Status: Status must be Enabled or Disabled',
+  ],
+  [
+    'lifecycle.Rules = [{ Status = "Enabled", Expiration.Days = 1 }]',
+    'lifecycle.Rules[0]: a rule needs either a Filter or a Prefix',
+  ],
+  [
+    'replication = { Role = "arn:s3d:remote:::west", Rules = [{ Status = "Enabled", Prefix = "", Destination = {} }] }',
+    'replication.Rules[0].Destination.Bucket: Bucket is missing',
+  ],
+  ['versioning.Status = "enabled"', 'versioning.Status: Status must be Enabled or Suspended'],
+  [
+    'encryption.Rules = [{ ApplyServerSideEncryptionByDefault.SSEAlgorithm = "aes256" }]',
+    'encryption.Rules[0].ApplyServerSideEncryptionByDefault.SSEAlgorithm: SSEAlgorithm must be AES256',
+  ],
+  [
+    'website = { IndexDocument.Suffix = "i", RoutingRules = [{ Redirect = {} }] }',
+    'website.RoutingRules[0]: Redirect cannot',
+  ],
   ['cors.CORSRules = []', /^buckets.last.cors: (?!The XML)/],
   ['object_lock = true\nversioning = "Suspended"', /^buckets.last.object_lock: Versioning must be/],
   [

@@ -9,6 +9,9 @@ import { createBucket } from '../../s3/operations/buckets/create_bucket.ts';
 import { deleteBucket } from '../../s3/operations/buckets/delete_bucket.ts';
 import type { Applied, DeclaredBucket } from '../../s3/settings/setting.ts';
 import { settingsInOrder } from '../../s3/settings/table.ts';
+import { placeOf } from '../../s3/xml/aws_json.ts';
+import type { XmlDocument } from '../../s3/xml/documents.ts';
+import { ElementError } from '../../s3/xml/read.ts';
 import { refusalMessage } from '../http/s3_entrance.ts';
 import type { Change, Leftover } from './api.ts';
 import type { Declaration } from './declaration.ts';
@@ -28,6 +31,7 @@ interface Setting extends Applied {
   readonly subresource: string;
   /** Action that a caller needs to see the setting. */
   readonly readAction?: string;
+  readonly document?: XmlDocument | undefined;
 }
 
 /**
@@ -52,7 +56,7 @@ const settings = settingsInOrder(
   if ('skipped' in of.apply) return [];
   const api =
     'subresource' in of
-      ? { subresource: of.subresource, readAction: of.get.action }
+      ? { subresource: of.subresource, readAction: of.get.action, document: of.document }
       : { subresource: of.name };
   return [{ ...of.apply, ...api, stored: of.name }];
 });
@@ -160,7 +164,9 @@ class BucketPlan {
       // A public policy that was there before a block of public access may stay, but couldn't be put again.
       if (setting.key === 'policy' && put?.body !== undefined && isSameDocument(before, put.body)) return;
       const request = { ...wanted, bucket, subresource: setting.subresource };
-      await run(this.#call, request);
+      await run(this.#call, request).catch((error: unknown) => {
+        throw withPlace(error, { ...setting, place });
+      });
       const after = (await this.#rehearsal.find(bucket))?.settings.get(setting.stored);
       const shown = (text: string | undefined): unknown =>
         text === undefined ? undefined : setting.show(text);
@@ -219,6 +225,15 @@ class BucketPlan {
       return false;
     }
   }
+}
+
+/** Turns the refusal of one element into a problem at its place in the declaration. */
+function withPlace(error: unknown, { document, place }: Setting & { readonly place: string }): unknown {
+  if (!(error instanceof ElementError) || document === undefined) return error;
+  const { path, code } = error;
+  return new DeclarationError([
+    { place: placeOf(path, { document, place }), message: describeRefusal(error), code },
+  ]);
 }
 
 function logTarget({ logging }: DeclaredBucket): string | undefined {

@@ -8,18 +8,9 @@ const textPlace =
 /** Ends the search in tables that are nested more deeply than any valid one. */
 const maxPlaceLength = 1024;
 
-/** Strings, comments and words of TOML and JSON. The group has a value that is a number or a date. */
-const token = new RegExp(
-  [
-    /"""[^"\\]*(?:(?:\\[^]|"(?!""))[^"\\]*)*"{3,5}|'''[^]*?'{3,5}/,
-    /"[^"\\]*(?:\\.[^"\\]*)*"|'[^']*'|#[^\n]*/,
-    /([+-]?\d[\w.:+-]*(?: \d[\w.:+-]*)?)(?=[ \t]*(?:[,\]}#\r\n]|$))/,
-    /[\w+-]+|\.[ \t]*[\w-]*/,
-  ]
-    .map(({ source }) => source)
-    .join('|'),
-  'g',
-);
+/** Strings of four kinds, comments, values that are numbers or dates (the group), and the rest of TOML and JSON. */
+const token =
+  /"""[^"\\]*(?:(?:\\[^]|"(?!""))[^"\\]*)*"{3,5}|'{3}[^]*?'{3,5}|"[^"\\]*(?:\\.[^"\\]*)*"|'[^']*'|#[^\n]*|([+-]?\d[\w.:+-]*(?: \d[\w.:+-]*)?)(?=[ \t]*(?:[,\]}#\r\n]|$))|[\w+-]+|\.[ \t]*[\w-]*|[^]/gy;
 
 /** Parses a file. The parsers don't tell how a value was written, so it is parsed once more with quotes around all values. */
 export function parseKeepingText(text: string, parse: (text: string) => Table): Table {

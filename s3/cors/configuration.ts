@@ -23,7 +23,7 @@ const methods: readonly string[] = ['GET', 'PUT', 'HEAD', 'POST', 'DELETE'];
  * @throws S3Error MalformedXML, InvalidRequest
  */
 export function readCorsConfiguration(document: XmlElement): string {
-  const rules = document.all('CORSRule').map(readRule);
+  const rules = document.each('CORSRule', readRule);
   if (rules.length === 0 || rules.length > maxRules) {
     throw malformedXml(`CORSConfiguration must have 1 to ${maxRules} CORSRules`);
   }
@@ -39,7 +39,8 @@ function readRule(rule: XmlElement): CorsRule {
   const allowedMethods = rule.texts('AllowedMethod');
   const allowedHeaders = rule.texts('AllowedHeader');
   const exposeHeaders = rule.texts('ExposeHeader');
-  if (allowedOrigins.length === 0 || allowedMethods.length === 0) throw new S3Error('MalformedXML');
+  if (allowedOrigins.length === 0 || allowedMethods.length === 0)
+    throw malformedXml('a rule needs an allowed origin and an allowed method');
   for (const method of allowedMethods) {
     if (methods.includes(method)) continue;
     throw invalid(`Found unsupported HTTP method in CORS config. Unsupported method is ${method}`);
@@ -66,7 +67,7 @@ function readRule(rule: XmlElement): CorsRule {
 
 function maxAge(text: string | undefined): number | undefined {
   if (text === undefined) return undefined;
-  if (!/^\d{1,9}$/.test(text.trim())) throw new S3Error('MalformedXML');
+  if (!/^\d{1,9}$/.test(text.trim())) throw malformedXml('MaxAgeSeconds must be a whole number');
   return Number(text);
 }
 

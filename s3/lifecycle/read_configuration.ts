@@ -25,7 +25,7 @@ const iso8601 = /^\d{4}-\d{2}-\d{2}(?:T\d{2}:\d{2}:\d{2}(?:\.\d{1,9})?(?:Z|[+-]\
  * @throws S3Error MalformedXML, InvalidArgument, InvalidRequest
  */
 export function readLifecycleConfiguration(document: XmlElement): string {
-  const rules = document.all('Rule').map(readRule);
+  const rules = document.each('Rule', readRule);
   if (rules.length === 0 || rules.length > maxRules) {
     throw malformedXml(`LifecycleConfiguration must have 1 to ${maxRules} Rules`);
   }
@@ -38,8 +38,7 @@ export function readLifecycleConfiguration(document: XmlElement): string {
 function readRule(rule: XmlElement): LifecycleRule {
   const id = rule.text('ID') ?? '';
   if (id.length > maxIdLength) throw invalid('ID length should not exceed allowed limit of 255');
-  const status = rule.requiredText('Status').trim();
-  if (status !== 'Enabled' && status !== 'Disabled') throw new S3Error('MalformedXML');
+  const status = rule.choice('Status', ['Enabled', 'Disabled']);
   const filter = readFilter(rule);
   const expiration = readExpiration(one(rule, 'Expiration'));
   const noncurrentExpiration = readNoncurrent(one(rule, 'NoncurrentVersionExpiration'));
@@ -90,7 +89,8 @@ function readRule(rule: XmlElement): LifecycleRule {
 function readFilter(rule: XmlElement): LifecycleFilter {
   const filter = one(rule, 'Filter');
   const prefix = rule.text('Prefix');
-  if ((filter === undefined) === (prefix === undefined)) throw new S3Error('MalformedXML');
+  if ((filter === undefined) === (prefix === undefined))
+    throw malformedXml('a rule needs either a Filter or a Prefix');
   if (filter === undefined) return { form: 'prefix', ...given({ prefix }) };
   const and = one(filter, 'And');
   const parts = and === undefined ? [filter] : [filter, and];
@@ -138,7 +138,8 @@ function readTag(tag: XmlElement): [string, string] {
 function bytesOf(parts: readonly XmlElement[], name: string): number | undefined {
   const [text, ...others] = parts.flatMap((part) => part.text(name) ?? []);
   if (text === undefined) return undefined;
-  if (others.length > 0 || !/^\d{1,15}$/.test(text.trim())) throw new S3Error('MalformedXML');
+  if (others.length > 0 || !/^\d{1,15}$/.test(text.trim()))
+    throw malformedXml(`${name} must be one number of bytes`);
   return Number(text);
 }
 
@@ -148,11 +149,12 @@ function readExpiration(expiration: XmlElement | undefined): Expiration | undefi
   const date = expiration.text('Date');
   const marker = expiration.text('ExpiredObjectDeleteMarker')?.trim().toLowerCase();
   if ([days, date, marker].filter((text) => text !== undefined).length !== 1) {
-    throw new S3Error('MalformedXML');
+    throw malformedXml('Expiration needs exactly one of Days, Date and ExpiredObjectDeleteMarker');
   }
   if (days !== undefined) return { days: positive(days, "'Days' for Expiration action") };
   if (date !== undefined) return { dateMs: midnight(date) };
-  if (marker !== 'true' && marker !== 'false') throw new S3Error('MalformedXML');
+  if (marker !== 'true' && marker !== 'false')
+    throw malformedXml('ExpiredObjectDeleteMarker must be true or false');
   return { deleteMarker: marker === 'true' };
 }
 
@@ -238,7 +240,7 @@ function one(parent: XmlElement, name: string): XmlElement | undefined {
 
 function integer(text: string): number {
   const trimmed = text.trim();
-  if (!/^-?\d{1,9}$/.test(trimmed)) throw new S3Error('MalformedXML');
+  if (!/^-?\d{1,9}$/.test(trimmed)) throw malformedXml(`'${trimmed.slice(0, 64)}' is no whole number`);
   return Number(trimmed);
 }
 

@@ -32,10 +32,9 @@ export function readReplicationConfiguration(document: XmlElement): ReplicationC
       "Role must be arn:s3d:remote:::NAME or arn:aws:remote:::NAME, with a name from 's3d admin remote list'.",
     );
   }
-  const elements = document.all('Rule');
-  if (elements.length === 0 || elements.length > maxRules)
-    throw malformedXml(`it must have 1 to ${maxRules} rules`);
-  const rules = elements.map(readRule);
+  const count = document.all('Rule').length;
+  if (count === 0 || count > maxRules) throw malformedXml(`it must have 1 to ${maxRules} rules`);
+  const rules = document.each('Rule', readRule);
   checkTogether(rules);
   return { remote, rules, ...(role.startsWith('arn:aws:') && { hasAwsArn: true }) };
 }
@@ -178,9 +177,7 @@ function statusOf(parent: XmlElement | undefined, name: string): boolean | undef
 }
 
 function isEnabled(element: XmlElement): boolean {
-  const status = element.requiredText('Status').trim();
-  if (status !== 'Enabled' && status !== 'Disabled') throw malformedXml('Status must be Enabled or Disabled');
-  return status === 'Enabled';
+  return element.choice('Status', ['Enabled', 'Disabled']) === 'Enabled';
 }
 
 function refuse(message: string): never {

@@ -65,7 +65,7 @@ function readDefault(rule: XmlElement): EncryptionSetting {
   const bucketKey = readFlag(rule.text('BucketKeyEnabled'));
   if (byDefault === undefined) return given({ bucketKey });
   const keyId = byDefault.text('KMSMasterKeyID')?.trim();
-  switch (byDefault.requiredText('SSEAlgorithm').trim()) {
+  switch (byDefault.choice('SSEAlgorithm', ['AES256', 'aws:kms', 'aws:kms:dsse'])) {
     case 'aws:kms':
       return {
         type: 'aws:kms',
@@ -80,15 +80,13 @@ function readDefault(rule: XmlElement): EncryptionSetting {
       );
     case 'aws:kms:dsse':
       throw new S3Error('NotImplemented', '', { Element: 'SSEAlgorithm' });
-    default:
-      throw new S3Error('MalformedXML');
   }
 }
 
 function readFlag(text: string | undefined): boolean | undefined {
   if (text === undefined) return undefined;
   const flag = text.trim();
-  if (flag !== 'true' && flag !== 'false') throw new S3Error('MalformedXML');
+  if (flag !== 'true' && flag !== 'false') throw malformedXml('BucketKeyEnabled must be true or false');
   return flag === 'true';
 }
 

@@ -134,9 +134,8 @@ function readFormat(format: XmlElement): PartitionDateSource | undefined {
   if (format.names.length !== 1) throw new S3Error('MalformedXML');
   const partition = one(format, 'PartitionedPrefix');
   if (partition === undefined) return undefined;
-  const source = partition.text('PartitionDateSource') ?? 'DeliveryTime';
-  if (source !== 'DeliveryTime' && source !== 'EventTime') throw new S3Error('MalformedXML');
-  return source;
+  if (!partition.names.includes('PartitionDateSource')) return 'DeliveryTime';
+  return partition.choice('PartitionDateSource', ['DeliveryTime', 'EventTime']);
 }
 
 function one(within: XmlElement, name: string): XmlElement | undefined {

@@ -67,7 +67,7 @@ function readNotificationConfiguration(
   const eventBridge = 'EventBridgeConfiguration';
   if (document.names.includes(eventBridge)) throw new S3Error('NotImplemented', '', { Element: eventBridge });
   const rules = kinds.flatMap(({ kind, rule, arn }) =>
-    document.all(rule).map((child) => readRule(child, { kind, arn })),
+    document.each(rule, (child) => readRule(child, { kind, arn })),
   );
   if (rules.length > maxRules) throw malformedXml(`it can have at most ${maxRules} rules`);
   if (new Set(rules.map(({ id }) => id)).size < rules.length) {

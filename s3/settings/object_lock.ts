@@ -5,8 +5,7 @@ import {
   type DefaultRetention,
 } from '../../backend/object_lock_configuration.ts';
 import { S3Error } from '../errors.ts';
-import { parseMode } from '../request/object_lock.ts';
-import type { XmlElement } from '../xml/read.ts';
+import { malformedXml, type XmlElement } from '../xml/read.ts';
 import { element, parent, root } from '../xml/write.ts';
 import { documentSetting } from './operations.ts';
 import { noEventHolds } from '../request/unsupported.ts';
@@ -49,7 +48,7 @@ export const objectLock = documentSetting({
  * text also enables object lock for the bucket, and object lock can't be disabled again.
  */
 function readLockConfiguration(configuration: XmlElement): (bucket: Bucket) => string {
-  if (configuration.text('ObjectLockEnabled')?.trim() !== 'Enabled') throw new S3Error('MalformedXML');
+  configuration.choice('ObjectLockEnabled', ['Enabled']);
   const defaultRetention = readRule(configuration.all('Rule'));
   const text = encodeLockConfiguration(defaultRetention === undefined ? {} : { defaultRetention });
   return ({ settings }) => {
@@ -86,11 +85,12 @@ function readRule(rules: readonly XmlElement[]): DefaultRetention | undefined {
   const [retention, ...others] = rule.all('DefaultRetention');
   if (retention === undefined || others.length > 0) throw new S3Error('MalformedXML');
   if (retention.names.includes('DefaultEventHold')) throw noEventHolds('DefaultEventHold');
-  const mode = parseMode(retention.requiredText('Mode'));
+  const mode = retention.choice('Mode', ['GOVERNANCE', 'COMPLIANCE']);
   const [unit, ...otherUnits] = units.filter((name) => retention.text(name) !== undefined);
-  if (mode === undefined || unit === undefined || otherUnits.length > 0) throw new S3Error('MalformedXML');
+  if (unit === undefined || otherUnits.length > 0)
+    throw malformedXml('DefaultRetention needs either Days or Years');
   const text = retention.requiredText(unit).trim();
-  if (!/^-?\d{1,9}$/.test(text)) throw new S3Error('MalformedXML');
+  if (!/^-?\d{1,9}$/.test(text)) throw malformedXml(`${unit} must be a whole number`);
   const count = Number(text);
   if (count < 1 || count > longest[unit]) {
     throw new S3Error(

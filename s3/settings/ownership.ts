@@ -37,7 +37,7 @@ export const ownership = documentSetting({
  */
 function readOwnershipControls(document: XmlElement): (bucket: Bucket) => string {
   const [rule, ...more] = document.all('Rule');
-  const chosen = objectOwnerships.find((name) => name === rule?.text('ObjectOwnership')?.trim());
+  const chosen = rule?.choice('ObjectOwnership', objectOwnerships);
   if (chosen === undefined || more.length > 0) throw new S3Error('MalformedXML');
   return ({ settings, owner }) => {
     checkAclGoesWith(chosen, { acl: decodeAcl(settings.get('acl'), owner.id), ownerId: owner.id });

@@ -1,6 +1,5 @@
 import { publicAccessSwitches } from '../access/bucket_access.ts';
-import { S3Error } from '../errors.ts';
-import type { XmlElement } from '../xml/read.ts';
+import { malformedXml, type XmlElement } from '../xml/read.ts';
 import { element, root } from '../xml/write.ts';
 import { documentSetting } from './operations.ts';
 
@@ -35,7 +34,7 @@ export const publicAccessBlock = documentSetting({
 
 /** Converts the document to the text that is stored in the bucket's settings: the names of the switches that are on. */
 function readPublicAccessBlock(document: XmlElement): string {
-  const on = publicAccessSwitches.filter((name) => readSwitch(document.text(name)));
+  const on = publicAccessSwitches.filter((name) => readSwitch(document, name));
   return on.length === 0 ? none : on.join(' ');
 }
 
@@ -45,9 +44,9 @@ function publicAccessBlockXml(text: string): string {
   return root('PublicAccessBlockConfiguration', ...switches);
 }
 
-function readSwitch(text: string | undefined): boolean {
-  const value = text?.trim().toLowerCase();
+function readSwitch(document: XmlElement, name: string): boolean {
+  const value = document.text(name)?.trim().toLowerCase();
   if (value === undefined || value === 'false') return false;
   if (value === 'true') return true;
-  throw new S3Error('MalformedXML');
+  throw malformedXml(`${name} must be true or false`);
 }

@@ -46,16 +46,16 @@ const putBucketVersioning: SettingOperation = {
   async handle(call) {
     const bytes = await readXmlBody(call, { maxBytes: maxXmlBytes });
     const configuration = readDocument(bytes, document);
-    const mfaDelete = configuration.text('MfaDelete')?.trim();
-    if (mfaDelete !== undefined && !mfaStatuses.includes(mfaDelete)) throw new S3Error('MalformedXML');
+    const mfaDelete = configuration.names.includes('MfaDelete')
+      ? configuration.choice('MfaDelete', mfaStatuses)
+      : undefined;
     if (mfaDelete === 'Enabled') {
       throw new S3Error('NotImplemented', 'Deletion by a second factor is not implemented.', {
         Element: 'MfaDelete',
       });
     }
-    const status = configuration.text('Status')?.trim();
-    if (status === undefined) throw new S3Error('IllegalVersioningConfigurationException');
-    if (!statuses.includes(status)) throw new S3Error('MalformedXML');
+    if (!configuration.names.includes('Status')) throw new S3Error('IllegalVersioningConfigurationException');
+    const status = configuration.choice('Status', statuses);
     await call.services.backend.updateBucketSettings({
       ...bucketRequest(call, putBucketVersioning.action),
       change: ({ settings }) => {

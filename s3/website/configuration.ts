@@ -60,7 +60,7 @@ export function readWebsiteConfiguration(document: XmlElement): string {
       throw new S3Error('KeyTooLongError', '', { MaxSizeAllowed: String(maxKeyBytes) });
     }
   }
-  const rules = (optionalChild(document, 'RoutingRules')?.all('RoutingRule') ?? []).map(readRule);
+  const rules = optionalChild(document, 'RoutingRules')?.each('RoutingRule', readRule) ?? [];
   if (rules.length > maxRules) {
     throw new S3Error('InvalidRequest', `${maxRules} routing rules are allowed in a website configuration.`);
   }

@@ -1,6 +1,6 @@
 /** Converts between S3's XML documents and the JSON in which aws-cli takes and prints them. */
 import { readDocument, type Elements, type XmlDocument } from './documents.ts';
-import type { XmlElement } from './read.ts';
+import type { XmlElement, XmlPath } from './read.ts';
 import { element, parent } from './write.ts';
 import { below, isTable, refuse, unknownKey, type Table } from '../../base/text/declaration_problems.ts';
 
@@ -74,6 +74,23 @@ function write(value: unknown, { xml, content }: Pick<Member, 'xml' | 'content'>
     return member.wrapper === undefined ? items : parent(member.wrapper, items);
   });
   return parent(xml, children.join(''));
+}
+
+/** Returns the place in the JSON of an element that `toXml` has written. */
+export function placeOf(
+  path: XmlPath,
+  within: { readonly document: XmlDocument; readonly place: string },
+): string {
+  let { place } = within;
+  let elements = elementsOf(within.document);
+  for (const { name, index } of path) {
+    const member = membersOf(elements).find(({ xml }) => xml === name);
+    // A wrapper has no place of its own.
+    if (member === undefined) continue;
+    place = member.isList ? below(place, member.json, index) : below(place, member.json);
+    elements = member.content === 'text' ? {} : member.content;
+  }
+  return place;
 }
 
 export function fromXml(xml: string, document: XmlDocument): Table {

@@ -65,6 +65,19 @@ export function malformedXml(why: string): S3Error {
   return new S3Error('MalformedXML', `${message}: ${why}`);
 }
 
+/** The elements from below the root to one element. `index` counts among the siblings of the same name. */
+export type XmlPath = readonly { readonly name: string; readonly index: number }[];
+
+/** A refusal that knows its element, so that a declaration can name the place of the mistake. */
+export class ElementError extends S3Error {
+  readonly path: XmlPath;
+
+  constructor({ code, message, details }: S3Error, path: XmlPath) {
+    super(code, message, details);
+    this.path = path;
+  }
+}
+
 /**
  * Replaces CDATA sections by escaped text. The first section without an end stops the search: a regular expression would
  * look for that end again from every later beginning.
@@ -138,8 +151,10 @@ export function decodeText(text: string): string {
  */
 export class XmlElement {
   readonly #node: XmlNode;
+  readonly #path: XmlPath;
 
-  constructor(node: XmlNode) {
+  constructor(node: XmlNode, path: XmlPath = []) {
+    this.#path = path;
     this.#node = node;
   }
 
@@ -161,8 +176,31 @@ export class XmlElement {
    */
   requiredText(name: string): string {
     const text = this.text(name);
-    if (text === undefined) throw new S3Error('MalformedXML');
+    if (text === undefined) throw this.#mistake(name, 'is missing');
     return text;
+  }
+
+  /**
+   * Like `requiredText`, for a child that has one of a few values. Blanks around it don't count.
+   * @throws S3Error MalformedXML
+   */
+  choice<const Value extends string>(name: string, values: readonly Value[]): Value {
+    const text = this.requiredText(name).trim();
+    const chosen = values.find((value) => value === text);
+    if (chosen === undefined) throw this.#mistake(name, `must be ${values.join(' or ')}`);
+    return chosen;
+  }
+
+  /** Reads all children with this name. A refusal becomes an `ElementError` of its child. */
+  each<T>(name: string, read: (child: XmlElement) => T): T[] {
+    return this.all(name).map((child) => {
+      try {
+        return read(child);
+      } catch (error) {
+        const lacksPath = error instanceof S3Error && !(error instanceof ElementError);
+        throw lacksPath ? new ElementError(error, child.#path) : error;
+      }
+    });
   }
 
   /**
@@ -183,7 +221,7 @@ export class XmlElement {
     const child = this.#child(name);
     if (child === undefined) return [];
     return (Array.isArray(child) ? (child as readonly XmlNode[]) : [child as XmlNode]).map(
-      (node) => new XmlElement(node),
+      (node, index) => new XmlElement(node, [...this.#path, { name, index }]),
     );
   }
 
@@ -207,6 +245,10 @@ export class XmlElement {
         }),
       )
       .join('');
+  }
+
+  #mistake(name: string, problem: string): ElementError {
+    return new ElementError(malformedXml(`${name} ${problem}`), [...this.#path, { name, index: 0 }]);
   }
 
   #child(name: string): XmlNode | readonly XmlNode[] | undefined {
