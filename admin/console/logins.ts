@@ -94,10 +94,10 @@ export class Logins {
     );
   }
 
-  async #byKey({
-    access_key_id: accessKeyId,
-    secret_access_key: secret,
-  }: z.output<typeof keyLogin>): Promise<Login> {
+  async #byKey(
+    { access_key_id: accessKeyId, secret_access_key: secret }: z.output<typeof keyLogin>,
+    refusal = 'the access key or its secret is wrong',
+  ): Promise<Login> {
     const credential = await this.#throttled(accessKeyId, () =>
       currentCredentials(this.#options.credentials).find(accessKeyId),
     );
@@ -108,7 +108,26 @@ export class Logins {
     }
     this.#count(accessKeyId, 'failed');
     const logged = loggedKeyId(accessKeyId, { exists: credential !== undefined });
-    throw this.#refusal({ accessKeyId: logged }, 'the access key or its secret is wrong');
+    throw this.#refusal({ accessKeyId: logged }, refusal);
+  }
+
+  /**
+   * In MinIO, a user's name and password are also its key. The session is that of the key, so it has the key's limits,
+   * shares its count of guesses, and ends with it.
+   */
+  async #byKeyAsPassword({
+    user_name: name,
+    password,
+    new_password: next,
+  }: z.output<typeof passwordLogin>): Promise<Login> {
+    // Neither the time nor the words of a refusal may tell which users exist.
+    await this.#throttled(name, () => this.#options.passwords.verify(password, undefined, this.#client));
+    const login = await this.#byKey(
+      { access_key_id: name, secret_access_key: password },
+      'the user name, the account or the password is wrong',
+    );
+    if (next === undefined) return login;
+    throw new ConsoleError('InvalidArgument', 'new_password is only for a password that must be changed');
   }
 
   async #byPassword(body: z.output<typeof passwordLogin>): Promise<Login> {
@@ -119,6 +138,11 @@ export class Logins {
         ? await directory.usersNamed(name)
         : [await directory.find({ kind: 'user', accountId, name })];
     const [only, ...others] = named.filter((user) => user?.loginProfile !== undefined);
+    if (
+      only === undefined &&
+      named.some((user) => user?.keys.some((key) => key.accessKeyId === name) === true)
+    )
+      return this.#byKeyAsPassword(body);
     let user = await this.checkPassword(others.length === 0 ? only : undefined, { password, name });
     if (user.loginProfile?.mustChange === true) {
       if (next === undefined)

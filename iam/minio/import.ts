@@ -9,6 +9,7 @@ import type { AccessKey, Entities, ManagedPolicy, User } from '../store/entities
 import { defaultDocument, withVersion } from '../store/policy_versions.ts';
 import { listProblems, UserRefusedError } from '../store/user_refusals.ts';
 import { readExport } from './archive.ts';
+import { ownKeysPolicyName } from './own_keys.ts';
 import { planImport, type Difference, type Plan, type PlannedKey, type PlannedUser } from './plan.ts';
 import { losesDeny, Revocations } from './revocations.ts';
 
@@ -183,12 +184,24 @@ class Importer {
       disabled,
       grants: [],
       ...(await this.#revocations.policies(subject, before, {
-        inlinePolicies: user.inlinePolicies,
+        inlinePolicies: this.#inlinePolicies(user, before),
         attachedPolicies: lookUp(user.policies, this.#arns),
       })),
       groups: await this.#revocations.groups(subject, before, lookUp(user.groups, this.#groupNames)),
       keys: [...keys.values()],
     };
+  }
+
+  /** Earlier versions gave no policy for own keys. Its absence alone must not make a repeated import fail. */
+  #inlinePolicies(user: PlannedUser, before: User | undefined): User['inlinePolicies'] {
+    const has = ({ inlinePolicies }: PlannedUser | User): boolean =>
+      inlinePolicies.some(({ name }) => name === ownKeysPolicyName);
+    if (before === undefined || this.#options.overwrite || has(before) || !has(user))
+      return user.inlinePolicies;
+    this.#revocations.kept.push(
+      `user '${user.name}' stays without the policy '${ownKeysPolicyName}'; overwrite it to let it manage its keys`,
+    );
+    return user.inlinePolicies.filter(({ name }) => name !== ownKeysPolicyName);
   }
 
   #key(subject: string, { disabled, terms, ...pair }: PlannedKey, stored: AccessKey | undefined): AccessKey {

@@ -9,7 +9,8 @@ import type { KeyTerms } from '../store/entities.ts';
 import type { NewKey } from '../store/key_pair.ts';
 import { importableKeyId, importableSecret, isDotSegment } from '../store/path_names.ts';
 import type { MinioExport, ServiceAccount } from './archive.ts';
-import { denyAll, translatePolicy, type Translation } from './policy.ts';
+import { ownKeysPolicy } from './own_keys.ts';
+import { deniesNewKeys, denyAll, translatePolicy, type Translation } from './policy.ts';
 
 export interface PlannedKey extends NewKey {
   readonly disabled: boolean;
@@ -73,6 +74,8 @@ class Planner {
   /** Policies and groups that arrive, by their names in MinIO. */
   readonly #policies = new Map<string, Attachment & { readonly document: string }>();
   readonly #groups = new Map<string, Group>();
+  /** Names of MinIO's policies that forbid new service accounts, also of those that are left out. */
+  readonly #denyingKeys = new Set<string>();
 
   constructor(source: MinioExport, options: PlanOptions) {
     this.#source = source;
@@ -110,6 +113,7 @@ class Planner {
     const all = this.#source['policies.json'];
     const rename = this.#renamer('policy', all.keys());
     for (const [name, json] of all) {
+      if (deniesNewKeys(json)) this.#denyingKeys.add(name);
       const { document, notes, ...rest } = this.#translate(json);
       const subject = { kind: 'policy', name } as const;
       this.#note(subject, ...notes);
@@ -223,15 +227,26 @@ class Planner {
       own === undefined
         ? []
         : this.#usable({ accessKeyId: name, secretAccessKey: own.secretKey, disabled: false });
+    const ownKeys = isIncomplete ? [] : this.#ownKeys(name, inGroups);
     const rootDocument = own === undefined ? this.#translate(rootPolicy).document : undefined;
     return {
       name,
       disabled: lostGroup !== undefined || (own !== undefined && own.status !== 'enabled'),
       policies: isIncomplete ? [] : namesOf(policies),
-      inlinePolicies: rootDocument === undefined ? [] : [{ name: 'minio-root', document: rootDocument }],
+      inlinePolicies: rootDocument === undefined ? ownKeys : [{ name: 'minio-root', document: rootDocument }],
       groups: isIncomplete ? [] : namesOf(groups),
       keys: [...plainKeys, ...serviceKeys],
     };
+  }
+
+  /** MinIO lets a user make keys if it has any policy, and none denies it. No Deny stops listing and deleting them. */
+  #ownKeys(name: string, inGroups: readonly string[]): PlannedUser['inlinePolicies'] {
+    const { 'user_mappings.json': ofUsers, 'group_mappings.json': ofGroups } = this.#source;
+    const held = [ofUsers.get(name), ...inGroups.map((group) => ofGroups.get(group))]
+      .flatMap((policies) => policies ?? [])
+      .filter((policy) => this.#source['policies.json'].has(policy));
+    if (held.length === 0) return [];
+    return [ownKeysPolicy({ mayCreate: !held.some((policy) => this.#denyingKeys.has(policy)) })];
   }
 
   #serviceKey(

@@ -69,12 +69,11 @@ interface Context extends TranslateOptions {
 export const denyAll = documentOf([{ Effect: 'Deny', Action: ['s3:*'], Resource: ['*'] }]);
 
 export function translatePolicy(json: unknown, options: TranslateOptions): Translation {
-  const parsed =
-    JSON.stringify(json).length > maxSourceLength ? undefined : sourceDocument.safeParse(json).data;
+  const parsed = statementsOf(json);
   if (parsed === undefined) return failed("it can't be read as a policy of MinIO", true);
   const notes = new Set<string>();
   const statements = merged(
-    parsed.Statement.flatMap((source, i) =>
+    parsed.flatMap((source, i) =>
       translateStatement(source, { ...options, note: (text) => notes.add(`statement ${i + 1} ${text}`) }),
     ),
   );
@@ -85,10 +84,26 @@ export function translatePolicy(json: unknown, options: TranslateOptions): Trans
   const claims = new Set(document?.match(/\bjwt:(?!(?:sub|iss|aud)\b)\w+/g));
   if (claims.size > 0)
     notes.add(`needs the claims of ${[...claims].join(', ')} in context_claims of [[oidc]]`);
-  const loneListings = parsed.Statement.filter(({ Effect }) => Effect === 'Allow')
+  const loneListings = parsed
+    .filter(({ Effect }) => Effect === 'Allow')
     .map((source) => ['s3:ListBucket', 's3:ListBucketVersions'].filter(coverOf(source)))
     .filter((listings) => listings.length === 1);
   return { document, hasDeny, loneListings: new Set(loneListings.flat()), notes: [...notes] };
+}
+
+/** Returns whether a policy may keep its holders from making service accounts, under any condition. */
+export function deniesNewKeys(json: unknown): boolean {
+  return statementsOf(json)?.some(isDenyOfNewKeys) ?? true;
+}
+
+function isDenyOfNewKeys(source: Source): boolean {
+  return source.Effect === 'Deny' && coverOf(source)('admin:CreateServiceAccount');
+}
+
+function statementsOf(json: unknown): Source[] | undefined {
+  return JSON.stringify(json).length > maxSourceLength
+    ? undefined
+    : sourceDocument.safeParse(json).data?.Statement;
 }
 
 /** A policy that may deny something can't simply be left out, because its holders would gain rights. */
@@ -166,6 +181,10 @@ function noteActions(
   const services = new Set(source.Action.map((action) => action.split(':', 1)[0] ?? ''));
   if (source.Effect === 'Allow' && (services.has('admin') || covers('admin:CreateUser')))
     note("loses MinIO's admin: actions; nobody becomes an administrator by an import");
+  else if (isEmpty && isDenyOfNewKeys(source))
+    note(
+      'is left out, and the imported users who have it get no right to make keys; for others, deny iam:CreateAccessKey',
+    );
   else if (isEmpty)
     note(`is left out, because these actions have no effect here: ${source.Action.join(', ')}`);
   if (source.Effect === 'Deny' && !isAll && covers('s3:ListBucket') !== covers('s3:ListBucketVersions'))
