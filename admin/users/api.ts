@@ -3,6 +3,7 @@ import { isKeyAction, unknownAction } from '../../auth/actions.ts';
 import { isExampleKey } from '../../auth/example_keys.ts';
 import { fromPathParameter, importableKeyId, importableSecret } from '../../iam/store/path_names.ts';
 import { named, outcome, text, type Json, type Routes } from '../http/route.ts';
+import { importLimits } from './import_limits.ts';
 
 const action = text
   .min(1)
@@ -138,7 +139,7 @@ const userExport = named('UserExport', {
     .min(1)
     .max(2)
     .describe('2 if there is more than grants and keys. Its user names are unique only in their account.'),
-  users: z.array(portableUser).max(2000),
+  users: z.array(portableUser).max(importLimits.entities),
   groups: others('PortableGroup', policyHolder),
   roles: others('PortableRole', {
     ...policyHolder,
@@ -163,7 +164,7 @@ export type ParsedExport = z.output<typeof userExport>;
 function others<Shape extends z.ZodRawShape>(id: string, shape: Shape) {
   return z
     .array(z.strictObject({ ...entity, ...shape }).meta({ id }))
-    .max(5000)
+    .max(importLimits.entities)
     .optional();
 }
 
@@ -233,13 +234,13 @@ export const users = {
   'POST /users/import': {
     id: 'importUsers',
     summary:
-      'Creates users and keys: all or none. Users that exist and differ need overwrite. Limits of keys stay if they are omitted; null removes them.',
+      'Creates users and keys, or none if one is refused. Users that exist and differ need overwrite. Limits of keys stay if they are omitted; null removes them.',
     body: z.strictObject({
       ...userExport.shape,
       overwrite: z.boolean().default(false),
       dry_run: z.boolean().default(false),
     }),
-    maxBodyBytes: 4 * 1024 * 1024,
+    maxBodyBytes: importLimits.bodyMiB * 1024 * 1024,
     answer: userImport,
   },
   'DELETE /users/{name}': {

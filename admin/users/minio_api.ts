@@ -10,7 +10,7 @@ export const minioUsers = {
   'POST /users/import/minio': {
     id: 'importMinioUsers',
     summary:
-      "Creates the users, keys, groups and policies of MinIO's export: all or none. Those that exist and differ need overwrite.",
+      "Creates the users, keys, groups and policies of MinIO's export, or none if one is refused. Those that exist and differ need overwrite.",
     body: z.strictObject({
       zip: text
         .max(4 * Math.ceil(maxZipBytes / 3))

@@ -2,7 +2,7 @@ import { isSameName } from '../store/checks.ts';
 import { nameOf, type Group, type User } from '../store/entities.ts';
 import type { IamActions, IamCall } from './call.ts';
 import { refuseProtectedUser } from './escalation.ts';
-import { entityPage, pageOf } from './paging.ts';
+import { entityPage, pageOf, readPage } from './paging.ts';
 import { rename } from './rename.ts';
 import { summaryOf } from './shapes.ts';
 import { nameParameter, newName, noSuchEntity } from './subjects.ts';
@@ -15,14 +15,14 @@ export const groupActions: IamActions = {
   async GetGroup(call) {
     const { directory, accountId } = call;
     const group = await call.read('group');
-    const members = await Array.fromAsync(directory.holders(accountId, { group: group.name }));
-    const { items, next } = pageOf(call.parameters, members, ({ name }) => name);
-    const users = await Promise.all(
-      items.map(({ name }) => directory.find({ kind: 'user', accountId, name })),
+    const { items, next } = await readPage(
+      call.parameters,
+      (after) => directory.listHolders({ accountId, kind: 'user', of: [{ group: group.name }], after }),
+      ({ name }) => name,
     );
     return {
       Group: summaryOf('group', group),
-      Users: users.filter((user) => user !== undefined).map((user) => summaryOf('user', user)),
+      Users: items.map((user) => summaryOf('user', user)),
       ...next,
     };
   },

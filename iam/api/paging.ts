@@ -29,12 +29,23 @@ export async function entityPage<K extends Kind>(call: IamCall, kind: K): Promis
   const { accountId, parameters } = call;
   const path = pathPrefixOf(parameters);
   call.authorize(arnOf(kind, { accountId, path, name: '' }));
-  const maxItems = maxItemsOf(parameters);
-  const items: Entities[K][] = [];
-  for await (const entity of call.directory.list(kind, { accountId, after: markerOf(parameters) })) {
-    if (entity.path.startsWith(path) && items.push(entity) > maxItems) break;
+  async function* inPath(after: string | undefined): AsyncGenerator<Entities[K]> {
+    for await (const entity of call.directory.list(kind, { accountId, after }))
+      if (entity.path.startsWith(path)) yield entity;
   }
-  return firstPage(parameters, items, ({ name }) => name);
+  return readPage(parameters, inPath, ({ name }) => name);
+}
+
+/** Returns a page of a long list. `itemsAfter` gets the marker, and is read only to the first item of the next page. */
+export async function readPage<T>(
+  parameters: Parameters,
+  itemsAfter: (marker: string | undefined) => AsyncIterable<T>,
+  keyOf: (item: T) => string,
+): Promise<Page<T>> {
+  const maxItems = maxItemsOf(parameters);
+  const items: T[] = [];
+  for await (const item of itemsAfter(markerOf(parameters))) if (items.push(item) > maxItems) break;
+  return firstPage(parameters, items, keyOf);
 }
 
 export function pathPrefixOf(parameters: Parameters): string {

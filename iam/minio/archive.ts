@@ -6,7 +6,7 @@ import { listProblems, UserRefusedError } from '../store/user_refusals.ts';
 const maxUnpackedBytes = 16 * 1024 * 1024;
 /** Deflate expands its input about a thousand times at most, so one slice can't get far beyond the limit. */
 const sliceBytes = 4096;
-const maxEntries = 10_000;
+const maxEntries = 50_000;
 const folder = 'iam-assets/';
 
 /** A map, because a name such as `__proto__` would get lost in an object. */

@@ -1,4 +1,4 @@
-/** Imports the users of MinIO in one transaction. */
+/** Imports the users of MinIO. */
 import { isDeepStrictEqual } from 'node:util';
 import type { SignInFacts } from '../../auth/policy/warnings.ts';
 import { given } from '../../base/given.ts';
@@ -43,7 +43,7 @@ export interface MinioOutcome extends Record<ImportedKind, Effects> {
 }
 
 /**
- * Imports the zip of `mc admin cluster iam export`: all of it or nothing. It removes no entity, key, boundary or Deny, and
+ * Imports the zip of `mc admin cluster iam export`, after it has checked all of it. It removes no entity, key, boundary or Deny, and
  * enables nothing.
  * @throws UserRefusedError AlreadyExists, InvalidArgument, TooLarge, and the errors of `Directory.change`
  */
@@ -55,7 +55,7 @@ export async function importMinio(zip: Uint8Array, options: MinioImportOptions):
     actor,
     (change) =>
       new Importer(change, options).run((plan ??= planImport(source, { rootUser, nowMs: change.nowMs }))),
-    { isDryRun, isLarge: true },
+    { isDryRun, isLarge: true, mayHaveParts: true },
   );
 }
 
@@ -89,7 +89,12 @@ class Importer {
       );
       this.#groupNames.set(name, group.name);
     }
-    for (const user of users)
+    // New users come last, where a large import can be committed in parts.
+    const { accountId } = this.#options;
+    const known = new Set(
+      await Array.fromAsync(this.#change.list('user', { accountId }), ({ name }) => name),
+    );
+    for (const user of users.toSorted((a, b) => Number(known.has(b.name)) - Number(known.has(a.name))))
       if (await this.#isFree(user))
         await this.#put({ kind: 'user', name: user.name }, (before) => this.#userFields(user, before));
     if (this.#problems.length > 0)
@@ -110,7 +115,7 @@ class Importer {
     const effects = this.#effects[kind];
     if (before === undefined) {
       effects.created.push(name);
-      return this.#change.create(place, fields);
+      return this.#change.create(place, fields, { isImported: true });
     }
     const changed = Object.entries(fields)
       .filter(([field, value]) => !isDeepStrictEqual(value, before[field as keyof Entities[K]]))

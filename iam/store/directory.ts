@@ -25,6 +25,8 @@ export interface KeyHolder {
 export interface NameRules {
   /** Accepts what `user add` always has: the name of a user of the config, or of an older user in another case. */
   readonly hasOlderRules?: boolean;
+  /** Accepts a user beyond the account's limit. An export can have more, since users who had only grants can join groups. */
+  readonly isImported?: boolean;
 }
 
 /** Reads entities as they are now. Names ignore case, but of two older users that differ only in case, the exact one counts. */
@@ -105,6 +107,19 @@ export interface ChangeOptions {
   readonly isDryRun?: boolean;
   /** Reads all entities at once instead of one by one, which is faster for work on most of them. */
   readonly isLarge?: boolean;
+  /**
+   * Commits in parts if one batch can't hold the change. An interruption throws Busy and leaves the first steps done, so
+   * repeating the work must complete it. It must change policies and groups before those who have them.
+   */
+  readonly mayHaveParts?: boolean;
+}
+
+export interface HolderQuery<K extends Kind> {
+  readonly accountId: string;
+  readonly kind: K;
+  /** An entity that has several of these is listed once. */
+  readonly of: readonly Holding[];
+  readonly after?: string | undefined;
 }
 
 export interface KeyUse {
@@ -126,6 +141,10 @@ export interface Directory extends DirectoryView {
    * @throws UserRefusedError Busy
    */
   read<T>(work: (view: DirectoryView) => Promise<T>): Promise<T>;
+  /** Yields the `holders` of one kind in the order of `list`. It reads little more than the caller takes. */
+  listHolders<K extends Kind>(query: HolderQuery<K>): AsyncIterable<Entities[K]>;
+  /** Counts the `holders`. Above 128, it also counts users whom a version without IAM has removed. */
+  countHolders(accountId: string, of: Holding): Promise<number>;
   /** Returns when a key was last used. It can be some minutes behind. */
   lastUse(accessKeyId: string): Promise<KeyUse | undefined>;
 }

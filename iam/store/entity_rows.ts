@@ -39,6 +39,8 @@ export const rowKeys = {
   count: (kind: Kind, accountId: string) => `iam-count:${part(accountId)}:${kind}`,
   holders: (accountId: string, of: Holding) =>
     `iam-holder:${part(accountId)}:${Object.entries(of).flat().map(foldedPart).join(':')}:`,
+  /** Has both names of a group while its members move from one to the other. */
+  rename: (groupId: string) => `iam-rename:${groupId}`,
   /** Exists once an ID was imported that s3d can't have made. */
   foreignKeys: 'foreign-keys',
   /** Replaced by every transaction. It has its name from earlier versions, whose imports replace it too. */

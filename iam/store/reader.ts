@@ -1,5 +1,5 @@
 import { awsAccount, awsPolicies } from './aws_policies.ts';
-import type { DirectoryView, Holding, KeyHolder } from './directory.ts';
+import type { DirectoryView, HolderQuery, Holding, KeyHolder } from './directory.ts';
 import type {
   AccessKey,
   Entities,
@@ -23,7 +23,8 @@ import {
   type UserRow,
 } from './entity_rows.ts';
 import { loadContext } from './login_contexts.ts';
-import { rowsPerLargePage, textOf, type Rows } from './rows.ts';
+import { scanByName } from './name_order.ts';
+import { rowsPerLargePage, rowsPerPage, textOf, type Rows } from './rows.ts';
 import { UserRefusedError } from './user_refusals.ts';
 
 /** Longest name of any entity. Longer ones, and those that aren't ASCII, aren't looked up. */
@@ -134,6 +135,32 @@ export class Reader implements DirectoryView {
     }
   }
 
+  async *listHolders<K extends Kind>({
+    accountId,
+    kind,
+    of,
+    after,
+  }: HolderQuery<K>): AsyncGenerator<Entities[K]> {
+    const prefixOf = (holding: Holding): string => `${rowKeys.holders(accountId, holding)}${kind}:`;
+    const prefixes = of.map(prefixOf);
+    let last: string | undefined;
+    for await (const { name } of scanByName(this.rows, { prefixes, after })) {
+      const entity = name === last ? undefined : await this.find({ kind, accountId, name });
+      last = name;
+      if (entity?.name === name && holdingsOf(entity).some((held) => prefixes.includes(prefixOf(held))))
+        yield entity;
+    }
+  }
+
+  async countHolders(accountId: string, of: Holding): Promise<number> {
+    const { length } = await Array.fromAsync(
+      this.rows.scan(rowKeys.holders(accountId, of), { limit: rowsPerLargePage }),
+    );
+    return length === 0 || length > rowsPerPage
+      ? length
+      : (await Array.fromAsync(this.holders(accountId, of))).length;
+  }
+
   protected async stored<K extends Kind>(wanted: EntityName<K>): Promise<Stored<K> | undefined> {
     const { kind, accountId, name } = wanted;
     if (!possibleName.test(name)) return undefined;
@@ -197,16 +224,13 @@ export class Reader implements DirectoryView {
     return bytes === undefined ? [] : [{ ...key, terms: decodeServiceKey(bytes).terms }];
   }
 
-  /** Earlier versions write no index by account or by lower case, so the names come from all rows `user:`. */
-  async *#users(accountId: string, after = ''): AsyncGenerator<User> {
-    const order = (name: string): string => `${name.toLowerCase()} ${name}`;
-    const names = new Set<string>();
-    for await (const { value } of this.rows.scan(rowKeys.user(''), { limit: rowsPerLargePage })) {
-      const row = decodeUser(value);
-      if (row.accountId === accountId) names.add(nameInSlot(row.name));
-    }
-    const rest = [...names].filter((name) => order(name) > order(after));
-    for (const name of rest.sort((a, b) => (order(a) < order(b) ? -1 : 1))) {
+  /** Earlier versions write no index by account, so this passes over the rows `user:` of other accounts. */
+  async *#users(accountId: string, after: string | undefined): AsyncGenerator<User> {
+    const prefixes = [rowKeys.user(''), rowKeys.user(`${accountId}:`)];
+    let last: string | undefined;
+    for await (const { name, value } of scanByName(this.rows, { prefixes, after })) {
+      if (name === last || name.includes(':') || decodeUser(value).accountId !== accountId) continue;
+      last = name;
       const stored = await this.#user(accountId, name);
       if (stored !== undefined) yield stored.entity;
     }

@@ -1,14 +1,19 @@
 import type { GlobalState } from '../../backend/state/global_state.ts';
 import { scanPages } from '../../backend/state/state_rows.ts';
-import type { Condition, Operation } from '../../s3db/database.ts';
 
 const table = 'users';
-const rowsPerPage = 128;
+export const rowsPerPage = 128;
 export const rowsPerLargePage = 1000;
-/** After this many requests for one family of rows, it is cheaper to read all of it. An import makes thousands. */
-const maxRequestsPerFamily = 500;
+/** After this many requests for one family of rows, it is cheaper to read all of it. The largest page of IAM needs fewer. */
+const maxRequestsPerFamily = 1100;
 
 export type RowValue = Uint8Array | undefined;
+
+/** A row with the rest of its key after a prefix. */
+export interface NamedRow {
+  readonly name: string;
+  readonly value: Uint8Array;
+}
 
 /**
  * The table `users` as one reader or one transaction sees it. A row is read once, so it doesn't change between two
@@ -19,6 +24,7 @@ export class Rows {
   readonly #maxRequests: number;
   readonly #read = new Map<string, RowValue>();
   readonly #written = new Map<string, RowValue>();
+  #latestWrites = new Map<string, RowValue>();
   /** Keys of the rows that were found or written, by their lower case. */
   readonly #spellings = new Map<string, Set<string>>();
   readonly #requests = new Map<string, number>();
@@ -41,6 +47,7 @@ export class Rows {
   /** Writes a row, or deletes it if the value is undefined. */
   set(key: string, value: RowValue): void {
     this.#written.set(key, value);
+    this.#latestWrites.set(key, value);
     this.#addSpelling(key);
   }
 
@@ -48,20 +55,35 @@ export class Rows {
   async *scan(
     prefix: string,
     { after, limit }: { readonly after?: string | undefined; readonly limit?: number } = {},
-  ): AsyncGenerator<{ name: string; value: Uint8Array }> {
-    let start = after === undefined ? undefined : prefix + after;
+  ): AsyncGenerator<NamedRow> {
+    let start = after;
     do {
-      const { keys, isCut } = await this.#page(prefix, { start, limit });
-      const [from = '', end] = [start, isCut ? keys.at(-1) : undefined];
-      const written = [...this.#written.keys()].filter(
-        (key) => key.startsWith(prefix) && key > from && (end === undefined || key <= end),
-      );
-      for (const key of [...new Set([...keys, ...written])].sort()) {
-        const value = this.#current(key);
-        if (value !== undefined) yield { name: key.slice(prefix.length), value };
+      const { items, next } = await this.page(prefix, { after: start, limit });
+      for (const { name } of items) {
+        // The caller may have changed the row since the page was read.
+        const value = this.#current(prefix + name);
+        if (value !== undefined) yield { name, value };
       }
-      start = end;
+      start = next;
     } while (start !== undefined);
+  }
+
+  /** Returns the first rows of a scan, and the `after` for the others if there are any. */
+  async page(
+    prefix: string,
+    { after = '', limit }: { readonly after?: string | undefined; readonly limit?: number | undefined },
+  ): Promise<{ readonly items: NamedRow[]; readonly next: string | undefined }> {
+    const start = prefix + after;
+    const { keys, isCut } = await this.#page(prefix, { start: after === '' ? undefined : start, limit });
+    const end = isCut ? keys.at(-1) : undefined;
+    const written = [...this.#written.keys()].filter(
+      (key) => key.startsWith(prefix) && key > start && (end === undefined || key <= end),
+    );
+    const items = [...new Set([...keys, ...written])].sort().flatMap((key) => {
+      const value = this.#current(key);
+      return value === undefined ? [] : [{ name: key.slice(prefix.length), value }];
+    });
+    return { items, next: end?.slice(prefix.length) };
   }
 
   /** Returns the names under a prefix that differ from `name` at most in case. It needs no index, and reads few pages. */
@@ -80,24 +102,16 @@ export class Rows {
     return (await Promise.all(checks)).every(Boolean);
   }
 
-  /** Returns the keys that were written, except those that are known to have that value already. */
-  changedKeys(): string[] {
-    return [...this.#written]
-      .filter(([key, value]) => !this.#read.has(key) || !isSame(this.#read.get(key), value))
-      .map(([key]) => key);
+  /** The rows as they were read, without the writes. */
+  get stored(): ReadonlyMap<string, RowValue> {
+    return this.#read;
   }
 
-  operation(key: string): Operation {
-    const place = { table, key: Buffer.from(key) };
-    const value = this.#current(key);
-    return value === undefined ? { type: 'delete', ...place } : { type: 'put', ...place, value };
-  }
-
-  /** Returns the condition that a row is still as it was read. */
-  condition(key: string): Condition {
-    const place = { table, key: Buffer.from(key) };
-    const value = this.#read.get(key);
-    return value === undefined ? { ...place, exists: false } : { ...place, equals: value };
+  /** Returns the writes since the last call. */
+  takeWrites(): ReadonlyMap<string, RowValue> {
+    const writes = this.#latestWrites;
+    this.#latestWrites = new Map();
+    return writes;
   }
 
   #current(key: string): RowValue {

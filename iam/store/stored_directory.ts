@@ -3,12 +3,14 @@ import type { GlobalState } from '../../backend/state/global_state.ts';
 import type { Logger } from '../../base/logger.ts';
 import { ConditionFailedError, UnknownOutcomeError } from '../../s3db/errors.ts';
 import { describeChange, type EntityChange } from './audit.ts';
+import type { Part } from './batches.ts';
 import type {
   Actor,
   ChangeOptions,
   Directory,
   DirectoryChange,
   DirectoryView,
+  HolderQuery,
   Holding,
   KeyHolder,
   KeyUse,
@@ -89,6 +91,14 @@ export class StoredDirectory implements Directory {
     return this.#reader().holders(accountId, of);
   }
 
+  listHolders<K extends Kind>(query: HolderQuery<K>): AsyncIterable<Entities[K]> {
+    return this.#reader().listHolders(query);
+  }
+
+  countHolders(accountId: string, of: Holding): Promise<number> {
+    return this.#reader().countHolders(accountId, of);
+  }
+
   /** Yields name, account and address of all users. It reads much less than `allUsers`. */
   async *members(): AsyncGenerator<Pick<User, 'name' | 'accountId' | 'email'>> {
     for await (const { value } of new Rows(this.#options.state).scan(rowKeys.user(''), {
@@ -138,7 +148,7 @@ export class StoredDirectory implements Directory {
 
   async #attempt<T>(
     work: (change: DirectoryChange) => Promise<T>,
-    { actor, isDryRun = false, isLarge }: ChangeOptions & { readonly actor: Actor },
+    { actor, isDryRun = false, isLarge, ...options }: ChangeOptions & { readonly actor: Actor },
   ): Promise<T | typeof conflict> {
     const { state } = this.#options;
     const rows = new Rows(state, { isLarge });
@@ -154,24 +164,24 @@ export class StoredDirectory implements Directory {
       if (error instanceof UserRefusedError && (await isOutdated())) return conflict;
       throw error;
     }
-    const batch = transaction.batch();
-    if (isDryRun || transaction.changes.length === 0) return (await isOutdated()) ? conflict : result;
-    try {
-      await state.batch(batch);
-    } catch (error) {
-      if (error instanceof ConditionFailedError) return conflict;
-      if (error instanceof UnknownOutcomeError) this.#report(transaction, actor, 'identity may have changed');
-      throw error;
+    const parts = transaction.parts(options);
+    if (isDryRun || parts.length === 0) return (await isOutdated()) ? conflict : result;
+    for (const [done, part] of parts.entries()) {
+      try {
+        await state.batch(part.batch);
+      } catch (error) {
+        if (error instanceof UnknownOutcomeError) this.#report(part, actor, 'identity may have changed');
+        // Another attempt would answer as if the stored parts had always been there.
+        if (done > 0) throw interrupted(parts, { done, error });
+        if (error instanceof ConditionFailedError) return conflict;
+        throw error;
+      }
+      this.#report(part, actor, 'identity changed');
     }
-    this.#report(transaction, actor, 'identity changed');
     return result;
   }
 
-  #report(
-    { changes }: Transaction,
-    { principal, accessKeyId, client, action }: Actor,
-    message: string,
-  ): void {
+  #report({ changes }: Part, { principal, accessKeyId, client, action }: Actor, message: string): void {
     const { onChange, logger } = this.#options;
     onChange(changes);
     for (const change of changes)
@@ -181,6 +191,19 @@ export class StoredDirectory implements Directory {
   #reader(): Reader {
     return new Reader(new Rows(this.#options.state));
   }
+}
+
+function interrupted(
+  parts: readonly Part[],
+  { done, error }: { readonly done: number; readonly error: unknown },
+): UserRefusedError {
+  const count = (some: readonly Part[]): number => some.flatMap(({ changes }) => changes).length;
+  const failure = error instanceof Error ? error.message : String(error);
+  const reason = error instanceof ConditionFailedError ? 'another request changed users meanwhile' : failure;
+  return new UserRefusedError(
+    'Busy',
+    `only ${count(parts.slice(0, done))} of ${count(parts)} changes are known to be stored (${reason}); repeat the request to make the others`,
+  );
 }
 
 function busy(): UserRefusedError {

@@ -1,11 +1,13 @@
+import { setImmediate } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import type { Credential } from '../../auth/credentials.ts';
-import { essential, type Batch, type Operation } from '../../s3db/database.ts';
+import type { Operation } from '../../s3db/database.ts';
 import { arnOf } from './arns.ts';
 import type { EntityChange } from './audit.ts';
 import { awsAccount } from './aws_policies.ts';
+import { isSameButForArn, partsOf, type Part, type Step } from './batches.ts';
 import { checkEntity, exceeded, invalid, isSameName, limits } from './checks.ts';
-import type { DirectoryChange, NameRules } from './directory.ts';
+import type { ChangeOptions, DirectoryChange, NameRules } from './directory.ts';
 import { endAllSessions, forgetSessions, personId } from './ended_sessions.ts';
 import {
   entitySchemas,
@@ -33,9 +35,8 @@ import { findRuleName, type RuleName } from './rule_names.ts';
 import type { SecretSealer } from './sealed_secret.ts';
 import { UserRefusedError } from './user_refusals.ts';
 
-/** Leave room below the database's limits of 20,000 items and 8 MiB. */
-const maxBatchItems = 19_900;
-const maxBatchBytes = 6 * 1024 * 1024;
+/** A large change has all rows in memory, so it would never let other requests run by itself. */
+const checksPerTurn = 100;
 
 export interface TransactionOptions {
   /** Keys of the config file. Their IDs and the names of their users are taken. */
@@ -60,14 +61,13 @@ const emptyFields = {
 /** One attempt at a change: checks each step, and collects the rows to write. A step that is refused writes nothing. */
 export class Transaction extends Reader implements DirectoryChange {
   readonly nowMs: number;
-  readonly changes: EntityChange[] = [];
+  readonly #steps: Step[] = [];
   readonly #options: TransactionOptions;
   /** IDs of the random keys that were made here. They have no past. */
   readonly #randomKeys = new Set<string>();
-  /** Operations on the console's sessions, by access key ID. */
-  readonly #sessions = new Map<string, Operation>();
-  /** The rows `user:` of the changed users, also placeholders that stay as they are. */
-  readonly #guardedRows = new Set<string>();
+  /** The present step's operations on the console's sessions, by access key ID. */
+  #sessions = new Map<string, Operation>();
+  #checks = 0;
   #hasAdded = false;
 
   constructor(rows: Rows, options: TransactionOptions) {
@@ -86,7 +86,8 @@ export class Transaction extends Reader implements DirectoryChange {
     const entity = await this.#checked(kind, { draft: { ...draft, accountId, name, id }, rules });
     const after = await this.#placed(entity);
     const max = limits.perAccount[kind];
-    if ((kind !== 'user' || after.slot !== undefined) && (await this.#count(kind, accountId)) >= max)
+    const isLimited = kind !== 'user' || (after.slot !== undefined && rules.isImported !== true);
+    if (isLimited && (await this.#count(kind, accountId)) >= max)
       exceeded(`an account can have at most ${max} entities of the kind ${kind}`);
     await this.#write(kind, { after });
     this.#hasAdded = true;
@@ -108,8 +109,8 @@ export class Transaction extends Reader implements DirectoryChange {
     if (!isSameName(draft.name, before.name)) await this.#refuseIfInRule(name, 'InvalidArgument');
     const entity = await this.#checked(kind, { before, draft, rules });
     if (isDeepStrictEqual(entity, before)) return before;
-    await this.#write(kind, { before: stored, after: await this.#placed(entity) });
-    if (kind === 'group' && entity.name !== before.name) await this.#renameInMembers(before, entity.name);
+    if (kind === 'group') await this.#changeGroup(before, entity);
+    else await this.#write(kind, { before: stored, after: await this.#placed(entity) });
     return entity;
   }
 
@@ -123,6 +124,7 @@ export class Transaction extends Reader implements DirectoryChange {
       throw new UserRefusedError('DeleteConflict', `${kind} '${name.name}' is still in use by ${holder}`);
     }
     await this.#refuseIfInRule(name, 'DeleteConflict');
+    if (kind === 'group') await this.#set(rowKeys.rename(before.entity.id), undefined);
     await this.#write(kind, { before });
   }
 
@@ -149,27 +151,18 @@ export class Transaction extends Reader implements DirectoryChange {
   }
 
   /**
-   * Returns the batch that commits the change. Its condition on `lastChange` orders it among all other transactions and
-   * imports. Any other write of an earlier version reads and changes one row `user:`, so it conflicts only by that row.
+   * Returns the batches that commit the change, in their order. There are none if nothing has changed.
    * @throws UserRefusedError TooLarge
    */
-  batch(): Batch {
-    const { rows } = this;
-    rows.set(rowKeys.lastChange, this.#options.randomBytes(16));
-    const keys = rows.changedKeys();
-    const guarded = new Set([rowKeys.lastChange, ...this.#guardedRows]);
-    // Even a new policy can revoke access, so a full disk refuses only changes that add an entity or a key.
-    const conditions = [
-      ...(this.#hasAdded ? [] : [essential]),
-      ...[...guarded].map((key) => rows.condition(key)),
-    ];
-    const operations = [...keys.map((key) => rows.operation(key)), ...this.#sessions.values()];
-    let bytes = 0;
-    for (const each of conditions) bytes += 'equals' in each ? each.equals.length : 0;
-    for (const each of operations) bytes += each.key.length + ('value' in each ? each.value.length : 0);
-    if (conditions.length + operations.length > maxBatchItems || bytes > maxBatchBytes)
-      throw new UserRefusedError('TooLarge', 'these are too many changes for one transaction; split them');
-    return { conditions, operations };
+  parts({ mayHaveParts = false }: ChangeOptions): Part[] {
+    if (this.#steps.length === 0) return [];
+    const { randomBytes } = this.#options;
+    return partsOf(this.#steps, {
+      stored: this.rows.stored,
+      hasAdded: this.#hasAdded,
+      mayHaveParts,
+      randomBytes,
+    });
   }
 
   async #refuseIfInRule(name: EntityName, code: UserRefusedError['code']): Promise<void> {
@@ -191,6 +184,8 @@ export class Transaction extends Reader implements DirectoryChange {
     kind: K,
     { before, draft, rules }: { before?: Entities[K]; draft: object; rules: NameRules },
   ): Promise<Entities[K]> {
+    this.#checks += 1;
+    if (this.#checks % checksPerTurn === 0) await setImmediate();
     const parsed = entitySchemas[kind].safeParse(asStored(draft));
     if (!parsed.success) invalid(`the ${kind} has an invalid ${parsed.error.issues[0]?.path.join('.')}`);
     const entity = parsed.data as Entities[K];
@@ -272,26 +267,65 @@ export class Transaction extends Reader implements DirectoryChange {
     return isPlain(entity) ? { entity } : { entity, slot: name };
   }
 
-  async #renameInMembers({ accountId, name }: Entities[Kind], newName: string): Promise<void> {
+  /** A renamed group has both names until its last member has moved, so each member has its policies after every step. */
+  async #changeGroup(before: Entities[Kind], after: Entities[Kind]): Promise<void> {
+    const { accountId, name, id } = before;
+    await this.#checkUnfinishedRename(before, after);
+    const hasTwoNames = !isSameName(name, after.name);
+    if (hasTwoNames) await this.#set(rowKeys.rename(id), Buffer.from(`${name} ${after.name}`));
+    await this.#writeRows('group', { after: { entity: after } });
+    this.#endStep({ kind: 'group', before, after });
+    if (name === after.name) return;
     for await (const member of this.holders(accountId, { group: name })) {
       await this.update<'user'>({ ...member, kind: 'user' }, ({ groups }) => ({
-        groups: groups.map((group) => (group === name ? newName : group)),
+        groups: groups.map((group) => (isSameName(group, name) ? after.name : group)),
       }));
+    }
+    if (!hasTwoNames) return;
+    await this.#erase('group', { entity: before });
+    await this.#set(rowKeys.rename(id), undefined);
+    this.#endStep(undefined);
+  }
+
+  /** Refuses a change that would reach only some members, and a rename that would take a policy from some. */
+  async #checkUnfinishedRename(before: Entities[Kind], after: Entities[Kind]): Promise<void> {
+    const row = await this.rows.get(rowKeys.rename(before.id));
+    if (row === undefined) return;
+    const [from = '', to = ''] = textOf(row).split(' ');
+    const name = isSameName(from, before.name) ? to : from;
+    const twin = await this.find({ kind: 'group', accountId: before.accountId, name });
+    if (twin?.id !== before.id) return;
+    const state = `the renaming of group '${from}' to '${to}' is unfinished`;
+    if (isSameButForArn(twin, before)) {
+      if (!isSameName(after.name, name)) invalid(`${state}; repeat it first`);
+    } else if (after.name !== before.name) {
+      invalid(
+        `${state}, and an earlier version has changed one of them; give both the same policies in the same order first`,
+      );
     }
   }
 
-  async #write(kind: Kind, { before, after }: { before?: Stored; after?: Stored }): Promise<void> {
+  async #write(kind: Kind, change: { before?: Stored; after?: Stored }): Promise<void> {
+    await this.#writeRows(kind, change);
+    this.#endStep({ kind, before: change.before?.entity, after: change.after?.entity });
+  }
+
+  #endStep(change: EntityChange | undefined): void {
+    this.#steps.push({ change, rows: this.rows.takeWrites(), sessions: this.#sessions });
+    this.#sessions = new Map();
+  }
+
+  async #writeRows(kind: Kind, { before, after }: { before?: Stored; after?: Stored }): Promise<void> {
     if (before !== undefined) await this.#erase(kind, before);
     if (kind === 'user')
       await this.#changeKeys(before?.entity as User | undefined, after?.entity as User | undefined);
     if (after !== undefined) {
-      // An earlier version may have removed a user of this name, and left its other rows.
+      // This is a group that is being changed, or a user whom an earlier version has removed without its other rows.
       const left = await this.rows.get(rowKeys.entity({ kind, ...after.entity }));
       if (left !== undefined) await this.#erase(kind, decodeEntity(kind, left));
       for (const [key, value] of rowsOf(kind, after)) await this.#set(key, value);
       await this.#addToCount(kind, after, 1);
     }
-    this.changes.push({ kind, before: before?.entity, after: after?.entity });
   }
 
   /** Deletes the rows of an entity, except those that another one has taken since. */
@@ -309,7 +343,6 @@ export class Transaction extends Reader implements DirectoryChange {
   async #set(key: string, value: Uint8Array | undefined): Promise<void> {
     await this.rows.get(key);
     this.rows.set(key, value);
-    if (key.startsWith(rowKeys.user(''))) this.#guardedRows.add(key);
   }
 
   /** Keeps the rows in step that belong to a key but not to its user: sessions, last use, and leftovers. */

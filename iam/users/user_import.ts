@@ -84,7 +84,7 @@ export async function importEntities(
     const fields = Object.fromEntries(
       entries.map(([field, value]) => [field, value ?? undefined]),
     ) as Partial<Entities[K]>;
-    const rules = { hasOlderRules: !('hasAwsId' in wanted && wanted.hasAwsId === true) };
+    const rules = { isImported: true, hasOlderRules: !('hasAwsId' in wanted && wanted.hasAwsId === true) };
     const after = await (before === undefined
       ? change.create({ kind, accountId, name }, fields, rules)
       : change.update({ kind, accountId: before.accountId, name }, () => fields, rules));
@@ -125,11 +125,16 @@ export async function importEntities(
   const usersByName = new Map<string, User[]>();
   for await (const user of change.allUsers())
     usersByName.set(user.name, [...(usersByName.get(user.name) ?? []), user]);
-  for (const { policy, ...user } of input.users) {
+  const matched = input.users.map(({ policy, ...user }) => {
     const namesakes = usersByName.get(user.name) ?? [];
     const before =
       namesakes.find(({ accountId }) => accountId === user.accountId) ??
       namesakes.find(({ hasAwsId }) => !hasAwsId && !hasNamesPerAccount);
+    return { policy, user, before };
+  });
+  // New users come last, where a large import can be committed in parts.
+  matched.sort((a, b) => Number(a.before === undefined) - Number(b.before === undefined));
+  for (const { policy, user, before } of matched) {
     const taken = await takenKeys(change, { keys: user.keys, before });
     problems.push(...taken);
     if (taken.length > 0) continue;

@@ -112,7 +112,7 @@ export class UserStore {
   }
 
   /**
-   * Creates the entities and keys that are missing: all or none. Those that exist and differ need `overwrite`.
+   * Creates the entities and keys that are missing, after it has checked all. Those that exist and differ need `overwrite`.
    * @throws UserRefusedError
    */
   async import(
@@ -123,12 +123,11 @@ export class UserStore {
       return await this.#change((change) => importEntities(change, { ...options, users }), {
         isDryRun,
         isLarge: true,
+        mayHaveParts: true,
       });
     } catch (error) {
       if (!(error instanceof UserRefusedError) || error.code === 'Busy') throw error;
-      const tooLarge = 'these are too many changes for one import; split the users';
-      const reason = error.code === 'TooLarge' ? tooLarge : error.message;
-      throw new UserRefusedError(error.code, `nothing was imported: ${reason}`);
+      throw new UserRefusedError(error.code, `nothing was imported: ${error.message}`);
     }
   }
 

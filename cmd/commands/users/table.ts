@@ -83,7 +83,7 @@ export const userCommands: readonly Command[] = [
     shared: accessFlags,
     name: 'admin user import',
     args: 'FILE',
-    summary: 'make the users and keys of a file: all of them, or none',
+    summary: 'make the users and keys of a file, or none if one is refused',
     details:
       'It can be repeated, and removes no user and no key. Limits of keys that the file omits stay. ' +
       "FILE can also be the zip of 'mc admin cluster iam export'.",

@@ -1,4 +1,5 @@
 import type { Answer } from '../../../admin/api.ts';
+import { importLimits } from '../../../admin/users/import_limits.ts';
 import { counted } from '../../../base/text/counted.ts';
 import { createFile } from '../../../base/files/durable_files.ts';
 import { whereJsonFails } from '../../../base/text/json_mistake.ts';
@@ -10,8 +11,8 @@ import { fileError, readLimitedFile, textOfFile } from './files.ts';
 import { importMinioUsers, isZip } from './minio_file.ts';
 import { printWarnings } from './users.ts';
 
-/** A file has blanks that the request lacks, so it may be larger than the 4 MiB that the store accepts. */
-const maxFileMiB = 16;
+/** A file has blanks that the request lacks, so it may be larger than what the store accepts. */
+const maxFileMiB = 4 * importLimits.bodyMiB;
 
 /** The request has further fields, such as `overwrite`, which a file must not set. */
 const fileFields = ['version', 'users', 'groups', 'roles', 'policies', 'providers', 'instance_profiles'];
@@ -21,6 +22,16 @@ export async function exportUsers(call: Call): Promise<void> {
   const secrets = call.has('secrets');
   const answer = await (await AdminClient.open(call)).call('POST /users/export', { body: { secrets } });
   await writeNewFile(file, `${JSON.stringify(answer, undefined, 2)}\n`);
+  const { entities, bodyMiB } = importLimits;
+  const request = JSON.stringify({ ...answer, overwrite: false, dry_run: false });
+  if (
+    Buffer.byteLength(request) > bodyMiB * 1024 * 1024 ||
+    Object.values(answer).some((list) => Array.isArray(list) && list.length > entities)
+  ) {
+    call.output.warn(
+      `one import takes ${entities} entries of each list and ${bodyMiB} MiB; to import ${file}, split it, and begin with the policies and groups`,
+    );
+  }
   const { users } = answer;
   const keys = users.flatMap((user) => user.keys ?? []).length;
   const note = secrets
