@@ -8,7 +8,7 @@ import { QueryError } from '../query/errors.ts';
 import type { Parameters } from '../query/parameters.ts';
 import { arnOf } from '../store/arns.ts';
 import { actorOf } from '../store/audit.ts';
-import type { Directory, DirectoryChange, DirectoryView } from '../store/directory.ts';
+import type { ChangeOptions, Directory, DirectoryChange, DirectoryView } from '../store/directory.ts';
 import { nameOf, type Entities, type Kind, type User } from '../store/entities.ts';
 import { conditionValues, type Facts } from './condition_keys.ts';
 import { refuseProtectedUser } from './escalation.ts';
@@ -100,11 +100,15 @@ export class IamCall {
   }
 
   /** Each attempt reads the caller's rights again. With older ones, a call could undo the change that took them away. */
-  change<T>(work: (change: DirectoryChange) => Promise<T>): Promise<T> {
-    return this.directory.change(actorOf(this.signed), async (change) => {
-      this.#credential = await this.signed.currentCredential();
-      return work(change);
-    });
+  change<T>(work: (change: DirectoryChange) => Promise<T>, options?: ChangeOptions): Promise<T> {
+    return this.directory.change(
+      actorOf(this.signed),
+      async (change) => {
+        this.#credential = await this.signed.currentCredential();
+        return work(change);
+      },
+      options,
+    );
   }
 
   /** Adds an entity. As in AWS, tags need the permission to tag it too. */
@@ -126,17 +130,20 @@ export class IamCall {
   /** Changes the entity that the parameters name. Permissions are checked against the version that is replaced. */
   edit<K extends Kind>(
     kind: K,
-    options: TargetOptions,
+    { mayHaveParts = false, ...options }: TargetOptions & Pick<ChangeOptions, 'mayHaveParts'>,
     edit: (
       entity: Entities[K],
       change: DirectoryChange,
     ) => Partial<Entities[K]> | Promise<Partial<Entities[K]>>,
   ): Promise<Entities[K]> {
-    return this.change(async (change) => {
-      const entity = await this.#changeable(kind, options, change);
-      const fields = await edit(entity, change);
-      return change.update(nameOf(kind, entity), () => fields);
-    });
+    return this.change(
+      async (change) => {
+        const entity = await this.#changeable(kind, options, change);
+        const fields = await edit(entity, change);
+        return change.update(nameOf(kind, entity), () => fields);
+      },
+      { mayHaveParts },
+    );
   }
 
   /**

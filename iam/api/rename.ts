@@ -7,7 +7,7 @@ import { newNameRule, pathRule, subjects } from './subjects.ts';
 export async function rename(call: IamCall, kind: 'user' | 'group'): Promise<undefined> {
   const newName = call.parameters.optional(`New${subjects[kind].word}Name`, newNameRule);
   const newPath = call.parameters.optional('NewPath', pathRule);
-  await call.edit(kind, {}, (entity) => {
+  await call.edit(kind, { mayHaveParts: true }, (entity) => {
     const fields = { name: newName ?? entity.name, path: newPath ?? entity.path };
     call.authorize(arnOf(kind, { ...entity, ...fields }), { entity });
     if ('keys' in entity) refuseWidening(call.credential, entity);
