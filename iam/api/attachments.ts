@@ -2,9 +2,10 @@
 import type { Parameters } from '../query/parameters.ts';
 import type { Fields } from '../query/xml.ts';
 import { arnOf } from '../store/arns.ts';
-import type { EntityName, ManagedPolicy } from '../store/entities.ts';
+import type { Holding } from '../store/directory.ts';
+import type { ManagedPolicy } from '../store/entities.ts';
 import type { IamActions, IamCall } from './call.ts';
-import { pageOf, pathPrefixOf } from './paging.ts';
+import { pageOf, pathPrefixOf, readPage } from './paging.ts';
 import { arnRule, nameParameter, noSuchEntity, subjects, type HolderKind } from './subjects.ts';
 
 export function attachmentActions(kind: HolderKind): IamActions {
@@ -67,16 +68,22 @@ export function boundaryActions(kind: 'user' | 'role'): IamActions {
 
 export type Usage = 'PermissionsPolicy' | 'PermissionsBoundary';
 
-/** Returns the entities of the caller's account that use a managed policy, by the kind of use. */
-export async function usesOf(
+/** Counts the entities of the caller's account that use a managed policy, by the kind of use. */
+export async function countUses(
   { directory, accountId }: IamCall,
   policy: ManagedPolicy,
-): Promise<Record<Usage, EntityName[]>> {
-  const arn = arnOf('policy', policy);
+): Promise<Record<Usage, number>> {
+  const count = (usage: Usage): Promise<number> =>
+    directory.countHolders(accountId, holdingOf(policy, usage));
   return {
-    PermissionsPolicy: await Array.fromAsync(directory.holders(accountId, { attached: arn })),
-    PermissionsBoundary: await Array.fromAsync(directory.holders(accountId, { boundary: arn })),
+    PermissionsPolicy: await count('PermissionsPolicy'),
+    PermissionsBoundary: await count('PermissionsBoundary'),
   };
+}
+
+function holdingOf(policy: ManagedPolicy, usage: Usage): Holding {
+  const arn = arnOf('policy', policy);
+  return usage === 'PermissionsPolicy' ? { attached: arn } : { boundary: arn };
 }
 
 /** Returns the kinds of use that a call asks for. */
@@ -87,20 +94,24 @@ export function usagesOf(parameters: Parameters): Usage[] {
 }
 
 export async function listEntitiesForPolicy(call: IamCall): Promise<Fields> {
-  const { parameters } = call;
+  const { parameters, directory, accountId } = call;
   const prefix = pathPrefixOf(parameters);
   const only = parameters.choice('EntityFilter', ['User', 'Group', 'Role']);
-  const uses = await usesOf(call, await call.read('policy'));
-  const holders = new Map<string, { word: string; name: string; id: string }>();
-  for (const holder of usagesOf(parameters).flatMap((usage) => uses[usage])) {
-    const { word } = subjects[holder.kind];
-    const entity = word === (only ?? word) ? await call.directory.find(holder) : undefined;
-    if (entity?.path.startsWith(prefix) === true)
-      holders.set(`${word}/${entity.name}`, { word, name: entity.name, id: entity.id });
+  const policy = await call.read('policy');
+  const of = usagesOf(parameters).map((usage) => holdingOf(policy, usage));
+  async function* holders(marker = ''): AsyncGenerator<{ word: string; name: string; id: string }> {
+    const [lastWord = '', lastName] = marker.split('/');
+    for (const kind of ['group', 'role', 'user'] as const) {
+      const { word } = subjects[kind];
+      if (word < lastWord || word !== (only ?? word)) continue;
+      const after = word === lastWord ? lastName : undefined;
+      for await (const { name, id, path } of directory.listHolders({ accountId, kind, of, after }))
+        if (path.startsWith(prefix)) yield { word, name, id };
+    }
   }
-  const { items, next } = pageOf(parameters, [...holders], ([key]) => key);
+  const { items, next } = await readPage(parameters, holders, ({ word, name }) => `${word}/${name}`);
   const listed = (wanted: string): Fields[] =>
-    items.flatMap(([, { word, name, id }]) =>
+    items.flatMap(({ word, name, id }) =>
       word === wanted ? [{ [`${word}Name`]: name, [`${word}Id`]: id }] : [],
     );
   return { PolicyUsers: listed('User'), PolicyGroups: listed('Group'), PolicyRoles: listed('Role'), ...next };

@@ -5,10 +5,10 @@ import type { Fields } from '../query/xml.ts';
 import { arnOf } from '../store/arns.ts';
 import { awsAccount } from '../store/aws_policies.ts';
 import type { ManagedPolicy } from '../store/entities.ts';
-import { listEntitiesForPolicy, usagesOf, usesOf } from './attachments.ts';
+import { countUses, listEntitiesForPolicy, usagesOf } from './attachments.ts';
 import type { IamActions, IamCall } from './call.ts';
 import { refuseAwsName } from './escalation.ts';
-import { pageOf, pathPrefixOf } from './paging.ts';
+import { pageOf, pathPrefixOf, readPage } from './paging.ts';
 import { detailsOf, documentOf, summaryOf } from './shapes.ts';
 import { newName, noSuchEntity } from './subjects.ts';
 
@@ -95,28 +95,31 @@ async function listPolicies(call: IamCall): Promise<Fields> {
   const scope = parameters.choice('Scope', ['All', 'AWS', 'Local']) ?? 'All';
   const onlyUsed = parameters.boolean('OnlyAttached') === true || parameters.has('PolicyUsageFilter');
   call.authorize(arnOf('policy', { accountId, path, name: '' }));
-  const found: ManagedPolicy[] = [];
-  for (const owner of accounts[scope]) {
-    for await (const policy of call.directory.list('policy', { accountId: owner })) {
-      if (!policy.path.startsWith(path)) continue;
-      const uses = onlyUsed ? await usesOf(call, policy) : undefined;
-      // A list shows no documents, and thousands of them would take much memory.
-      const versions = policy.versions.map((version) => ({ ...version, document: '' }));
-      if (uses === undefined || usages.some((usage) => uses[usage].length > 0))
-        found.push({ ...policy, versions });
+  async function* found(marker = ''): AsyncGenerator<ManagedPolicy> {
+    const last = accounts[scope].findIndex((owner) => marker.startsWith(`arn:aws:iam::${owner}:`));
+    for (const [at, owner] of accounts[scope].entries()) {
+      if (at < last) continue;
+      const after = at === last ? marker.slice(marker.lastIndexOf('/') + 1) : undefined;
+      for await (const policy of call.directory.list('policy', { accountId: owner, after })) {
+        if (!policy.path.startsWith(path)) continue;
+        const uses = onlyUsed ? await countUses(call, policy) : undefined;
+        // A list shows no documents, and a thousand of them would take much memory.
+        const versions = policy.versions.map((version) => ({ ...version, document: '' }));
+        if (uses === undefined || usages.some((usage) => uses[usage] > 0)) yield { ...policy, versions };
+      }
     }
   }
-  const { items, next } = pageOf(parameters, found, (policy) => arnOf('policy', policy));
+  const { items, next } = await readPage(parameters, found, (policy) => arnOf('policy', policy));
   return { Policies: await Array.fromAsync(items, (policy) => listedPolicy(call, policy)), ...next };
 }
 
 async function listedPolicy(call: IamCall, policy: ManagedPolicy): Promise<Fields> {
-  const uses = await usesOf(call, policy);
+  const uses = await countUses(call, policy);
   return {
     ...summaryOf('policy', policy),
     DefaultVersionId: `v${policy.defaultVersion}`,
-    AttachmentCount: uses.PermissionsPolicy.length,
-    PermissionsBoundaryUsageCount: uses.PermissionsBoundary.length,
+    AttachmentCount: uses.PermissionsPolicy,
+    PermissionsBoundaryUsageCount: uses.PermissionsBoundary,
     IsAttachable: true,
     UpdateDate: new Date(Math.max(policy.createdMs, ...policy.versions.map(({ createdMs }) => createdMs))),
   };

@@ -31,7 +31,13 @@ export function allow(Action: string, Resource = '*', Condition?: object): objec
 
 /** Serves S3 and IAM in process. `iam` is the AWS SDK with the key of `alice`, an administrator of the config. */
 export async function openIam(configured: readonly Credential[] = []) {
-  const { directory, credentials, log: audit } = memoryDirectory({ configured: [alice, bob, ...configured] });
+  const {
+    directory,
+    credentials,
+    users,
+    state,
+    log: audit,
+  } = memoryDirectory({ configured: [alice, bob, ...configured] });
   const backend = await openRecordedBackend(region);
   const common = { region, clock: Date.now };
   const passwords = new Passwords({ ln: 4, p: 1 });
@@ -69,7 +75,7 @@ export async function openIam(configured: readonly Credential[] = []) {
     const { AccessKey: key } = await iam.createAccessKey({ UserName });
     return as({ accessKeyId: key?.AccessKeyId ?? '', secretAccessKey: key?.SecretAccessKey ?? '' });
   }
-  return { iam, as, userWith, directory, passwords, audit, s3 };
+  return { iam, as, userWith, directory, users, state, passwords, audit, s3 };
 }
 
 /** Returns the status and the error code of a call, or `ok`. */
