@@ -289,3 +289,15 @@ test('a key stays disabled and limited unless the file says otherwise', async ()
   await apply(`[users.ann]\n${keys('ann-1', ', disabled = false')}`);
   expect(await credentials.findCurrent('ann-1')).toMatchObject({ expiresMs: Date.parse('9000-01-01') });
 });
+
+test('applies more users than one batch of the database holds', { timeout: 120_000 }, async () => {
+  const { apply, credentials } = await openStore();
+  const groups = Array.from({ length: 20 }, (_, at) => `g${at}`);
+  const users = Array.from(
+    { length: 820 },
+    (_, at) => `[users.u${at}]\ngroups = ${JSON.stringify(groups)}\n${keys(`key-${at}`)}`,
+  );
+  const { failure } = await apply([...groups.map((name) => `[groups.${name}]`), ...users].join('\n'));
+  expect(failure).toBeUndefined();
+  expect(await credentials.findCurrent('key-819')).toMatchObject({ displayName: 'u819' });
+});

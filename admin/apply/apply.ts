@@ -28,7 +28,7 @@ export interface ApplyOptions
 
 /**
  * Checks a declaration against the store, and makes its changes: first those of buckets, so that no new key finds a bucket
- * without its protections, and then all identities at once. A step that fails is reported in `failure`.
+ * without its protections, and then the identities. A step that fails is reported in `failure`.
  * @throws DeclarationError, and errors of the store during the check. Nothing was changed then.
  */
 export async function applyDeclaration(declaration: Declaration, options: ApplyOptions): Promise<Applied> {
@@ -47,7 +47,7 @@ export async function applyDeclaration(declaration: Declaration, options: ApplyO
     directory.change(
       actor,
       (change) => changeIdentities(change, { declaration, accountId, prune, usedKeys, caller: credential }),
-      { isDryRun: isCheck, isLarge },
+      { isDryRun: isCheck, isLarge, mayHaveParts: true },
     );
 
   const plan = await planBuckets(caller, { buckets, prune, configured });

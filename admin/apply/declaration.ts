@@ -22,7 +22,7 @@ import {
   type Table,
 } from '../../base/text/declaration_problems.ts';
 
-const maxEntries = { buckets: 200, identities: 500 } as const;
+const maxEntries = { buckets: 200, identities: 5000 } as const;
 
 /** A strict object whose issue about unknown keys has the known ones as its message. */
 function table<Shape extends z.ZodRawShape>(shape: Shape): z.ZodObject<Shape, z.core.$strict> {
