@@ -236,8 +236,9 @@ describe('importMinio', () => {
       await change.update(named('policy', 'all'), (old) => withVersion(old, { document, createdMs: nowMs }));
       await change.update(named('group', 'staff'), () => ({ inlinePolicies }));
       await change.create(named('group', 'barred'), { attachedPolicies: ['no-hr'] });
-      return change.update(named('user', 'ann'), ({ keys, attachedPolicies }) => ({
-        ...{ disabled: true, inlinePolicies, groups: ['barred', 'staff'], boundary: 'no-hr' },
+      return change.update(named('user', 'ann'), ({ keys, attachedPolicies, ...old }) => ({
+        inlinePolicies: [...old.inlinePolicies, ...inlinePolicies],
+        ...{ disabled: true, groups: ['barred', 'staff'], boundary: 'no-hr' },
         attachedPolicies: ['no-hr', ...attachedPolicies],
         keys: keys.map((key) => ({ ...key, disabled: true })),
       }));

@@ -1,10 +1,12 @@
 /** People without a key, in Chromium, with a real OIDC provider and a real gateway. */
-import { appendFile } from 'node:fs/promises';
+import { appendFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { CreateLoginProfileCommand, CreateUserCommand, IAMClient } from '@aws-sdk/client-iam';
 import { CreateBucketCommand, GetObjectCommand, PutObjectCommand } from '@aws-sdk/client-s3';
 import type { Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
+import { runInProcess } from '../../../cmd/commands/testing/run_in_process.ts';
+import { exportZip } from '../../../iam/minio/testing/export_zip.ts';
 import { awsSdk } from '../../harness/aws_sdk.ts';
 import type { Endpoint } from '../../harness/endpoint.ts';
 import { OidcProvider } from '../../harness/oidc_provider.ts';
@@ -17,12 +19,14 @@ const name = '<img src=x onerror=alert(1)>';
 const cleanup = new AsyncDisposableStack();
 let endpoint: Endpoint;
 let origin: string;
+let configFile: string;
 let page: Page;
 let problems: string[];
 
 beforeAll(async () => {
   const config = await writeTestConfig({ nodes: 0, databases: 0 });
   cleanup.defer(() => config.remove());
+  configFile = config.file;
   origin = `https://127.0.0.1:${config.port + 1000}`;
   // Another name than the console's makes the provider another site, as it is in real life.
   const people = { ann: { preferred_username: name, groups: ['staff'] } };
@@ -113,6 +117,37 @@ test('a person signs in at the provider, sees a bucket, and makes a key that out
   await expect(s3.send(new PutObjectCommand({ ...object, Body: 'new' }))).rejects.toMatchObject({
     name: 'AccessDenied',
   });
+});
+
+test('a user from MinIO signs in with its name and secret, and makes and deletes a key', async () => {
+  const zip = exportZip({
+    policies: { read: { Statement: [{ Effect: 'Allow', Action: ['s3:Get*', 's3:List*'], Resource: '*' }] } },
+    users: { carol: { secretKey: 'her secret in MinIO', status: 'enabled' } },
+    user_mappings: { carol: { policy: 'read' } },
+  });
+  await writeFile(`${configFile}.zip`, zip);
+  expect(
+    await runInProcess(['admin', 'user', 'import', `${configFile}.zip`, '-config', configFile]),
+  ).toMatchObject({ code: 0 });
+  await page.goto(`${origin}/console/#/keys`);
+  await button(page, 'Password').click();
+  await page.getByLabel('User name').fill('carol');
+  await page.getByLabel('Password', { exact: true }).fill('her secret in MinIO');
+  await page.keyboard.press('Enter');
+  await button(page, 'New key').click();
+  await page.getByLabel('Description').fill('laptop');
+  await button(page, 'Create key').click();
+  await page.getByText('Save the secret now').waitFor();
+  const [accessKeyId = '', secretAccessKey = ''] = await page.locator('dialog dd').allTextContents();
+  const s3 = awsSdk({ ...endpoint, keys: { accessKeyId, secretAccessKey } });
+  expect(await (await s3.send(new GetObjectCommand(object))).Body?.transformToString()).toBe('hello');
+  await button(page, 'Close').click();
+  await button(page, `Delete ${accessKeyId}`).click();
+  await page.getByLabel('to confirm').fill('laptop');
+  await button(page, 'Delete').click();
+  await page.getByRole('cell', { name: 'laptop' }).waitFor({ state: 'detached' });
+  await button(page, 'Sign out').click();
+  await button(page, 'Continue with Example Corp').waitFor();
 });
 
 test('a user replaces a first password, makes and deletes a key, and changes the password', async () => {
