@@ -6,6 +6,13 @@ import type { Call } from '../../cli/call.ts';
 import { callAdmin } from './https_call.ts';
 import { readStoreAccess, type StoreAccess } from './store_access.ts';
 
+/** These routes answer only after they have checked and stored what may be thousands of users. */
+const slowRoutes: ReadonlySet<Line> = new Set([
+  'POST /users/import',
+  'POST /users/import/minio',
+  'POST /apply',
+]);
+
 /** Client for an admin listener. Requests are signed with the key of an administrator. */
 export class AdminClient {
   readonly access: StoreAccess;
@@ -28,7 +35,8 @@ export class AdminClient {
    * @throws UsageError with the listener's error, or if the listener can't be reached
    */
   async call<L extends Line>(line: L, ...[input]: InputArgument<L>): Promise<Answer<L>> {
-    const call = { ...this.access, url: this.#url, ...requestOf(line, input) };
+    const patience = slowRoutes.has(line) && { silenceMs: 300_000 };
+    const call = { ...this.access, ...patience, url: this.#url, ...requestOf(line, input) };
     const answer = callAdmin({ ...call, service: adminService }).catch((error: unknown) => {
       // During an upgrade of the cluster, this program may reach gateways that know only the service name of S3.
       const isOlder = error instanceof UsageError && error.message.includes('expecting "s3"');
