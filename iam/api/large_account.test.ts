@@ -1,5 +1,6 @@
 /** Accounts whose changes don't fit into one batch of the database, and whose lists have many pages. */
 import { describe, expect, test, vi } from 'vitest';
+import type { Batch } from '../../s3db/database.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
 import { rightsOfUser } from '../credentials/rights.ts';
 import { importMinio } from '../minio/import.ts';
@@ -25,7 +26,7 @@ const large: ImportedUser[] = namesOf(16).map((name) => ({
 function betweenParts({ state }: World, step: () => Promise<unknown>): void {
   const batch = state.batch.bind(state);
   const spy = vi.spyOn(state, 'batch').mockImplementationOnce(batch);
-  spy.mockImplementationOnce(async (second) => {
+  spy.mockImplementationOnce(async (second: Batch) => {
     spy.mockRestore();
     await step();
     return batch(second);

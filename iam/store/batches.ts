@@ -8,8 +8,9 @@ import { isSame, type RowValue } from './rows.ts';
 import { UserRefusedError } from './user_refusals.ts';
 
 /** Leave room below the database's limits of 20,000 items and 8 MiB. */
-const maxBatchItems = 19_900;
-const maxBatchBytes = 6 * 1024 * 1024;
+const maxBatch = { items: 19_900, bytes: 6 * 1024 * 1024 };
+/** A full batch holds up all other requests to the database, so a change that needs parts anyway gets small ones. */
+const smallBatch = { items: 2000, bytes: 1024 * 1024 };
 
 /** The writes for one entity. They are always committed together. */
 export interface Step {
@@ -47,7 +48,7 @@ export function partsOf(steps: readonly Step[], options: PartOptions): Part[] {
     );
     const sessions = new Map(all.flatMap((step) => [...step.sessions]));
     const batch = batchOf({ rows, sessions }, { ...options, stored });
-    if (fits(batch)) {
+    if (fits(batch, all.length === steps.length || units.length === 1 ? maxBatch : smallBatch)) {
       for (const [key, value] of rows) stored.set(key, value);
       return [{ batch, changes: all.flatMap(({ change }) => change ?? []) }];
     }
@@ -102,9 +103,9 @@ function batchOf({ rows, sessions }: Omit<Step, 'change'>, { stored, hasAdded }:
   return { conditions, operations };
 }
 
-function fits({ conditions, operations }: Batch): boolean {
+function fits({ conditions, operations }: Batch, max: typeof maxBatch): boolean {
   let bytes = 0;
   for (const each of conditions) bytes += 'equals' in each ? each.equals.length : 0;
   for (const each of operations) bytes += each.key.length + ('value' in each ? each.value.length : 0);
-  return conditions.length + operations.length <= maxBatchItems && bytes <= maxBatchBytes;
+  return conditions.length + operations.length <= max.items && bytes <= max.bytes;
 }

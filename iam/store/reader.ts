@@ -24,11 +24,12 @@ import {
 } from './entity_rows.ts';
 import { loadContext } from './login_contexts.ts';
 import { scanByName } from './name_order.ts';
-import { rowsPerLargePage, rowsPerPage, textOf, type Rows } from './rows.ts';
+import { rowsPerLargePage, rowsPerPage, textOf, type NamedRow, type Rows } from './rows.ts';
 import { UserRefusedError } from './user_refusals.ts';
 
 /** Longest name of any entity. Longer ones, and those that aren't ASCII, aren't looked up. */
 const possibleName = /^[!-~]{1,255}$/;
+const maxParallelReads = 64;
 
 /**
  * Reads entities from their rows. An earlier version may have removed or replaced a user without the rows that it doesn't
@@ -143,13 +144,12 @@ export class Reader implements DirectoryView {
   }: HolderQuery<K>): AsyncGenerator<Entities[K]> {
     const prefixOf = (holding: Holding): string => `${rowKeys.holders(accountId, holding)}${kind}:`;
     const prefixes = of.map(prefixOf);
-    let last: string | undefined;
-    for await (const { name } of scanByName(this.rows, { prefixes, after })) {
-      const entity = name === last ? undefined : await this.find({ kind, accountId, name });
-      last = name;
-      if (entity?.name === name && holdingsOf(entity).some((held) => prefixes.includes(prefixOf(held))))
-        yield entity;
-    }
+    yield* readAhead(scanByName(this.rows, { prefixes, after }), async ({ name }) => {
+      const entity = await this.find({ kind, accountId, name });
+      const holds =
+        entity?.name === name && holdingsOf(entity).some((held) => prefixes.includes(prefixOf(held)));
+      return holds ? entity : undefined;
+    });
   }
 
   async countHolders(accountId: string, of: Holding): Promise<number> {
@@ -227,14 +227,32 @@ export class Reader implements DirectoryView {
   /** Earlier versions write no index by account, so this passes over the rows `user:` of other accounts. */
   async *#users(accountId: string, after: string | undefined): AsyncGenerator<User> {
     const prefixes = [rowKeys.user(''), rowKeys.user(`${accountId}:`)];
-    let last: string | undefined;
-    for await (const { name, value } of scanByName(this.rows, { prefixes, after })) {
-      if (name === last || name.includes(':') || decodeUser(value).accountId !== accountId) continue;
-      last = name;
-      const stored = await this.#user(accountId, name);
-      if (stored !== undefined) yield stored.entity;
-    }
+    yield* readAhead(scanByName(this.rows, { prefixes, after }), async ({ name, value }) =>
+      name.includes(':') || decodeUser(value).accountId !== accountId
+        ? undefined
+        : (await this.#user(accountId, name))?.entity,
+    );
   }
+}
+
+/** Yields the entities of sorted rows, each once. The more the caller has taken, the more are read in parallel. */
+async function* readAhead<T extends { readonly name: string }>(
+  rows: AsyncIterable<NamedRow>,
+  read: (row: NamedRow) => Promise<T | undefined>,
+): AsyncGenerator<T> {
+  const waiting: NamedRow[] = [];
+  let width = 4;
+  let last: string | undefined;
+  async function* flush(): AsyncGenerator<T> {
+    for (const entity of await Promise.all(waiting.splice(0).map(read))) {
+      if (entity === undefined || entity.name === last) continue;
+      last = entity.name;
+      yield entity;
+    }
+    width = Math.min(maxParallelReads, 2 * width);
+  }
+  for await (const row of rows) if (waiting.push(row) >= width) yield* flush();
+  yield* flush();
 }
 
 /** Returns the user's name in `NAME` or `ACCOUNT:NAME`. */

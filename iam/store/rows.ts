@@ -21,7 +21,7 @@ export interface NamedRow {
  */
 export class Rows {
   readonly #state: GlobalState;
-  readonly #maxRequests: number;
+  #maxRequests: number;
   readonly #read = new Map<string, RowValue>();
   readonly #written = new Map<string, RowValue>();
   #latestWrites = new Map<string, RowValue>();
@@ -34,6 +34,11 @@ export class Rows {
   constructor(state: GlobalState, { isLarge = false } = {}) {
     this.#maxRequests = isLarge ? 0 : maxRequestsPerFamily;
     this.#state = state;
+  }
+
+  /** Reads whole families from now on. */
+  expectMany(): void {
+    this.#maxRequests = 0;
   }
 
   async get(key: string): Promise<RowValue> {

@@ -172,7 +172,8 @@ export class StoredDirectory implements Directory {
       } catch (error) {
         if (error instanceof UnknownOutcomeError) this.#report(part, actor, 'identity may have changed');
         // Another attempt would answer as if the stored parts had always been there.
-        if (done > 0) throw interrupted(parts, { done, error });
+        if (done > 0 || (parts.length > 1 && error instanceof UnknownOutcomeError))
+          throw interrupted(parts, { done, error });
         if (error instanceof ConditionFailedError) return conflict;
         throw error;
       }

@@ -276,6 +276,8 @@ export class Transaction extends Reader implements DirectoryChange {
     await this.#writeRows('group', { after: { entity: after } });
     this.#endStep({ kind: 'group', before, after });
     if (name === after.name) return;
+    const { next } = await this.rows.page(rowKeys.holders(accountId, { group: name }), {});
+    if (next !== undefined) this.rows.expectMany();
     for await (const member of this.holders(accountId, { group: name })) {
       await this.update<'user'>({ ...member, kind: 'user' }, ({ groups }) => ({
         groups: groups.map((group) => (isSameName(group, name) ? after.name : group)),
