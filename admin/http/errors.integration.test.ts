@@ -79,7 +79,7 @@ const requests: Readonly<Record<string, { readonly query?: string; readonly json
 };
 
 const largeBodiesMib: Readonly<Record<string, number>> = {
-  'POST /users/import': 4,
+  'POST /users/import': 64,
   'POST /users/import/minio': 6,
   'POST /apply': 4,
   'POST /remotes': 1,
