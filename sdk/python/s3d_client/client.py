@@ -386,10 +386,11 @@ class Client(Transport):
         roles: list[models.PortableRole] | None = None,
         policies: list[models.PortablePolicy] | None = None,
         providers: list[models.PortableProvider] | None = None,
+        instance_profiles: list[models.PortableInstanceProfile] | None = None,
         overwrite: bool | None = None,
         dry_run: bool | None = None,
     ) -> models.UserImport:
-        """Creates users and keys: all or none. Users that exist and differ need overwrite. Limits of keys stay if they are omitted; null removes them.
+        """Creates users and keys, or none if one is refused. Users that exist and differ need overwrite. Limits of keys stay if they are omitted; null removes them.
 
         :param version: 2 if there is more than grants and keys. Its user names are unique only in their account.
         """
@@ -403,6 +404,7 @@ class Client(Transport):
                 "roles": roles,
                 "policies": policies,
                 "providers": providers,
+                "instance_profiles": instance_profiles,
                 "overwrite": overwrite,
                 "dry_run": dry_run,
             },
@@ -561,7 +563,7 @@ class Client(Transport):
         overwrite: bool | None = None,
         dry_run: bool | None = None,
     ) -> models.MinioImport:
-        """Creates the users, keys, groups and policies of MinIO's export: all or none. Those that exist and differ need overwrite.
+        """Creates the users, keys, groups and policies of MinIO's export, or none if one is refused. Those that exist and differ need overwrite.
 
         :param zip: The file of 'mc admin cluster iam export' in base64, up to 4 MiB.
         :param account_id: Default: the account of the caller.
@@ -616,7 +618,7 @@ class Client(Transport):
         mend: bool | None = None,
         marker: str | None = None,
     ) -> models.MovedPolicyPage:
-        """Looks at up to 100 buckets for policies from MinIO that mc has edited wrongly.
+        """Looks at up to 100 buckets for policies from MinIO that mc has edited wrongly. The first page also lists all kinds of policies with parts that never apply.
 
         :param mend: Removes the statements. Needs s3:PutBucketPolicy.
         :param marker: next_marker of the previous page.
@@ -1138,6 +1140,14 @@ class Client(Transport):
         """Removes a tier. Fails with TierInUse while it holds content or a lifecycle rule names it."""
         return self._json("DELETE", "/tiers/{name}", path={"name": name})
 
+    def add_tier_alias(self, name: str, alias: str) -> models.Outcome:
+        """Lets lifecycle rules name a tier as GLACIER or DEEP_ARCHIVE. Its objects keep the tier's own name as their class."""
+        return self._json("PUT", "/tiers/{name}/aliases/{alias}", path={"name": name, "alias": alias})
+
+    def remove_tier_alias(self, name: str, alias: str) -> models.Outcome:
+        """Removes an alias of a tier. Fails with TierInUse while a lifecycle rule names it."""
+        return self._json("DELETE", "/tiers/{name}/aliases/{alias}", path={"name": name, "alias": alias})
+
     def recall_tier(self, name: str) -> models.Outcome:
         """Stops transitions to a tier, and brings its content back in the background."""
         return self._json("POST", "/tiers/{name}/recall", path={"name": name})
@@ -1198,14 +1208,23 @@ class Client(Transport):
         kind: Literal["notifications", "oidc", "ldap"],
         name: str,
         body: dict[str, Any],
-    ) -> models.Outcome:
+        *,
+        strict: bool | None = None,
+    ) -> models.ConnectionOutcome:
         """Adds or replaces an event destination or a login provider for all gateways.
 
         :param kind: Name of the table in a config file.
         :param name: For LDAP always `ldap`.
+        :param strict: Refuses a provider that has warnings, with `CheckFailed`.
         :param body: Keys as in a config file. `[withheld]` keeps a secret, unless the address changes.
         """
-        return self._json("PUT", "/connections/{kind}/{name}", path={"kind": kind, "name": name}, json=body)
+        return self._json(
+            "PUT",
+            "/connections/{kind}/{name}",
+            path={"kind": kind, "name": name},
+            query={"strict": strict},
+            json=body,
+        )
 
     def delete_connection(
         self,

@@ -218,7 +218,7 @@ Cluster = TypedDict("Cluster", {
     "failed_disks": NotRequired["list[FailedDisk]"],
     # Null while the database does not answer.
     "protection": NotRequired["Protection | None"],
-    # Weaknesses of the layout.
+    # Weaknesses of the layout, and harmless mistakes in policies.
     "notes": NotRequired[list[str]],
     "ring": NotRequired["Ring"],
 })
@@ -252,10 +252,18 @@ Connection = TypedDict("Connection", {
     "table": dict[str, Any],
     # Reason why this gateway ignores it.
     "problem": str | None,
+    # Policies and groups that its rules name, but that don't exist.
+    "warnings": NotRequired[list[str]],
 })
 
 ConnectionList = TypedDict("ConnectionList", {
     "connections": "list[Connection]",
+})
+
+ConnectionOutcome = TypedDict("ConnectionOutcome", {
+    "status": Literal["ok", "done", "accepted"],
+    # Reasons why people can't sign in through this provider.
+    "warnings": list[str],
 })
 
 DataDirectory = TypedDict("DataDirectory", {
@@ -485,7 +493,7 @@ Health = TypedDict("Health", {
     "failed_disks": NotRequired["list[FailedDisk]"],
     # Null while the database does not answer.
     "protection": NotRequired["Protection | None"],
-    # Weaknesses of the layout.
+    # Weaknesses of the layout, and harmless mistakes in policies.
     "notes": NotRequired[list[str]],
     # What could not be read, one line each. Its fields are empty or null.
     "unknown": NotRequired[list[str]],
@@ -505,6 +513,14 @@ HeldPolicy = TypedDict("HeldPolicy", {
 IdentityTag = TypedDict("IdentityTag", {
     "key": str,
     "value": str,
+})
+
+IdlePolicy = TypedDict("IdlePolicy", {
+    # Names the policy and what it belongs to.
+    "policy": str,
+    # Whether it denies less, or allows more, than it says.
+    "opens_access": bool,
+    "warnings": list[str],
 })
 
 ImportedEntity = TypedDict("ImportedEntity", {
@@ -789,6 +805,10 @@ MovedPolicy = TypedDict("MovedPolicy", {
 MovedPolicyPage = TypedDict("MovedPolicyPage", {
     "buckets": "list[MovedPolicy]",
     "next_marker": str | None,
+    # Up to 200 that open access, and then up to 200 others.
+    "idle_policies": NotRequired["list[IdlePolicy]"],
+    # Number of further such policies.
+    "unlisted_policies": NotRequired[int],
 })
 
 Moving = TypedDict("Moving", {
@@ -812,7 +832,7 @@ NodeList = TypedDict("NodeList", {
     "failed_disks": NotRequired["list[FailedDisk]"],
     # Null while the database does not answer.
     "protection": NotRequired["Protection | None"],
-    # Weaknesses of the layout.
+    # Weaknesses of the layout, and harmless mistakes in policies.
     "notes": NotRequired[list[str]],
     # One line: the disks that are online, what works, and what may fail.
     "summary": NotRequired[str],
@@ -935,6 +955,14 @@ PortableGroup = TypedDict("PortableGroup", {
     "inline_policies": NotRequired["list[InlinePolicy]"],
     # ARNs of managed policies.
     "attached_policies": NotRequired[list[str]],
+})
+
+PortableInstanceProfile = TypedDict("PortableInstanceProfile", {
+    "name": str,
+    "account_id": str,
+    "path": NotRequired[str],
+    "role": NotRequired[str | None],
+    "tags": NotRequired["list[IdentityTag]"],
 })
 
 PortableKey = TypedDict("PortableKey", {
@@ -1307,7 +1335,7 @@ StoreInfo = TypedDict("StoreInfo", {
     "failed_disks": NotRequired["list[FailedDisk]"],
     # Null while the database does not answer.
     "protection": NotRequired["Protection | None"],
-    # Weaknesses of the layout.
+    # Weaknesses of the layout, and harmless mistakes in policies.
     "notes": NotRequired[list[str]],
 })
 
@@ -1365,6 +1393,8 @@ StoredObject = TypedDict("StoredObject", {
 Tier = TypedDict("Tier", {
     # The storage class that lifecycle rules name.
     "name": str,
+    # Other names for it in lifecycle rules.
+    "aliases": NotRequired[list[str]],
     "remote": str,
     "bucket": str,
     "prefix": str,
@@ -1510,13 +1540,14 @@ UserExport = TypedDict("UserExport", {
     "roles": NotRequired["list[PortableRole]"],
     "policies": NotRequired["list[PortablePolicy]"],
     "providers": NotRequired["list[PortableProvider]"],
+    "instance_profiles": NotRequired["list[PortableInstanceProfile]"],
 })
 
 UserImport = TypedDict("UserImport", {
     "created": list[str],
     "replaced": list[str],
     "unchanged": list[str],
-    # Groups, roles, policies and providers that change.
+    # Groups, roles, policies, providers and instance profiles that change.
     "others": NotRequired["list[ImportedEntity]"],
     # Keys whose secret is neither in the request nor in the store.
     "skipped_keys": list[str],

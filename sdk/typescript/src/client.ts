@@ -219,7 +219,7 @@ export interface Cluster {
   failed_disks?: FailedDisk[] | undefined;
   /** Null while the database does not answer. */
   protection?: Protection | null | undefined;
-  /** Weaknesses of the layout. */
+  /** Weaknesses of the layout, and harmless mistakes in policies. */
   notes?: string[] | undefined;
   ring?: Ring | undefined;
 }
@@ -253,10 +253,18 @@ export interface Connection {
   table: Record<string, unknown>;
   /** Reason why this gateway ignores it. */
   problem: string | null;
+  /** Policies and groups that its rules name, but that don't exist. */
+  warnings?: string[] | undefined;
 }
 
 export interface ConnectionList {
   connections: Connection[];
+}
+
+export interface ConnectionOutcome {
+  status: 'ok' | 'done' | 'accepted';
+  /** Reasons why people can't sign in through this provider. */
+  warnings: string[];
 }
 
 export interface DataDirectory {
@@ -486,7 +494,7 @@ export interface Health {
   failed_disks?: FailedDisk[] | undefined;
   /** Null while the database does not answer. */
   protection?: Protection | null | undefined;
-  /** Weaknesses of the layout. */
+  /** Weaknesses of the layout, and harmless mistakes in policies. */
   notes?: string[] | undefined;
   /** What could not be read, one line each. Its fields are empty or null. */
   unknown?: string[] | undefined;
@@ -506,6 +514,14 @@ export interface HeldPolicy {
 export interface IdentityTag {
   key: string;
   value: string;
+}
+
+export interface IdlePolicy {
+  /** Names the policy and what it belongs to. */
+  policy: string;
+  /** Whether it denies less, or allows more, than it says. */
+  opens_access: boolean;
+  warnings: string[];
 }
 
 export interface ImportedEntity {
@@ -790,6 +806,10 @@ export interface MovedPolicy {
 export interface MovedPolicyPage {
   buckets: MovedPolicy[];
   next_marker: string | null;
+  /** Up to 200 that open access, and then up to 200 others. */
+  idle_policies?: IdlePolicy[] | undefined;
+  /** Number of further such policies. */
+  unlisted_policies?: number | undefined;
 }
 
 export interface Moving {
@@ -813,7 +833,7 @@ export interface NodeList {
   failed_disks?: FailedDisk[] | undefined;
   /** Null while the database does not answer. */
   protection?: Protection | null | undefined;
-  /** Weaknesses of the layout. */
+  /** Weaknesses of the layout, and harmless mistakes in policies. */
   notes?: string[] | undefined;
   /** One line: the disks that are online, what works, and what may fail. */
   summary?: string | undefined;
@@ -936,6 +956,14 @@ export interface PortableGroup {
   inline_policies?: InlinePolicy[] | undefined;
   /** ARNs of managed policies. */
   attached_policies?: string[] | undefined;
+}
+
+export interface PortableInstanceProfile {
+  name: string;
+  account_id: string;
+  path?: string | undefined;
+  role?: string | null | undefined;
+  tags?: IdentityTag[] | undefined;
 }
 
 export interface PortableKey {
@@ -1308,7 +1336,7 @@ export interface StoreInfo {
   failed_disks?: FailedDisk[] | undefined;
   /** Null while the database does not answer. */
   protection?: Protection | null | undefined;
-  /** Weaknesses of the layout. */
+  /** Weaknesses of the layout, and harmless mistakes in policies. */
   notes?: string[] | undefined;
 }
 
@@ -1366,6 +1394,8 @@ export interface StoredObject {
 export interface Tier {
   /** The storage class that lifecycle rules name. */
   name: string;
+  /** Other names for it in lifecycle rules. */
+  aliases?: string[] | undefined;
   remote: string;
   bucket: string;
   prefix: string;
@@ -1511,13 +1541,14 @@ export interface UserExport {
   roles?: PortableRole[] | undefined;
   policies?: PortablePolicy[] | undefined;
   providers?: PortableProvider[] | undefined;
+  instance_profiles?: PortableInstanceProfile[] | undefined;
 }
 
 export interface UserImport {
   created: string[];
   replaced: string[];
   unchanged: string[];
-  /** Groups, roles, policies and providers that change. */
+  /** Groups, roles, policies, providers and instance profiles that change. */
   others?: ImportedEntity[] | undefined;
   /** Keys whose secret is neither in the request nor in the store. */
   skipped_keys: string[];
@@ -2045,7 +2076,7 @@ export class Client {
     });
   }
 
-  /** Creates users and keys: all or none. Users that exist and differ need overwrite. Limits of keys stay if they are omitted; null removes them. */
+  /** Creates users and keys, or none if one is refused. Users that exist and differ need overwrite. Limits of keys stay if they are omitted; null removes them. */
   importUsers(
     request: {
       /** 2 if there is more than grants and keys. Its user names are unique only in their account. */
@@ -2055,6 +2086,7 @@ export class Client {
       roles?: PortableRole[] | undefined;
       policies?: PortablePolicy[] | undefined;
       providers?: PortableProvider[] | undefined;
+      instance_profiles?: PortableInstanceProfile[] | undefined;
       overwrite?: boolean | undefined;
       dry_run?: boolean | undefined;
     },
@@ -2070,6 +2102,7 @@ export class Client {
         roles: request.roles,
         policies: request.policies,
         providers: request.providers,
+        instance_profiles: request.instance_profiles,
         overwrite: request.overwrite,
         dry_run: request.dry_run,
       },
@@ -2309,7 +2342,7 @@ export class Client {
     return this.#transport.json({ method: 'GET', route: '/first-steps', options });
   }
 
-  /** Creates the users, keys, groups and policies of MinIO's export: all or none. Those that exist and differ need overwrite. */
+  /** Creates the users, keys, groups and policies of MinIO's export, or none if one is refused. Those that exist and differ need overwrite. */
   importMinioUsers(
     request: {
       /** The file of 'mc admin cluster iam export' in base64, up to 4 MiB. */
@@ -2369,7 +2402,7 @@ export class Client {
     });
   }
 
-  /** Looks at up to 100 buckets for policies from MinIO that mc has edited wrongly. */
+  /** Looks at up to 100 buckets for policies from MinIO that mc has edited wrongly. The first page also lists all kinds of policies with parts that never apply. */
   checkMovedPolicies(
     request: {
       /** Removes the statements. Needs s3:PutBucketPolicy. */
@@ -3078,6 +3111,26 @@ export class Client {
     });
   }
 
+  /** Lets lifecycle rules name a tier as GLACIER or DEEP_ARCHIVE. Its objects keep the tier's own name as their class. */
+  addTierAlias(request: { name: string; alias: string }, options?: CallOptions): Promise<Outcome> {
+    return this.#transport.json({
+      method: 'PUT',
+      route: '/tiers/{name}/aliases/{alias}',
+      path: { name: request.name, alias: request.alias },
+      options,
+    });
+  }
+
+  /** Removes an alias of a tier. Fails with TierInUse while a lifecycle rule names it. */
+  removeTierAlias(request: { name: string; alias: string }, options?: CallOptions): Promise<Outcome> {
+    return this.#transport.json({
+      method: 'DELETE',
+      route: '/tiers/{name}/aliases/{alias}',
+      path: { name: request.name, alias: request.alias },
+      options,
+    });
+  }
+
   /** Stops transitions to a tier, and brings its content back in the background. */
   recallTier(request: { name: string }, options?: CallOptions): Promise<Outcome> {
     return this.#transport.json({
@@ -3176,15 +3229,18 @@ export class Client {
       kind: 'notifications' | 'oidc' | 'ldap';
       /** For LDAP always `ldap`. */
       name: string;
+      /** Refuses a provider that has warnings, with `CheckFailed`. */
+      strict?: boolean | undefined;
       /** Keys as in a config file. `[withheld]` keeps a secret, unless the address changes. */
       body: Record<string, unknown>;
     },
     options?: CallOptions,
-  ): Promise<Outcome> {
+  ): Promise<ConnectionOutcome> {
     return this.#transport.json({
       method: 'PUT',
       route: '/connections/{kind}/{name}',
       path: { kind: request.kind, name: request.name },
+      query: { strict: request.strict },
       json: request.body,
       options,
     });
