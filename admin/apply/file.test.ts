@@ -52,6 +52,7 @@ test.each([
     /keys\[1\].access_key_id: this is the same as/,
   ],
   [key, /secret_access_key: the key is missing/],
+  ['[1.5]', /^1: unknown key/],
   ['[users.ann]\n[users.Ann]', /^users.Ann: this is the same as users.ann/],
   ['[users.ann]\ngroup = ["staff"]', /^users.ann.group: unknown key; did you mean 'groups'/],
   [

@@ -25,7 +25,7 @@ export function parseKeepingText(text: string, parse: (text: string) => Table): 
 function restore(values: Table, written: Table, parent: string): void {
   for (const [key, value] of Object.entries(values)) {
     const place = below(parent, key);
-    if (place.length > maxPlaceLength) continue;
+    if (place.length > maxPlaceLength || !Object.hasOwn(written, key)) continue;
     if (typeof value === 'object' && value !== null) restore(value as Table, written[key] as Table, place);
     else if (textPlace.test(place) && written[key] !== JSON.stringify(value)) values[key] = written[key];
   }
