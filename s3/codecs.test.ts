@@ -6,7 +6,7 @@ import { Query } from './http/query.ts';
 import { splitTarget } from './http/target.ts';
 import { headerValue, makeSendable, rfc2047Decode, rfc2047Encode } from './request/header_text.ts';
 import { continuationToken, readContinuationToken } from './request/listing.ts';
-import { parseETags } from './request/preconditions.ts';
+import { parseETags } from './http/headers.ts';
 import { parseRange } from './request/range.ts';
 import { parseResource } from './resource.ts';
 import { readXml } from './xml/read.ts';

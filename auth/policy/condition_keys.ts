@@ -5,10 +5,9 @@
 import { knownActions, knownObjectActions, listingActions } from '../actions.ts';
 import type { Credential } from '../credentials.ts';
 import { awsActions } from './aws_actions.ts';
-import type { ConditionValues } from './conditions.ts';
 import { matchesWildcard } from './grants.ts';
 import { isRoot, principalArn, principalId } from './identity.ts';
-import type { KeyFacts, TagPairs } from './key_facts.ts';
+import type { ConditionValues, KeyFacts, TagPairs } from './key_facts.ts';
 
 /** The names that AWS's reference gives the types. */
 export type KeyType =

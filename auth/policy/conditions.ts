@@ -3,9 +3,9 @@ import { comparisons, type Comparison } from './comparisons.ts';
 import { spellValue } from './condition_keys.ts';
 import { PolicyError } from '../errors.ts';
 import type { PatternContext } from './pattern.ts';
+import type { ConditionValues } from './key_facts.ts';
 
-/** Returns the request's values for a condition key (in lower case), or undefined if it has none. */
-export type ConditionValues = (key: string) => readonly string[] | undefined;
+export type { ConditionValues };
 
 /** One line of a `Condition` block: an operator, a key and the policy's values. */
 export interface Condition {

@@ -1,5 +1,8 @@
 import type { Credential } from '../credentials.ts';
 
+/** Returns the request's values for a condition key (in lower case), or undefined if it has none. */
+export type ConditionValues = (key: string) => readonly string[] | undefined;
+
 /** Names and values of tags. A name may be repeated. */
 export type TagPairs = ReadonlyMap<string, string> | readonly (readonly [string, string])[];
 

@@ -4,7 +4,7 @@ import { Policies } from '../../auth/policy/policies.ts';
 import type { ConditionValues } from '../../auth/policy/conditions.ts';
 import type { Bucket, ExistingObject, ExistingUpload, ObjectLock, Tags } from '../../backend/backend.ts';
 import type { AccessCall } from '../exchange.ts';
-import { parseETags } from '../request/preconditions.ts';
+import { parseETags } from '../http/headers.ts';
 import { keyValues, newObjectHeaders } from '../../auth/policy/condition_keys.ts';
 import type { KeyFacts } from '../../auth/policy/key_facts.ts';
 import { isBucketKey } from '../../auth/policy/vocabulary.ts';

@@ -44,3 +44,10 @@ export class RequestHeaders {
     return new RequestHeaders(new Map([...extra, ...this.map]));
   }
 }
+
+/** Parses a list of ETags: `"a", W/"b", c` gives `a`, `b`, `c`. `*` stays as it is. */
+export function parseETags(text: string): string[] {
+  const tags: string[] = [];
+  for (const match of text.matchAll(/(?:W\/)?"([^"]*)"|([^\s,"]+)/g)) tags.push(match[1] ?? match[2] ?? '');
+  return tags;
+}

@@ -2,10 +2,9 @@ import type { Bucket, LifecycleRule } from '../../backend/backend.ts';
 import { minimumSizeOf } from '../../backend/lifecycle/rules.ts';
 import type { RequestHeaders } from '../http/headers.ts';
 import { invalidArgument } from '../request/parameters.ts';
-import type { SettingHeader } from '../settings/setting.ts';
 
 /** The header that says which transitions leave out small objects. */
-export const minimumSizeHeader: SettingHeader = {
+export const minimumSizeHeader = {
   name: 'x-amz-transition-default-minimum-object-size',
   key: 'TransitionDefaultMinimumObjectSize',
   stored: minimumSizeOf,

@@ -1,7 +1,7 @@
 import { parseDate } from '../../base/time/parse_date.ts';
 import type { Preconditions } from '../../backend/backend.ts';
 import { S3Error } from '../errors.ts';
-import type { RequestHeaders } from '../http/headers.ts';
+import { parseETags, type RequestHeaders } from '../http/headers.ts';
 
 /**
  * Reads the four conditional headers of a read or, with a prefix, those for the source of a copy. Ignores dates that
@@ -52,13 +52,6 @@ function someETags(header: string, text: string): string[] {
 
 function unsupported(header: string): S3Error {
   return new S3Error('NotImplemented', '', { Header: header });
-}
-
-/** Parses a list of ETags: `"a", W/"b", c` gives `a`, `b`, `c`. `*` stays as it is. */
-export function parseETags(text: string): string[] {
-  const tags: string[] = [];
-  for (const match of text.matchAll(/(?:W\/)?"([^"]*)"|([^\s,"]+)/g)) tags.push(match[1] ?? match[2] ?? '');
-  return tags;
 }
 
 /** Parses an HTTP date to milliseconds, rounded down to whole seconds. Returns undefined if it is invalid. */

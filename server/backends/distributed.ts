@@ -14,7 +14,7 @@ import { busyRepairBytesPerSecond } from '../../shards/store/disk_pace.ts';
 import { rateOr } from '../config/units.ts';
 import { usesPostgres } from '../config/postgres.ts';
 import { StoredSettings } from '../gateway/stored_settings.ts';
-import { formatGate } from '../cluster/format_gate.ts';
+import { formatGate } from '../history/format_gate.ts';
 import { garbageOptions } from '../cluster/garbage_options.ts';
 import { clockObstacles, SkewWatch } from '../shard_host/clock_skew.ts';
 import type { Config } from '../config/config.ts';

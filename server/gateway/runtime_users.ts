@@ -16,7 +16,7 @@ import { SecretSealer } from '../../iam/store/sealed_secret.ts';
 import { StoredDirectory } from '../../iam/store/stored_directory.ts';
 import { Sessions } from '../../iam/sts/sessions.ts';
 import { UserStore } from '../../iam/users/user_store.ts';
-import { formatGate } from '../cluster/format_gate.ts';
+import { formatGate } from '../history/format_gate.ts';
 import { signInFacts } from '../features/policy_warnings.ts';
 import type { ProcessContext } from '../process/context.ts';
 import { openCredentials } from '../process/credentials.ts';

@@ -21,7 +21,8 @@ import { encryptionHeaders, refusedToTheAuthorized, requestKey } from '../../req
 import { originOf } from '../../request/origin.ts';
 import { objectLocation } from '../../request/object_location.ts';
 import { invalidArgument, maxPartNumber, numberHeader, uploadId } from '../../request/parameters.ts';
-import { parseETags, writePreconditions } from '../../request/preconditions.ts';
+import { parseETags } from '../../http/headers.ts';
+import { writePreconditions } from '../../request/preconditions.ts';
 import { readXmlBody } from '../../request/xml_body.ts';
 import { readDocument } from '../../xml/documents.ts';
 import { malformedXml, type XmlElement } from '../../xml/read.ts';

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { MemoryState } from '../../backend/testing/memory_state.ts';
-import { encodeReport } from '../history/rows.ts';
+import { encodeReport } from './rows.ts';
 import { formatGate } from './format_gate.ts';
 
 it('refuses the new format until each older gateway is upgraded or gone', async () => {

@@ -1,7 +1,7 @@
 import { dayMs, trafficIntervalMs, type GatewayReport } from '../../admin/history/source.ts';
 import { BackendError } from '../../backend/errors.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
-import { readReports } from '../history/stored_history.ts';
+import { readReports } from './stored_history.ts';
 
 /**
  * Returns the check that every process with an object engine can read a format version. Each of them writes a
