@@ -167,8 +167,8 @@ export async function differingAttributes(
   const isUntagged = (row.tags ?? row.changedMs?.tags) === undefined && (head.tagCount ?? 0) === 0;
   const tags = isUntagged ? none : await remote.getTags(name);
   const [ours, theirs] = [row, head].map(({ lock }) => inForce(context, lock?.retention));
-  // The destination's default retention applies to versions that never had one.
-  const isDefault = (row.lock?.retention ?? row.changedMs?.retention) === undefined;
+  // The destination's default retention applies to versions that have none in force.
+  const isDefault = ours === undefined && row.changedMs?.retention === undefined;
   const differing: (keyof ChangeTimes)[] = [];
   if (!isDeepStrictEqual(tags, row.tags ?? none)) differing.push('tags');
   if (!isDefault && !satisfies(theirs, ours)) differing.push('retention');

@@ -432,6 +432,23 @@ test.each(['COMPLIANCE', 'GOVERNANCE'] as const)('no claimed time lets a replica
   );
 });
 
+test.each(['COMPLIANCE', 'GOVERNANCE'] as const)(
+  'a replica whose %s has ended gets the default retention, and later changes',
+  async (mode) => {
+    const [near, far] = await openPair();
+    await far.set({ 'object-lock': '{"defaultRetention":{"mode":"GOVERNANCE","unit":"Days","count":30}}' });
+    await near.put('k', 'v', { lock: { retention: { mode, untilMs: near.nowMs + dayMs } } });
+    for (const site of [near, far]) site.nowMs += 3 * dayMs;
+    await near.send();
+    await near.engine.updateObject({ ...inBucket, key: 'k', legalHold: true });
+    await near.send();
+    const { lock } = await far.engine.headObject({ ...inBucket, key: 'k' });
+    expect(lock?.legalHold).toBe(true);
+    expect(lock?.retention?.untilMs).toBeGreaterThan(far.nowMs + 29 * dayMs);
+    expect(await near.compare()).toEqual([]);
+  },
+);
+
 test.each([0, 1])('concurrent changes converge when site %i sends first', async (first) => {
   const sites = await openPair();
   const [early, late] = sites;

@@ -1,6 +1,7 @@
 import { given } from '../../../base/given.ts';
 import type { Operation } from '../../../s3db/database.ts';
-import type { ForeignVersion } from '../../backend.ts';
+import type { Bucket, ForeignVersion } from '../../backend.ts';
+import { defaultRetentionAt } from '../../object_lock_configuration.ts';
 import { refuse, type EngineContext } from '../context.ts';
 import { timeOfVersionId } from '../ids.ts';
 import { rowUnchanged, type ReadRow } from '../read_bucket.ts';
@@ -11,7 +12,8 @@ import { storedAt } from '../store_time.ts';
 import { makeGarbage, type NewHead, type VersionFields } from './version_change.ts';
 import { headAbove, putHead, rewriteVersion } from './heads.ts';
 import { liftVersion } from './late_versions.ts';
-import { lockAt, requireLockOf } from './object_lock.ts';
+import { stampChanges } from './attributes.ts';
+import { requireLockOf } from './object_lock.ts';
 import { queueNew } from './replication_queue.ts';
 import { placeInSecond } from './rounded_times.ts';
 import { headOf, readNamed, readNull, readRow, unchanged, type Target } from './targets.ts';
@@ -115,15 +117,11 @@ function rowOf(
     mtimeMs > (headOf(target)?.row.mtimeMs ?? -1);
   const nowMs = Math.floor(context.clock());
   const { storedMs } = storedAt(context, nowMs);
-  // A default retention counts from the arrival, because the sender chooses a replica's date.
-  const arrivalMs = Math.max(nowMs, storedMs ?? 0);
-  // An imported version may be older than its bucket's default retention, which then never applied to it.
-  const lock = kind === 'replica' ? lockAt(bucket, foreign.lock, arrivalMs) : foreign.lock;
-  return {
+  const row: VersionRow = {
     ...fields,
     ...(fields.deleteMarker === true
       ? {}
-      : given({ etag: foreign.etag, lock, changedMs: foreign.changedMs })),
+      : given({ etag: foreign.etag, lock: foreign.lock, changedMs: foreign.changedMs })),
     bucketId: bucket.id,
     versionId,
     mtimeMs,
@@ -133,6 +131,19 @@ function rowOf(
     ...(kind === 'replica' ? { replication: 'REPLICA' } : {}),
     ...(kind === 'import' || foreign.isImported === true ? { isImported: true } : {}),
   };
+  // An imported version may be older than its bucket's default retention, which then never applied to it.
+  if (kind !== 'replica' || fields.deleteMarker === true) return row;
+  return withDefaultRetention(row, bucket, Math.max(nowMs, storedMs ?? 0));
+}
+
+/** The sender chooses a replica's dates. So the default counts from the arrival, and replaces a retention that has ended. */
+function withDefaultRetention(row: VersionRow, bucket: Bucket, arrivalMs: number): VersionRow {
+  const own = row.lock?.retention;
+  const retention = defaultRetentionAt(bucket, arrivalMs);
+  if (retention === undefined || (own !== undefined && own.untilMs > arrivalMs)) return row;
+  const locked = { ...row, lock: { ...row.lock, retention } };
+  // The default just outranks the ended retention, which the sender repeats with each change of the version.
+  return (own && stampChanges(locked, { before: row, nowMs: 0 })) ?? locked;
 }
 
 async function insert(context: EngineContext, target: Target, version: VersionRow): Promise<NewHead> {
