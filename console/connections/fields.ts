@@ -74,7 +74,7 @@ export const providers: readonly Variant[] = [
       {
         key: 'issuer',
         label: 'Issuer',
-        hint: 'For other people, add a provider with a new name. Otherwise they may get the users of these.',
+        hint: 'Give each login service a provider of its own. If you change this to another service, its people may get the keys of the present ones.',
         example: 'https://login.example.com/realms/staff',
         isRequired: true,
       },
@@ -86,6 +86,13 @@ export const providers: readonly Variant[] = [
       { key: 'client_secret', label: 'Client secret', type: 'secret' },
       { key: 'scopes', label: 'Scopes', example: 'profile, email', type: 'list' },
       { key: 'policy_claim', label: 'Claim with names of policies', hint: 'With it, you need no rules.' },
+      {
+        key: 'context_claims',
+        label: 'Claims for conditions',
+        hint: 'Policies can test these context_claims as jwt:NAME. Your list replaces the default.',
+        example: 'preferred_username, email, groups',
+        type: 'list',
+      },
     ],
     ruleFields: [
       { key: 'claim', label: 'Claim', example: 'groups' },

@@ -27,7 +27,7 @@ test.each([
       Condition: { Bool: { 'aws:SecureTransport': false }, StringNotEquals: { k: ['a', 'b'] } },
     },
     {
-      what: 'do everything except download objects, s3:PutBucketCors',
+      what: 'do anything except download objects, s3:PutBucketCors',
       where: 'everywhere except b/open/*',
       when: 'aws:SecureTransport Bool false, and k StringNotEquals a and b',
     },

@@ -48,11 +48,13 @@ export function gistOf(rights: Rights): string {
 
 function sentenceOf(statement: Statement): Sentence {
   const { Principal, NotPrincipal, Action, NotAction = [], Resource, NotResource } = statement;
+  const isAllowing = statement.Effect === 'Allow';
+  const what =
+    Action === undefined ? `do everything except ${listed(NotAction, wordsOf)}` : listed(Action, wordsOf);
   return {
-    isAllowing: statement.Effect === 'Allow',
+    isAllowing,
     who: NotPrincipal === undefined ? whoOf(Principal) : `everybody except ${whoOf(NotPrincipal)}`,
-    what:
-      Action === undefined ? `do everything except ${listed(NotAction, wordsOf)}` : listed(Action, wordsOf),
+    what: isAllowing ? what : what.replaceAll('do everything', 'do anything'),
     where:
       NotResource === undefined
         ? listed(Resource ?? [], placeOf)
