@@ -38,6 +38,15 @@ it('finds each entry by its name, and no tag without a name', () => {
   expect(['aws:sourceip', 'jwt:age'].map(typeOfKey)).toEqual(['IPAddress', undefined]);
 });
 
+it.each(['s3:AbortMultipartUpload', 's3:ListMultipartUploadParts'])(
+  'takes no ACL from the headers of %s, which ignores them',
+  (action) => {
+    const facts = { action, headers: new Map([['x-amz-acl', 'private']]) };
+    expect(keyValues(facts)('s3:x-amz-acl')).toBeUndefined();
+    expect(keyValues({ ...facts, uploadHeaders: { 'x-amz-acl': 'a' } })('s3:x-amz-acl')).toEqual(['a']);
+  },
+);
+
 it.each(['idp:sub', 'ldap:5556/dex:sub', 's3:8443:aud', 'jwt:https://a.example/b', 'ldap:groups'])(
   "takes %s from a session's context",
   (key) => {

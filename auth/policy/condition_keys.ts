@@ -285,7 +285,7 @@ export const conditionKeys: readonly ConditionKey[] = [
       `s3:${name}`,
       'String',
       'the header',
-      (f) => (f.uploadHeaders ? f.uploadHeaders[name] : f.headers?.get(name)),
+      (f) => (f.uploadHeaders ? f.uploadHeaders[name] : usedHeaders(f, actions)?.get(name)),
     ]),
   ),
 
@@ -386,6 +386,33 @@ export const conditionKeys: readonly ConditionKey[] = [
   ...without('s3d has no SAML providers', { String: 'saml:NAME' }),
   ...without('a directory gives only ldap:username, ldap:user and ldap:groups', { String: 'ldap:NAME' }),
 ];
+
+/** The values of the keys that have a fixed set. A request with another value in such a header is refused. */
+const choices: ReadonlyMap<string, string> = new Map([
+  ['aws:viaawsservice', 'false'],
+  ['aws:multifactorauthpresent', 'false'],
+  ['aws:principaltype', 'Account User AssumedRole FederatedUser Anonymous'],
+  ['s3:authtype', 'REST-HEADER REST-QUERY-STRING POST'],
+  ['s3:signatureversion', 'AWS4-HMAC-SHA256 AWS'],
+  ['s3:object-lock-mode', 'GOVERNANCE COMPLIANCE'],
+  ['s3:object-lock-legal-hold', 'ON OFF'],
+  ['s3:x-amz-metadata-directive', 'COPY REPLACE'],
+  ['s3:x-amz-object-ownership', 'BucketOwnerEnforced BucketOwnerPreferred ObjectWriter'],
+  ['s3:x-amz-server-side-encryption', 'AES256 aws:kms aws:kms:dsse'],
+  ['s3:x-amz-server-side-encryption-customer-algorithm', 'AES256'],
+  [
+    's3:x-amz-acl',
+    'private public-read public-read-write authenticated-read aws-exec-read bucket-owner-read bucket-owner-full-control log-delivery-write',
+  ],
+]);
+
+/** Returns all values that a key, given in lower case, can have. Undefined if they aren't a fixed set. */
+export function choicesOfKey(key: string): readonly string[] | undefined {
+  return choices.get(key)?.split(' ');
+}
+
+/** The keys that tell a direct request from that of a service. For an anonymous caller, only a Deny sees their values. */
+export const serviceFlags: ReadonlySet<string> = new Set(['aws:viaawsservice', 'aws:principalisawsservice']);
 
 /** The placeholders keep their case, so that no key of a policy is taken for one. */
 const byName: ReadonlyMap<string, ConditionKey> = new Map(
@@ -508,6 +535,11 @@ function tagIn(fact: 'objectTags' | 'newObjectTags' | 'requestTags' | 'resourceT
       .filter(([name]) => name.toLowerCase() === wanted)
       .map(([, value]) => value);
   };
+}
+
+/** A header that the operation ignores must not meet a condition. */
+function usedHeaders({ action = '', headers }: KeyFacts, scope: Scope): KeyFacts['headers'] {
+  return scope !== ofS3 && onUploads.split(' ').includes(action) ? undefined : headers;
 }
 
 function tagKeys(tags: TagPairs | undefined): string[] {

@@ -1,6 +1,7 @@
 import { makeRoom } from '../../base/make_room.ts';
 import { StepBudget } from '../step_budget.ts';
-import type { ConditionValues } from './conditions.ts';
+import { serviceFlags } from './condition_keys.ts';
+import type { Condition, ConditionValues } from './conditions.ts';
 import type { Policy, Statement } from './document.ts';
 import type { Principal, PrincipalMatch } from './principal.ts';
 
@@ -38,7 +39,9 @@ const strength: readonly PrincipalMatch[] = ['none', 'account', 'everyone', 'rol
  * @throws StepsExceededError
  */
 export function evaluatePolicy(policy: Policy, question: PolicyQuestion): PolicyAnswer {
-  const values = readOnce(question.values);
+  // Policies tell anonymous callers by the lack of these keys, but a network fence needs their values. A Deny gets both.
+  const isHidden = (key: string): boolean => question.principal.kind === 'anonymous' && serviceFlags.has(key);
+  const values = readOnce((key) => (isHidden(key) ? undefined : question.values(key)));
   const resolve = (name: string): string | undefined => {
     const found = values(name);
     const value = found?.length === 1 ? found[0] : undefined;
@@ -53,7 +56,10 @@ export function evaluatePolicy(policy: Policy, question: PolicyQuestion): Policy
     if (match === 0 || (statement.effect === 'Allow' && match <= allowed)) continue;
     const inside = statement.resources.some((test) => test(question.resource, context));
     if (inside === statement.notResources) continue;
-    if (!statement.conditions.every((condition) => condition.holds(values, context))) continue;
+    const isMet = ({ key, holds }: Condition): boolean =>
+      holds(values, context) ||
+      (statement.effect === 'Deny' && isHidden(key) && holds(question.values, context));
+    if (!statement.conditions.every(isMet)) continue;
     if (statement.effect === 'Deny') return { denied: true, allowed: 'none', statement };
     allowed = match;
     allowing = statement;

@@ -1,7 +1,8 @@
 /** Finds the condition keys that never have a value, and the values of a condition that no request can match. */
-import { typeOfKey, whyNoValue, type KeyType } from './condition_keys.ts';
+import { choicesOfKey, typeOfKey, whyNoValue, type KeyType } from './condition_keys.ts';
 import type { Condition } from './conditions.ts';
 import type { DocumentKind } from './document.ts';
+import { wildcardMatcher } from './grants.ts';
 import { replaceVariables, variablesOf } from './pattern.ts';
 import type { WrittenPrincipal } from './principal.ts';
 
@@ -18,7 +19,9 @@ export interface StatementUse {
   readonly kind: DocumentKind | 'bucket';
   /** If undefined, every provider and claim may exist. */
   readonly signIn?: SignInFacts | undefined;
-  /** In lower case, without wildcards. */
+  /** Its actions in lower case, without wildcards. */
+  readonly covered: readonly string[];
+  /** Those of the covered actions that fit the resources. */
   readonly actions: readonly string[];
   /** Empty if it can be anybody. */
   readonly principals: readonly WrittenPrincipal[];
@@ -28,7 +31,10 @@ export interface StatementUse {
 
 /** Returns a clause that says that a key never has a value, and why. */
 export function whyAbsent(key: string, use: StatementUse): string | undefined {
-  const reason = whyNoValue(key, use) ?? whyNoClaim(key, use);
+  let reason = whyNoValue(key, use);
+  if (reason !== undefined && whyNoValue(key, { ...use, actions: use.covered }) === undefined)
+    reason += ", and the statement's resources fit none of the actions that have it";
+  reason ??= whyNoClaim(key, use);
   return reason === undefined ? undefined : `${key.slice(0, 128)} never has a value, because ${reason}`;
 }
 
@@ -82,12 +88,19 @@ export function whyUnfit({ key, operator }: Condition): string | undefined {
 }
 
 /** Returns why no request matches one value of a condition. */
-export function whyNoMatch(
-  value: string,
-  { key, operator }: Condition,
-  use: StatementUse,
-): string | undefined {
+export function whyNoMatch(value: string, condition: Condition, use: StatementUse): string | undefined {
+  const { key, operator, values } = condition;
+  if (key === 'aws:principalisawsservice' && operator === 'Bool' && value.toLowerCase() === 'true')
+    return (
+      whyNoValue('aws:principalservicename', use) &&
+      'it is true only where a bucket policy decides the delivery of access logs'
+    );
+  if (operator === 'Bool' && typeOfKey(key) === 'Bool') return whyNoChoice(value, condition);
   if (!/^(?:String|Arn)/.test(operator)) return undefined;
+  if (key === 's3:x-amz-copy-source') {
+    const fix = value.replace(/^(?:\/|s3:\/\/|arn:aws:s3:::)/, '');
+    if (!values.includes(fix)) return `the key begins with the bucket's name; write '${fix.slice(0, 160)}'`;
+  }
   if (value.includes('${')) return whyNoVariable(value, use);
   const type = typeOfKey(key);
   const not = operator.includes('Not') ? 'Not' : '';
@@ -101,5 +114,15 @@ export function whyNoMatch(
     return "the key is 'true' or 'false'; use Bool";
   if (key === 'aws:principalarn' && /^arn:aws:(?:sts|iam)::[^:]*:(?:assumed-role|group)\//.test(value))
     return "the key has the ARN of a user or a role, such as 'arn:aws:iam::ACCOUNT:role/NAME'";
-  return undefined;
+  return whyNoChoice(value, condition);
+}
+
+/** Judges a value of a key that has a fixed set. A wrong case is harmless if the right spelling stands beside it. */
+function whyNoChoice(value: string, { key, operator, values }: Condition): string | undefined {
+  const choices = choicesOfKey(key);
+  if (choices === undefined || (operator.endsWith('Like') && choices.some(wildcardMatcher(value))))
+    return undefined;
+  const meant = choices.find((choice) => choice.toLowerCase() === value.toLowerCase());
+  if (meant !== undefined && (/Bool|IgnoreCase/.test(operator) || values.includes(meant))) return undefined;
+  return `${key} can only be '${choices.join("' or '")}'`;
 }

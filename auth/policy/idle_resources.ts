@@ -1,5 +1,6 @@
 /** Finds the resources of a statement that no request can have. */
 import { bucketNameMistake } from '../../base/text/bucket_name.ts';
+import { knownObjectActions } from '../actions.ts';
 import { matchesWildcard } from './grants.ts';
 import { s3Arn, splitS3Arn } from './own_rights.ts';
 import { replaceVariables } from './pattern.ts';
@@ -58,6 +59,21 @@ function pathProblem(path: string): string | undefined {
   const hasWildcard = /[*?]/.test(path.charAt(start.length));
   if (!canMatchBucket(hasWildcard ? `${start}*` : start)) return 'no bucket can have this name';
   return path === `${start}/` ? 'it is neither the bucket nor an object' : undefined;
+}
+
+/** Returns a test for whether an action, in lower case, may have one of the resources. In doubt, it may. */
+export function actionFilter(resources: readonly string[]): (action: string) => boolean {
+  const widest = resources.map((pattern) => replaceVariables(pattern, () => '*'));
+  const of = (service: RegExp): string[] =>
+    widest.filter((pattern) => service.test(pattern.split(':')[2] ?? '*'));
+  if (of(/[*?]/).length > 0) return () => true;
+  const hasIam = of(/^(?:iam|sts|remote)$/).length > 0;
+  const hasObjects = of(/^s3$/).some((pattern) => /[*?/]/.test(pattern));
+  const hasBuckets = of(/^s3$/).some((pattern) => !pattern.includes('/'));
+  return (action) => {
+    if (!action.startsWith('s3:')) return hasIam;
+    return knownObjectActions.has(action) ? hasObjects : hasBuckets;
+  };
 }
 
 /** Returns a function that tells why an action fits none of the resources. `idleActionsOf` tells buckets from objects. */

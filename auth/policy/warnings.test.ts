@@ -3,6 +3,7 @@ import { idleParts, type PolicyUse } from './warnings.ts';
 
 const signIn = { providers: ['company'], claims: ['sub', 'email'] };
 const objects = 'arn:aws:s3:::payroll/*';
+const bucket = 'arn:aws:s3:::payroll';
 const issuer = 'arn:aws:iam::1:oidc-provider/idp.example';
 const usual = {
   identity: { Action: 's3:GetObject', Resource: objects },
@@ -11,9 +12,12 @@ const usual = {
 };
 type Kind = keyof typeof usual;
 const allow = { Effect: 'Allow' };
-const when = (operator: string, key: string, value = 'x'): object => ({
+const when = (operator: string, key: string, value: string | string[] = 'x'): object => ({
   Condition: { [operator]: { [key]: value } },
 });
+
+const tagged = when('StringEquals', 'aws:ResourceTag/env');
+const sse = 's3:x-amz-server-side-encryption';
 
 /** Returns the warnings about a Deny with some other fields. */
 function found(fields: object, kind: Kind = 'identity', Version = '2012-10-17'): string[] {
@@ -74,6 +78,18 @@ test.each<[object, string, Kind?]>([
   [{ Action: 'iam:*', Resource: 'arn:aws:iam::1:users/*' }, 'user/NAME'],
   [{ Action: 'sts:AssumeRole', Resource: 'arn:aws:sts::1:role/boss' }, 'arn:aws:iam::'],
   [{ Action: ['s3:Get*', 's3:ListBucket'], Resource: '*', ...when('StringLike', 's3:prefix') }, 'to s3:Get*'],
+  [{ Action: '*', Resource: [bucket, objects], ...tagged }, 'resources fit none'],
+  [{ Action: undefined, NotAction: 's3:Get*', ...tagged }, 'resources fit none'],
+  [{ Action: ['s3:*', 'iam:*'], Resource: '*', ...tagged }, 'to s3:*'],
+  [{ Action: '*', Resource: '*', ...tagged }, 'to s3:*'],
+  [{ Action: 's3:*', ...when('StringLike', 's3:prefix') }, 'resources fit none', 'bucket'],
+  [{ Action: 's3:*', Resource: bucket, ...when('StringLike', 's3:ExistingObjectTag/a') }, 'fit none'],
+  [when('StringLike', 's3:x-amz-copy-source', '/payroll/*'), "write 'payroll/*'", 'bucket'],
+  [when('StringLike', 's3:x-amz-copy-source', objects), "write 'payroll/*'", 'bucket'],
+  [when('Bool', 'aws:ViaAWSService', 'True'), "only be 'false'"],
+  [when('Bool', 'aws:PrincipalIsAWSService', 'true'), 'access logs'],
+  [when('StringEquals', sse, 'aes256'), "'AES256'", 'bucket'],
+  [when('StringLike', 's3:authType', 'QUERY*'), "'REST-QUERY-STRING'"],
   [when('StringEquals', 'aws:SourceIp', '10.0.0.0/8'), 'use IpAddress'],
   [{ ...allow, ...when('StringNotEquals', 'aws:SourceIp', '10.*') }, 'use NotIpAddress'],
   [when('StringEquals', 'aws:SecureTransport', 'False'), 'use Bool'],
@@ -129,6 +145,16 @@ test.each<[object, Kind?]>([
       },
     },
   ],
+  [{ Action: 's3:*', Resource: [bucket, objects], ...when('StringLike', 's3:prefix') }],
+  [{ Action: 's3:*', Resource: `${bucket}*`, ...when('StringLike', 's3:ExistingObjectTag/a') }],
+  [{ Action: 's3:*', Resource: undefined, NotResource: objects, ...when('StringLike', 's3:prefix') }],
+  [{ Action: '*', Resource: 'arn:aws:iam::1:role/*', ...tagged }],
+  [{ ...allow, ...when('Bool', 'aws:ViaAWSService', 'true') }],
+  [when('Bool', 'aws:ViaAWSService', 'False')],
+  [when('StringNotEquals', sse, ['AES256', 'aes256', 'aws:kms', 'aws:kms:dsse']), 'bucket'],
+  [when('StringEqualsIgnoreCase', sse, 'aes256'), 'bucket'],
+  [when('StringLike', 's3:x-amz-acl', ['public-*', 'authenticated-read']), 'bucket'],
+  [when('StringLike', 's3:x-amz-copy-source', ['/payroll/*', 'payroll/*']), 'bucket'],
   [when('BoolIfExists', 'aws:MultiFactorAuthPresent', 'false')],
   [when('NumericLessThan', 'aws:EpochTime', '1')],
   [when('Bool', 'aws:PrincipalTag/guest', 'true')],

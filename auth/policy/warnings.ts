@@ -4,6 +4,7 @@ import { keyActions, knownActions, knownObjectActions } from '../actions.ts';
 import { PolicyError } from '../errors.ts';
 import { StepBudget } from '../step_budget.ts';
 import { awsActions } from './aws_actions.ts';
+import { serviceFlags } from './condition_keys.ts';
 import type { Condition } from './conditions.ts';
 import { parsePolicy, type DocumentKind, type Policy, type Statement } from './document.ts';
 import { wildcardMatcher } from './grants.ts';
@@ -17,7 +18,7 @@ import {
   type StatementUse,
 } from './idle_conditions.ts';
 import { isAwsService, whyNoCaller } from './idle_principals.ts';
-import { resourceFit, whyNoResource } from './idle_resources.ts';
+import { actionFilter, resourceFit, whyNoResource } from './idle_resources.ts';
 import { describePlace } from './places.ts';
 import { actionMistake, isBucketKey } from './vocabulary.ts';
 
@@ -38,7 +39,10 @@ export interface IdlePart {
 }
 
 const maxParts = 20;
-/** A wider pattern, such as `iam:*`, isn't judged by itself. Any key can have a policy checked, so the work must be small. */
+/**
+ * A wider pattern, such as `iam:*e*`, is judged by itself only if it is a whole service.
+ * Any key can have a policy checked, so the work must be small.
+ */
 const maxSparedActions = 50;
 /** AWS's other actions of S3 are for features that s3d lacks. */
 const ownActions = [
@@ -66,15 +70,18 @@ export function idleParts(text: string, { kind, bucket = '', signIn }: PolicyUse
   }
   return policy.statements
     .flatMap((statement) => {
-      const { namedActions, notPrincipals, place } = statement;
-      const actions =
+      const { namedActions, notPrincipals, notResources, resourcePatterns, place } = statement;
+      const covered =
         namedActions.length === 0
           ? ownActions.filter(statement.coversAction)
           : [...new Set(namedActions.flatMap(expand))];
+      const fitting = notResources ? covered : covered.filter(actionFilter(resourcePatterns));
+      // If none fits, other warnings say so.
+      const actions = fitting.length === 0 ? covered : fitting;
       const principals = notPrincipals ? [] : statement.principals.written;
-      return [...partsOf(statement, { kind, signIn, actions, principals, variables: policy.variables })].map(
-        (part) => ({ ...part, message: `${describePlace(place)} ${part.message}` }),
-      );
+      return [
+        ...partsOf(statement, { kind, signIn, actions, covered, principals, variables: policy.variables }),
+      ].map((part) => ({ ...part, message: `${describePlace(place)} ${part.message}` }));
     })
     .sort((a, b) => Number(b.opensAccess) - Number(a.opensAccess))
     .slice(0, maxParts);
@@ -152,10 +159,15 @@ function* partsOf(statement: Statement, use: StatementUse): Generator<IdlePart> 
 
 /** Yields the named actions that a Deny spares, because they lack a key that its other actions have. */
 function* sparedActions({ namedActions }: Statement, key: string, use: StatementUse): Generator<IdlePart> {
-  for (const action of new Set(namedActions)) {
-    const actions = expand(action);
-    if (actions.length === 0 || actions.length > maxSparedActions) continue;
-    const reason = whyAbsent(key, { ...use, actions });
+  const fitting = new Set(use.actions);
+  // In AWS, buckets can have this key too, so the author of a `*` expects it to cover them.
+  const all = key.startsWith('aws:resourcetag/') ? 's3:*' : '*';
+  for (const action of new Set(namedActions.map((name) => (name === '*' ? all : name)))) {
+    const covered = expand(action);
+    if (covered.length > maxSparedActions && !/^\w+:\*$/.test(action)) continue;
+    const actions = covered.filter((name) => fitting.has(name));
+    if (actions.length === 0) continue;
+    const reason = whyAbsent(key, { ...use, actions, covered });
     if (reason !== undefined)
       yield { message: `never applies to ${action.slice(0, 64)}: there, ${reason}`, opensAccess: true };
   }
@@ -166,8 +178,13 @@ function isForOtherServices(statement: Statement, { principals }: StatementUse):
   return (
     (principals.length > 0 &&
       principals.every((one) => isAwsService(one) && !one.name.startsWith('logging.s3.'))) ||
-    statement.conditions.some((one) => isServiceKey(one.key, statement) && !holdsWithoutValue(one))
+    statement.conditions.some((one) => isServiceKey(one.key, statement) && !holdsWithoutValue(one)) ||
+    (statement.effect === 'Allow' && statement.conditions.some(asksForService))
   );
+}
+
+function asksForService({ key, operator, ifExists, values }: Condition): boolean {
+  return serviceFlags.has(key) && operator === 'Bool' && !ifExists && values.join() === 'true';
 }
 
 function isServiceKey(key: string, { namedActions, coversAction }: Statement): boolean {

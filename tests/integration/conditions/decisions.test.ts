@@ -58,6 +58,26 @@ test.each(['aws:ViaAWSService', 'aws:PrincipalIsAWSService'])(
   },
 );
 
+test.each(['aws:ViaAWSService', 'aws:PrincipalIsAWSService'])(
+  '%s lets no anonymous caller in',
+  async (key) => {
+    const reading = (Condition?: object): object => allow('s3:GetObject', '*', { Condition });
+    for (const [wanted, ...statements] of [
+      [denied, reading({ Bool: { [key]: 'false' } })],
+      [denied, reading({ Null: { [key]: 'false' } })],
+      [denied, reading(), deny('s3:GetObject', { Null: { [key]: 'true' } })],
+      [denied, reading(), deny('s3:GetObject', { BoolIfExists: { [key]: 'true' } })],
+      [denied, reading(), deny('s3:GetObject', { StringNotEquals: { [key]: 'false' } })],
+      ['ok', reading({ BoolIfExists: { [key]: 'false' } })],
+      ['ok', reading({ Null: { [key]: 'true' } })],
+    ] as const) {
+      await setPolicy(...statements);
+      const gets = [undefined, alice].map((caller) => gateway.send(caller, 'GET /data/a'));
+      expect(await outcomes(...gets), JSON.stringify(statements)).toEqual([wanted, 'ok']);
+    }
+  },
+);
+
 test('IAM and its simulation have the keys that every request has', async () => {
   const Condition = {
     Bool: { 'aws:ViaAWSService': 'false' },

@@ -200,7 +200,7 @@ test('requests have each key for the actions that the table names, and for no ot
 
 function isOutOfReach(key: string, action: string): boolean {
   // The store of this test has no master key, so it starts no upload with these headers.
-  if (action === 's3:listmultipartuploadparts' && /(?:encryption|key-id)$/.test(key)) return true;
+  if (/^s3:(?:list|abort)multipartupload/.test(action) && /(?:encryption|key-id)$/.test(key)) return true;
   // Nearly all requests come from a role, which has no user name. A caller with a provider's token has no credential yet.
   const ofCredential =
     /^aws:(?:principal(?:arn|account|tag)|userid|tokenissuetime|multifactor|sourceidentity)/;
