@@ -92,6 +92,25 @@ lifecycle.Rules = [{ Status = "Enabled", Filter = {}, Expiration.Days = 7 }]
   expect(await (await s3.send({ target: '/photos?encryption' })).text()).toContain('SSE-C');
 });
 
+const block = 'BlockedEncryptionTypes.EncryptionType = ["SSE-C"]';
+const byDefault = 'ApplyServerSideEncryptionByDefault.SSEAlgorithm = "AES256"';
+test.each([
+  ['BlockedEncryptionTypes', byDefault],
+  ['ApplyServerSideEncryptionByDefault', block],
+])('%s is a leftover once the rule omits it', async (part, rest) => {
+  const { apply, s3 } = await openStore();
+  const file = (rule: string): string => `buckets.photos.encryption.Rules = [{ ${rule} }]`;
+  expect((await apply(file(`${block}, ${byDefault}`))).leftovers).toEqual([]);
+  const leftovers = [{ place: `buckets.photos.encryption.Rules[0].${part}` }];
+  expect(await apply(file(rest))).toMatchObject({ changes: [], leftovers });
+  expect(await apply(file(rest), { prune: true })).toMatchObject({
+    changes: [{ done: true }],
+    leftovers: [],
+  });
+  expect(await (await s3.send({ target: '/photos?encryption' })).text()).not.toContain(part);
+  expect(await apply(file(rest))).toMatchObject({ changes: [], leftovers: [] });
+});
+
 test('the difference names the fields that change', async () => {
   const { apply, credentials } = await openStore();
   await apply(everything);

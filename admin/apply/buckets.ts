@@ -163,11 +163,15 @@ class BucketPlan {
       if (setting.readAction !== undefined) await this.#require(bucket, setting.readAction);
       // A public policy that was there before a block of public access may stay, but couldn't be put again.
       if (setting.key === 'policy' && put?.body !== undefined && isSameDocument(before, put.body)) return;
-      const request = { ...wanted, bucket, subresource: setting.subresource };
+      const headers = { ...wanted.headers, ...(this.#options.prune && setting.merging?.replacing) };
+      const request = { ...wanted, headers, bucket, subresource: setting.subresource };
       await run(this.#call, request).catch((error: unknown) => {
         throw withPlace(error, { ...setting, place });
       });
       const after = (await this.#rehearsal.find(bucket))?.settings.get(setting.stored);
+      if (after !== undefined && put?.body !== undefined)
+        for (const part of setting.merging?.kept(after, put.body) ?? [])
+          this.leftovers.push({ place: below(place, ...part) });
       const shown = (text: string | undefined): unknown =>
         text === undefined ? undefined : setting.show(text);
       const fields = difference(shown(before), shown(after));

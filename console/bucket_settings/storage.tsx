@@ -22,13 +22,15 @@ export const encryption = xmlSetting({
   root: 'ServerSideEncryptionConfiguration',
   absent: 'ServerSideEncryptionConfigurationNotFoundError',
   removal: 'DELETE',
+  // Without it, a stored default would stay when the form has only a block.
+  headers: { 'x-amz-s3d-replace': 'true' },
   summary: (root) =>
     `${algorithms.get(textAt(root, `${byDefault}/SSEAlgorithm`)) ?? ''} ${textAt(root, `${byDefault}/KMSMasterKeyID`)}`.trim() +
     (textAt(root, blockedType) === 'SSE-C' ? '; SSE-C is blocked' : ''),
   Fields: (at) => {
     const algorithm = textAt(at.value, `${byDefault}/SSEAlgorithm`);
     const isBlocked = textAt(at.value, blockedType) === 'SSE-C';
-    // Only NONE lifts a stored block.
+    // A rule can't be empty, so it says NONE.
     const block = (isOn: boolean): void =>
       at.onInput(withAt(at.value, blockedType, element('EncryptionType', isOn ? 'SSE-C' : 'NONE')));
     const choose = (next: string): void => {

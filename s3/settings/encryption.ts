@@ -1,15 +1,18 @@
 import { given } from '../../base/given.ts';
 import {
-  blocksCustomerKeys,
   encodeBucketEncryption,
   parseBucketEncryption,
   type EncryptionSetting,
 } from '../../backend/content/encryption/bucket_encryption.ts';
 import { S3Error } from '../errors.ts';
 import { invalidArgument } from '../request/parameters.ts';
+import { readDocument } from '../xml/documents.ts';
 import { malformedXml, type XmlElement } from '../xml/read.ts';
 import { element, parent, root } from '../xml/write.ts';
 import { documentSetting } from './operations.ts';
+
+/** With `true`, a PUT keeps nothing of the stored setting. A DELETE before it would leave a moment without protection. */
+const replaceHeader = 'x-amz-s3d-replace';
 
 export const encryption = documentSetting({
   name: 'encryption',
@@ -17,11 +20,12 @@ export const encryption = documentSetting({
   get: ['GetBucketEncryption', 's3:GetEncryptionConfiguration'],
   put: ['PutBucketEncryption', 's3:PutEncryptionConfiguration'],
   delete: ['DeleteBucketEncryption', 's3:PutEncryptionConfiguration'],
-  read(document) {
+  read(document, { headers }) {
     const setting = readConfiguration(document);
-    // A client that knows only the default encryption must not lift a block.
-    return (bucket) =>
-      encodeBucketEncryption({ ...(blocksCustomerKeys(bucket) && { blocked: 'SSE-C' }), ...setting });
+    return ({ settings }) => {
+      const text = headers.get(replaceHeader) === 'true' ? undefined : settings.get('encryption');
+      return encodeBucketEncryption({ ...keptParts(text, setting), ...setting });
+    };
   },
   write: bucketEncryptionXml,
   implied: (bucket) =>
@@ -37,10 +41,27 @@ export const encryption = documentSetting({
       },
     },
   },
-  apply: { key: 'encryption' },
+  apply: { key: 'encryption', merging: { kept: keptPlaces, replacing: { [replaceHeader]: 'true' } } },
   migration: { protects: true },
   export: { leftOut: 'default encryption', inUse: /<SSEAlgorithm>|>SSE-C</ },
 });
+
+/** A client that sets only the default must not lift a block, and one that sets only a block must not end encryption. */
+function keptParts(text: string | undefined, sent: EncryptionSetting): EncryptionSetting {
+  if (text === undefined) return {};
+  const { blocked, ...byDefault } = parseBucketEncryption(text);
+  if (sent.type === undefined) return byDefault.type === undefined ? {} : byDefault;
+  return sent.blocked === undefined && blocked === 'SSE-C' ? { blocked } : {};
+}
+
+function keptPlaces(text: string, document: string): (string | number)[][] {
+  const { type, blocked } = keptParts(
+    text,
+    readConfiguration(readDocument(Buffer.from(document), encryption.document)),
+  );
+  if (type !== undefined) return [['Rules', 0, 'ApplyServerSideEncryptionByDefault']];
+  return blocked === undefined ? [] : [['Rules', 0, 'BlockedEncryptionTypes']];
+}
 
 function readConfiguration(document: XmlElement): EncryptionSetting {
   const [rule, ...others] = document.all('Rule');

@@ -64,7 +64,7 @@ interface DocumentSetting
 }
 
 /** A setting that is declared as its document, in the JSON of aws-cli. */
-interface AppliedDocument extends Pick<Applied, 'key'>, Partial<Pick<Applied, 'show'>> {
+interface AppliedDocument extends Pick<Applied, 'key' | 'merging'>, Partial<Pick<Applied, 'show'>> {
   /** Converts the declared value to that JSON. Default: the same value. */
   readonly prepare?: (value: Table) => Table;
 }
@@ -74,7 +74,7 @@ export function documentSetting(of: DocumentSetting): ServedSetting & { readonly
   const { name, document, header, absent } = of;
   const put = putSetting({ ...of, read: (body, call) => of.read(readDocument(body, document), call) });
   const deletion = of.delete && deleteSetting(name, of.delete);
-  const applied = ({ key, prepare = (value) => value, show }: AppliedDocument): Applied => {
+  const applied = ({ key, prepare = (value) => value, show, merging }: AppliedDocument): Applied => {
     const request = (body: string): SettingRequest => ({ method: 'PUT', operation: put, body });
     // S3 removes logging and events by an empty document.
     const emptied = typeof absent === 'string' ? undefined : request(absent());
@@ -93,6 +93,7 @@ export function documentSetting(of: DocumentSetting): ServedSetting & { readonly
       put: ({ [key]: value }, place) => (isTable(value) ? declared(prepare(value), place) : undefined),
       remove: deletion === undefined ? emptied : { method: 'DELETE', operation: deletion },
       show: show ?? shown,
+      ...given({ merging }),
     };
   };
   const apply = 'skipped' in of.apply ? of.apply : applied(of.apply);

@@ -81,6 +81,13 @@ export interface Applied {
   readonly put: (bucket: DeclaredBucket, place: string) => SettingRequest | undefined;
   /** Undefined if the setting can't be removed. */
   readonly remove?: SettingRequest | undefined;
+  /** Present if a PUT keeps the stored parts that its document omits. */
+  readonly merging?: {
+    /** Returns the places, below the setting's, of the parts of a stored text that stay beside a valid document. */
+    readonly kept: (text: string, document: string) => readonly (readonly (string | number)[])[];
+    /** Headers that make the PUT remove those parts. */
+    readonly replacing: Readonly<Record<string, string>>;
+  };
   /** Converts the stored text to the form of a declaration. */
   readonly show: (text: string) => unknown;
 }

@@ -34,7 +34,6 @@ const documents: Record<string, string[]> = {
     encryption(byDefault('aws:kms')),
     encryption(byDefault('aws:kms'), blocked('SSE-C')),
     encryption(byDefault('AES256'), blocked('NONE')),
-    encryption(e('BucketKeyEnabled', false), blocked('SSE-C')),
   ],
   lifecycle: [
     e('Prefix'),
@@ -132,6 +131,14 @@ describe('the configuration of a bucket', () => {
     await put('encryption', encryption(blocked('SSE-C')));
     await put('encryption', encryption(byDefault('AES256')));
     expect(await get('encryption')).toBe(encryption(byDefault('AES256'), blocked('SSE-C')));
+  });
+
+  it.each(['SSE-C', 'NONE'])('keeps a default that a block of %s does not mention', async (type) => {
+    await put('encryption', encryption(byDefault('aws:kms')));
+    await put('encryption', encryption(blocked(type)));
+    expect(await get('encryption')).toBe(encryption(byDefault('aws:kms'), blocked(type)));
+    await put('encryption', encryption(blocked(type)), { 'x-amz-s3d-replace': 'true' });
+    expect(await get('encryption')).toBe(encryption(e('BucketKeyEnabled', false), blocked(type)));
   });
 
   it.each([blocked(), blocked('SSE-S3'), blocked('NONE', 'SSE-C')])('is refused with %s', async (part) => {

@@ -91,9 +91,11 @@ onAnyBackend((visit) => {
     await section('Encryption');
     await field('Encrypt new objects').selectOption('AES256');
     await page.getByLabel('(SSE-C)').check();
+    await save();
     await field('Encrypt new objects').selectOption('');
     await save();
     expect(await stored()).toContain('SSE-C');
+    expect(await stored()).not.toContain('AES256');
     await page.getByLabel('(SSE-C)').uncheck();
     await save();
     expect(await stored()).not.toContain('SSE-C');
