@@ -1,4 +1,5 @@
 /** Finds the condition keys that never have a value, and the values of a condition that no request can match. */
+import { normalDn } from '../../base/text/normal_dn.ts';
 import { choicesOfKey, typeOfKey, whyNoValue, type KeyType } from './condition_keys.ts';
 import type { Condition } from './conditions.ts';
 import type { DocumentKind } from './document.ts';
@@ -110,6 +111,11 @@ export function whyNoMatch(value: string, condition: Condition, use: StatementUs
     return `${operator} knows no networks; use ${not}IpAddress`;
   if (type === 'ARN' && isPlainWildcard) return `${operator} knows no wildcards; use Arn${not}Like`;
   const compared = operator.endsWith('IgnoreCase') ? value.toLowerCase() : value;
+  if (key === 'ldap:user' || key === 'ldap:groups') {
+    const dn = normalDn(value);
+    if (dn !== compared && !values.includes(dn))
+      return `DNs are compared in lower case, without spaces around commas; write '${dn.slice(0, 160)}'`;
+  }
   if (type === 'Bool' && !hasWildcard && compared !== 'true' && compared !== 'false')
     return "the key is 'true' or 'false'; use Bool";
   if (key === 'aws:principalarn' && /^arn:aws:(?:sts|iam)::[^:]*:(?:assumed-role|group)\//.test(value))

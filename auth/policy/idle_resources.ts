@@ -1,6 +1,7 @@
 /** Finds the resources of a statement that no request can have. */
 import { bucketNameMistake } from '../../base/text/bucket_name.ts';
 import { knownObjectActions } from '../actions.ts';
+import { pastedCharacter } from '../../base/text/pasted_characters.ts';
 import { matchesWildcard } from './grants.ts';
 import { s3Arn, splitS3Arn } from './own_rights.ts';
 import { replaceVariables } from './pattern.ts';
@@ -31,6 +32,10 @@ export function whyNoResource(pattern: string, all: readonly string[]): string |
   const lower = service.toLowerCase();
   if (lower !== 's3' && lower !== 'iam' && lower !== 'sts') return undefined;
   if (service !== lower) return `write '${lower}' in lower case`;
+  // An object can have such a name, but the author has hardly meant it.
+  if (/[\s\p{Cf}]$/u.test(name))
+    return `it ends with ${pastedCharacter(name.slice(-1)) ?? 'a space; remove it'}`;
+  if (/[,; ]arn:aws:/.test(name)) return 'it has several ARNs; write a list, with quotes around each';
   if (lower !== 's3') {
     if (/[^*]/.test(region)) return `an ARN of IAM or STS has no region; begin it with 'arn:aws:${lower}::'`;
     if (rest.length === 0) return undefined;

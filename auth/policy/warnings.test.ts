@@ -179,3 +179,22 @@ test('many harmless parts hide none that opens access', () => {
   const parts = idleParts(JSON.stringify({ Statement }), { kind: 'identity' });
   expect([parts.length, parts[0]?.opensAccess]).toEqual([20, true]);
 });
+
+test.each([
+  [`${objects} `, 'ends with a space'],
+  [`${objects}\u00a0`, 'a no-break space'],
+  [`${objects}\u200b`, 'an invisible character'],
+  [`${objects},arn:aws:s3:::hr/*`, 'a list'],
+])('the pasted resource "%s" gets a warning', (Resource, words) => {
+  for (const kind of ['identity', 'bucket'] as const)
+    expect(found({ Resource }, kind)).toEqual(one('open', words));
+});
+
+test('a DN must be spelt as the keys have it', () => {
+  for (const dn of ['CN=Staff,DC=x', 'cn=staff, dc=x'])
+    expect(found(when('ForAnyValue:StringEquals', 'ldap:groups', dn))).toEqual(
+      one('open', "write 'cn=staff,dc=x'"),
+    );
+  expect(found(when('StringEqualsIgnoreCase', 'ldap:user', 'CN=Ann Lee,DC=x'))).toEqual([]);
+  expect(found(when('StringLike', 'ldap:user', '*,ou=guests,dc=x'))).toEqual([]);
+});

@@ -1,6 +1,7 @@
 import type { Client, Entry } from 'ldapts';
 import { causesOf } from '../../base/text/error_causes.ts';
 import { LoginThrottle } from '../../base/http/login_throttle.ts';
+import { normalDn } from '../../base/text/normal_dn.ts';
 import { ProviderError } from './errors.ts';
 import type { Ports } from './issuer.ts';
 import { bindForLookup, failed, ldapReason, withLdapClient } from './ldap_connection.ts';
@@ -144,16 +145,6 @@ function nameOf(entry: Entry, attribute: string): string {
   );
   if (typeof name !== 'string') throw new Error(`${entry.dn} has no '${attribute}'; set name_attribute`);
   return name;
-}
-
-/** Returns a DN in lower case, without the spaces that people write after commas, and with one form of escapes. */
-function normalDn(dn: string): string {
-  const hex = (one: string): string => `\\${one.charCodeAt(0).toString(16)}`;
-  return dn
-    .replace(/\\([ "#+,;<=>\\])/g, (_, one: string) => hex(one))
-    .split(/([,=])/)
-    .map((part) => part.trim().toLowerCase())
-    .join('');
 }
 
 function mapPerson(person: Person, { accountId, rules }: LdapOptions): Mapped {
