@@ -86,6 +86,9 @@ describe.each(await readdir(archives))('a store of format version %s', (version)
         expect(Object.keys(seen.buckets)).toEqual(Object.keys(expected.buckets));
         expect(await store.running.admin('GET', '/users')).toMatchObject(users as object);
         expect(await store.running.admin('GET', quotaPath)).toMatchObject(quota as object);
+        expect(await store.running.admin('POST', '/users/export', {})).toMatchObject(
+          store.expected.exported ?? {},
+        );
         for (const [path, answer] of Object.entries(store.expected.answers ?? {}))
           await expect.poll(() => store.running.admin('GET', path)).toMatchObject(answer);
       });

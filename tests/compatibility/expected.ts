@@ -24,6 +24,8 @@ export interface CleanStore {
   readonly serviceKey?: KeyPair;
   /** Stable fields of the answers to other `GET` requests of the admin API, by path. Since format version 2. */
   readonly answers?: Readonly<Record<string, object>>;
+  /** A part of the export of users; since format version 6. */
+  readonly exported?: object;
 }
 
 /** SHA-256 of an object's content. Null if there is no such object. */

@@ -80,6 +80,11 @@ async function fillStore(directory: string, backend: Backend): Promise<CleanStor
     const writer = new Writer(store, contents);
     await fillSealed(writer);
     await fillRemotes(store, contents);
+    await writer.setting(
+      'tiered',
+      'encryption',
+      '<ServerSideEncryptionConfiguration><Rule><BlockedEncryptionTypes><EncryptionType>SSE-C</EncryptionType></BlockedEncryptionTypes></Rule></ServerSideEncryptionConfiguration>',
+    );
     if (backend === 'filesystem') {
       await writer.put({ bucket: servedBucket, key: 'folder/through S3' }, 'a file');
       // `file` is a file, so there can't be a file below it.
@@ -96,6 +101,8 @@ async function fillStore(directory: string, backend: Backend): Promise<CleanStor
       description: 'a service account',
       policy,
     });
+    const profiles = [{ name: 'web', account_id: '111111111111' }];
+    await store.admin('POST', '/users/import', { version: 2, users: [], instance_profiles: profiles });
     const answers = await giveOrders(store, backend);
     await store.admin('PUT', quotaPath, { max_bytes: 1 << 30, max_objects: 1000 });
     const seen = await observe(store);
@@ -106,6 +113,7 @@ async function fillStore(directory: string, backend: Backend): Promise<CleanStor
       end: 'stopped',
       seen: withoutFileTimes(seen),
       users: await store.admin('GET', '/users'),
+      exported: { instance_profiles: profiles },
       quota: await store.admin('GET', quotaPath),
       reader,
       serviceKey,

@@ -1,4 +1,4 @@
-/** What format versions 3 and 5 added: replicas, a queue of replication and a tier. The store is its own remote. */
+/** What format versions 3, 5 and 6 added: replicas, a queue of replication and a tier with an alias. The store is its own remote. */
 import type { DescribedTier } from '../../admin/tiers/api.ts';
 import { sleep } from '../../base/time/clock.ts';
 import { nameOf, sha256, text, Writer } from './contents.ts';
@@ -28,7 +28,7 @@ export async function fillRemotes(store: StoreClient, contents: Map<string, stri
   await writer.setting(
     'replicated',
     'replication',
-    `<ReplicationConfiguration><Role>arn:s3d:remote:::self</Role><Rule>${rule}</Rule></ReplicationConfiguration>`,
+    `<ReplicationConfiguration><Role>arn:aws:remote:::self</Role><Rule>${rule}</Rule></ReplicationConfiguration>`,
   );
   // The first copy makes the route record what its destination is recognized by.
   const sent = { bucket: 'replicated', key: 'sent' };
@@ -57,10 +57,11 @@ async function fillTier(store: StoreClient, contents: Map<string, string>): Prom
   const writer = new Writer(store, contents);
   for (const bucket of ['tier', 'tiered']) await writer.bucket(bucket);
   await store.admin('POST', '/tiers', { name: 'COLD', remote: 'self', bucket: 'tier' });
+  await store.admin('PUT', '/tiers/COLD/aliases/GLACIER');
   const object = { bucket: 'tiered', key: 'cold' };
   await writer.put(object, text('cold', 5000));
   const rule =
-    '<Status>Enabled</Status><Filter><ObjectSizeGreaterThan>1</ObjectSizeGreaterThan></Filter><Transition><Date>2020-01-01T00:00:00Z</Date><StorageClass>COLD</StorageClass></Transition>';
+    '<Status>Enabled</Status><Filter><ObjectSizeGreaterThan>1</ObjectSizeGreaterThan></Filter><Transition><Date>2020-01-01T00:00:00Z</Date><StorageClass>GLACIER</StorageClass></Transition>';
   await writer.setting(
     'tiered',
     'lifecycle',
