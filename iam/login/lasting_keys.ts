@@ -42,18 +42,30 @@ export async function openHolder(change: DirectoryChange, person: ExternalPerson
 
 /**
  * Gives the person's keys the rights of this login, or deletes the keys if it has none. Usually it only reads one user.
+ * @param login.isPartial whether it lacks claims that could give rights. It then deletes no key.
  * @throws ProviderError NoRights if the person is disabled
  */
-export async function refreshLastingKeys(directory: Directory, person: ExternalPerson): Promise<void> {
+export async function refreshLastingKeys(
+  directory: Directory,
+  person: ExternalPerson,
+  { isPartial } = { isPartial: false },
+): Promise<void> {
   const { identity: external } = person;
   const known = await findHolder(directory, person);
-  if (known !== undefined && !isDeepStrictEqual(known.external, external))
-    await updateHolder(directory, person);
+  const keepsKeys = isPartial || hasRights(external);
+  if (
+    known !== undefined &&
+    (!isDeepStrictEqual(known.external, external) || (!keepsKeys && known.keys.length > 0))
+  )
+    await updateHolder(directory, { ...person, keepsKeys });
   if (await isDisabled(directory, person))
     throw new ProviderError('NoRights', `'${external.displayName}' is disabled here; ask an administrator`);
 }
 
-async function updateHolder(directory: Directory, person: ExternalPerson): Promise<void> {
+async function updateHolder(
+  directory: Directory,
+  { keepsKeys, ...person }: ExternalPerson & { readonly keepsKeys: boolean },
+): Promise<void> {
   const { identity: external } = person;
   await directory.change(
     { principal: `provider '${external.provider}'`, action: 'sign in' },
@@ -63,7 +75,7 @@ async function updateHolder(directory: Directory, person: ExternalPerson): Promi
       await change.update(holderName(person), ({ keys }) => ({
         external,
         admin: external.admin,
-        keys: hasRights(external) ? keys : [],
+        keys: keepsKeys ? keys : [],
       }));
     },
   );

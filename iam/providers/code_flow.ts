@@ -8,11 +8,10 @@ import { ProviderError } from './errors.ts';
 import { invalid, type Claims, type Issuer, type VerifiedToken } from './issuer.ts';
 import type { OidcOptions } from './options.ts';
 import { unavailable } from './remote_document.ts';
+import { absentClaims, roleClaims, unknownRoles } from './unknown_claims.ts';
 
 /** Exchanges of a code that may run at once. */
 const maxRunning = 32;
-/** Keycloak's claims with roles. By default they are only in the access token. */
-const roleClaims = ['realm_access', 'resource_access'];
 
 /**
  * A login that has begun. The caller keeps it where only the same browser can bring it back, and nobody can change it,
@@ -24,6 +23,15 @@ export interface PendingLogin {
   readonly state: string;
   readonly nonce: string;
   readonly verifier: string;
+}
+
+interface FinishedLogin {
+  /** The ID token, with the claims of the other sources. */
+  readonly token: VerifiedToken;
+  /** The claims in use that only the userinfo endpoint gave. */
+  readonly ofUserinfo: readonly string[];
+  /** The claims in use that an access token may have which can't be verified. */
+  readonly unknown: readonly string[];
 }
 
 type Client = NonNullable<OidcOptions['client']>;
@@ -61,7 +69,7 @@ export class CodeFlow {
     }
   }
 
-  async finish(pending: PendingLogin, query: URLSearchParams): Promise<VerifiedToken> {
+  async finish(pending: PendingLogin, query: URLSearchParams): Promise<FinishedLogin> {
     if (query.get('state') !== pending.state)
       throw new ProviderError('InvalidToken', 'the answer belongs to another login; sign in again');
     const refusal = query.get('error');
@@ -81,7 +89,7 @@ export class CodeFlow {
     }
   }
 
-  async #redeem(pending: PendingLogin, query: URLSearchParams): Promise<VerifiedToken> {
+  async #redeem(pending: PendingLogin, query: URLSearchParams): Promise<FinishedLogin> {
     const { authorizationCodeGrant, fetchUserInfo, ResponseBodyError } = await import('openid-client');
     const configuration = await this.#configuration();
     const url = new URL(pending.redirectUri);
@@ -108,23 +116,24 @@ export class CodeFlow {
         ? {}
         : await fetchUserInfo(configuration, tokens.access_token, token.subject).catch(explainLongToken);
     const known = { ...token, claims: { ...more, ...token.claims } };
-    return { ...known, claims: { ...(await this.#roles(tokens.access_token, known)), ...known.claims } };
+    const absent = absentClaims(known.claims, this.#options);
+    const wanted = unknownRoles(known.claims, this.#options);
+    const roles = wanted.length === 0 ? {} : await this.#roles(tokens.access_token, known);
+    return {
+      token: { ...known, claims: { ...roles, ...known.claims } },
+      ofUserinfo: absentClaims(token.claims, this.#options).filter((claim) => !absent.includes(claim)),
+      unknown: roles === undefined ? wanted : [],
+    };
   }
 
-  /** Reads the roles that the settings use and the login lacks from the access token, if that can be verified. */
-  async #roles(accessToken: string, login: VerifiedToken): Promise<Claims> {
-    const { rules, policyClaim, groupsClaim, contextClaims } = this.#options;
-    const used = [...rules.map(({ claim }) => claim), policyClaim, groupsClaim, ...contextClaims];
-    const wanted = roleClaims.filter(
-      (name) => !(name in login.claims) && used.some((path) => path?.split('.')[0] === name),
-    );
-    if (wanted.length === 0) return {};
+  /** Reads the roles from the access token. Returns undefined if that can't be verified. */
+  async #roles(accessToken: string, login: VerifiedToken): Promise<Claims | undefined> {
     try {
       const claims = await this.#issuer.verifyAccessToken(accessToken, login);
-      return Object.fromEntries(wanted.map((name) => [name, claims[name]]));
+      return Object.fromEntries(roleClaims.map((name) => [name, claims[name]]));
     } catch (error) {
-      // A provider may give its access tokens any form, so one that says nothing here is no reason to refuse the login.
-      if (error instanceof ProviderError && error.code === 'InvalidToken') return {};
+      // A provider may give its access tokens any form, so this alone is no reason to refuse the login.
+      if (error instanceof ProviderError && error.code === 'InvalidToken') return undefined;
       throw error;
     }
   }

@@ -43,7 +43,7 @@ function claimValues(claims: Claims, path: string): string[] {
     .map(String);
 }
 
-function valueAt(value: unknown, path: string): unknown {
+export function valueAt(value: unknown, path: string): unknown {
   if (typeof value !== 'object' || value === null) return undefined;
   const fields = value as Claims;
   if (Object.hasOwn(fields, path)) return fields[path];

@@ -1,8 +1,8 @@
 import { makeRoom } from '../../base/make_room.ts';
 import type { RoleOrigin } from '../credentials/tokens.ts';
 import { arnOf } from '../store/arns.ts';
-import type { DirectoryView } from '../store/directory.ts';
 import type { ExternalIdentity } from '../store/entities.ts';
+import { holderName } from '../store/people.ts';
 import type { RuleName } from '../store/rule_names.ts';
 import { CodeFlow, type PendingLogin } from './code_flow.ts';
 import { ProviderError } from './errors.ts';
@@ -19,6 +19,16 @@ import {
 } from './mapping.ts';
 import type { LdapOptions, MappedRights, OidcOptions } from './options.ts';
 import { missingNames, namesInRules } from './rules.ts';
+import {
+  absentClaims,
+  forLastingKeys,
+  mayHaveMore,
+  refuseLostDeny,
+  unknownRoles,
+  userinfoKey,
+  type ClaimsView,
+  type Gaps,
+} from './unknown_claims.ts';
 
 /** Issuers of the IAM API whose keys are kept. */
 const maxRegistered = 100;
@@ -26,9 +36,15 @@ const maxRegistered = 100;
 export interface ProvidersOptions extends Ports {
   readonly oidc: readonly OidcOptions[];
   readonly ldap?: LdapOptions | undefined;
-  readonly directory: Pick<DirectoryView, 'find' | 'findPolicy'>;
+  readonly directory: ClaimsView;
   /** Called for each person whom a provider of the config has verified, also before a refusal for lack of rights. */
-  readonly onSignIn?: ((identity: ExternalIdentity, accountId: string) => Promise<void>) | undefined;
+  readonly onSignIn?:
+    | ((
+        identity: ExternalIdentity,
+        accountId: string,
+        login: { readonly isPartial: boolean },
+      ) => Promise<void>)
+    | undefined;
   /** Returns an admitted identity in the form that goes into its token. Default: as it is. */
   readonly forToken?: ((identity: ExternalIdentity) => Promise<ExternalIdentity>) | undefined;
 }
@@ -116,7 +132,11 @@ export class Providers {
   /** @param query of the request with which the browser came back */
   async finishLogin(pending: PendingLogin, query: URLSearchParams): Promise<SignedIn> {
     const { flow, options } = this.#withFlow(pending.provider);
-    return this.#admit(mapToken(await flow.finish(pending, query), options));
+    const { token, ofUserinfo, unknown } = await flow.finish(pending, query);
+    const mapped = mapToken(token, options);
+    const context = { ...mapped.context, ...(ofUserinfo.length > 0 && { [userinfoKey]: ofUserinfo }) };
+    const gaps = unknown.length === 0 ? undefined : { options, unknown, held: await this.#held(mapped) };
+    return this.#admit({ ...mapped, context }, gaps);
   }
 
   /** Verifies a token of a provider in the config, and maps it to rights. */
@@ -125,8 +145,14 @@ export class Providers {
     const found = chooseByAudience(this.#ofIssuer(claimed.issuer), claimed.audiences);
     if (found === undefined)
       throw invalid('no [[oidc]] table of the config has its issuer; name a role to use others');
-    const token = await found.issuer.verify(text, found.options.audiences);
-    return { ...(await this.#admit(mapToken(token, found.options))), token };
+    const { issuer, options, flow } = found;
+    const token = await issuer.verify(text, options.audiences);
+    const mapped = mapToken(token, options);
+    if (flow === undefined) return { ...(await this.#admit(mapped)), token };
+    const held = await this.#held(mapped);
+    const elsewhere = [...unknownRoles(token.claims, options), ...(held?.context[userinfoKey] ?? [])];
+    const unknown = absentClaims(token.claims, options).filter((claim) => elsewhere.includes(claim));
+    return { ...(await this.#admit(mapped, { options, unknown, held })), token };
   }
 
   /** Verifies a token for a role. Its provider must be in the role's account, by the config or by the IAM API. */
@@ -170,14 +196,22 @@ export class Providers {
     return this.#admit(await this.#ldap.verify(login));
   }
 
-  async #admit(mapped: Mapped): Promise<SignedIn> {
+  async #held(identity: Mapped): Promise<ExternalIdentity | undefined> {
+    const name = holderName({ accountId: identity.accountId, identity });
+    return (await this.#options.directory.find(name))?.external;
+  }
+
+  async #admit(mapped: Mapped, gaps?: Gaps): Promise<SignedIn> {
     const { directory, logger, onSignIn, forToken } = this.#options;
     const { accountId, provider } = mapped;
     const identity = await identityOf(mapped, directory);
     const person = identity.displayName;
+    if (gaps !== undefined) await refuseLostDeny(identity, gaps, directory);
+    const lasting = gaps === undefined ? identity : forLastingKeys(identity, gaps);
+    const isPartial = gaps !== undefined && mayHaveMore(gaps);
     const [reason] = await missingNames(mapped.required, directory);
     // The identity keeps a missing name, so the person's lasting keys are denied everything, but aren't deleted.
-    await onSignIn?.(reason === undefined ? identity : { ...identity, admin: false }, accountId);
+    await onSignIn?.(reason === undefined ? lasting : { ...lasting, admin: false }, accountId, { isPartial });
     if (reason !== undefined) {
       // What is missing may have a Deny that limits the other rules, so they give nothing either.
       logger.warn({ provider, person, reason }, 'a login is refused because of a wrong sign-in rule');

@@ -1,4 +1,5 @@
-/** The policy documents that entities hold, for the warnings about them. */
+/** The policy documents that entities hold, and the warnings about them. */
+import { compiledDocument } from '../../auth/policy/compiled.ts';
 import { documentWarnings, type SignInFacts } from '../../auth/policy/warnings.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
 import { scanPages } from '../../backend/state/state_rows.ts';
@@ -44,6 +45,13 @@ function documentsOf(kind: Kind, holder: Holder): HeldDocument[] {
       held(`the policy of key '${accessKeyId}' of ${subject}`, terms?.policy),
     ),
   ];
+}
+
+/** Returns whether a policy, or an inline policy of a group, has a Deny. */
+export function hasOwnDeny(kind: Kind, holder: Holder): boolean {
+  return documentsOf(kind, holder).some((held) =>
+    compiledDocument(held.text, held.kind).statements.some(({ effect }) => effect === 'Deny'),
+  );
 }
 
 function warningsOf({ source, kind, text }: HeldDocument, signIn: SignInFacts | undefined): string[] {

@@ -70,7 +70,8 @@ export function openUsers(
   const providers: Providers = openProviders(context, {
     directory,
     forToken: identityShortener(context, state),
-    onSignIn: (external, accountId) => refreshLastingKeys(directory, { accountId, identity: external }),
+    onSignIn: (external, accountId, login) =>
+      refreshLastingKeys(directory, { accountId, identity: external }, login),
   });
   const tokens = new TokenSealer({ clusterSecret: identity.secret, randomBytes });
   const credentials = new ThreadCredentials(changes, {

@@ -1,3 +1,4 @@
+import { Readable } from 'node:stream';
 import { ManualClock } from '../../../base/testing/manual_clock.ts';
 import { quietLogger } from '../../../base/testing/quiet_logger.ts';
 import type { OidcOptions } from '../options.ts';
@@ -26,7 +27,11 @@ export function smallDirectory(urls: readonly string[] = []): ProvidersOptions['
         ({ kind, name }) => kind === wanted.kind && name === wanted.name && wanted.accountId === accountId,
       ) as never,
     );
-  return { find, findPolicy: (account, name) => find({ kind: 'policy', accountId: account, name }) };
+  return {
+    find,
+    list: () => Readable.from([]),
+    findPolicy: (account, name) => find({ kind: 'policy', accountId: account, name }),
+  };
 }
 
 export function testProviders(options: Partial<ProvidersOptions>): {
