@@ -320,3 +320,14 @@ test('applies more users than one batch of the database holds', { timeout: 120_0
   expect(failure).toBeUndefined();
   expect(await credentials.findCurrent('key-819')).toMatchObject({ displayName: 'u819' });
 });
+
+test('more new users than one batch holds arrive beside a changed group and what is pruned', async () => {
+  const { apply, directory } = await openStore();
+  await apply('[groups.staff]\n[groups.old]\n[users.old]');
+  const users = Array.from(
+    { length: 16 },
+    (_, at) => `[users.user${at}]\ngroups = ["staff"]\nemail = "${'x'.repeat(250_000)}@example.com"`,
+  );
+  await apply(`[groups.staff]\npolicies = ["AmazonS3ReadOnlyAccess"]\n${users.join('\n')}`, { prune: true });
+  expect(await Array.fromAsync(directory.allUsers())).toHaveLength(16);
+});

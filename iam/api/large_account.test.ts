@@ -5,6 +5,7 @@ import { UnavailableError } from '../../s3db/errors.ts';
 import { rightsOfUser } from '../credentials/rights.ts';
 import { importMinio } from '../minio/import.ts';
 import { exportZip } from '../minio/testing/export_zip.ts';
+import { rowKeys } from '../store/entity_rows.ts';
 import { testActor } from '../testing/memory_directory.ts';
 import type { ImportedUser } from '../users/user_import.ts';
 import { accountId, allow, documentOf, openIam, outcome } from './testing/harness.ts';
@@ -58,6 +59,30 @@ describe('an import in parts', () => {
     expect(world.audit).toHaveLength(length + 1);
     expect((await world.users.import(large, options)).unchanged).toHaveLength(length);
     expect(await groupsOfDenied(world)).toHaveLength(16);
+  });
+
+  test.each([
+    ['together', 100, 101],
+    ['with a Deny first', 330, 1],
+  ])('stores new policies and groups %s', async (_, count, expected) => {
+    const world = await openIam();
+    const { directory, users, state } = world;
+    const document = documentOf(allow('s3:*')).padEnd(20_000);
+    const policies = [
+      ...namesOf(count).map((name) => ({ accountId, name, document })),
+      { accountId, name: 'no-payroll', document: deny },
+    ];
+    const counted = async (): Promise<number> =>
+      Number(Buffer.from((await state.get('users', Buffer.from(rowKeys.count('policy', accountId)))) ?? []));
+    betweenParts(world, async () => {
+      await directory.get({ kind: 'policy', accountId, name: 'no-payroll' });
+      await directory.get({ kind: 'group', accountId, name: 'staff' });
+      const { length } = await Array.fromAsync(directory.list('policy', { accountId }));
+      expect(length).toBeGreaterThanOrEqual(expected);
+      expect(await counted()).toBe(length);
+    });
+    await users.import(large, { ...options, policies });
+    expect(await counted()).toBe(policies.length);
   });
 
   test('stores nothing if its last user is refused', async () => {
@@ -128,8 +153,8 @@ describe('renaming a large group', () => {
   });
 });
 
-test('5,001 users of MinIO arrive', { timeout: 120_000 }, async () => {
-  const { directory } = await openIam();
+test('5,001 users of MinIO arrive, and a person can still be locked out', { timeout: 120_000 }, async () => {
+  const { directory, users } = await openIam();
   const members = namesOf(5001);
   const zip = exportZip({
     users: Object.fromEntries(
@@ -139,6 +164,7 @@ test('5,001 users of MinIO arrive', { timeout: 120_000 }, async () => {
   });
   await importMinio(zip, { ...options, directory, accountId, actor: testActor });
   expect(await directory.userOfKey('user6000')).toMatchObject({ groups: ['staff'] });
+  await users.setUserDisabled(`${accountId}:sso+${'a'.repeat(32)}`, true);
 });
 
 test('a page reads few rows beside its own', { timeout: 60_000 }, async () => {

@@ -115,7 +115,7 @@ class Importer {
     const effects = this.#effects[kind];
     if (before === undefined) {
       effects.created.push(name);
-      return this.#change.create(place, fields, { isImported: true });
+      return this.#change.create(place, fields, { mayExceedLimit: true });
     }
     const changed = Object.entries(fields)
       .filter(([field, value]) => !isDeepStrictEqual(value, before[field as keyof Entities[K]]))

@@ -5,21 +5,13 @@ import type { EntityChange } from './audit.ts';
 import type { Entities, Kind } from './entities.ts';
 import { rowKeys } from './entity_rows.ts';
 import { isSame, type RowValue } from './rows.ts';
+import { inSafeOrder, type Step } from './step_order.ts';
 import { UserRefusedError } from './user_refusals.ts';
 
 /** Leave room below the database's limits of 20,000 items and 8 MiB. */
 const maxBatch = { items: 19_900, bytes: 6 * 1024 * 1024 };
 /** A full batch holds up all other requests to the database, so a change that needs parts anyway gets small ones. */
 const smallBatch = { items: 2000, bytes: 1024 * 1024 };
-
-/** The writes for one entity. They are always committed together. */
-export interface Step {
-  /** Undefined for the end of a rename, which an earlier step reports. */
-  readonly change: EntityChange | undefined;
-  readonly rows: ReadonlyMap<string, RowValue>;
-  /** Operations on the console's sessions, by access key ID. */
-  readonly sessions: ReadonlyMap<string, Operation>;
-}
 
 export interface Part {
   readonly batch: Batch;
@@ -40,15 +32,18 @@ interface PartOptions {
  */
 export function partsOf(steps: readonly Step[], options: PartOptions): Part[] {
   const stored = new Map(options.stored);
-  const split = (units: readonly (readonly Step[])[]): Part[] => {
-    const all = units.flat();
+  const join = (all: readonly Step[]): { rows: Step['rows']; batch: Batch } => {
     const rows = new Map(all.flatMap((step) => [...step.rows])).set(
       rowKeys.lastChange,
       options.randomBytes(16),
     );
     const sessions = new Map(all.flatMap((step) => [...step.sessions]));
-    const batch = batchOf({ rows, sessions }, { ...options, stored });
-    if (fits(batch, all.length === steps.length || units.length === 1 ? maxBatch : smallBatch)) {
+    return { rows, batch: batchOf({ rows, sessions }, { ...options, stored }) };
+  };
+  const split = (units: readonly (readonly Step[])[]): Part[] => {
+    const all = units.flat();
+    const { rows, batch } = join(all);
+    if (fits(batch, units.length === 1 ? maxBatch : smallBatch)) {
       for (const [key, value] of rows) stored.set(key, value);
       return [{ batch, changes: all.flatMap(({ change }) => change ?? []) }];
     }
@@ -61,7 +56,15 @@ export function partsOf(steps: readonly Step[], options: PartOptions): Part[] {
         : 'these are too many changes for one transaction; split them',
     );
   };
-  return split(options.mayHaveParts ? unitsOf(steps) : [steps]);
+  if (!options.mayHaveParts || fits(join(steps).batch, maxBatch)) return split([steps]);
+  const { ordered, heads } = inSafeOrder(steps, stored);
+  const units = unitsOf(ordered);
+  for (const length of new Set(heads)) {
+    const count = units.findIndex((unit) => unit.some((step) => step === ordered[length - 1])) + 1;
+    const head = units.slice(0, count).flat();
+    if (count > 0 && fits(join(head).batch, maxBatch)) return split([head, ...units.slice(count)]);
+  }
+  return split(units);
 }
 
 /**

@@ -25,8 +25,8 @@ export interface KeyHolder {
 export interface NameRules {
   /** Accepts what `user add` always has: the name of a user of the config, or of an older user in another case. */
   readonly hasOlderRules?: boolean;
-  /** Accepts a user beyond the account's limit. An export can have more, since users who had only grants can join groups. */
-  readonly isImported?: boolean;
+  /** Accepts a user beyond the account's limit. An export can have more, and locking a person out must always work. */
+  readonly mayExceedLimit?: boolean;
 }
 
 /** Reads entities as they are now. Names ignore case, but of two older users that differ only in case, the exact one counts. */

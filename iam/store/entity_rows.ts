@@ -21,6 +21,8 @@ import { base32 } from './key_pair.ts';
 
 const version = 1;
 
+const counts = 'iam-count:';
+
 /** Encodes a part of a key, because the ID of an account may have any character. */
 const part = encodeURIComponent;
 
@@ -36,7 +38,8 @@ export const rowKeys = {
   /** Older users may differ only in case, so the names of users keep it. */
   entity: ({ kind, accountId, name }: EntityName) =>
     `iam-${kind}:${part(accountId)}:${kind === 'user' ? name : name.toLowerCase()}`,
-  count: (kind: Kind, accountId: string) => `iam-count:${part(accountId)}:${kind}`,
+  counts,
+  count: (kind: Kind, accountId: string) => `${counts}${part(accountId)}:${kind}`,
   holders: (accountId: string, of: Holding) =>
     `iam-holder:${part(accountId)}:${Object.entries(of).flat().map(foldedPart).join(':')}:`,
   /** Has both names of a group while its members move from one to the other. */

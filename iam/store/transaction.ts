@@ -5,7 +5,7 @@ import type { Operation } from '../../s3db/database.ts';
 import { arnOf } from './arns.ts';
 import type { EntityChange } from './audit.ts';
 import { awsAccount } from './aws_policies.ts';
-import { isSameButForArn, partsOf, type Part, type Step } from './batches.ts';
+import { isSameButForArn, partsOf, type Part } from './batches.ts';
 import { checkEntity, exceeded, invalid, isSameName, limits } from './checks.ts';
 import type { ChangeOptions, DirectoryChange, NameRules } from './directory.ts';
 import { endAllSessions, forgetSessions, personId } from './ended_sessions.ts';
@@ -33,6 +33,7 @@ import { noSuchEntity, Reader } from './reader.ts';
 import { isSame, textOf, type Rows } from './rows.ts';
 import { findRuleName, type RuleName } from './rule_names.ts';
 import type { SecretSealer } from './sealed_secret.ts';
+import type { Step } from './step_order.ts';
 import { UserRefusedError } from './user_refusals.ts';
 
 /** A large change has all rows in memory, so it would never let other requests run by itself. */
@@ -86,7 +87,7 @@ export class Transaction extends Reader implements DirectoryChange {
     const entity = await this.#checked(kind, { draft: { ...draft, accountId, name, id }, rules });
     const after = await this.#placed(entity);
     const max = limits.perAccount[kind];
-    const isLimited = kind !== 'user' || (after.slot !== undefined && rules.isImported !== true);
+    const isLimited = kind !== 'user' || (after.slot !== undefined && rules.mayExceedLimit !== true);
     if (isLimited && (await this.#count(kind, accountId)) >= max)
       exceeded(`an account can have at most ${max} entities of the kind ${kind}`);
     await this.#write(kind, { after });

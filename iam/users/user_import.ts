@@ -84,7 +84,10 @@ export async function importEntities(
     const fields = Object.fromEntries(
       entries.map(([field, value]) => [field, value ?? undefined]),
     ) as Partial<Entities[K]>;
-    const rules = { isImported: true, hasOlderRules: !('hasAwsId' in wanted && wanted.hasAwsId === true) };
+    const rules = {
+      mayExceedLimit: true,
+      hasOlderRules: !('hasAwsId' in wanted && wanted.hasAwsId === true),
+    };
     const after = await (before === undefined
       ? change.create({ kind, accountId, name }, fields, rules)
       : change.update({ kind, accountId: before.accountId, name }, () => fields, rules));

@@ -183,7 +183,7 @@ export class UserStore {
     await this.#change(async (change) => {
       const person = parseHolderName(name);
       if (disabled && person !== undefined && (await change.find(person)) === undefined)
-        await change.create(person, { external: unknownPerson });
+        await change.create(person, { external: unknownPerson }, { mayExceedLimit: true });
       const place = await this.#userNamed(change, name);
       const user = await change.update(place, () => ({ disabled }));
       // The empty user would keep the person from making keys.
