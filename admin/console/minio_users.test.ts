@@ -111,3 +111,10 @@ test('a user of an earlier import signs in, and makes keys only after an import 
   expect((await runImport({}, true)).widened).toHaveLength(1);
   expect((await create(await signIn())).status).toBe(200);
 });
+
+test("the user can't delete a disabled key, which an import would bring back enabled", async () => {
+  await gateway.users.setDisabled('job', true);
+  expect((await gateway.call('DELETE /keys/job', (await signIn()).session)).status).toBe(403);
+  await runImport({}, true);
+  expect((await withKey('job')).status).toBe(403);
+});

@@ -1,9 +1,10 @@
+import { ownDeletionRefusal } from '../minio/own_keys.ts';
 import { QueryError } from '../query/errors.ts';
 import type { Fields } from '../query/xml.ts';
 import { arnOf } from '../store/arns.ts';
 import type { AccessKey, User } from '../store/entities.ts';
 import type { IamActions, IamCall } from './call.ts';
-import { refuseWidening } from './escalation.ts';
+import { isOwnUser, refuseWidening } from './escalation.ts';
 import { pageOf } from './paging.ts';
 import { noSuchEntity } from './subjects.ts';
 
@@ -42,6 +43,9 @@ export const accessKeyActions: IamActions = {
   async DeleteAccessKey(call) {
     await call.edit('user', orSelf, (user) => {
       const named = namedKey(call, user);
+      const refusal = ownDeletionRefusal(call.credential, { user, key: named });
+      if (refusal !== undefined && isOwnUser(call.credential, user))
+        throw new QueryError('AccessDenied', `Cannot delete the key: ${refusal}.`);
       return { keys: user.keys.filter((key) => key !== named) };
     });
     return undefined;

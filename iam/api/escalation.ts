@@ -39,7 +39,10 @@ export function refuseWidening(credential: Credential, user: User): void {
   );
 }
 
-function isOwnUser({ accessKeyId, displayName, principal, temporary }: Credential, user: User): boolean {
+export function isOwnUser(
+  { accessKeyId, displayName, principal, temporary }: Credential,
+  user: User,
+): boolean {
   if (temporary === undefined) return user.keys.some((key) => key.accessKeyId === accessKeyId);
   if (principal?.kind === 'external')
     return principal.provider === user.external?.provider && principal.subject === user.external.subject;

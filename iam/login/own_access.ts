@@ -4,7 +4,7 @@ import { evaluateAccess } from '../../auth/policy/access.ts';
 import { keyValues } from '../../auth/policy/condition_keys.ts';
 import type { ConditionValues } from '../../auth/policy/conditions.ts';
 import { ownUser, rightsOfKey, rightsOfUser, type CredentialRights } from '../credentials/rights.ts';
-import { ownKeysPolicyName } from '../minio/own_keys.ts';
+import { ownDeletionRefusal } from '../minio/own_keys.ts';
 import { arnOf } from '../store/arns.ts';
 import { actorOf } from '../store/audit.ts';
 import type { Directory, DirectoryChange, DirectoryView } from '../store/directory.ts';
@@ -149,11 +149,8 @@ export class OwnAccess {
   deleteKey(accessKeyId: string): Promise<void> {
     return this.#replaceKey('DeleteAccessKey', {
       accessKeyId,
-      by: (_, { inlinePolicies, name, loginProfile }) => {
-        // MinIO doesn't list this key among the service accounts, so its user may not know what it is.
-        const isFromMinio = inlinePolicies.some((policy) => policy.name === ownKeysPolicyName);
-        if (isFromMinio && accessKeyId === name && loginProfile === undefined)
-          refuse('this key is your name and password; ask an administrator to delete it');
+      by: (key, user) => {
+        refuse(ownDeletionRefusal(this.#caller.credential, { user, key }));
         return [];
       },
     });

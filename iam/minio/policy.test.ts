@@ -194,3 +194,8 @@ describe('translatePolicy', () => {
     expect(translate(many).document?.length).toBeLessThan(6144);
   });
 });
+
+it('lets a Deny on aws:userid bind all keys of the user', () => {
+  const { document } = translate([deny('s3:GetObject', 'a/*', { StringEquals: { 'aws:userid': 'mia' } })]);
+  expect(document).toContain('"Condition":{"StringEquals":{"aws:username":["mia"]}}');
+});
