@@ -47,7 +47,7 @@ export async function rightsOfUser(view: DirectoryView, user: User): Promise<Cre
   const rights = {
     accountId,
     displayName: external?.displayName ?? user.name,
-    admin: user.admin || external?.admin === true,
+    admin: external?.admin ?? user.admin,
     policy: user.grants,
     ...given({
       email: user.email,
@@ -81,19 +81,26 @@ export async function rightsOfExternal(
 ): Promise<CredentialRights> {
   const whole = await view.wholeIdentity(identity);
   const { provider, subject, displayName, admin, context } = whole ?? identity;
-  const policies = await Promise.all([
+  let isWhole = true;
+  const lost = (what: string): NamedPolicy[] => {
+    isWhole = false;
+    return [{ source: `${missing(what).source} (the person must sign in again)`, rights: denyAll }];
+  };
+  const found = await Promise.all([
     ...identity.policies.map(async (name) => {
       const policy = await view.findPolicy(accountId, name);
-      return policy === undefined ? [missing(`policy '${name}'`)] : [namedPolicy(policy)];
+      return policy === undefined ? lost(`policy '${name}'`) : [namedPolicy(policy)];
     }),
     ...identity.groups.map(async (name) => {
       const group = await view.find({ kind: 'group', accountId, name });
-      return group === undefined ? [missing(`group '${name}'`)] : policiesOf(view, group, 'group');
+      return group === undefined ? lost(`group '${name}'`) : policiesOf(view, group, 'group');
     }),
   ]);
+  const policies = whole === undefined ? lost('the list of groups of this login') : distinct(found.flat());
   return {
-    ...{ accountId, displayName, admin, policy: [], context },
-    policies: whole === undefined ? [missing('the list of groups of this login')] : distinct(policies.flat()),
+    ...{ accountId, displayName, policy: [], policies, context },
+    // No Deny binds an administrator at the admin listener.
+    admin: admin && isWhole,
     principal: { kind: 'external', provider, subject },
   };
 }
