@@ -60,7 +60,9 @@ it.each([
   ['aws:requesttag/a', 'identity s3:CreateBucket', 'bucket s3:CreateBucket'],
   ['aws:resourcetag/a', 'identity iam:GetUser', 'identity iam:GetGroup'],
   ['idp.example:email', 'trust sts:AssumeRoleWithWebIdentity', 'identity sts:TagSession'],
-  ['sts:durationseconds', 'identity sts:AssumeRole', 'identity sts:AssumeRoleWithWebIdentity'],
+  ['sts:durationseconds', 'identity sts:AssumeRoleWithWebIdentity', 'identity sts:GetCallerIdentity'],
+  ['sts:durationseconds', 'identity sts:GetSessionToken', 'identity s3:GetObject'],
+  ['sts:rolesessionname', 'identity sts:AssumeRole', 'identity sts:AssumeRoleWithWebIdentity'],
 ])('%s can have a value in %s, but not in %s', (key, ...uses) => {
   const reasons = uses.map((use) => {
     const [kind, ...actions] = use.split(' ');

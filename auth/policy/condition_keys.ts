@@ -313,9 +313,14 @@ export const conditionKeys: readonly ConditionKey[] = [
     (f) => f.boundaryArn,
   ]),
   ...keys(only('iam:Attach* iam:Detach*'), ['iam:PolicyARN', 'ARN', 'the parameter', (f) => f.policyArn]),
+  ...keys(only(assuming, 'sts:GetSessionToken'), [
+    'sts:DurationSeconds',
+    'Numeric',
+    'the parameter, or its default',
+    (f) => f.durationS,
+  ]),
   ...keys(
     only(assuming),
-    ['sts:DurationSeconds', 'Numeric', 'the parameter, or its default', (f) => f.durationS],
     ['sts:RoleSessionName', 'String', 'the parameter', (f) => f.sessionName],
     ['sts:SourceIdentity', 'String', 'the source identity of the new session', (f) => f.sourceIdentity],
     ['sts:TransitiveTagKeys', 'ArrayOfString', 'the keys of its transitive tags', (f) => f.transitiveTagKeys],
@@ -494,6 +499,8 @@ export function whyNoValue(
       ? 'it belongs to a service that s3d lacks'
       : 'only the trust policy sees this claim, in sts:AssumeRoleWithWebIdentity; a session keeps sub, aud and amr';
   }
+  // A Deny on this key also binds a sign-in without a role.
+  if (key === 'sts:durationseconds' && use.kind !== 'bucket' && having.length > 0) return undefined;
   if (use.actions.length === 0 || having.some((action) => decides(use.kind, action))) return undefined;
   return having.length === 0
     ? `it exists only for ${entry.actions.text}`
