@@ -10,6 +10,7 @@ import type { Parameters } from '../query/parameters.ts';
 import type { Fields } from '../query/xml.ts';
 import { actorOf } from '../store/audit.ts';
 import { isSameName } from '../store/checks.ts';
+import { refuseDeniedDuration } from './duration.ts';
 import {
   assumedAnswer,
   credentialsAnswer,
@@ -57,10 +58,12 @@ function getSessionToken(call: SignedCall, { sessions }: StsServices): Fields {
   if (credential.temporary !== undefined) {
     throw new QueryError('AccessDenied', 'Cannot call GetSessionToken with session credentials');
   }
+  const durationS = durationOf(parameters, { defaultS: 12 * hourS, maxS: 36 * hourS });
+  refuseDeniedDuration(call, { credential, durationS });
   return credentialsAnswer(
     sessions.issue({
       source: sessions.keySource(credential),
-      durationS: durationOf(parameters, { defaultS: 12 * hourS, maxS: 36 * hourS }),
+      durationS,
       notAfterMs: credential.expiresMs,
       actor: actorOf(call),
     }),

@@ -1,6 +1,7 @@
 /** The parts that AssumeRoleWithWebIdentity and AssumeRoleWithLDAPIdentity share. */
 import { principalArn, principalId } from '../../auth/policy/access.ts';
 import { personOfRole } from '../credentials/ancestry.ts';
+import { rightsOfExternal } from '../credentials/rights.ts';
 import type { RoleOrigin, TokenContent } from '../credentials/tokens.ts';
 import { ProviderError } from '../providers/errors.ts';
 import type { SignedIn } from '../providers/mapping.ts';
@@ -10,6 +11,7 @@ import { LoginRefusedError, QueryError } from '../query/errors.ts';
 import type { Fields } from '../query/xml.ts';
 import type { DirectoryView } from '../store/directory.ts';
 import { holderName, isDisabled } from '../store/people.ts';
+import { refuseDeniedDuration } from './duration.ts';
 import { assumedAnswer, durationOf, hourS, sessionLimitsOf, type StsServices } from './requests.ts';
 
 export interface ProviderServices extends StsServices {
@@ -53,21 +55,14 @@ export async function refuseLockedOut(
 /** Issues a session with the rights that the config gives a person. It reads `DurationSeconds`, `Policy` and `PolicyArns`. */
 export async function personSession(call: UnsignedCall, request: SignedIn & StsServices): Promise<Fields> {
   const { accountId, identity, directory, sessions } = request;
-  const { provider, subject, displayName } = identity;
-  const principal = { kind: 'external', provider, subject } as const;
-  const named = {
-    accessKeyId: '',
-    secretAccessKey: '',
-    accountId,
-    displayName,
-    admin: false,
-    policy: [],
-    principal,
-  };
-  const who = { arn: principalArn(named), id: principalId(named) };
+  const rights = await directory.read((view) => rightsOfExternal(view, request));
+  const credential = { ...rights, accessKeyId: '', secretAccessKey: '' };
+  const durationS = durationOf(call.parameters, { maxS: maxDurationS });
+  refuseDeniedDuration(call, { credential, durationS });
+  const who = { arn: principalArn(credential), id: principalId(credential) };
   const session = sessions.issue({
     source: { kind: 'external', accountId, identity },
-    durationS: durationOf(call.parameters, { maxS: maxDurationS }),
+    durationS,
     limits: await sessionLimitsOf(call.parameters, { directory, accountId }),
     actor: { principal: who.arn, client: call.client, action: call.action },
     notes: {

@@ -7,11 +7,11 @@ import { QueryError } from '../query/errors.ts';
 import type { Parameters } from '../query/parameters.ts';
 import type { Fields } from '../query/xml.ts';
 import { namePattern } from '../store/checks.ts';
-import type { DirectoryView } from '../store/directory.ts';
+import type { Directory, DirectoryView } from '../store/directory.ts';
 import type { Sessions } from './sessions.ts';
 
 export interface StsServices {
-  readonly directory: DirectoryView;
+  readonly directory: Directory;
   readonly sessions: Sessions;
 }
 

@@ -17,6 +17,7 @@ import {
 } from './entrances.ts';
 
 const ann = { kind: 'user', accountId, name: 'ann' } as const;
+const staff = { kind: 'group', accountId, name: 'staff' } as const;
 let idp: OidcProvider;
 let gateway: Entrances;
 beforeAll(async () => {
@@ -128,4 +129,36 @@ test.each([
   const update = { UserName: 'ann', Password: 'long enough' };
   expect(await code(gateway.iam({ keys: gateway.keys.ann }, 'UpdateLoginProfile', update))).toBe(expected);
   expect((await gateway.directory.get(ann)).loginProfile?.hash).not.toBe('late');
+});
+
+test('a person whose group is gone is no administrator, and is told to sign in again', async () => {
+  gateway.world.person = { ...gateway.world.person, admin: true };
+  const key = madeKey(await gateway.post(await gateway.signInAt('ldap'), '/keys', {}));
+  const callers = [key, issued(await gateway.ldapIdentity())];
+  for (const as of callers) expect((await gateway.listUsersAsAdmin(as)).ok).toBe(true);
+  await gateway.change((change) => change.delete(staff));
+  gateway.world.nowMs += 5000;
+  for (const as of callers) expect.soft((await gateway.listUsersAsAdmin(as)).ok).toBe(false);
+  const { text } = await gateway.iam({ keys: gateway.keys.boss }, 'SimulatePrincipalPolicy', {
+    PolicySourceArn: `arn:aws:iam::${accountId}:user/${gateway.holderOf('ldap').name}`,
+    'ActionNames.member.1': 's3:GetObject',
+  });
+  expect(text).toContain('must sign in again');
+});
+
+test('only a Deny on the duration binds GetSessionToken and a sign-in without a role', async () => {
+  const deny = { Effect: 'Deny', Action: 'sts:*', Resource: '*' };
+  const Condition = { NumericGreaterThan: { 'sts:DurationSeconds': 900 } };
+  for (const name of [ann, staff])
+    await gateway.change((change) => change.update(name, () => inline(deny, { ...deny, Condition })));
+  gateway.world.nowMs += 5000;
+  for (const [fields, expected] of [
+    [{ DurationSeconds: '900' }, 'ok'],
+    [{ DurationSeconds: '901' }, 'AccessDenied'],
+    [{}, 'AccessDenied'],
+  ] as const) {
+    expect(await code(gateway.webIdentity(fields))).toBe(expected);
+    expect(await code(gateway.sts({ keys: gateway.keys.ann }, 'GetSessionToken', fields))).toBe(expected);
+  }
+  expect(await code(gateway.ldapIdentity())).toBe('AccessDenied');
 });
