@@ -130,8 +130,9 @@ export async function startSlapd(options: SlapdOptions = {}): Promise<LdapServer
   const server = await ServerProcess.start({
     name: 'slapd',
     command,
-    args: [...args, '-h', `${url} ${ldapsUrl}`],
-    readyLine: /(slapd starting)/,
+    // It logs "slapd starting" before it listens. Only the log of connections shows that its loop runs.
+    args: [...args, '-d', 'conns', '-h', `${url} ${ldapsUrl}`],
+    readyLine: /(daemon: \w+: listen=)/,
     logFile: join(folder, 'log'),
   });
   return {
