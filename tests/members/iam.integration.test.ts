@@ -63,7 +63,7 @@ test('each member of IAM is handled, refused or harmless', async () => {
   const { AccessKey: key } = await iam.createAccessKey({ UserName: 'a' });
   const a = { ...inputFor('a'), AccessKeyId: key?.AccessKeyId };
   const client = as({ accessKeyId: a.AccessKeyId ?? '', secretAccessKey: key?.SecretAccessKey ?? '' });
-  await survey.call('ChangePassword', a, { client });
+  await survey.call('ChangePassword', { ...a, NewPassword: 'another password' }, { client });
   await survey.call('UpdateAssumeRolePolicy', { ...a, PolicyDocument: trust() });
   await callAll(a, /^(?:Add|Set|Update(?!Assume))/);
 
