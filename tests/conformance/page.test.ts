@@ -28,7 +28,7 @@ test('the page about conformance is up to date', async () => {
 |---|---|---|---|
 ${figures.join('')}
 These are the cases of \`test_s3.py\` and \`test_headers.py\` in [ceph/s3-tests](https://github.com/ceph/s3-tests), at commit
-\`${reasons.commit}\`, run on ${reasons.last_run}. They run over TLS, with three accounts,
+\`${reasons.commit}\`, run on ${reasons.last_run}. The cases run over TLS, with three accounts,
 \`signature_v2 = "all"\`, a key file with \`at_rest = false\`, and short days for lifecycle rules. The distributed backend is five shard-node
 processes and three databases, and \`postgres\` is the same with its metadata in PostgreSQL. Failed cases are run once more, one at a time,
 because some have time limits.
