@@ -22,7 +22,7 @@ export interface StatementUse {
   readonly signIn?: SignInFacts | undefined;
   /** Its actions in lower case, without wildcards. */
   readonly covered: readonly string[];
-  /** Those of the covered actions that fit the resources. */
+  /** The subset of `covered` that can apply to the statement's resources. */
   readonly actions: readonly string[];
   /** Empty if it can be anybody. */
   readonly principals: readonly WrittenPrincipal[];

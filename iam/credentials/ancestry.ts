@@ -1,5 +1,5 @@
 /**
- * What a session of a role depends on beside its `source`. It is kept in the token's `context`, under names that no
+ * The person and the session policies that a role session inherits. They are kept in the token's `context`, under names that no
  * condition key has, because gateways of release 0.10 refuse a token with a new field.
  */
 import type { PersonName } from '../store/people.ts';

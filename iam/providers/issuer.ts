@@ -112,7 +112,7 @@ export class Issuer {
     return claims;
   }
 
-  /** Loads the discovery document and the keys anew. Its errors have the reason, so they are only for administrators. */
+  /** Fetches the discovery document and the keys without the cache. Its errors are detailed, so show them only to administrators. */
   async probe(): Promise<void> {
     await this.#loadKeys(await this.#discover());
   }

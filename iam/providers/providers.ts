@@ -213,7 +213,7 @@ export class Providers {
     // The identity keeps a missing name, so the person's lasting keys are denied everything, but aren't deleted.
     await onSignIn?.(reason === undefined ? lasting : { ...lasting, admin: false }, accountId, { isPartial });
     if (reason !== undefined) {
-      // What is missing may have a Deny that limits the other rules, so they give nothing either.
+      // The missing policy or group may have a Deny that limits the other rules, so the whole login is refused.
       logger.warn({ provider, person, reason }, 'a login is refused because of a wrong sign-in rule');
       throw new ProviderError('NoRights', `'${person}' is signed in, but has no rights here: ${reason}`);
     }

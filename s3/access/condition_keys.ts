@@ -9,7 +9,7 @@ import { keyValues, newObjectHeaders } from '../../auth/policy/condition_keys.ts
 import type { KeyFacts } from '../../auth/policy/key_facts.ts';
 import { isBucketKey } from '../../auth/policy/vocabulary.ts';
 
-/** What a request says about the bucket that it creates or tags. */
+/** The tags and the location in a request that creates or tags a bucket. */
 export type BucketFacts = Pick<KeyFacts, 'requestTags' | 'removedTagKeys' | 'locationConstraint'>;
 
 /** Data that a policy's condition keys get their values from, in addition to the `AccessCall`. */

@@ -220,7 +220,7 @@ describe('a process with `gateways = 3`', { timeout: 600_000 }, () => {
     const hadToWait: boolean[] = [];
     for (let round = 0; round < 5; round++) hadToWait.push(await atConsole(), await atIam());
     expect(hadToWait.indexOf(true)).toBeGreaterThanOrEqual(5);
-    // Those of IAM came through several threads, and not all of them were answered.
+    // IAM's guesses arrive at several threads, and some must be throttled too.
     expect(hadToWait.filter((waits, at) => waits && at % 2 === 1)).not.toEqual([]);
   });
 
