@@ -1,6 +1,7 @@
 import { availableParallelism } from 'node:os';
 import { defineConfig } from 'vitest/config';
 import { allowedSkips } from './tests/runner/allowed_skips.ts';
+import { FailedTests } from './tests/runner/failed_tests.ts';
 import { FileTimes } from './tests/runner/file_times.ts';
 import { SkippedTests } from './tests/runner/skipped_tests.ts';
 import { filesOf, needsOwnWorker } from './tests/runner/tiers.ts';
@@ -41,7 +42,7 @@ function projectsOf(tier: 'unit' | 'integration', options: object): { test: obje
 /** The tiers of `make test` and `make integration`. That of `make e2e` is in tests/e2e/vitest.config.ts. */
 export default defineConfig({
   test: {
-    reporters: ['default', new FileTimes(), new SkippedTests(allowedSkips)],
+    reporters: ['default', new FileTimes(), new SkippedTests(allowedSkips), new FailedTests()],
     projects: [...projectsOf('unit', unit), ...projectsOf('integration', integration)],
   },
 });

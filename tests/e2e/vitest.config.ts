@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { defineConfig } from 'vitest/config';
 import { isShortRun } from '../../base/testing/short_run.ts';
+import { FailedTests } from '../runner/failed_tests.ts';
 import { FileTimes } from '../runner/file_times.ts';
 import { fingerprint } from '../runner/fingerprint.ts';
 import { PassedFiles } from '../runner/passed_files.ts';
@@ -44,7 +45,13 @@ const files = all.filter((file) => !leftOut.includes(file));
 /** Runs real processes and clients. Each file starts its own cluster. */
 export default defineConfig({
   test: {
-    reporters: ['default', new FileTimes(), new SkippedTests([]), ...(isRecorded ? [passed] : [])],
+    reporters: [
+      'default',
+      new FileTimes(),
+      new SkippedTests([]),
+      new FailedTests(),
+      ...(isRecorded ? [passed] : []),
+    ],
     globalSetup: ['tests/e2e/install_clients.ts', 'tests/runner/bundle_setup.ts'],
     projects: [
       {

@@ -22,15 +22,29 @@ const listed = '  tests/runner/testing/example.ts > listed (needs a reason)\n';
 const other = '  tests/runner/testing/example.ts > not listed: another reason\n';
 
 it('prints which tests were skipped, and why', () => {
-  expect(run('')).toEqual({ status: 0, out: `skipped tests:\n${listed}${other}` });
+  expect(run('', 'example.ts')).toEqual({ status: 0, out: `skipped tests:\n${listed}${other}` });
 });
 
 it('makes the run of CI fail for a skipped test that is not listed', () => {
-  const { status, out } = run('1');
+  const { status, out } = run('1', 'example.ts');
   expect(status).toBe(1);
   expect(out).toMatch(new RegExp(`allowed_skips.ts:\n${other}$`));
 });
 
 it('says nothing about tests that were not chosen', () => {
-  expect(run('1', '-t', 'runs')).toEqual({ status: 0, out: '' });
+  expect(run('1', 'example.ts', '-t', 'runs')).toEqual({ status: 0, out: '' });
+});
+
+it('ends with the tests and hooks that have failed, and with unhandled errors', () => {
+  const { status, out } = run('');
+  expect(status).toBe(1);
+  expect(out.trimEnd().split('\n').slice(-7)).toEqual([
+    'failures (3):',
+    '  tests/runner/testing/failing.ts > a suite',
+    '    from a hook (failing.ts:7)',
+    '  tests/runner/testing/failing.ts > fails',
+    '    expected 1 to be 2 // Object.is equality (failing.ts:4)',
+    '  unhandled error',
+    '    never awaited (failing.ts:8)',
+  ]);
 });
