@@ -4,7 +4,7 @@ import { exceeded, isSameName } from '../store/checks.ts';
 import type { InstanceProfile } from '../store/entities.ts';
 import { roleOf } from '../store/profile_role.ts';
 import type { IamActions, IamCall } from './call.ts';
-import { entityPage, pageOf } from './paging.ts';
+import { entityPage, readPage } from './paging.ts';
 import { listedRole } from './roles.ts';
 import { detailsOf, summaryOf } from './shapes.ts';
 import { nameParameter, newName, noSuchEntity } from './subjects.ts';
@@ -27,11 +27,12 @@ export const instanceProfileActions: IamActions = {
   async ListInstanceProfilesForRole(call) {
     const { directory, accountId } = call;
     const { id } = await call.read('role');
-    const holders = await Array.fromAsync(directory.holders(accountId, { role: id }));
-    const { items, next } = pageOf(call.parameters, holders, ({ name }) => name);
-    const found = await Promise.all(items.map(({ name }) => directory.find({ kind, accountId, name })));
-    const profiles = found.filter((one) => one !== undefined);
-    return { InstanceProfiles: await Promise.all(profiles.map((one) => listedProfile(call, one))), ...next };
+    const { items, next } = await readPage(
+      call.parameters,
+      (after) => directory.listHolders({ accountId, kind, of: [{ role: id }], after }),
+      ({ name }) => name,
+    );
+    return { InstanceProfiles: await Promise.all(items.map((one) => listedProfile(call, one))), ...next };
   },
 
   DeleteInstanceProfile: (call) =>
