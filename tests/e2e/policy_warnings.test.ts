@@ -64,11 +64,12 @@ it('health and access check name the policies to administrators, and fail only w
   expect(await (await fetch(url('/health'))).text()).not.toContain('fence');
   const { code, stdout } = await admin('access', 'check');
   expect([code, count(stdout)]).toEqual([1, 6]);
+  expect((await admin('access', 'check', '-mend')).code).toBe(1);
 
   await apply('Allow');
   await expect.poll(async () => (await admin('health')).stdout).not.toContain('wider');
   expect((await admin('health')).stdout).toMatch(/note.*opens no access/);
-  expect((await admin('access', 'check')).code).toBe(0);
+  for (const flags of [[], ['-mend']]) expect((await admin('access', 'check', ...flags)).code).toBe(0);
 });
 
 it('the commands for users warn', async () => {

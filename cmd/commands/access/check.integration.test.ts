@@ -20,10 +20,13 @@ it('finds and closes a bucket that mc has opened, also in another account and on
   await create('docs', editedByMc);
   const { credentials } = memoryDirectory({ configured: [{ ...alice, admin: true }] });
   const [port, ignore] = [await freePortBlock(), (): void => undefined];
+  const none = { count: 0, listed: [] };
+  let survey: object | undefined = { open: none, harmless: none };
   const server = await serveAdmin({
     ...{ host: '127.0.0.1', port, region, backend, view: {} },
     authenticate: administrators({ credentials, region, clock: Date.now }),
     mayReadMetrics: () => false,
+    policySurvey: { run: async () => survey },
     logger: { debug: ignore, info: ignore, warn: ignore, error: ignore },
   } as unknown as Parameters<typeof serveAdmin>[0]);
   onTestFinished(() => server.close());
@@ -38,11 +41,16 @@ it('finds and closes a bucket that mc has opened, also in another account and on
     runInProcess(['admin', 'access', 'check', ...flags, '-url', url], env);
   const status = async (target: string) => (await s3.send({ method: 'GET', target, as: null })).status;
 
-  const { code, stdout, stderr } = await check();
-  // Like a gateway of an earlier release, this listener has no survey of policies.
-  expect(stderr).toContain("doesn't look for statements that never apply");
-  expect([code, stdout.match(/^\w+/gm), await status('/docs')]).toEqual([1, ['docs'], 200]);
+  const { code, stdout } = await check();
+  expect([code, stdout.match(/^\w+(?=:)/gm), await status('/docs')]).toEqual([1, ['docs'], 200]);
   expect((await check('-mend')).code).toBe(0);
   expect([await status('/docs'), await status('/all1?prefix=pub/')]).toEqual([403, 200]);
   expect((await check()).code).toBe(0);
+
+  // A gateway of an earlier release has no survey of policies.
+  survey = undefined;
+  for (const flags of [[], ['-mend']]) {
+    const unknown = await check(...flags);
+    expect([unknown.code, unknown.stderr]).toEqual([1, expect.stringContaining('upgrade it')]);
+  }
 });

@@ -11,11 +11,11 @@ export async function check(call: Call): Promise<number> {
     ? 'these statements are removed; open the public folders again with mc anonymous set'
     : 'mc could not edit these statements, so they may allow more than you meant; -mend removes them';
   let count = 0;
-  let isOpen = false;
+  let mayBeOpen = false;
   let marker: string | undefined;
   do {
     const page = await client.call('POST /access/check', { body: { mend, marker } });
-    if (marker === undefined) isOpen = printIdlePolicies(call, page);
+    if (marker === undefined) mayBeOpen = printIdlePolicies(call, page);
     for (const found of page.buckets)
       call.output.listing(found, [
         `${found.bucket}: ${finding}`,
@@ -25,15 +25,15 @@ export async function check(call: Call): Promise<number> {
     marker = page.next_marker ?? undefined;
   } while (marker !== undefined);
   if (count === 0) call.output.note('no bucket has a moved policy that mc has edited wrongly');
-  return (count === 0 && !isOpen) || mend ? exitCodes.ok : exitCodes.failure;
+  return (count === 0 || mend) && !mayBeOpen ? exitCodes.ok : exitCodes.failure;
 }
 
-/** Returns whether one of the policies opens access. */
+/** Returns whether one of the policies opens access, or the gateway can't tell. */
 function printIdlePolicies({ output }: Call, page: Answer<'POST /access/check'>): boolean {
   const { idle_policies: policies, unlisted_policies: unlisted = 0 } = page;
   if (policies === undefined) {
     output.warn("this gateway doesn't look for statements that never apply; upgrade it");
-    return false;
+    return true;
   }
   for (const found of policies) {
     const effect = found.opens_access ? 'access may be wider than meant' : 'this opens no access';

@@ -28,7 +28,7 @@ export const accessCommands: readonly Command[] = [
     details:
       'It reads the policies of all buckets, users, keys, groups and roles, and the managed ones. ' +
       "mc's edits concern buckets that a release before 0.10 has moved. " +
-      'Without -mend, the exit code is 1 if a policy may give more access than it was meant to.',
+      'The exit code is 1 if a policy remains that may give more access than it was meant to, or if the gateway is too old to tell.',
     flags: {
       mend: {
         help: 'remove the statements that mc has edited wrongly, which ends the public access that they give',
