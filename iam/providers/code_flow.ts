@@ -6,6 +6,7 @@ import { causesOf } from '../../base/text/error_causes.ts';
 import { boundedFetch, checkReach } from './bounded_fetch.ts';
 import { ProviderError } from './errors.ts';
 import { invalid, type Claims, type Issuer, type VerifiedToken } from './issuer.ts';
+import { valueAt } from './mapping.ts';
 import type { OidcOptions } from './options.ts';
 import { unavailable } from './remote_document.ts';
 import { absentClaims, roleClaims, unknownRoles } from './unknown_claims.ts';
@@ -30,6 +31,8 @@ interface FinishedLogin {
   readonly token: VerifiedToken;
   /** The claims in use that only the userinfo endpoint gave. */
   readonly ofUserinfo: readonly string[];
+  /** Those that only the access token gave. */
+  readonly ofAccessToken: readonly string[];
   /** The claims in use that an access token may have which can't be verified. */
   readonly unknown: readonly string[];
 }
@@ -122,6 +125,7 @@ export class CodeFlow {
     return {
       token: { ...known, claims: { ...roles, ...known.claims } },
       ofUserinfo: absentClaims(token.claims, this.#options).filter((claim) => !absent.includes(claim)),
+      ofAccessToken: wanted.filter((claim) => valueAt(roles, claim) !== undefined),
       unknown: roles === undefined ? wanted : [],
     };
   }

@@ -21,9 +21,11 @@ import type { LdapOptions, MappedRights, OidcOptions } from './options.ts';
 import { missingNames, namesInRules } from './rules.ts';
 import {
   absentClaims,
+  accessTokenKey,
+  afterRefusal,
   forLastingKeys,
   mayHaveMore,
-  refuseLostDeny,
+  refusalOfLostDeny,
   unknownRoles,
   userinfoKey,
   type ClaimsView,
@@ -132,9 +134,13 @@ export class Providers {
   /** @param query of the request with which the browser came back */
   async finishLogin(pending: PendingLogin, query: URLSearchParams): Promise<SignedIn> {
     const { flow, options } = this.#withFlow(pending.provider);
-    const { token, ofUserinfo, unknown } = await flow.finish(pending, query);
+    const { token, ofUserinfo, ofAccessToken, unknown } = await flow.finish(pending, query);
     const mapped = mapToken(token, options);
-    const context = { ...mapped.context, ...(ofUserinfo.length > 0 && { [userinfoKey]: ofUserinfo }) };
+    const context = {
+      ...mapped.context,
+      ...(ofUserinfo.length > 0 && { [userinfoKey]: ofUserinfo }),
+      ...(ofAccessToken.length > 0 && { [accessTokenKey]: ofAccessToken }),
+    };
     const gaps = unknown.length === 0 ? undefined : { options, unknown, held: await this.#held(mapped) };
     return this.#admit({ ...mapped, context }, gaps);
   }
@@ -206,7 +212,12 @@ export class Providers {
     const { accountId, provider } = mapped;
     const identity = await identityOf(mapped, directory);
     const person = identity.displayName;
-    if (gaps !== undefined) await refuseLostDeny(identity, gaps, directory);
+    const refusal = gaps && (await refusalOfLostDeny(identity, gaps, directory));
+    if (gaps !== undefined && refusal !== undefined) {
+      const suspended = afterRefusal(identity, gaps);
+      if (suspended !== undefined) await onSignIn?.(suspended, accountId, { isPartial: true });
+      throw refusal;
+    }
     const lasting = gaps === undefined ? identity : forLastingKeys(identity, gaps);
     const isPartial = gaps !== undefined && mayHaveMore(gaps);
     const [reason] = await missingNames(mapped.required, directory);

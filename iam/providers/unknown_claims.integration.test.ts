@@ -17,7 +17,7 @@ afterAll(() => idp[Symbol.asyncDispose]());
 
 /** The person's roles are only in the access token, and the groups only at the userinfo endpoint. */
 async function open(options: Partial<OidcOptions>) {
-  const { directory, users } = memoryDirectory();
+  const { directory, users, credentials } = memoryDirectory();
   const document = JSON.stringify({ Statement: { Effect: 'Deny', Action: 's3:*', Resource: '*' } });
   await users.import([], {
     ...{ overwrite: false, isDryRun: false },
@@ -47,10 +47,11 @@ async function open(options: Partial<OidcOptions>) {
     const before = await directory.change(testActor, async (change) => {
       await openHolder(change, person);
       return change.update(holderName(person), () => ({
-        keys: [{ ...change.makeKey().key, terms: { expiresMs: change.nowMs + 1000 } }],
+        keys: [{ ...change.makeKey().key, terms: { expiresMs: change.nowMs + 3_600_000 } }],
       }));
     });
-    return { before, holder: () => findHolder(directory, person) };
+    const key = () => credentials.find(before.keys[0]!.accessKeyId);
+    return { before, key, holder: () => findHolder(directory, person) };
   }
   return { sts, inConsole, makeKey };
 }
@@ -98,4 +99,34 @@ test('lasting keys still lose what other claims gave them, but only a whole logi
   expect(await holder()).toMatchObject({ keys: before.keys, external: noRights });
   expect(await outcomeOf(inConsole())).toBe('NoRights');
   expect(await holder()).toMatchObject({ keys: [] });
+});
+
+test.each(['left', 'readers'])(
+  'a refused login that shows the new team %s suspends the keys',
+  async (team) => {
+    const { sts, inConsole, makeKey } = await open({
+      rules: [
+        { ...rule('team', full), value: 'ops', admin: true },
+        { ...rule('team', 'AmazonS3ReadOnlyAccess'), value: 'readers' },
+        { ...rule(roles, 'deny'), value: 'interns' },
+      ],
+    });
+    const { before, key, holder } = await makeKey({ team: 'ops' });
+    for (let login = 0; login < 2; login++) {
+      await expect(sts({ team })).rejects.toThrow('Add to ID token');
+      expect(await holder()).toMatchObject({ admin: false, keys: before.keys });
+      expect((await key())?.policies?.at(-1)?.rights).toContain('"Deny","Action":"*"');
+    }
+    await inConsole({ team: 'ops' });
+    expect((await holder())?.external).toEqual(before.external);
+  },
+);
+
+test('lasting keys lose what a role gave them that has left the ID token', async () => {
+  const { sts, makeKey } = await open({
+    rules: [{ ...rule('resource_access.s3d.roles', full), admin: true }],
+  });
+  const { holder } = await makeKey({ resource_access: { s3d: { roles: ['ops'] } } });
+  expect(await outcomeOf(sts())).toBe('NoRights');
+  expect(await holder()).toMatchObject({ admin: false, external: noRights });
 });

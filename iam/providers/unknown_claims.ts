@@ -1,4 +1,5 @@
 /** A claim that a login lacks is unknown, not empty, if the console gets it from outside the ID token. */
+import { isDeepStrictEqual } from 'node:util';
 import { arnOf } from '../store/arns.ts';
 import type { DirectoryView } from '../store/directory.ts';
 import { hasOwnDeny } from '../store/documents.ts';
@@ -14,6 +15,10 @@ import { namesInRules } from './rules.ts';
 export const roleClaims = ['realm_access', 'resource_access'];
 /** The entry of an identity's context with the claims that only the userinfo endpoint gave. */
 export const userinfoKey = '#userinfo';
+/** The entry with those that only the access token gave. */
+export const accessTokenKey = '#access-token';
+/** No policy can have this name, and keys with a missing policy are denied everything. */
+const unknownPolicy = '(unknown at the last login)';
 
 export type ClaimsView = Pick<DirectoryView, 'find' | 'findPolicy' | 'list'>;
 
@@ -40,12 +45,12 @@ export function unknownRoles(claims: Claims, options: OidcOptions): string[] {
   return absentClaims(claims, options).filter((path) => absent.includes(path.split('.')[0] ?? ''));
 }
 
-/** @throws ProviderError NoRights if an unknown claim could give a Deny that the identity lacks */
-export async function refuseLostDeny(
+/** Returns the error for the login if an unknown claim could give a Deny that the identity lacks */
+export async function refusalOfLostDeny(
   identity: ExternalIdentity,
   { options, unknown }: Gaps,
   view: ClaimsView,
-): Promise<void> {
+): Promise<ProviderError | undefined> {
   const { accountId } = options;
   const mayDeny = async (entity: Group | ManagedPolicy | undefined): Promise<boolean> => {
     if (entity === undefined) return true;
@@ -67,20 +72,26 @@ export async function refuseLostDeny(
   for (const claim of unknown) {
     for await (const entity of givenBy(claim)) {
       if (!(await mayDeny(entity))) continue;
-      throw new ProviderError(
+      return new ProviderError(
         'NoRights',
         `the token of '${identity.displayName}' lacks the claim '${claim}', which can lead to a Deny; let the provider put it into the ID token (in Keycloak, turn on "Add to ID token" in its mapper)`,
       );
     }
   }
+  return undefined;
 }
 
-/** Returns the identity for the person's lasting keys. They keep what the unknown claims may have given them. */
+/** Returns the identity for the person's lasting keys. They keep what unknown claims from outside the ID token gave them. */
 export function forLastingKeys(
   identity: ExternalIdentity,
-  { options, unknown, held }: Gaps,
+  { options, unknown: lacking, held }: Gaps,
 ): ExternalIdentity {
   if (held === undefined) return identity;
+  const sources = [userinfoKey, accessTokenKey];
+  // A claim that was in the ID token is gone because the person has lost its last value.
+  const unknown = lacking.filter((claim) =>
+    sources.some((key) => held.context[key]?.includes(claim) === true),
+  );
   const rules = options.rules.filter(({ claim }) => unknown.includes(claim));
   const merged = (field: 'policies' | 'groups', claim = ''): string[] => {
     const named = rules.flatMap((rule) => rule[field]);
@@ -91,7 +102,7 @@ export function forLastingKeys(
       named.some((one) => name === one || name.endsWith(`/${one}`));
     return [...new Set([...held[field].filter(stays), ...identity[field]])];
   };
-  const keys = [userinfoKey, ...unknown.map((claim) => `jwt:${claim.toLowerCase()}`)];
+  const keys = [...sources, ...unknown.map((claim) => `jwt:${claim.toLowerCase()}`)];
   const context = Object.entries(held.context).filter(([key]) => keys.includes(key));
   return {
     ...identity,
@@ -100,6 +111,23 @@ export function forLastingKeys(
     groups: merged('groups', options.groupsClaim),
     context: { ...Object.fromEntries(context), ...identity.context },
   };
+}
+
+/**
+ * Returns an identity that suspends the person's lasting keys, if a refused login shows that their rights are outdated.
+ * They can't get the new rights, because those may lack a Deny.
+ */
+export function afterRefusal(identity: ExternalIdentity, gaps: Gaps): ExternalIdentity | undefined {
+  const { held, options } = gaps;
+  const rightsOf = ({ admin, policies, groups, context }: ExternalIdentity): unknown[] => [
+    admin,
+    policies,
+    groups,
+    options.contextClaims.map((claim) => new Set(context[`jwt:${claim.toLowerCase()}`])),
+  ];
+  if (held === undefined || isDeepStrictEqual(rightsOf(held), rightsOf(forLastingKeys(identity, gaps))))
+    return undefined;
+  return { ...held, admin: false, policies: [...new Set([...held.policies, unknownPolicy])] };
 }
 
 /** Returns whether an unknown claim could give the person rights. */
