@@ -135,6 +135,8 @@ test('two sites with writes on both converge to equal histories', async () => {
       second.nowMs = first.nowMs + skewMs;
       await model.apply(step.atSecond ? second : first, step);
     }
+    // A longer GOVERNANCE is refused until the other site's COMPLIANCE has replaced it.
+    for (const site of [first, second]) await site.send();
     await drain(first);
     await drain(second);
 

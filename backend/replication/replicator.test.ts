@@ -449,6 +449,58 @@ test.each(['COMPLIANCE', 'GOVERNANCE'] as const)(
   },
 );
 
+test.each(['s3d', 'other'] as const)(
+  'a longer GOVERNANCE fails until the COMPLIANCE of a copy in %s ends, and then arrives',
+  async (kind) => {
+    const [near, far] = await openPair(kind);
+    const object = { ...inBucket, key: 'k' };
+    await far.set({ 'object-lock': '{"defaultRetention":{"mode":"COMPLIANCE","unit":"Days","count":30}}' });
+    await near.put('k', 'v');
+    await near.send();
+    const retention: Retention = { mode: 'GOVERNANCE', untilMs: near.nowMs + 3650 * dayMs };
+    await near.engine.updateObject({ ...object, retention, tags, legalHold: true });
+    await near.send();
+    expect(await near.compare()).toEqual(['k: failed']);
+    expect(await far.history()).toMatchObject([
+      { tags, lock: { retention: { mode: 'COMPLIANCE' }, legalHold: true } },
+    ]);
+    for (const site of [near, far]) site.nowMs += 31 * dayMs;
+    await near.send();
+    expect((await far.engine.headObject(object)).lock?.retention).toEqual(retention);
+    expect(await near.compare()).toEqual([]);
+  },
+);
+
+test.each(['COMPLIANCE', 'GOVERNANCE'] as const)(
+  'tags and a legal hold arrive although %s is refused',
+  async (mode) => {
+    const [near, far] = await openPair();
+    const Statement = {
+      Effect: 'Deny',
+      Principal: '*',
+      Action: 's3:BypassGovernanceRetention',
+      Resource: `arn:aws:s3:::${inBucket.bucket}/*`,
+    };
+    await far.set({
+      policy: JSON.stringify({ Statement }),
+      'object-lock': '{"defaultRetention":{"mode":"GOVERNANCE","unit":"Days","count":30}}',
+    });
+    await near.put('k', 'v');
+    await near.send();
+    const retention = (await far.history())[0]?.lock?.retention;
+    await near.engine.updateObject({
+      ...inBucket,
+      key: 'k',
+      retention: { mode, untilMs: near.nowMs + dayMs },
+      tags,
+      legalHold: true,
+    });
+    await near.send();
+    expect(await far.history()).toMatchObject([{ tags, lock: { retention, legalHold: true } }]);
+    expect((await near.replicator.status())[0]?.failures[0]?.error).toContain('s3:BypassGovernanceRetention');
+  },
+);
+
 test.each([0, 1])('concurrent changes converge when site %i sends first', async (first) => {
   const sites = await openPair();
   const [early, late] = sites;
@@ -463,7 +515,8 @@ test.each([0, 1])('concurrent changes converge when site %i sends first', async 
   await change(early, { tags: new Map([['z', 'z']]), retention, legalHold: true });
   late.nowMs += 1;
   await change(late, { tags, retention: { mode: 'GOVERNANCE', untilMs: late.nowMs + 9 * dayMs } });
-  for (const at of [first, 1 - first]) await sites[at]!.send();
+  // The longer GOVERNANCE stays in its queue until the COMPLIANCE has replaced it.
+  for (const at of [first, 1 - first, first]) await sites[at]!.send();
   for (const site of sites) {
     expect(await site.backlog()).toBe(0);
     expect(await site.history()).toMatchObject([

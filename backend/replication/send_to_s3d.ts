@@ -1,6 +1,10 @@
+import { given } from '../../base/given.ts';
+import type { ForeignVersion, Retention } from '../backend.ts';
+import type { VersionRow } from '../engine/rows/version_row.ts';
+import { inForce } from '../engine/versions/object_lock.ts';
 import { copyOn } from '../engine/versions/replication_queue.ts';
 import { RemoteError } from '../remotes/remote.ts';
-import { isSameVersion, lookAt, lostCopy, unfit } from './destination.ts';
+import { ConflictError, isSameVersion, lookAt, lostCopy, unfit } from './destination.ts';
 import { encodeReplica } from './protocol.ts';
 import { standingOf } from './standing.ts';
 import { upload, type Transfer } from './upload.ts';
@@ -55,11 +59,43 @@ async function updateCopy(transfer: Transfer, news?: 'overtaken'): Promise<boole
   if (found !== 'marker') {
     // A copy from an earlier attempt isn't called overtaken, because a client there may have made it current again.
     const standing = news ?? ((await standingOf(transfer)) === 'current' ? 'current' : undefined);
-    await remote.putTags({
-      ...name,
-      tags: row.tags ?? new Map(),
-      headers: encodeReplica({ ...row, standing }),
-    });
+    await sendAttributes(transfer, { standing, retention: found.lock?.retention });
   }
   return true;
+}
+
+/** @throws ConflictError if the destination takes all but the retention */
+async function sendAttributes(
+  { context, remote, key, row, signal }: Transfer,
+  {
+    standing,
+    retention: theirs,
+  }: { readonly standing: ForeignVersion['standing']; readonly retention: Retention | undefined },
+): Promise<void> {
+  const send = (changes: Pick<VersionRow, 'lock' | 'changedMs'>): Promise<unknown> => {
+    const headers = encodeReplica({ ...row, ...changes, standing });
+    return remote.putTags({ key, versionId: row.versionId, signal, tags: row.tags ?? new Map(), headers });
+  };
+  const ours = inForce(context, row.lock?.retention);
+  const { retention: changedMs = 0, ...otherTimes } = row.changedMs ?? {};
+  // The destination would drop a change from before the end of its COMPLIANCE, and the copy would be free too early.
+  // One that is dated after that end is refused until then, so it stays in the queue.
+  const outlasts =
+    theirs?.mode === 'COMPLIANCE' && ours?.mode === 'GOVERNANCE' && ours.untilMs > theirs.untilMs;
+  try {
+    await send(
+      outlasts ? { changedMs: { ...otherTimes, retention: Math.max(changedMs, theirs.untilMs + 1) } } : {},
+    );
+  } catch (error) {
+    if (!(error instanceof RemoteError) || error.code !== 'AccessDenied' || theirs === undefined) throw error;
+    // A legal hold must not wait for the retention.
+    await send({ lock: given({ legalHold: row.lock?.legalHold }), changedMs: otherTimes });
+    const advice =
+      theirs.mode === 'COMPLIANCE'
+        ? 'only a longer COMPLIANCE can replace it before then'
+        : "to shorten it or change its mode, the remote's key needs s3:BypassGovernanceRetention";
+    throw new ConflictError(
+      `the destination refuses the retention (${error.message}). Its copy has ${theirs.mode} until ${new Date(theirs.untilMs).toISOString()}; ${advice}`,
+    );
+  }
 }
