@@ -201,7 +201,10 @@ test("bucket settings need the caller's rights, and policies see the caller's ad
   await apply(`buckets.photos.policy.Statement = [${deny}]\n[users.ann]\n${keys('ann-1')}`);
   const tags = 'buckets.photos.tags.a = "b"';
   const elsewhere = { ...caller, client: { ...caller.client, address: '192.0.2.1' } };
-  await expect(apply(tags, { caller: elsewhere })).rejects.toMatchObject({ code: 'AccessDenied' });
+  await expect(apply(tags, { caller: elsewhere })).rejects.toMatchObject({
+    code: 'AccessDenied',
+    message: expect.stringContaining('put-bucket-policy') as string,
+  });
   const credential = (await credentials.findCurrent('ann-1')) ?? alice;
   await expect(apply(tags, { caller: { ...caller, credential } })).rejects.toMatchObject({
     code: 'AccessDenied',

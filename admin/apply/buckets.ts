@@ -254,5 +254,10 @@ export function describeRefusal(refusal: Refusal): string {
     return `${cause || 'a key is missing, or has a value that S3 does not allow'} (${refusal.code})`;
   }
   const details = Object.entries(refusal.details).map(([name, value]) => `${name}: ${value}`);
-  return `${refusalMessage(refusal)} (${[refusal.code, ...details].join(', ')})`;
+  // A declaration can't correct a policy that keeps it from reading the other settings.
+  const advice =
+    refusal.code === 'AccessDenied' && refusal.message === errorTable.AccessDenied.message
+      ? "; if the bucket's own policy denies this, replace it with 'aws s3api put-bucket-policy'"
+      : '';
+  return `${refusalMessage(refusal)} (${[refusal.code, ...details].join(', ')})${advice}`;
 }

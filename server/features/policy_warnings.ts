@@ -46,7 +46,7 @@ export function idlePolicyLines(survey: PolicySurvey): NonNullable<ClusterView['
     return (
       found && {
         warnings: line(found.open, 'access may be wider than meant, because a restriction never applies'),
-        notes: line(found.harmless, 'a part has no effect, which opens no access,'),
+        notes: line(found.harmless, 'a part has no effect, which opens no access but may deny too much,'),
       }
     );
   };

@@ -36,7 +36,9 @@ function printIdlePolicies({ output }: Call, page: Answer<'POST /access/check'>)
     return true;
   }
   for (const found of policies) {
-    const effect = found.opens_access ? 'access may be wider than meant' : 'this opens no access';
+    const effect = found.opens_access
+      ? 'access may be wider than meant'
+      : 'this opens no access, but may deny too much';
     output.listing(found, [`${found.policy}: ${effect}`, ...found.warnings.map((one) => `  ${one}`)]);
   }
   if (policies.length === 0) output.note('no statement was found that never applies');
