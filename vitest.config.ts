@@ -7,7 +7,12 @@ import { SkippedTests } from './tests/runner/skipped_tests.ts';
 import { filesOf, needsOwnWorker } from './tests/runner/tiers.ts';
 
 const common = {
-  setupFiles: ['tests/runner/cpu_setup.ts', 'tests/fuzz/seed.ts', 'tests/runner/memory_setup.ts'],
+  setupFiles: [
+    'tests/runner/cpu_setup.ts',
+    'tests/fuzz/seed.ts',
+    'tests/runner/memory_setup.ts',
+    'tests/runner/cleanup_setup.ts',
+  ],
   env: { S3D_POISON_MEMORY: '1' },
   pool: 'forks',
   // These only end what hangs. They are long, so that no test fails because the machine is busy.

@@ -1,16 +1,11 @@
 import { buffer } from 'node:stream/consumers';
 import { randomBytes } from 'node:crypto';
-import { afterAll } from 'vitest';
+import { atFileEnd } from '../../base/testing/file_end.ts';
 import type { Backend, ExistingObject, Owner } from '../../backend/backend.ts';
 import { BackendError } from '../../backend/errors.ts';
 import { bucketKey } from '../../backend/engine/rows/row_keys.ts';
 import { encodeBucket } from '../../backend/engine/rows/bucket_row.ts';
-import { openFixture, type Fixture } from '../../backend/engine/testing/fixture.ts';
-
-const opened = new Set<Fixture>();
-afterAll(async () => {
-  for (const fixture of opened) await fixture.close();
-});
+import { openFixture } from '../../backend/engine/testing/fixture.ts';
 
 /** The object engine on a temporary directory, with a record of all calls. It is closed at the end of the test file. */
 export interface RecordedBackend extends Backend {
@@ -69,7 +64,7 @@ export async function openRecordedBackend(region: string): Promise<RecordedBacke
     },
   };
   const fixture = await openFixture({ region, clock });
-  opened.add(fixture);
+  atFileEnd(fixture.close);
   const { engine } = fixture;
   return new Proxy(recorder, {
     get(target, name) {

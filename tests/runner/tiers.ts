@@ -25,8 +25,12 @@ export function filesOf(tier: ReturnType<typeof tierOf>): string[] {
 /**
  * Returns whether a test needs a worker of its own: it replaces modules, which a reused worker may have loaded,
  * it measures memory, as the contract of backends does, or it counts timers, which an earlier file's work may set.
+ * So does an integration test that spies, replaces a clock or counts open files: connections of earlier files may still be
+ * closing, and modules would remember a time that later files haven't reached.
  */
 export function needsOwnWorker(file: string): boolean {
   const signs = /\bvi\.(?:mock|doMock|resetModules|getTimerCount)\(|\bmemoryUsage\(|\bbackendContract\(/;
-  return signs.test(readFileSync(join(root, file), 'utf8'));
+  const signsOfIntegration = /\bvi\.(?:spyOn|useFakeTimers)\(|\/proc\/self\/fd/;
+  const text = readFileSync(join(root, file), 'utf8');
+  return signs.test(text) || (tierOf(file) === 'integration' && signsOfIntegration.test(text));
 }

@@ -6,7 +6,6 @@ import childProcess, { ChildProcess } from 'node:child_process';
 import { Socket as UdpSocket } from 'node:dgram';
 import { syncBuiltinESMExports } from 'node:module';
 import { Server, Socket } from 'node:net';
-import { afterAll, vi } from 'vitest';
 
 function refuse(): never {
   throw new Error(
@@ -20,8 +19,3 @@ Object.assign(UdpSocket.prototype, { bind: refuse });
 Object.assign(ChildProcess.prototype, { spawn: refuse });
 Object.assign(childProcess, { spawnSync: refuse, execSync: refuse, execFileSync: refuse });
 syncBuiltinESMExports();
-
-// The next file may run in the same worker.
-afterAll(() => {
-  vi.useRealTimers().restoreAllMocks().unstubAllEnvs().unstubAllGlobals();
-});
