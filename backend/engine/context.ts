@@ -46,7 +46,7 @@ export interface EngineContext {
    * Call it before the first such row or setting is written.
    * @throws BackendError ServiceUnavailable
    */
-  readonly requireFormat: (version: 3 | 5 | 6) => Promise<void>;
+  readonly requireFormat: (version: 3 | 5 | 6 | 7) => Promise<void>;
   /** Compresses and encrypts content on its way to `data` and reverses this when reading. */
   readonly vault: Vault;
   readonly protection: ProtectionContext;
