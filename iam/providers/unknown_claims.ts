@@ -45,7 +45,7 @@ export function unknownRoles(claims: Claims, options: OidcOptions): string[] {
   return absentClaims(claims, options).filter((path) => absent.includes(path.split('.')[0] ?? ''));
 }
 
-/** Returns the error for the login if an unknown claim could give a Deny that the identity lacks */
+/** Returns the error for the login if an unknown claim could give a Deny that the identity lacks. */
 export async function refusalOfLostDeny(
   identity: ExternalIdentity,
   { options, unknown }: Gaps,
