@@ -34,6 +34,9 @@ export const runtimeKeys: Readonly<Record<string, (config: Config) => unknown>> 
   'scrub.rate': ({ scrub }) => rate(scrub.rate),
 };
 
+/** Format version that every process must support before a key may change, because an older one would ignore it. */
+export const formatOfKey: Readonly<Record<string, number>> = {};
+
 /** Writes a size with the largest unit that needs no rounding. */
 function withUnit(bytes: number): string {
   const [name, factor] = byteUnits.find((unit) => bytes % unit[1] === 0) ?? ['B', 1];

@@ -11,10 +11,11 @@ import { essential } from '../../s3db/database.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
 import { windowWarnings } from '../config/archive.ts';
 import { describeRuntimeKeys } from '../config/runtime_descriptions.ts';
-import { runtimeKeys } from '../config/runtime_keys.ts';
+import { formatOfKey, runtimeKeys } from '../config/runtime_keys.ts';
 import { requireRuntimeKey, withValue, type Settings } from '../config/settings.ts';
 import { decodeValues, valuesRow as row, withValues } from '../config/stored_values.ts';
 import { UsageError } from '../errors.ts';
+import { formatGate } from '../history/format_gate.ts';
 import type { ProcessContext } from '../process/context.ts';
 import { putRow, tryBatch, unchanged } from '../../backend/state/state_rows.ts';
 
@@ -27,6 +28,7 @@ type SettingsContext = Pick<
   'settings' | 'logger' | 'shutdown' | 'diagnostics' | 'threads' | 'mainThread'
 > & {
   readonly identity: Pick<ProcessContext['identity'], 'secret'>;
+  readonly clock?: ProcessContext['clock'];
 };
 
 /** Keeps the settings of this process in line with the values in the metadata, and changes these values. */
@@ -36,11 +38,15 @@ export class StoredSettings implements ConfigControl {
   readonly #logger: Logger;
   readonly #sealer: SecretSealer;
   readonly #threads: SettingsContext['threads'];
+  readonly #requireFormat: ((version: number) => Promise<void>) | undefined;
   #values: ConfigValues = {};
   /** Numbers of the last read that began and of the last one that was applied, so that a slow read undoes nothing. */
   readonly #reads = { begun: 0, applied: 0 };
 
-  private constructor({ settings, logger, identity, threads }: SettingsContext, state: GlobalState) {
+  private constructor(context: SettingsContext, state: GlobalState) {
+    const { settings, logger, identity, threads, clock = Date.now } = context;
+    // A store on the filesystem backend has only one process.
+    this.#requireFormat = settings.fromFile.backend === 'filesystem' ? undefined : formatGate(state, clock);
     this.#sealer = new SecretSealer({ clusterSecret: identity.secret, randomBytes });
     this.#state = state;
     this.#threads = threads;
@@ -87,6 +93,7 @@ export class StoredSettings implements ConfigControl {
 
   async change(changes: ConfigValues): Promise<void> {
     refusing(() => this.#check(changes));
+    for (const key of Object.keys(changes)) await this.#requireFormat?.(formatOfKey[key] ?? 0);
     await this.update((values) => ({ ...values, ...changes }));
   }
 
