@@ -19,7 +19,7 @@ import { ReadAheadMemory } from './read/read_ahead.ts';
 import { writeContent } from './write/write_content.ts';
 import { WriteMemory } from './write/write_memory.ts';
 import { Epochs } from './epochs.ts';
-import type { Codec, CodeShape } from './erasure/codec.ts';
+import { checkShape, type Codec, type CodeShape } from './erasure/codec.ts';
 import { CodecFactory } from './erasure/codec_factory.ts';
 import { inlineId, rangeWithin, readInline, writeInline } from './inline_content.ts';
 import { decodeLocator, encodeLocator, type ContentLayout } from './locator.ts';
@@ -42,7 +42,7 @@ const removalMs = 2000;
 
 export interface DistributedDataStoreOptions {
   /** Erasure code for new content. Existing content keeps the code it was written with. */
-  readonly rs: CodeShape;
+  readonly rs: CodeShape | (() => CodeShape);
   /** Erasure codes of the storage classes that have their own. */
   readonly storageClasses?: ReadonlyMap<string, CodeShape>;
   readonly nodes: Membership;
@@ -85,7 +85,6 @@ export class DistributedDataStore implements DataStore {
   readonly #options: DistributedDataStoreOptions;
   readonly #timing: Timing;
   readonly #codecs: CodecFactory;
-  readonly #codec: Codec;
   readonly #codecOfClass: ReadonlyMap<string, Codec>;
   readonly #epochs: Epochs;
   readonly #hedgeDelay: HedgeDelay;
@@ -107,7 +106,7 @@ export class DistributedDataStore implements DataStore {
     this.#options = options;
     this.#timing = { ...defaultTiming, ...options.timing };
     this.#codecs = codecs;
-    this.#codec = codecs.codec(options.rs);
+    checkShape(this.code);
     this.#codecOfClass = new Map(
       [...(options.storageClasses ?? [])].map(([name, shape]) => [name, codecs.codec(shape)]),
     );
@@ -136,6 +135,16 @@ export class DistributedDataStore implements DataStore {
     return new DistributedDataStore(options, codecs);
   }
 
+  /** Erasure code that new content gets now, unless its storage class has one of its own. */
+  get code(): CodeShape {
+    const { rs } = this.#options;
+    return typeof rs === 'function' ? rs() : rs;
+  }
+
+  #codecFor(storageClass = ''): Codec {
+    return this.#codecOfClass.get(storageClass) ?? this.#codecs.codec(this.code);
+  }
+
   /** @throws UnavailableError when too few nodes accept their shards */
   async write(
     id: ContentId,
@@ -146,7 +155,7 @@ export class DistributedDataStore implements DataStore {
     const { sizeBytes: announcedBytes = 0, signal } = options;
     const rest = await writeInline(id, body, { sizeBytes: announcedBytes, signal, inlineBytes });
     if ('locator' in rest) return rest;
-    const codec = this.#codecOfClass.get(options.storageClass ?? '') ?? this.#codec;
+    const codec = this.#codecFor(options.storageClass);
     const content = { contentId: id, data: codec.data, parity: codec.parity, sizeBytes: announcedBytes };
     const { layout, missing, conditions } = await writeContent(rest, {
       id,
@@ -210,7 +219,7 @@ export class DistributedDataStore implements DataStore {
 
   isStoredAs(locator: Locator, storageClass: string): boolean {
     const { data, parity, placement } = decodeLocator(locator);
-    const codec = this.#codecOfClass.get(storageClass) ?? this.#codec;
+    const codec = this.#codecFor(storageClass);
     return placement.length === 0 || (data === codec.data && parity === codec.parity);
   }
 

@@ -108,7 +108,7 @@ export async function openDistributed(
     avoidsBigBlocks: context.memory?.avoidsBigBlocks,
     writeMemoryBytes: context.memory?.ofThread.writeBytes,
     readAheadBytes: context.memory?.ofThread.readAheadBytes,
-    rs: config.rs,
+    rs: () => settings.code,
     storageClasses: new Map(config.storage_classes.map(({ name, data, parity }) => [name, { data, parity }])),
     nodes: () => nodes.members,
     state,
@@ -131,7 +131,8 @@ export async function openDistributed(
       ...garbageOptions(config, {
         nodes: () => nodes.members,
         databases: () => database.status.read(),
-        shards: mostShards(config),
+        code: () => settings.code,
+        shards: () => mostShards(context),
       }),
       directoryIds: roles.isWholeStore ? directoryIds(roles.nodes.map(({ path }) => path)) : undefined,
       requireFormat: formatGate(state, clock),
@@ -148,9 +149,9 @@ export async function openDistributed(
   return { backend, engine, features, nodes, own, database, state, registry, storedSettings, jobs };
 }
 
-/** Returns the maximum number of nodes that an object needs. */
-function mostShards(config: Config): number {
-  return Math.max(...[config.rs, ...config.storage_classes].map(({ data, parity }) => data + parity));
+/** Returns the maximum number of nodes that a new object needs. */
+function mostShards({ config, settings }: ProcessContext): number {
+  return Math.max(...[settings.code, ...config.storage_classes].map(({ data, parity }) => data + parity));
 }
 
 /**
@@ -180,7 +181,9 @@ export async function startDistributed(
     members: () => members.current,
     databases: async () => withWriteObstacle(await database.status.read(), database.isFailing === true),
     state,
-    rs: config.rs,
+    get rs() {
+      return context.settings.code;
+    },
     storageClasses: config.storage_classes,
     replicas: database.replicas,
     isRepairPaused: () => jobs.isPaused('repair'),
@@ -218,7 +221,7 @@ export async function startDistributed(
     state,
     nodes: () => nodes.members,
     logger,
-    shards: mostShards(config),
+    shards: () => mostShards(context),
   });
   const { url, lines } = await startGateway(context, {
     ...parts,

@@ -27,8 +27,8 @@ interface ControlParts extends Pick<ClusterControl, 'replaceDisk'> {
   readonly state: GlobalState;
   readonly nodes: Membership;
   readonly logger: Logger;
-  /** Maximum number of nodes that an object needs: data + parity. */
-  readonly shards: number;
+  /** Returns the maximum number of nodes that a new object needs: data + parity. */
+  readonly shards: () => number;
 }
 
 /** Returns the functions with which the admin listener changes the cluster's shard nodes and decides about orphans. */
@@ -48,8 +48,8 @@ export function clusterControl(parts: ControlParts): ClusterControl {
   return {
     add: (node) => change((set) => addMember(set, node)),
     activate: (id) => change((set) => activateMember(set, id)),
-    drain: (id) => change((set) => emptyMember(set, { id, remove: false, shards })),
-    remove: (id) => change((set) => emptyMember(set, { id, remove: true, shards })),
+    drain: (id) => change((set) => emptyMember(set, { id, remove: false, shards: shards() })),
+    remove: (id) => change((set) => emptyMember(set, { id, remove: true, shards: shards() })),
     replace: (at) => change((set) => replaceMember(set, at)),
     weigh: (id, weight) => change((set) => weighMember(set, { id, weight })),
     locate: (at) => change((set) => locateHost(set, at)),

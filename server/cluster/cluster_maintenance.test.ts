@@ -6,7 +6,6 @@ import { clusterMaintenance } from './cluster_maintenance.ts';
 /** Returns the maintenance of one node of this process, whose disk is out of service. */
 function open(state: () => string) {
   const context = {
-    config: { rs: {} },
     settings: { current: { scrub: { rate: 1, interval: 1 } } },
     logger: quietLogger,
   };

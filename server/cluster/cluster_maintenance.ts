@@ -32,7 +32,7 @@ interface MaintenanceParts {
 
 /** Returns the functions with which the admin listener shows and steers the background work of a cluster. */
 export function clusterMaintenance(context: ProcessContext, parts: MaintenanceParts): ClusterMaintenance {
-  const { config, settings, logger } = context;
+  const { settings, logger } = context;
   const { state, nodes, own, registry } = parts;
   const scrubOf = async (node: ShardNode): Promise<NodeScrub> => {
     const { id, storage } = node;
@@ -48,7 +48,9 @@ export function clusterMaintenance(context: ProcessContext, parts: MaintenancePa
   };
   const nodesUp = (): number[] => nodes.members.filter((node) => node.state() === 'up').map(({ id }) => id);
   return {
-    code: { data: config.rs.data, parity: config.rs.parity },
+    get code() {
+      return settings.code;
+    },
     heal: async () => {
       // A comparison fills the repair queue before it ends. Read in this order, its findings are never missed.
       const progress = await scanProgress(state, nodesUp());

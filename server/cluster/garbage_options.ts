@@ -17,20 +17,21 @@ const statusMs = 1000;
 interface Cluster {
   readonly nodes: () => readonly ShardNode[];
   readonly databases: () => Promise<readonly DatabaseView[]>;
-  /** Number of shards of the widest erasure code. */
-  readonly shards: number;
+  readonly code: () => Config['rs'];
+  /** Returns the number of shards of the widest erasure code. */
+  readonly shards: () => number;
 }
 
 /** Returns the engine's options for the config's table `[gc]` in a cluster. */
 export function garbageOptions(
   config: Config,
-  { nodes, databases, shards }: Cluster,
+  { nodes, databases, code, shards }: Cluster,
 ): Pick<
   EngineOptions,
   'gcDelayMs' | 'readGcDelayMs' | 'garbageIntervalMs' | 'keepForBackupBytes' | 'isSpaceScarce'
 > {
   const keptBytes = (): Promise<number> =>
-    keepForBackupBytes({ nodes: nodes(), rs: config.rs, keep: config.gc.keep_for_backup });
+    keepForBackupBytes({ nodes: nodes(), rs: code(), keep: config.gc.keep_for_backup });
   const replicas = reusedFor(statusMs, databases);
   return {
     gcDelayMs: config.gc.delay,
@@ -38,7 +39,7 @@ export function garbageOptions(
     ...given({ garbageIntervalMs: config.gc.interval }),
     ...(keepsForBackup(config) ? { keepForBackupBytes: keptBytes } : {}),
     isSpaceScarce: async (kind) => {
-      if (kind === 'content') return isShardSpaceScarce(nodes(), shards);
+      if (kind === 'content') return isShardSpaceScarce(nodes(), shards());
       if (kind === 'metadata') return isDatabaseFull(await replicas());
       // Backups and archives contain inline content, so it can go before any replica is full.
       return (await replicas()).some(({ disk }) => (disk?.freeBytes ?? Infinity) < 2 * defaultReserveBytes);

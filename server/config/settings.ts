@@ -9,12 +9,15 @@ import { configSchema } from './schema.ts';
 /** The config that is in effect: that of the file, with the values that were set at run time. */
 export class Settings {
   readonly fromFile: Config;
+  /** Erasure code for new objects: the one that was set for the store, or else `[rs]`. It follows the members row. */
+  code: Config['rs'];
   readonly #listeners = new Set<(config: Config) => void>();
   #current: Config;
   #ignored: ReadonlyMap<string, string> = new Map();
 
   constructor(fromFile: Config) {
     this.fromFile = fromFile;
+    this.code = fromFile.rs;
     this.#current = fromFile;
   }
 

@@ -21,7 +21,12 @@ export function openTransferMemory(context: ProcessContext): TransferMemory | un
   const transfers = new TransferMemory({
     limitBytes: limitBytes(),
     mostBytes: (direction, sizeBytes) =>
-      mostBytes(settings.current, { plan: memory, ownNodes: roles.nodes.length, sizeBytes })[direction],
+      mostBytes(settings.current, {
+        plan: memory,
+        code: settings.code,
+        ownNodes: roles.nodes.length,
+        sizeBytes,
+      })[direction],
   });
   settings.onChange(() => transfers.setLimit(limitBytes()));
   if (meters !== undefined) transferMetrics(meters.registry, transfers);
@@ -34,19 +39,25 @@ export function openTransferMemory(context: ProcessContext): TransferMemory | un
  * What quick clients get beyond that has its own limits.
  */
 function mostBytes(
-  { backend, rs, storage_classes: classes, objects, buckets }: Config,
+  { backend, storage_classes: classes, objects, buckets }: Config,
   {
     plan,
+    code,
     ownNodes,
     sizeBytes,
-  }: { readonly plan: MemoryPlan; readonly ownNodes: number; readonly sizeBytes: number },
+  }: {
+    readonly plan: MemoryPlan;
+    readonly code: Config['rs'];
+    readonly ownNodes: number;
+    readonly sizeBytes: number;
+  },
 ): Record<Direction, number> {
   const fileRunBytes = buckets.some(({ pathname }) => pathname !== undefined)
     ? servedRunBytes
     : plan.fileRunBytes;
   const overheadBytes = frameBytes + plan.ofThread.bodyBufferBytes;
   const largest = (bytesOf: (code: { data: number; parity: number }) => number): number =>
-    backend === 'filesystem' ? fileRunBytes : Math.max(...[rs, ...classes].map(bytesOf));
+    backend === 'filesystem' ? fileRunBytes : Math.max(...[code, ...classes].map(bytesOf));
   const blockBytes = (data: number, contentBytes: number | undefined): number =>
     chooseBlockSize(data, contentBytes, objects.chunk_size);
   const writtenBytes = plan.avoidsBigBlocks ? undefined : sizeBytes;

@@ -7,7 +7,14 @@ import type { MemberSet } from '../../backend/distributed/members/members.ts';
 import { isCrowded } from '../../backend/distributed/transfer/crowding.ts';
 import type { DbAddress } from '../../s3db/cluster/db_address.ts';
 import type { StoredPlacements } from './stored_placements.ts';
-import { domainNodes, readTolerance, withMetadata, writeTolerance, type Situation } from './tolerance.ts';
+import {
+  domainNodes,
+  earlierCodes,
+  readTolerance,
+  withMetadata,
+  writeTolerance,
+  type Situation,
+} from './tolerance.ts';
 import { databaseWriteObstacles, isFull } from './write_readiness.ts';
 
 /** What decides how much may fail while everything works. */
@@ -55,7 +62,7 @@ export function viewProtection(situation: Situation, stored: StoredPlacements): 
   return {
     reads: readTolerance({ ...situation, stored }),
     writes: writeTolerance(situation),
-    atBest: readTolerance({ members, codes: [...codes, ...stored.codes], voters: allUp }),
+    atBest: readTolerance({ members, codes: [...codes, ...earlierCodes(members, stored)], voters: allUp }),
     lessProtected: stored.lessProtected,
     nodesWithLosses: stored.nodesWithLosses,
     unverified: whatIsUnknown(stored),

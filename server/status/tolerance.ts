@@ -1,6 +1,6 @@
 /** Calculates what may fail. All figures are lower bounds: they hold whichever nodes, hosts, racks or zones fail. */
 import { tolerable, type MayFail } from '../../admin/cluster/protection.ts';
-import { writeQuorum, type CodeShape } from '../../backend/distributed/erasure/codec.ts';
+import { isSameCode, writeQuorum, type CodeShape } from '../../backend/distributed/erasure/codec.ts';
 import { completeSets } from '../../backend/distributed/placement/erasure_sets.ts';
 import {
   domainOf,
@@ -53,7 +53,9 @@ export function contentTolerance({ members, codes, down = [], unchecked = [], st
   const { isChecked = true, queued = [] } = stored ?? {};
   const groups = groupsWithContent(members);
   const ofOthers = groups.flatMap((group) =>
-    [...codes, ...(stored?.codes ?? [])].map((code) => unqueuedTolerance(group, { code, lost, isChecked })),
+    [...codes, ...earlierCodes(members, stored)].map((code) =>
+      unqueuedTolerance(group, { code, lost, isChecked }),
+    ),
   );
   const ofQueued = queued.map(({ content, missing }) =>
     domainsFor(nodes, content).toleranceOf(
@@ -65,6 +67,13 @@ export function contentTolerance({ members, codes, down = [], unchecked = [], st
   return perLevel(nodes, (level) =>
     all.reduce((least, one) => Math.min(least, one[level] ?? Math.min(one.node, 0)), Infinity),
   );
+}
+
+/** Returns the codes that stored objects may have. The sample also has garbage, such as the old copies of a recode. */
+export function earlierCodes({ codes }: MemberSet, stored: StoredPlacements | undefined): CodeShape[] {
+  const { former = [], recoded = [] } = codes ?? {};
+  const sampled = (stored?.codes ?? []).filter((code) => !recoded.some((one) => isSameCode(one, code)));
+  return [...former, ...sampled];
 }
 
 /** Returns what may fail with writes of all storage classes going on. One erasure set that takes them is enough. */

@@ -9,7 +9,7 @@ import { sharedReading } from '../metrics/reading.ts';
 import { bestSituation, viewProtection, type LayoutSources } from './protection_view.ts';
 import { setTolerance } from './set_tolerance.ts';
 import { placementReader } from './stored_placements.ts';
-import { readTolerance, writeTolerance, type Situation } from './tolerance.ts';
+import { earlierCodes, readTolerance, writeTolerance, type Situation } from './tolerance.ts';
 
 interface LineSources extends LayoutSources {
   readonly nodes: Membership;
@@ -33,7 +33,7 @@ export async function startTolerance(
   const voters = best.voters.map((voter) => ({ ...voter, isUp: !failed('db').includes(voter.id) }));
   const now = { ...best, voters, down, stored };
   const { database, ...reads } = readTolerance(now);
-  const otherCodes = new Set([...now.codes, ...(stored?.codes ?? [])].map(codeName));
+  const otherCodes = new Set([...now.codes, ...earlierCodes(now.members, stored)].map(codeName));
   otherCodes.delete(codeName(sources.rs));
   const awaited = silent.filter(({ id, emptying }) => emptying !== true && !down.includes(id)).length;
   const {

@@ -54,3 +54,16 @@ export function checkShape(shape: CodeShape): void {
 export function writeQuorum({ data, parity }: CodeShape): number {
   return data + Math.min(parity, 1);
 }
+
+export function shardCount({ data, parity }: CodeShape): number {
+  return data + parity;
+}
+
+export function isSameCode(a: CodeShape, b: CodeShape): boolean {
+  return a.data === b.data && a.parity === b.parity;
+}
+
+/** Returns the code as operators write it, such as `4+2`. */
+export function codeText({ data, parity }: CodeShape): string {
+  return `${data}+${parity}`;
+}

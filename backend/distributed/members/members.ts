@@ -1,6 +1,7 @@
 import { encode } from 'cborg';
 import { CorruptRecordError, decodeList, type ListFields } from '../../../base/bytes/cbor_record.ts';
 import { given } from '../../../base/given.ts';
+import { codeText, shardCount, type CodeShape } from '../erasure/codec.ts';
 import { groupBySet } from '../placement/erasure_sets.ts';
 import { assignSets } from '../placement/set_assignment.ts';
 import { stateKey } from '../../state/keys.ts';
@@ -47,6 +48,23 @@ export interface MemberSet {
   readonly isBalanced?: boolean;
   /** Capacity that has weight 1. Absent until a node has been measured. */
   readonly unitBytes?: number;
+  /** Absent until an operator sets a code; each process then uses that of its config. */
+  readonly codes?: StoreCodes;
+}
+
+/**
+ * The store's erasure codes. They share the row of the members, so that no node can leave while a code that needs it is
+ * being set, and so that an epoch shows which code its writes have.
+ */
+export interface StoreCodes {
+  /** Code for new content, unless its storage class has one of its own. */
+  readonly current: CodeShape;
+  /** Version of the member set in which `current` was set. */
+  readonly sinceVersion: number;
+  /** Earlier codes that objects may still have. */
+  readonly former: readonly CodeShape[];
+  /** Earlier codes that no object has any more. Garbage may still have them. */
+  readonly recoded: readonly CodeShape[];
 }
 
 /** Key of the members row in table `state`. backend/distributed/FORMAT.md describes its value. */
@@ -63,6 +81,8 @@ const setsRowVersion = 2;
  * them only adds fields: a program that drops these goes back to classic placement, which protects as well.
  */
 const placesRowVersion = 3;
+/** So have codes, because a program that ignored them would write with the code of its config. */
+const codesRowVersion = 4;
 const states: readonly MemberState[] = ['active', 'draining', 'drained', 'removing', 'removed'];
 /** Limits for weights. A larger ratio would make the hash ring too coarse or too big. */
 export const leastWeight = 0.05;
@@ -73,7 +93,14 @@ const maxMembers = 1000;
 export class MemberChangeError extends Error {
   override readonly name = 'MemberChangeError';
   readonly code:
-    'unknown_member' | 'unknown_set' | 'member_exists' | 'too_few_members' | 'invalid_member' | 'wrong_state';
+    | 'unknown_member'
+    | 'unknown_set'
+    | 'member_exists'
+    | 'too_few_members'
+    | 'invalid_member'
+    | 'wrong_state'
+    | 'unfit_code'
+    | 'less_protection';
 
   constructor(code: MemberChangeError['code'], message: string) {
     super(message);
@@ -84,7 +111,8 @@ export class MemberChangeError extends Error {
 export function encodeMembers(set: MemberSet): Uint8Array {
   const hasPlaces = presentMembers(set).some(({ zone, rack }) => (zone ?? rack) !== undefined);
   const plainVersion = set.setSize === undefined ? ringRowVersion : setsRowVersion;
-  const rowVersion = hasPlaces ? placesRowVersion : plainVersion;
+  const placedVersion = hasPlaces ? placesRowVersion : plainVersion;
+  const rowVersion = set.codes === undefined ? placedVersion : codesRowVersion;
   const isBalanced = set.isBalanced === true;
   return encode([
     rowVersion,
@@ -97,25 +125,42 @@ export function encodeMembers(set: MemberSet): Uint8Array {
       states.indexOf(member.state),
       member.sinceVersion,
       ...(rowVersion === ringRowVersion ? [] : [member.set ?? -1]),
-      ...(hasPlaces ? [member.zone ?? '', member.rack ?? ''] : []),
+      ...(rowVersion >= placesRowVersion ? [member.zone ?? '', member.rack ?? ''] : []),
       ...(member.capacityBytes === undefined ? [] : [[[member.capacityBytes]]]),
     ]),
     ...(rowVersion === ringRowVersion ? [] : [set.setSize ?? -1]),
+    ...(set.codes === undefined ? [] : codeFields(set.codes)),
     ...(isBalanced ? [[[set.unitBytes ?? -1]]] : []),
   ]);
 }
 
+function codeFields({ current, sinceVersion, former, recoded }: StoreCodes): unknown[] {
+  const pair = ({ data, parity }: CodeShape): number[] => [data, parity];
+  return [...pair(current), sinceVersion, former.map(pair), recoded.map(pair)];
+}
+
+function readCodes(fields: ListFields): StoreCodes {
+  const pair = (from: ListFields): CodeShape => ({ data: from.number(), parity: from.number() });
+  return {
+    current: pair(fields),
+    sinceVersion: fields.number(),
+    former: fields.lists(pair),
+    recoded: fields.lists(pair),
+  };
+}
+
 /** @throws Error when the bytes are not a members row that this version can read */
 export function decodeMembers(value: Uint8Array): MemberSet {
-  const versions = [ringRowVersion, setsRowVersion, placesRowVersion];
+  const versions = [ringRowVersion, setsRowVersion, placesRowVersion, codesRowVersion];
   const fields = decodeList(value, { kind: 'members', versions });
   const set = { version: fields.number(), members: fields.lists(readMember) };
   const setSize = fields.version === ringRowVersion ? undefined : optionalNumber(fields);
+  const codes = fields.version === codesRowVersion ? readCodes(fields) : undefined;
   const [balanced] = fields.lists((inner) => ({
     isBalanced: true,
     ...given({ unitBytes: optionalNumber(inner) }),
   }));
-  return { ...set, ...given({ setSize }), ...balanced };
+  return { ...set, ...given({ setSize, codes }), ...balanced };
 }
 
 function readMember(fields: ListFields): Member {
@@ -125,7 +170,7 @@ function readMember(fields: ListFields): Member {
   if (state === undefined) throw new CorruptRecordError(`a member has the unknown state ${number}`);
   const sinceVersion = fields.number();
   const set = fields.version === ringRowVersion ? undefined : optionalNumber(fields);
-  const names = fields.version === placesRowVersion ? [fields.text(), fields.text()] : [];
+  const names = fields.version >= placesRowVersion ? [fields.text(), fields.text()] : [];
   const [zone, rack] = names.map((name) => (name === '' ? undefined : name));
   const [capacityBytes] = fields.lists((inner) => inner.number());
   return { ...member, state, sinceVersion, ...given({ set, zone, rack, capacityBytes }) };
@@ -205,7 +250,7 @@ export function addMember(set: MemberSet, added: Seed): MemberSet {
 
 /**
  * Starts to move all shards away from a member. With `remove`, the member is removed afterwards. `shards` is the number
- * of nodes that each object needs.
+ * of nodes that each object needs, beside what the codes in the set need.
  * @throws MemberChangeError, also when too few active members would be left
  */
 export function emptyMember(
@@ -218,10 +263,18 @@ export function emptyMember(
   }
   checkSetStaysComplete(set, member);
   const active = set.members.filter((other) => other.state === 'active' && other.id !== member.id).length;
-  if (set.setSize === undefined && active < change.shards) {
+  const shards = Math.max(change.shards, set.codes === undefined ? 0 : shardCount(set.codes.current));
+  if (set.setSize === undefined && active < shards) {
     throw new MemberChangeError(
       'too_few_members',
-      `without node ${member.id}, ${active} active nodes are left, and each object needs ${change.shards} (data + parity): add a node first`,
+      `without node ${member.id}, ${active} active nodes are left, and each object needs ${shards} (data + parity): add a node first`,
+    );
+  }
+  const wider = set.codes?.former.find((code) => active < shardCount(code));
+  if (set.setSize === undefined && wider !== undefined) {
+    throw new MemberChangeError(
+      'too_few_members',
+      `without node ${member.id}, ${active} active nodes are left, and objects with the former code ${codeText(wider)} need ${shardCount(wider)}: run 's3d admin code recode' first, or add a node`,
     );
   }
   return withMember(set, { ...member, state: change.remove ? 'removing' : 'draining' });
