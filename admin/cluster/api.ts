@@ -182,6 +182,25 @@ const finding = named('Finding', {
 });
 export type Finding = Json<typeof finding>;
 
+const suggestion = named('Suggestion', { problem: text, remedy: text });
+export type Suggestion = Json<typeof suggestion>;
+
+const metadataArchive = named('MetadataArchive', {
+  kind: z.enum(['disks', 'external']),
+  state: z
+    .enum(['waiting', 'starting', 'current', 'behind', 'yielded'])
+    .describe(
+      'waiting: it may not begin yet. starting: its first copy is under way. yielded: space is scarce.',
+    ),
+  lag_s: z
+    .number()
+    .nullable()
+    .describe('Changes of this many seconds may be missing. Null if it has none yet.'),
+  reason: text.optional().describe('Why it waits, or why its last step failed.'),
+  bytes: z.int().optional().describe('Its size on the disks, without parity.'),
+});
+export type MetadataArchive = Json<typeof metadataArchive>;
+
 const findingList = named('FindingList', {
   ...judgement,
   findings: z.array(finding).describe('The gravest first. The store is healthy if all are notes.'),
@@ -394,6 +413,11 @@ const healthDetails = named('Health', {
   nodes: z.array(shardNode).optional(),
   repair: repair.nullish(),
   ...risks.shape,
+  archives: z.array(metadataArchive).optional(),
+  suggestions: z
+    .array(suggestion)
+    .optional()
+    .describe('What would make the store safer. They never change the verdict.'),
   unknown: z
     .array(text)
     .optional()

@@ -1,4 +1,5 @@
 import type { ContentLayout } from '../../backend/distributed/locator.ts';
+import type { MetadataArchive, Suggestion } from './api.ts';
 import type { MayFail, ProtectionView } from './protection.ts';
 import type { MovingView, RingView, SetView } from './ring_view.ts';
 import type { Problem } from './verdict.ts';
@@ -29,6 +30,10 @@ export interface ClusterView {
   warnings?(): Promise<readonly Problem[]>;
   /** Weaknesses of the layout that the operator may have chosen, one line each. Only for administrators. */
   notes?(): Promise<readonly string[]>;
+  /** What would make the store safer, although nothing is wrong. Only for administrators. */
+  suggestions?(): Promise<readonly Suggestion[]>;
+  /** The archives of the metadata that are turned on; undefined if unknown. */
+  archives?(): Promise<readonly MetadataArchive[] | undefined>;
   /** Lines about policies with parts that never apply; undefined if unknown. They have names, so only administrators see them. */
   policies?(): Promise<Readonly<Record<'warnings' | 'notes', readonly string[]>> | undefined>;
   /** What may fail now. Absent for the filesystem backend, like `protectionOf`. */

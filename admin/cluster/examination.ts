@@ -51,6 +51,8 @@ export async function examine(view: ClusterView): Promise<Examination> {
     notes,
     directories = [],
     policies = { warnings: [], notes: [] },
+    suggestions = [],
+    archives,
   ] = await Promise.all([
     read('the readiness for requests', view.obstacles()),
     read('the readiness for uploads', view.writeObstacles()),
@@ -64,6 +66,8 @@ export async function examine(view: ClusterView): Promise<Examination> {
     read('the layout', view.notes?.()),
     read('the paths of the disks', view.directories?.()),
     read('the policies', view.policies?.()),
+    read('the suggestions', view.suggestions?.()),
+    read('the state of the archive', view.archives?.()),
   ]);
   for (const one of [...(ofWrites ?? []), ...problems]) if (typeof one !== 'string') unknown.add(one.unknown);
   const isReady = obstacles?.length === 0;
@@ -84,6 +88,8 @@ export async function examine(view: ClusterView): Promise<Examination> {
     failed_disks: view.failedDisks && failed.map(describeFailedDisk),
     protection: view.protection && (protection === undefined ? null : describeProtection(protection)),
     notes: policies.notes.length === 0 ? notes : [...(notes ?? []), ...policies.notes],
+    archives,
+    suggestions: suggestions.length === 0 ? undefined : suggestions,
     unknown: unknown.size === 0 ? undefined : [...unknown].sort(),
   };
   const health = { ...found, verdict: verdictOf(findingsOf(found)), summary: summaryOf(found, directories) };

@@ -57,6 +57,7 @@ export function findingsOf(health: Health): Finding[] {
     ...unreadFindings(health),
     ...uncheckedFindings(health),
     ...(health.notes ?? []).map((problem): Finding => ({ severity: 'note', problem, commands: [] })),
+    ...(health.suggestions ?? []).map((one): Finding => ({ severity: 'note', ...one, commands: [] })),
   ];
 }
 

@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import type { Registry } from 'prom-client';
+import type { Suggestion } from '../../admin/cluster/api.ts';
 import { addNodeJobs, linkClusterJobs } from '../cluster/cluster_jobs.ts';
 import { JobBoard } from '../process/job_board.ts';
 import { directoryIds } from '../../base/files/directory_ids.ts';
@@ -194,8 +195,10 @@ export async function startDistributed(
     repairedPerSecond: () => jobs.speedOf('repair'),
   };
   const cluster = distributedView(sources);
+  const suggesters: (() => Promise<readonly Suggestion[]>)[] = [];
   const view = {
     ...cluster,
+    suggestions: async () => (await Promise.all(suggesters.map((read) => read()))).flat(),
     usesPostgres: usesPostgres(config),
     directories: viewDirectories({ state, disks }),
     failedDisks: viewFailedDisks({ state, disks, nodes, database }),

@@ -16,6 +16,7 @@ const duration = (ms: number): string => (ms === 0 ? '0s' : durationText(ms));
  * that uses such a key reads it from `Settings.current` each time, or follows `Settings.onChange`.
  */
 export const runtimeKeys: Readonly<Record<string, (config: Config) => unknown>> = {
+  'archive.disks': ({ archive }) => archive.disks,
   'cache.size': ({ cache }) => size(cache.size),
   'cache.ttl': ({ cache }) => duration(cache.ttl),
   'compaction.rate': ({ compaction }) => rate(compaction.rate),

@@ -306,6 +306,7 @@ export const configSchema = z.strictObject({
     .prefault({}),
   archive: z
     .strictObject({
+      disks: z.boolean().default(false).describe("Keep an archive of the metadata on the store's own disks"),
       target: name
         .refine(isArchiveTarget, 'expected a directory, or a bucket as "https://HOST/BUCKET/PREFIX"')
         .optional()

@@ -1,5 +1,6 @@
 import type { Hono } from 'hono';
 import type { Registry } from 'prom-client';
+import type { Suggestion } from '../../admin/cluster/api.ts';
 import type { ClusterView } from '../../admin/cluster/cluster_view.ts';
 import type { Problem } from '../../admin/cluster/verdict.ts';
 import type { AdminEnv, AdminOptions } from '../../admin/options.ts';
@@ -26,6 +27,8 @@ export interface Feature<Worker extends EngineWorker | undefined = undefined> {
   metrics?(gateway: FeatureGateway<Worker>): void;
   /** Returns the function that reads the warnings for `/health`. Anybody can call that route, so they must be cheap and name no bucket. */
   warnings?(gateway: FeatureGateway<Worker>): () => Promise<Problem[]>;
+  /** Returns the function that reads what `health` suggests to administrators. Suggestions don't change its verdict. */
+  suggestions?(gateway: FeatureGateway<Worker>): () => Promise<readonly Suggestion[]>;
   /** Runs before the admin listener opens. Returns what the routes of other subjects need from this feature. */
   start?(gateway: FeatureGateway<Worker>): Pick<AdminOptions, 'history' | 'eventTargets'>;
   /** Returns routes that only administrators can call. */

@@ -1,4 +1,5 @@
 import assert from 'node:assert';
+import type { Suggestion } from '../../admin/cluster/api.ts';
 import type { Problem } from '../../admin/cluster/verdict.ts';
 import type { AdminOptions } from '../../admin/options.ts';
 import type { EngineOptions, EngineWorker } from '../../backend/engine/engine.ts';
@@ -42,12 +43,14 @@ export class ThreadFeatures {
   /** Registers the metrics and starts the features. Returns their warnings, and their options for the admin listener. */
   start(backend: OpenBackend): {
     readonly warnings: readonly (() => Promise<Problem[]>)[];
+    readonly suggestions: readonly (() => Promise<readonly Suggestion[]>)[];
     readonly admin: Pick<AdminOptions, 'featureRoutes' | 'history' | 'eventTargets'>;
   } {
     const remotes = this.#remotes;
     assert(remotes !== undefined, 'the engine is not open yet');
     const remoteUses = features.flatMap((feature) => feature.remoteUses ?? []);
     const warnings = [];
+    const suggestions = [];
     const featureRoutes = [];
     const offers = {};
     for (const feature of features) {
@@ -61,9 +64,10 @@ export class ThreadFeatures {
       feature.metrics?.(gateway);
       Object.assign(offers, feature.start?.(gateway));
       if (feature.warnings !== undefined) warnings.push(feature.warnings(gateway));
+      if (feature.suggestions !== undefined) suggestions.push(feature.suggestions(gateway));
       const routes = feature.routes?.bind(feature);
       if (routes !== undefined) featureRoutes.push((admin: AdminOptions) => routes(admin, gateway));
     }
-    return { warnings, admin: { ...offers, featureRoutes } };
+    return { warnings, suggestions, admin: { ...offers, featureRoutes } };
   }
 }

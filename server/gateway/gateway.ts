@@ -81,6 +81,10 @@ export async function startGateway(
   const view = {
     ...ofStore,
     policies: idlePolicyLines(policySurvey),
+    suggestions: async () =>
+      (
+        await Promise.all([ofStore.suggestions?.() ?? [], ...features.suggestions.map((read) => read())])
+      ).flat(),
     obstacles: () =>
       notice.obstacles(async () => [...starting, ...(await ofStore.obstacles()), ...declared.obstacles()]),
     warnings: async () => [
