@@ -70,7 +70,9 @@ export function checkConsistency(config: Config): void {
     report('port', `${at} is used by ${users.join(' and ')}; give each its own port`);
   }
 
-  const namesAllNodes = config.nodes.length > 0 && !hasSeeds(config);
+  // A disk may have been removed because another host had added one, which this host's files don't show.
+  const namesAllNodes =
+    config.nodes.length > 0 && !hasSeeds(config) && (config.released_nodes ?? []).length === 0;
   const shards = config.rs.data + config.rs.parity;
   if (namesAllNodes && config.nodes.length < shards) {
     report(

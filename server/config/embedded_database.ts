@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
 import type { Config } from './config.ts';
-import { movePorts } from './load.ts';
+import { movePorts } from './port_shift.ts';
 import type { Flags } from './flags.ts';
 import { namesDatabase } from './roles.ts';
 

@@ -1,5 +1,7 @@
+import { access, constants } from 'node:fs/promises';
 import { isAbsolute, resolve } from 'node:path';
 import { parse, TomlError } from 'smol-toml';
+import { hasCode } from '../../base/system_errors.ts';
 import { pastedInLine } from '../../base/text/pasted_characters.ts';
 import { UsageError } from '../errors.ts';
 import { chooseBackend, type BackendType } from './backend.ts';
@@ -12,6 +14,8 @@ import { expandRanges } from './ranges.ts';
 import { configSchema, type ConfigFile } from './schema.ts';
 import { unexpandedPath } from './unexpanded_paths.ts';
 import { withFittedCaches } from './cache_sizes.ts';
+import { readDiskEntries, withDiskEntries, type DiskEntry } from './disks_file.ts';
+import { movePorts } from './port_shift.ts';
 
 /** Settings that flags can override. */
 export interface Overrides {
@@ -28,7 +32,7 @@ export interface Overrides {
 
 /**
  * Reads and checks a config file. Relative paths in it are relative to `base_path`, which is relative to the working
- * directory.
+ * directory. The disks file is laid over its `[[nodes]]` and `[[db]]`.
  * @throws UsageError with one line per problem: file, key, what is wrong and what is allowed
  */
 export async function loadConfig(file: string, overrides: Overrides = {}): Promise<Config> {
@@ -83,8 +87,20 @@ export async function loadConfig(file: string, overrides: Overrides = {}): Promi
       bucket.pathname === undefined ? bucket : { ...bucket, pathname: below(bucket.pathname) },
     ),
   };
-  checkConsistency(config);
-  return { ...config, db: config.db.map((db) => movePorts(db, shift)) };
+  const laid = withDiskEntries({ ...config, port_shift: 0 }, await diskEntriesFor(config));
+  checkConsistency(laid);
+  return { ...laid, port_shift: shift, db: laid.db.map((db) => movePorts(db, shift)) };
+}
+
+async function diskEntriesFor(config: Config): Promise<DiskEntry[]> {
+  // A config for the filesystem backend may share its `base_path` with that of a cluster.
+  if (config.nodes.length + config.db.length === 0) return [];
+  // A user who may not enter `base_path` can't run the store, but may use the config to reach it.
+  const mayEnter = await access(config.base_path, constants.X_OK).then(
+    () => true,
+    (error: unknown) => !hasCode(error, 'EACCES'),
+  );
+  return mayEnter ? readDiskEntries(config) : [];
 }
 
 /**
@@ -98,24 +114,6 @@ function portShift(port: number, overrides: Overrides): number {
   const isWholeStore =
     backend === 'distributed' && node === -1 && !dbOnly && dbNode === -1 && overrides.nodeHost === undefined;
   return isWholeStore && overrides.port !== undefined ? overrides.port - port : 0;
-}
-
-const leastPort = 1024;
-const mostPort = 65_535;
-
-/** Adds `shift` to a port. After the last port, it continues with 1024, the first port that needs no privileges. */
-export function movePort(port: number, shift: number): number {
-  const count = mostPort - leastPort + 1;
-  return leastPort + ((((port + shift - leastPort) % count) + count) % count);
-}
-
-/** Adds `shift` to the ports of a database. */
-export function movePorts<T extends { readonly port: number; readonly raft_port: number }>(
-  db: T,
-  shift: number,
-): T {
-  if (shift === 0) return db;
-  return { ...db, port: movePort(db.port, shift), raft_port: movePort(db.raft_port, shift) };
 }
 
 /** @throws UsageError for paths that only a shell would understand */

@@ -67,6 +67,17 @@ function usualRoles(flags: Flags, config: Config, isLocal: IsLocal): Roles {
   return flags.node === -1 ? wholeStoreRoles(flags, config, dbs, isLocal) : nodeRoles(flags, config, dbs);
 }
 
+/** Returns whether the operator's config has the entry, and not only the disks file. */
+function isListed({ beside }: NodeConfig | DbConfig): boolean {
+  return beside === undefined;
+}
+
+/** Returns the value of `beside` for a shard node or replica that is added to this process. */
+export function anchorOf({ nodes: [first] }: Pick<Roles, 'nodes'>): number {
+  if (first === undefined) throw new UsageError('this process runs no shard node, so it takes no disks');
+  return first.beside ?? first.id;
+}
+
 /** Returns whether the config says where the metadata is. */
 export function namesDatabase(config: Config): boolean {
   return config.db.length > 0 || hasSeeds(config) || usesPostgres(config);
@@ -74,7 +85,7 @@ export function namesDatabase(config: Config): boolean {
 
 function chooseDb(flags: Flags, config: Config, dbs: readonly DbConfig[], isLocal: IsLocal): DbConfig {
   if (flags.dbNode !== -1) return dbById(flags, config, dbs);
-  const here = dbs.filter((db) => isLocal(db.host));
+  const here = dbs.filter((db) => isListed(db) && isLocal(db.host));
   const [only] = here;
   if (here.length === 1 && only !== undefined) return only;
   if (here.length === 0) {
@@ -119,9 +130,13 @@ function wholeStoreRoles(flags: Flags, config: Config, dbs: readonly DbConfig[],
 }
 
 function nodeRoles(flags: Flags, config: Config, dbs: readonly DbConfig[]): Roles {
-  const node = config.nodes.find((entry) => entry.id === flags.node);
+  const nodes = config.nodes.filter(({ id, beside }) => (beside ?? id) === flags.node);
+  const [node] = nodes;
   if (node === undefined) {
-    const ids = config.nodes.map((entry) => entry.id).join(', ');
+    const ids = config.nodes
+      .filter(isListed)
+      .map((entry) => entry.id)
+      .join(', ');
     throw new UsageError(
       `-node: ${config.file} has no [[nodes]] with id ${flags.node}; it has ${ids === '' ? 'none' : ids}`,
     );
@@ -131,15 +146,16 @@ function nodeRoles(flags: Flags, config: Config, dbs: readonly DbConfig[]): Role
       `-node ${flags.node}: ${config.file} has no [[db]], and a database of this node's own would make a cluster of its own; add [[db]]`,
     );
   }
-  if (flags.dbNode !== -1)
-    return { gateway: true, nodes: [node], dbs: [dbById(flags, config, dbs)], isWholeStore: false };
-  const alone = config.nodes.filter((entry) => entry.host === node.host).length === 1;
-  const beside = dbs.filter((db) => db.host === node.host);
+  const alone = config.nodes.every((entry) => entry.host !== node.host || nodes.includes(entry));
+  const beside = dbs.filter((db) => isListed(db) && db.host === node.host);
+  const usual = alone && beside.length === 1 ? beside : [];
+  const listed = flags.dbNode === -1 ? usual : [dbById(flags, config, dbs)];
   return {
     gateway: true,
-    nodes: [node],
-    dbs: alone && beside.length === 1 ? beside : [],
+    nodes,
+    dbs: [...new Set([...listed, ...dbs.filter((db) => db.beside === flags.node)])],
     isWholeStore: false,
+    ...(nodes.length > 1 && { certificateHost: node.host }),
   };
 }
 
@@ -160,12 +176,12 @@ function hostRoles(flags: Flags, config: Config, host: string): Roles {
   if (!namesDatabase(config)) {
     throw new UsageError(`-node-host: ${config.file} names no database; add [[db]] or [discovery] seeds`);
   }
-  const beside =
-    flags.dbNode === -1 ? config.db.filter((db) => db.host === host) : [dbById(flags, config, config.db)];
+  const here = config.db.filter((db) => db.host === host);
+  const beside = flags.dbNode === -1 ? here.filter(isListed) : [dbById(flags, config, config.db)];
   return {
     gateway: true,
     nodes,
-    dbs: beside.length === 1 ? beside : [],
+    dbs: [...new Set([...(beside.length === 1 ? beside : []), ...here.filter((db) => !isListed(db))])],
     isWholeStore: false,
     certificateHost: host,
   };

@@ -4,7 +4,7 @@ import { stringify } from 'smol-toml';
 import { given } from '../../../../base/given.ts';
 import { makeKeyPair } from '../../../../iam/store/key_pair.ts';
 import type { BackendType } from '../../../../server/config/backend.ts';
-import { movePort, movePorts } from '../../../../server/config/load.ts';
+import { movePort, movePorts } from '../../../../server/config/port_shift.ts';
 import { foldersOnDisk } from './local_disks.ts';
 import type { MachinePlan } from './machine_plan.ts';
 import { databasePlaces, placesOf } from './places.ts';

@@ -1,0 +1,52 @@
+import { chmod, mkdir, rename } from 'node:fs/promises';
+import { syncDirectory, writeSynced } from '../../base/files/durable_files.ts';
+import type { DirectoryLock } from '../../base/files/file_system.ts';
+import { NodeFileSystem } from '../../base/files/node_file_system.ts';
+import { DirectoryLockedError } from '../../base/level/lock_holder.ts';
+import { sleep } from '../../base/time/clock.ts';
+import type { Config } from '../config/config.ts';
+import { checkConsistency } from '../config/consistency.ts';
+import {
+  disksFilePath,
+  disksFileText,
+  readDiskEntries,
+  withDiskEntries,
+  type DiskEntry,
+} from '../config/disks_file.ts';
+
+const lockTries = 200;
+const lockPauseMs = 50;
+
+/**
+ * Writes entries to the disks file, each in the place of the one with its role and ID.
+ * @throws UsageError if s3d couldn't start with the result. The file is unchanged then.
+ */
+export async function saveDiskEntries(config: Config, entries: readonly DiskEntry[]): Promise<void> {
+  const file = disksFilePath(config);
+  const lock = await lockFolder(`${file}.lock`);
+  try {
+    const all = [...(await readDiskEntries(config)), ...entries];
+    const merged = [...new Map(all.map((entry) => [`${entry.role}/${entry.id}`, entry])).values()];
+    checkConsistency(withDiskEntries(config, merged));
+    await writeSynced(`${file}.new`, disksFileText(merged));
+    // It has no secret, and whoever may read the config needs it for every command.
+    await chmod(`${file}.new`, 0o644);
+    await rename(`${file}.new`, file);
+    await syncDirectory(config.base_path);
+  } finally {
+    await lock.release();
+  }
+}
+
+/** Waits for the other processes that share `base_path`. The system frees the lock of one that is killed. */
+async function lockFolder(folder: string): Promise<DirectoryLock> {
+  await mkdir(folder, { recursive: true, mode: 0o700 });
+  for (let tries = 1; ; tries++) {
+    try {
+      return await new NodeFileSystem().lock(folder);
+    } catch (error) {
+      if (!(error instanceof DirectoryLockedError) || tries === lockTries) throw error;
+    }
+    await sleep(lockPauseMs);
+  }
+}
