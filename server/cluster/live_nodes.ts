@@ -71,7 +71,7 @@ export class LiveNodes {
     return this.#version;
   }
 
-  /** Switches to a new member set. */
+  /** Switches to a new member set, and to its erasure code. */
   follow(set: MemberSet): void {
     const present = set.members.filter((member) => member.state !== 'removed');
     for (const [id, connection] of this.#connections) {
@@ -89,6 +89,7 @@ export class LiveNodes {
       isBalanced: set.isBalanced,
     }));
     this.#version = set.version;
+    this.#context.settings.code = set.codes?.current ?? this.#context.config.rs;
   }
 
   async close(): Promise<void> {

@@ -45,7 +45,6 @@ export async function openMembership(
     seeds: firstMembers(config),
     joinsOnly: hasSeeds(config),
     onChange: (set) => {
-      context.settings.code = set.codes?.current ?? config.rs;
       parts.nodes.follow(set);
       if (set.version > 0) logger.info({ version: set.version }, 'the member set has changed');
     },
