@@ -71,6 +71,7 @@ const floors = {
     'metrics',
     'process',
     'disks',
+    'recovery_file',
     'history',
     'features',
     'gateway',

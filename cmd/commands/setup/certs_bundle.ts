@@ -14,6 +14,7 @@ import type { Call } from '../../cli/call.ts';
 import { serverFlagsOf } from '../server_flags.ts';
 import { loadConfig } from '../../../server/config/load.ts';
 import { UsageError } from '../../../server/errors.ts';
+import { recipientsFile } from '../../../server/recovery_file/recipients.ts';
 
 /**
  * Runs `s3d certs bundle HOST`: collects the files that prove the identity of one host. These are the CA's certificate,
@@ -60,6 +61,7 @@ export async function copyBundle(
   const token = config.admin.metrics_token_file;
   // The token may be on the gateways only.
   if (token !== '' && existsSync(token)) files.push(token);
+  if (existsSync(recipientsFile(config))) files.push(recipientsFile(config));
   for (const file of files) await copyPrivately(file, join(folder, placeBelow(config, file)));
 }
 

@@ -45,7 +45,7 @@ test('each host gets its own key and roles, and no key of the CA or of another h
   for (const [position, host] of hosts.entries()) {
     const basePath = at('hosts', host);
     const { certFile, keyFile } = hostFiles('certs', host);
-    const secrets = [keyFile, 'cluster.secret', 'cluster.toml', 'metrics.token'];
+    const secrets = [keyFile, 'cluster.secret', 'cluster.toml', 'metrics.token', 'recovery.json'];
     expect(await everything(basePath)).toEqual(
       [...secrets, certFile, 'certs', 'certs/ca.pem', 'start'].toSorted(),
     );

@@ -32,6 +32,7 @@ import {
   unevenLevel,
 } from './protection.ts';
 import { askPort, type Questions } from './questions.ts';
+import { createRecoveryKey, recoveryKeyLines } from './recovery_key.ts';
 import { startScript } from './start_script.ts';
 
 /** Absolute paths of what is made on this machine. */
@@ -66,8 +67,7 @@ export async function initCluster(call: Call, given: Given): Promise<void> {
   requireAbsent(places.basePath, '-base-path');
   requireAbsent(places.out, '-out');
   const plan = await choosePlan(call, given);
-  await writeCluster(plan, places);
-  report(call, { plan, places });
+  report(call, { plan, places }, await writeCluster(plan, places));
 }
 
 async function choosePlan(call: Call, { hosts, flags, questions }: Given): Promise<Plan> {
@@ -98,9 +98,10 @@ async function choosePlan(call: Call, { hosts, flags, questions }: Given): Promi
   return { ...hardware, code, voters, port, listen };
 }
 
-async function writeCluster(plan: Plan, { file, basePath, out }: Places): Promise<void> {
+/** Returns the recovery key. Each host writes its recovery files when it starts. */
+function writeCluster(plan: Plan, { file, basePath, out }: Places): Promise<string> {
   const texts = clusterTexts(plan);
-  await allOrNothing(async (create) => {
+  return allOrNothing(async (create) => {
     await create.folder(basePath);
     await create.folder(out);
     await create.file(file, { text: texts.forAdministrator(basePath), mode: 0o600 });
@@ -109,7 +110,7 @@ async function writeCluster(plan: Plan, { file, basePath, out }: Places): Promis
       mode: 0o600,
     });
     const config = await loadConfig(file);
-    await makeIdentity(config);
+    const { recoveryKey } = await createRecoveryKey(create, { config, identity: await makeIdentity(config) });
     for (const host of plan.hosts) {
       const folder = join(out, host);
       await create.folder(folder);
@@ -117,10 +118,15 @@ async function writeCluster(plan: Plan, { file, basePath, out }: Places): Promis
       await create.file(join(folder, 'cluster.toml'), { text: texts.forHost(host), mode: 0o600 });
       await create.file(join(folder, 'start'), { text: startScript(host), mode: 0o700 });
     }
+    return recoveryKey;
   });
 }
 
-function report(call: Call, { plan, places }: { readonly plan: Plan; readonly places: Places }): void {
+function report(
+  call: Call,
+  { plan, places }: { readonly plan: Plan; readonly places: Places },
+  recoveryKey: string,
+): void {
   const { hosts, code, voters, port } = plan;
   const { file, basePath, out } = places;
   const levels = levelsOf(plan).toReversed();
@@ -148,6 +154,8 @@ function report(call: Call, { plan, places }: { readonly plan: Plan; readonly pl
     `made ${basePath}: the CA's key and the cluster's secret; back it up and keep it private`,
     `made ${out}: a folder for each host; remove it once they are copied`,
     '',
+    ...recoveryKeyLines(recoveryKey),
+    '',
     `Each host needs s3d on its PATH, and these ports open: TCP ${port} for clients, TCP ${port + 1000} and ${db} for`,
     `administrators and the other hosts, TCP and UDP ${raft} and ${perHost === 1 ? node : `${node}-${node + perHost - 1}`} for the other hosts. Then:`,
     '',
@@ -157,6 +165,7 @@ function report(call: Call, { plan, places }: { readonly plan: Plan; readonly pl
     config: file,
     base_path: basePath,
     ca: join(certificateDirectory({ base_path: basePath }), 'ca.pem'),
+    recovery_key: recoveryKey,
     hosts: placesOf(plan).map(({ host, zone, rack }) => ({
       host,
       folder: join(out, host),

@@ -17,7 +17,7 @@ export interface Creator {
 const endingSignals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
 /** Runs `work`. If it fails, or a signal interrupts it, removes all that it has created, and nothing else. */
-export async function allOrNothing(work: (create: Creator) => Promise<void>): Promise<void> {
+export async function allOrNothing<T>(work: (create: Creator) => Promise<T>): Promise<T> {
   const undo: (() => Promise<void>)[] = [];
   const interruption = new AbortController();
   const interrupt = (signal: string): void =>
@@ -32,7 +32,7 @@ export async function allOrNothing(work: (create: Creator) => Promise<void>): Pr
   };
   for (const signal of endingSignals) process.on(signal, interrupt);
   try {
-    await work({
+    const result = await work({
       file: async (path, content) => {
         await makeParents(path);
         if (!(await createOnce(path, content)).created) throw existing(path);
@@ -53,6 +53,7 @@ export async function allOrNothing(work: (create: Creator) => Promise<void>): Pr
       },
     });
     interruption.signal.throwIfAborted();
+    return result;
   } catch (error) {
     for (const step of undo.reverse()) await step();
     throw error;

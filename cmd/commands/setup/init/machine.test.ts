@@ -11,6 +11,7 @@ import { loadClusterSecret } from '../../../../server/certificates/cluster_secre
 import { runInProcess } from '../../testing/run_in_process.ts';
 import { parseFlags } from '../../../../server/config/flags.ts';
 import { loadConfig } from '../../../../server/config/load.ts';
+import { openRecoveryFiles, readRecoveryFile } from '../../../../server/recovery_file/sealed_file.ts';
 import { deviceWarnings, type LocalDisk } from './local_disks.ts';
 import { defaultDbDisks, machineCode, machineTolerance } from './machine_plan.ts';
 import { codeText, usablePercent } from './plan.ts';
@@ -50,6 +51,27 @@ test('four disks get a marked node each, and three of them a marked replica', as
     expect(await readStamp(new NodeFileSystem(), path)).toEqual({ clusterId, nodeId: id });
   for (const { id, path } of db)
     expect(await loadIdentity(path, id, { mint: false })).toMatchObject({ joinsOnly: undefined });
+});
+
+test('each disk has a recovery file, which the printed key and the secret access key open', async () => {
+  const { stdout } = await init('-disks @a,@b -db-disks @a,@b,@c');
+  const secrets = [/^Recovery key: (.*)/m.exec(stdout)?.[1], (await config()).auth[0]?.secret_access_key];
+  const directories = ['a/shards', 'b/shards', 'c/db'];
+  expect((await everything()).filter((path) => path.endsWith('.sealed'))).toEqual(
+    directories.map((path) => `${path}/recovery.sealed`),
+  );
+  const files = (await Promise.all(directories.map((path) => readRecoveryFile(at(path))))).filter(
+    (file) => file !== undefined,
+  );
+  for (const secret of secrets) {
+    const { contents } = await openRecoveryFiles(files, `${secret}\n`);
+    expect(contents.config.text).toBe(readFileSync(at('home/s3d.toml'), 'utf8'));
+    expect(['certs', ...contents.files.map(({ path }) => path)].toSorted()).toEqual(
+      (await readdir(at('home/data'), { recursive: true })).toSorted(),
+    );
+    for (const { path, text } of contents.files)
+      expect(text).toBe(readFileSync(at(`home/data/${path}`), 'utf8'));
+  }
 });
 
 test('-db-disks names the disks of the replicas, with or without shards', async () => {

@@ -7,6 +7,9 @@ import { configFlag, s3dCommand, s3dCommandAnywhere } from '../../../../server/c
 import { defaultConfigFile, type Flags } from '../../../../server/config/flags.ts';
 import { loadConfig } from '../../../../server/config/load.ts';
 import { markNode, markReplica } from '../../../../server/disks/marks.ts';
+import { directoriesOf } from '../../../../server/disks/directories.ts';
+import { seal } from '../../../../server/recovery_file/sealed_file.ts';
+import { carriers, draftOf, writeRecoveryFile } from '../../../../server/recovery_file/write.ts';
 import { machineText } from './config_text.ts';
 import { allOrNothing, requireEmpty } from './created_paths.ts';
 import { deviceWarnings, requireOffDisks, type LocalDisk } from './local_disks.ts';
@@ -22,6 +25,7 @@ import {
 } from './machine_plan.ts';
 import { codeText, usablePercent } from './plan.ts';
 import { askAddress, askBasePath, askPort, type Questions } from './questions.ts';
+import { createRecoveryKey, recoveryKeyLines } from './recovery_key.ts';
 
 interface Given {
   readonly disks: readonly LocalDisk[];
@@ -41,8 +45,7 @@ interface Machine extends MachinePlan {
 /** Runs `s3d init -disks` without `-hosts`, which makes a store on the disks of this machine. */
 export async function initMachine(call: Call, given: Given): Promise<void> {
   const machine = await chooseMachine(call, given);
-  await writeMachine(machine);
-  report(call, machine);
+  report(call, machine, await writeMachine(machine));
 }
 
 async function chooseMachine(call: Call, { disks, file, flags, questions }: Given): Promise<Machine> {
@@ -74,13 +77,16 @@ async function chooseMachine(call: Call, { disks, file, flags, questions }: Give
   return { disks, dbDisks, code, file, basePath, host, port };
 }
 
-async function writeMachine(machine: Machine): Promise<void> {
-  await allOrNothing(async (create) => {
-    await create.file(machine.file, { text: machineText(machine), mode: 0o600 });
+/** Returns the recovery key. */
+function writeMachine(machine: Machine): Promise<string> {
+  const configText = machineText(machine);
+  return allOrNothing(async (create) => {
+    await create.file(machine.file, { text: configText, mode: 0o600 });
     const config = await loadConfig(machine.file);
     await create.folder(certificateDirectory(config));
     create.adopt(config.cluster.secret_file);
-    const { clusterId } = await makeIdentity(config);
+    const identity = await makeIdentity(config);
+    const { clusterId } = identity;
     for (const node of config.nodes) {
       await create.folder(node.path);
       await markNode(node, { config, clusterId });
@@ -89,10 +95,16 @@ async function writeMachine(machine: Machine): Promise<void> {
       await create.folder(db.path);
       await markReplica(db, { mayFound: true });
     }
+    const { recoveryKey, recipients } = await createRecoveryKey(create, { config, identity });
+    const roles = { gateway: true, nodes: config.nodes, dbs: config.db, isWholeStore: true };
+    const draft = await draftOf({ config, configText, roles, flags: {}, identity }, recipients);
+    const sealed = seal(draft, recipients.madeMs);
+    for (const { path } of carriers(directoriesOf(roles))) await writeRecoveryFile(path, sealed);
+    return recoveryKey;
   });
 }
 
-function report(call: Call, machine: Machine): void {
+function report(call: Call, machine: Machine, recoveryKey: string): void {
   const { disks, dbDisks, code, file, basePath } = machine;
   const tolerance = machineTolerance(machine);
   const isDefault = file === resolve(defaultConfigFile);
@@ -111,7 +123,10 @@ function report(call: Call, machine: Machine): void {
     '',
     `made ${file}: the config, with the secret access key`,
     `made ${basePath}: the store's secret and its certificates`,
-    "Keep both private, and keep a copy of both on another machine: the disks can't be used without them.",
+    'Keep both private. Each disk has a sealed copy of them.',
+    '',
+    ...recoveryKeyLines(recoveryKey),
+    '',
     `Start s3d ${isDefault ? 'in this folder ' : ''}with:`,
     '',
     `  ${isDefault ? s3dCommand() : start}`,
@@ -120,6 +135,7 @@ function report(call: Call, machine: Machine): void {
     config: file,
     base_path: basePath,
     ca: join(certificateDirectory({ base_path: basePath }), 'ca.pem'),
+    recovery_key: recoveryKey,
     disks: paths(disks),
     db_disks: paths(dbDisks),
     rs: code,
