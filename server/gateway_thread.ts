@@ -53,7 +53,12 @@ function gateway(ofProcess: RoleContext, main: Calls<GatewayHostOffer>): Gateway
     handedKeys,
     roles: { ...roles, nodes: [], isWholeStore: false, certificateHost: hostOf(roles, config) },
   };
-  const nodes = { ids: roles.nodes.map(({ id }) => id), current: new Map<number, NearbyNode>() };
+  const nodes = {
+    get ids() {
+      return roles.nodes.map(({ id }) => id);
+    },
+    current: new Map<number, NearbyNode>(),
+  };
   const replicas = new Map<number, NearbyReplica>();
   let filesystem: FilesystemAccess | undefined;
   // Each thread compiles what it imports, so it loads only its own backend.

@@ -122,6 +122,7 @@ export async function serve(flags: Flags, print: (line: string) => void): Promis
       admission.requestStarted();
       const addresses = await start(context, { disks, metrics: meters.registry });
       admission.requestFinished();
+      disks.followFile(context);
       // Node.js would keep a copy of the compiler's cache in memory until the exit: 13 MiB in a gateway.
       flushCompileCache();
       // With many disks, their probes keep the process from ever counting as idle.

@@ -84,6 +84,7 @@ export async function openDistributed(
   const { config, settings, roles, shutdown, logger, clock } = context;
   const own = await openOwnNodes(context, disks);
   const nodes = await LiveNodes.open(context, process.nodes ?? own);
+  settings.onChange(() => nodes.followOwn());
   const database = usesPostgres(config)
     ? await import('../database/postgres.ts').then((module) => module.connectPostgres(context, metrics))
     : await connectDatabase(context, databases);

@@ -38,7 +38,7 @@ export class LiveNodes {
   readonly #authority: TrustedAuthority;
   readonly #connections = new Map<number, Connection>();
   #nodes: readonly ShardNode[] = [];
-  #version = 0;
+  #set: MemberSet | undefined;
 
   private constructor(
     context: ProcessContext,
@@ -68,7 +68,7 @@ export class LiveNodes {
 
   /** Version of the member set that `members` shows. */
   get version(): number {
-    return this.#version;
+    return this.#set?.version ?? 0;
   }
 
   /** Switches to a new member set, and to its erasure code. */
@@ -76,7 +76,8 @@ export class LiveNodes {
     const present = set.members.filter((member) => member.state !== 'removed');
     for (const [id, connection] of this.#connections) {
       const member = present.find((candidate) => candidate.id === id);
-      if (member !== undefined && addressOf(member) === connection.address) continue;
+      if (member !== undefined && !this.#own.ids.includes(id) && addressOf(member) === connection.address)
+        continue;
       this.#connections.delete(id);
       void this.#close(connection);
     }
@@ -88,8 +89,14 @@ export class LiveNodes {
       setSize: set.setSize,
       isBalanced: set.isBalanced,
     }));
-    this.#version = set.version;
     this.#context.settings.code = set.codes?.current ?? this.#context.config.rs;
+    this.#set = set;
+  }
+
+  /** Takes over that a member has become one of this process's own nodes. */
+  followOwn(): void {
+    const isDialed = this.#own.ids.some((id) => this.#connections.has(id));
+    if (isDialed && this.#set !== undefined) this.follow(this.#set);
   }
 
   async close(): Promise<void> {

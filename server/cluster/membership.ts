@@ -60,7 +60,9 @@ export async function openMembership(
   if (registry.current.version > 0) await settle(context, registry);
   else settling = settleLater(context, registry, stop.signal);
   watching = watchCapacities({
-    own: context.roles.nodes,
+    get own() {
+      return context.roles.nodes;
+    },
     nodes: () => parts.nodes.members,
     registry,
     clock: systemClock,

@@ -11,7 +11,7 @@ const pollMs = 2000;
 const measureMs = 2000;
 
 interface CapacityOptions {
-  /** Nodes of this process. */
+  /** Nodes of this process. It is read anew at each poll. */
   readonly own: readonly Pick<NodeConfig, 'id' | 'path' | 'weight'>[];
   readonly nodes: Membership;
   readonly registry: MemberRegistry;
@@ -26,10 +26,9 @@ interface CapacityOptions {
  */
 export async function watchCapacities(options: CapacityOptions): Promise<void> {
   const { nodes, registry, clock, logger, signal } = options;
-  const own = options.own.filter(({ weight }) => weight === undefined);
   /** Sizes of the nodes in service. A node is measured only once, because a disk that hangs keeps a thread each time. */
   const sizes = new Map<number, Promise<number | undefined>>();
-  const record = async ({ id, path }: (typeof own)[number]): Promise<void> => {
+  const record = async ({ id, path }: CapacityOptions['own'][number]): Promise<void> => {
     // The directory of a node that is out of service may be an empty mount point on another file system.
     if (
       nodes()
@@ -47,9 +46,9 @@ export async function watchCapacities(options: CapacityOptions): Promise<void> {
       return;
     await registry.change((set) => recordCapacity(set, { id, bytes }));
   };
-  while (own.length > 0 && !signal.aborted) {
+  while (options.own.length > 0 && !signal.aborted) {
     try {
-      for (const node of own) await record(node);
+      for (const node of options.own) if (node.weight === undefined) await record(node);
     } catch (error) {
       logger.info({ err: error }, "could not record the size of a node's disk yet");
     }

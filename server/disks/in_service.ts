@@ -15,7 +15,7 @@ export type Nearby<Part> = Pick<InService<Part>, 'ids' | 'current'>;
 /** The shard nodes, or the replicas, of this process that are in service now. They come and go with their disks. */
 export class InService<Part> {
   /** IDs of all that the process runs, in service or not. */
-  readonly ids: readonly number[];
+  ids: readonly number[];
   readonly #parts = new Map<number, Part>();
   readonly #companions = new Set<Companion<Part>>();
   readonly #context: { readonly shutdown: Shutdown; readonly logger: Logger };

@@ -1,19 +1,26 @@
 import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
+import { isDeepStrictEqual } from 'node:util';
 import type { FailedDiskView } from '../../admin/cluster/cluster_view.ts';
 import { isolateDisks } from '../../base/level/threads/disk_threads.ts';
 import { withTimeout } from '../../base/async/waiting.ts';
 import type { Config } from '../config/config.ts';
 import { hasSeeds } from '../config/discovery.ts';
-import type { Roles } from '../config/roles.ts';
+import { chooseRoles, type DbConfig, type NodeConfig, type Roles } from '../config/roles.ts';
 import { UsageError } from '../errors.ts';
 import type { ProcessContext } from '../process/context.ts';
-import { directoriesOf, type DataDirectory } from './directories.ts';
+import { directoriesOf, nameOf, type DataDirectory } from './directories.ts';
 import { hangMs } from './disk_watch.ts';
 import { InService } from './in_service.ts';
 import { noMark, probe } from './probe.ts';
 import { Supervisor, type Session } from './supervisor.ts';
 import { patientForegroundClock } from '../../base/time/patient_clock.ts';
+import { WorkLoop } from '../../base/async/work_loop.ts';
+import { makeIdentity } from '../certificates/cluster_identity.ts';
+import { checkConsistency } from '../config/consistency.ts';
+import { readDiskEntries, withDiskEntries, type DiskEntry } from '../config/disks_file.ts';
+import { layoutOf, useLayout } from './layout.ts';
+import { saveDiskEntries } from './save_entries.ts';
 
 /** Context of a shard node or replica. Its `shutdown` and `fatal` concern only the node or replica. */
 export interface DiskContext extends ProcessContext, Pick<Session, 'isNew' | 'reportOpening'> {
@@ -23,15 +30,33 @@ export interface DiskContext extends ProcessContext, Pick<Session, 'isNew' | 're
   readonly isEssential: boolean;
 }
 
+interface MemberOf {
+  readonly node: NodeConfig;
+  readonly db: DbConfig;
+}
+
+interface Supervised {
+  readonly isEssential: boolean;
+  readonly started: Promise<void>;
+}
+
+interface RunningRole {
+  readonly parts: Pick<InService<unknown>, 'ids'>;
+  readonly supervise: (directory: DataDirectory, options: { readonly isLate: boolean }) => Supervised;
+}
+
 /** Shard nodes or replicas to run. */
-interface Members<Member, Part> {
-  readonly role: DataDirectory['role'];
-  readonly members: readonly Member[];
-  readonly open: (context: DiskContext, member: Member) => Promise<Part>;
+interface Members<Role extends keyof MemberOf, Part> {
+  readonly role: Role;
+  /** Those to start with. Later ones come from the disks file. */
+  readonly members: readonly MemberOf[Role][];
+  readonly open: (context: DiskContext, member: MemberOf[Role]) => Promise<Part>;
 }
 
 /** Time for which the start waits to learn whether a directory has its mark. */
 const markMs = 3000;
+/** Interval at which the disks file is read, because another process may share it. */
+const followMs = 2000;
 const sharedLibrary =
   'LevelDB could not be loaded once for each disk, so a disk that hangs can stall the writes of others; set TMPDIR to a folder from which programs may be run';
 
@@ -40,7 +65,10 @@ export class OwnDisks {
   /** Differs for each start of a process. */
   readonly startId: string = randomUUID();
   #directories: readonly DataDirectory[];
-  readonly #supervisors = new Map<DataDirectory, Pick<Supervisor<unknown>, 'problem' | 'error'>>();
+  readonly #supervisors = new Map<DataDirectory, Pick<Supervisor<unknown>, 'problem' | 'error' | 'close'>>();
+  readonly #running = new Map<DataDirectory['role'], RunningRole>();
+  /** The last change of the layout. They run one after another. */
+  #changing: Promise<unknown> = Promise.resolve();
   readonly #listeners: (() => void)[] = [];
   /** Called before each opening but the first. */
   beforeReopening: () => Promise<void> = () => Promise.resolve();
@@ -89,7 +117,7 @@ export class OwnDisks {
     return this.#directories;
   }
 
-  /** Registers a function that is called when `failed` has changed. */
+  /** Registers a function that is called when `failed` or the disks file has changed. */
   onChange(listener: () => void): void {
     this.#listeners.push(listener);
   }
@@ -99,9 +127,9 @@ export class OwnDisks {
    * failed. If the process has something else to serve, one that takes long is opened in the background.
    * @throws the error of one that the process can't do without
    */
-  async run<Member extends { readonly id: number }, Part>(
+  async run<Role extends keyof MemberOf, Part>(
     context: ProcessContext,
-    { role, members, open }: Members<Member, Part>,
+    { role, members, open }: Members<Role, Part>,
   ): Promise<InService<Part>> {
     const ids = members.map(({ id }) => id);
     this.#directories = this.#directories.filter((one) => one.role !== role || ids.includes(one.id));
@@ -110,13 +138,15 @@ export class OwnDisks {
     const parts = new InService<Part>(ids, context);
     const failure = Promise.withResolvers<never>();
     let fatal: (error: Error) => void = failure.reject;
-    const starts = this.#directories.flatMap((directory) => {
-      const member = members.find(({ id }) => directory.role === role && id === directory.id);
-      if (member === undefined) return [];
-      const isEssential = this.#directories.length === 1 || isOnlyReplica(directory, context.config);
+    const supervise = (directory: DataDirectory, { isLate }: { readonly isLate: boolean }): Supervised => {
+      const member = membersOf(context.roles)[role].find(({ id }) => id === directory.id);
+      if (member === undefined) throw new Error(`${nameOf(directory)} does not belong to this process`);
+      const isEssential =
+        !isLate && (this.#directories.length === 1 || isOnlyReplica(directory, context.config));
       const supervisor: Supervisor<Part> = new Supervisor({
         directory,
         isEssential,
+        isLate,
         open: async (session) => {
           if (supervisor.error !== undefined) await this.beforeReopening();
           return open(diskContext(context, { session, isEssential }), member);
@@ -127,8 +157,19 @@ export class OwnDisks {
         logger: context.logger,
       });
       this.#supervisors.set(directory, supervisor);
-      context.shutdown.add(`${role} ${member.id}`, () => supervisor.close());
-      return [{ isEssential, started: supervisor.start() }];
+      return { isEssential, started: supervisor.start() };
+    };
+    this.#running.set(role, { parts, supervise });
+    // Directories that come later are closed beside those of the start, after all that uses them.
+    context.shutdown.add(`added ${role} directories`, async () => {
+      const left = [...this.#supervisors].filter(([one]) => one.role === role);
+      await Promise.all(left.map(([, supervisor]) => supervisor.close()));
+    });
+    const starts = this.#directories.flatMap((directory) => {
+      if (directory.role !== role) return [];
+      const supervised = supervise(directory, { isLate: false });
+      context.shutdown.add(`${role} ${directory.id}`, async () => this.#supervisors.get(directory)?.close());
+      return [supervised];
     });
     const all = Promise.all(starts.map(({ started }) => started));
     const essential = Promise.all(starts.filter((one) => one.isEssential).map(({ started }) => started));
@@ -137,6 +178,77 @@ export class OwnDisks {
     if (errors[0] !== undefined && !errors.includes(undefined)) throw errors[0];
     fatal = context.fatal;
     return parts;
+  }
+
+  /**
+   * Saves entries in the disks file, and follows it. Resolves when what has left is closed and what is new is being opened.
+   * A new directory must have its mark.
+   */
+  async place(context: ProcessContext, entries: readonly DiskEntry[]): Promise<void> {
+    // This throws for a change after which the process couldn't start again.
+    chooseRoles(context.flags, withDiskEntries(context.config, entries));
+    await saveDiskEntries(context.config, entries);
+    await this.#refresh(context);
+  }
+
+  /** Follows changes that other processes make to the disks file, until this one stops. */
+  followFile(context: ProcessContext): void {
+    if (this.#directories.length === 0) return;
+    const loop = new WorkLoop({
+      name: 'the watch of the disks file',
+      turn: () => this.#refresh(context).then(() => followMs),
+      failed: (error) => {
+        context.logger.error({ err: error }, 'could not follow the disks file; the disks stay as they are');
+        return 15 * followMs;
+      },
+    });
+    context.shutdown.add('watch of the disks file', () => loop.close());
+    loop.start();
+  }
+
+  #refresh(context: ProcessContext): Promise<void> {
+    const change = this.#changing.then(() => this.#useFile(context));
+    this.#changing = Promise.allSettled([change]);
+    return change;
+  }
+
+  async #useFile(context: ProcessContext): Promise<void> {
+    const { flags, settings, threads, shutdown } = context;
+    const config = withDiskEntries(context.config, await readDiskEntries(context.config));
+    if (isDeepStrictEqual([config.nodes, config.db], [context.config.nodes, context.config.db])) return;
+    checkConsistency(config);
+    const layout = layoutOf({ config, roles: chooseRoles(flags, config) });
+    // A new replica needs its name in the certificate.
+    if (layout.roles.isWholeStore && config.db.length > context.config.db.length) await makeIdentity(config);
+    const wanted = directoriesOf(layout.roles);
+    const added = without(wanted, directoriesOf(context.roles));
+    const gone = without(this.#directories, wanted);
+    // A replica that moves keeps its ports, so the old one is closed first.
+    await Promise.all(gone.map((directory) => this.#letGo(directory, context)));
+    this.#directories = [...without(this.#directories, gone), ...added];
+    for (const [role, { parts }] of this.#running)
+      parts.ids = this.#directories.filter((one) => one.role === role).map(({ id }) => id);
+    useLayout(context, layout);
+    // The other threads get the layout with the settings, which is before they are told to open anything.
+    settings.use({ ...settings.current, ...layout.members });
+    if (shutdown.drained.aborted) return;
+    for (const directory of added) this.#running.get(directory.role)?.supervise(directory, { isLate: true });
+    this.#changed(context.fatal);
+    await threads?.haveSettings();
+  }
+
+  async #letGo(directory: DataDirectory, { logger }: ProcessContext): Promise<void> {
+    const fields = { [directory.role]: directory.id, path: directory.path };
+    try {
+      await this.#supervisors.get(directory)?.close();
+      logger.info(fields, `${nameOf(directory)} no longer uses this directory`);
+    } catch (error) {
+      logger.warn(
+        { ...fields, err: error },
+        'a directory did not close cleanly; restart s3d if its disk stays busy',
+      );
+    }
+    this.#supervisors.delete(directory);
   }
 
   /** Waits for the openings: as long as nothing is in service, and then for a limited time. */
@@ -156,6 +268,14 @@ export class OwnDisks {
     const error = all.every((one) => one?.problem?.state === 'missing') ? all[0]?.error : undefined;
     if (error !== undefined) fatal(error);
   }
+}
+
+function membersOf({ nodes, dbs }: Roles): { readonly [Role in keyof MemberOf]: readonly MemberOf[Role][] } {
+  return { node: nodes, db: dbs };
+}
+
+function without(all: readonly DataDirectory[], others: readonly DataDirectory[]): DataDirectory[] {
+  return all.filter((a) => !others.some((b) => a.role === b.role && a.id === b.id && a.path === b.path));
 }
 
 /** Keeps LevelDB from blocking this thread when a disk hangs. */

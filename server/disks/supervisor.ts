@@ -29,6 +29,8 @@ export interface SupervisorOptions<Part> {
   readonly open: (session: Session) => Promise<Part>;
   /** Whether the process is of no use without this directory. A failure then ends it, and a hang is waited out. */
   readonly isEssential: boolean;
+  /** Whether the process serves already. A first opening that fails, such as for a port in use, is then tried again. */
+  readonly isLate?: boolean;
   /** Called with the part when it enters service. Returns the function that is called when it leaves. */
   readonly enter: (part: Part) => () => Promise<void>;
   /** Called when `problem` has changed. */
@@ -173,7 +175,7 @@ export class Supervisor<Part> {
     } catch (thrown) {
       this.#stop.signal.throwIfAborted();
       // A later opening can also fail for a reason that passes, such as a lock that a hanging call still holds.
-      if (this.#error === undefined && !isDiskError(thrown)) throw thrown;
+      if (this.#error === undefined && this.#options.isLate !== true && !isDiskError(thrown)) throw thrown;
       this.#takeOut(asError(thrown));
       await end(asError(thrown));
     }

@@ -19,6 +19,7 @@ import type { ClusterIdentity } from '../../certificates/cluster_identity.ts';
 import type { Identity } from '../../certificates/identity.ts';
 import type { CertificateCopy } from '../../certificates/public_certificate.ts';
 import type { Load } from './demand.ts';
+import type { Layout } from '../../disks/layout.ts';
 
 export interface SharedByThreads {
   /** Number of changes to identities, in memory that all threads share. */
@@ -53,7 +54,7 @@ export interface ThreadOffer {
   ping(): void;
   metrics(): Promise<readonly Family[]>;
   reload(): void;
-  useSettings(config: Config, ignored: ReadonlyMap<string, string>): void;
+  useSettings(config: Config, ignored: ReadonlyMap<string, string>, layout: Layout): void;
   /** Closes all parts, and resolves with whether they closed cleanly. The thread ends with its port. */
   stop(): Promise<boolean>;
 }

@@ -15,6 +15,7 @@ import { Reloads } from '../reloads.ts';
 import { Shutdown } from '../shutdown.ts';
 import { openTracer } from '../tracing/open_tracer.ts';
 import type { MainOffer, ThreadOffer, ThreadStart } from './offers.ts';
+import { useLayout } from '../../disks/layout.ts';
 
 /** Time limit for all parts when the process stops. */
 const closeMs = 25_000;
@@ -65,7 +66,8 @@ export async function runThread<Main extends Functions<Main> = object>(role: Rol
     ping: () => undefined,
     metrics: () => context.meters.registry.families(role.addsMetric),
     reload: () => reloads.request(),
-    useSettings: (current, ignored) => {
+    useSettings: (current, ignored, layout) => {
+      useLayout(context, layout);
       diagnostics.withhold(current);
       context.settings.use(current, ignored);
     },

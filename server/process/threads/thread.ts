@@ -2,7 +2,7 @@ import { MessageChannel, Worker } from 'node:worker_threads';
 import { sharedEnvironment } from '../../../base/files/temp_folder.ts';
 import { Calls, type Functions } from '../../../base/threads/calls.ts';
 import { withTimeout } from '../../../base/async/waiting.ts';
-import type { Settings } from '../../config/settings.ts';
+import { layoutOf } from '../../disks/layout.ts';
 import { UsageError } from '../../errors.ts';
 import { sharedReading } from '../../metrics/reading.ts';
 import type { Family } from '../../metrics/registry.ts';
@@ -65,7 +65,7 @@ export class Thread<Offer extends Functions<Offer>> {
     });
     const common: MainOffer = { failed: fatal, scrape: async () => (await meters?.registry.metrics()) ?? '' };
     this.#calls = new Calls(port1, { offer: { ...common, ...offer }, errors: [UsageError] });
-    this.#calls.tell('useSettings', context.settings.current, context.settings.ignored);
+    this.#calls.tell('useSettings', context.settings.current, context.settings.ignored, layoutOf(context));
     this.#watch(fatal);
     // A thread that was given up during its start has no metrics that could be unknown.
     const metrics = async (): Promise<readonly Family[]> =>
@@ -79,8 +79,9 @@ export class Thread<Offer extends Functions<Offer>> {
     return this.#calls;
   }
 
-  useSettings({ current, ignored }: Settings): Promise<void> {
-    return this.#calls.call('useSettings', current, ignored);
+  useSettings(context: ThreadContext): Promise<void> {
+    const { current, ignored } = context.settings;
+    return this.#calls.call('useSettings', current, ignored, layoutOf(context));
   }
 
   /** Lets running requests finish for a limited time, then ends the thread. */

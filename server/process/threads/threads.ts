@@ -24,6 +24,7 @@ export class Threads implements SharedByThreads {
   readonly #context: ThreadContext;
   readonly #diskThreads: number;
   readonly #storage = new Map<string, Thread<StorageOffer>>();
+  readonly #nodeOrder = new Set<number>();
   #gateways: GatewayThreads | undefined;
   #secrets: Secrets = {};
   #passingSettings: Promise<unknown> | undefined;
@@ -40,9 +41,7 @@ export class Threads implements SharedByThreads {
     this.#diskThreads = plan.diskThreads;
     context.settings.onChange(() => {
       // Only a thread that has ended can't take them.
-      this.#passingSettings = Promise.allSettled(
-        this.#all().map((thread) => thread.useSettings(context.settings)),
-      );
+      this.#passingSettings = Promise.allSettled(this.#all().map((thread) => thread.useSettings(context)));
     });
     context.shutdown.add('threads', () => stopAll(this.#all()));
   }
@@ -59,7 +58,9 @@ export class Threads implements SharedByThreads {
 
   /** Returns the thread of a shard node or replica, and starts it if necessary. */
   storageOf(role: 'node' | 'db', id: number): Calls<StorageOffer> {
-    const position = this.#context.roles.nodes.findIndex((node) => node.id === id);
+    // A node keeps its thread when an earlier one is removed.
+    for (const node of this.#context.roles.nodes) this.#nodeOrder.add(node.id);
+    const position = [...this.#nodeOrder].indexOf(id);
     const name = role === 'db' ? `db-${id}` : `disks-${(position % this.#diskThreads) + 1}`;
     const thread =
       this.#storage.get(name) ??
