@@ -1,11 +1,22 @@
 import { buffer } from 'node:stream/consumers';
+import type { Operation } from '../../database.ts';
+import type { Entry } from '../../raft/types.ts';
+import { commandForms } from '../../wire/command.ts';
 import type { ArchiveFiles } from './archive_files.ts';
 import { ArchiveDamagedError, ArchiveRefusedError, ArchiveUnavailableError } from './archive_store.ts';
 import { writeBase } from './bases.ts';
-import { catalogOf, currentPeriod, timeText, type Base, type Catalog } from './catalog.ts';
+import { catalogOf, currentPeriod, timeText, type Base, type Catalog, type Segment } from './catalog.ts';
 import { decodeLogPage, type LogPage, type LogPosition } from './feed_messages.ts';
 import { expiredFiles } from './prune.ts';
-import { firstSegment, nextSegment, readSegment, writeSegment, type SegmentHead } from './segments.ts';
+import {
+  firstSegment,
+  joinSegments,
+  nextSegment,
+  readSegment,
+  writeSegment,
+  type SegmentContents,
+  type SegmentHead,
+} from './segments.ts';
 
 /** The `LogFeed` of the current leader. A base must not delay the pages that are requested meanwhile. */
 export interface ArchiveSource {
@@ -20,6 +31,8 @@ export interface ArchiverOptions {
   /** How far back the archive must reach. A function is asked each time before files are deleted. */
   readonly windowMs: number | (() => Promise<number>);
   readonly baseIntervalMs: number;
+  /** Whether a restore can do without a change. Entries that have only such changes don't end idleness. Default: none. */
+  readonly isRoutine?: (operation: Operation) => boolean;
   /** Receives messages for the operator. */
   readonly report: (line: string) => void;
 }
@@ -28,6 +41,8 @@ export interface ArchiverOptions {
 const maxClockStepMs = 5000;
 /** Number of segments that are tried at the start, to learn whose archive it is. */
 const maxDamagedSegments = 100;
+/** Limits of the routine entries that wait in memory. A replica keeps many more, so the next archiver still finds them. */
+const maxWaiting = { entries: 2000, bytes: 1024 * 1024 };
 
 /**
  * The steps of archiving. All progress is in the archive's files, so the process may be killed at any time. One
@@ -37,6 +52,9 @@ export class Archiver {
   readonly #options: ArchiverOptions;
   /** The newest segment; undefined if a new chain must begin. */
   #tail: SegmentHead | undefined;
+  /** Routine entries after `#tail`, which the next segment will begin with. */
+  #waiting: SegmentContents | undefined;
+  #covered: Pick<Segment, 'last' | 'untilMs'> | undefined;
   #chain: number;
   /** Latest reading of the leader's clock; 0 until the database was found to continue the archive. */
   #leaderMs = 0;
@@ -48,6 +66,7 @@ export class Archiver {
     this.#options = options;
     this.#chain = Math.max(catalog.segments.at(-1)?.chain ?? 0, catalog.bases.at(-1)?.chain ?? 0);
     this.#base = currentPeriod(catalog)?.bases.at(-1);
+    this.#covered = catalog.periods.at(-1)?.segments.at(-1);
     if (this.#base === undefined) this.#gapAfterMs = catalog.periods.at(-1)?.untilMs;
   }
 
@@ -84,9 +103,14 @@ export class Archiver {
     return untilMs >= this.#base.timeMs && last >= this.#base.index ? untilMs : undefined;
   }
 
+  /** The last entry that can be restored, and the time until which only routine entries follow it. */
+  get covered(): Pick<Segment, 'last' | 'untilMs'> | undefined {
+    return this.#covered;
+  }
+
   /**
    * Copies all entries that are committed now. Resolves with their number and size.
-   * @param idleMs if there are none, that is recorded only when the newest segment is at least this old
+   * @param idleMs if there are none but routine ones, that is recorded only when the newest segment is at least this old
    * @throws ArchiveRefusedError if the database does not continue the archive's history
    */
   async copyLog(idleMs = 0): Promise<{ readonly entries: number; readonly bytes: number }> {
@@ -95,9 +119,10 @@ export class Archiver {
     let goal: number | undefined;
     for (;;) {
       const tail = (this.#tail ??= await this.#beginChain());
-      const page = await this.#page(tail);
-      const segment = nextSegment(tail, page);
-      const reason = reasonForNewChain(segment, page);
+      const read = this.#waiting?.head ?? tail;
+      const page = await this.#page(read);
+      const next = nextSegment(read, page);
+      const reason = reasonForNewChain(next, page);
       if (reason !== undefined) {
         this.#endChain(reason);
         if (tail.chain !== firstChain)
@@ -105,12 +130,19 @@ export class Archiver {
         continue;
       }
       goal ??= page.commit;
-      const isIdle = page.entries.length === 0 && page.askedMs - tail.untilMs < idleMs;
-      if (isIdle && this.restorableUntilMs !== undefined) return copied;
+      const segment = this.#waiting === undefined ? next : joinSegments(this.#waiting, next);
+      const mayWait = idleMs > 0 && page.askedMs - tail.untilMs < idleMs && this.#isIdle(segment, page);
+      if (mayWait && this.restorableUntilMs !== undefined) {
+        this.#waiting = segment;
+        this.#covered = { last: tail.last, untilMs: segment.head.untilMs };
+        return copied;
+      }
       await writeSegment(this.#options.files, segment);
       this.#tail = segment.head;
+      this.#waiting = undefined;
+      if (this.restorableUntilMs !== undefined) this.#covered = segment.head;
       copied.entries += page.entries.length;
-      for (const entry of page.entries) copied.bytes += entry.data.length;
+      copied.bytes += bytesOf(page.entries);
       if (segment.head.last >= goal) return copied;
     }
   }
@@ -145,6 +177,19 @@ export class Archiver {
     if (names.length > 0) report(`deleted ${names.length} files from before ${timeText(cutoffMs)}`);
   }
 
+  #isIdle({ head, entries }: SegmentContents, page: LogPage): boolean {
+    const { isRoutine } = this.#options;
+    if (isRoutine === undefined) return entries.length === 0;
+    return (
+      head.last >= page.commit &&
+      entries.length <= maxWaiting.entries &&
+      bytesOf(entries) <= maxWaiting.bytes &&
+      page.entries.every(
+        ({ type, data }) => type === 'command' && commandForms.decode(data).batch.operations.every(isRoutine),
+      )
+    );
+  }
+
   async #page(tail: SegmentHead): Promise<LogPage> {
     const { files, source } = this.#options;
     const page = decodeLogPage(await buffer(source.page(tail.last)));
@@ -173,11 +218,17 @@ export class Archiver {
   #endChain(reason: string): void {
     this.#gapAfterMs ??= this.#tail?.untilMs;
     this.#tail = undefined;
+    this.#waiting = undefined;
     this.#options.report(`warning: ${reason}; taking a new base`);
   }
 }
 
-function hasDiverged({ last, lastEntry }: SegmentHead, { commit, previous }: LogPage): boolean {
+function bytesOf(entries: readonly Entry[]): number {
+  return entries.reduce((sum, { data }) => sum + data.length, 0);
+}
+
+/** Returns whether the page that follows a segment shows that the database has another log than the archive. */
+export function hasDiverged({ last, lastEntry }: SegmentHead, { commit, previous }: LogPage): boolean {
   if (previous === undefined) return commit < last;
   if (previous.term !== lastEntry.term) return true;
   return previous.crc !== undefined && lastEntry.crc !== undefined && previous.crc !== lastEntry.crc;

@@ -7,7 +7,7 @@ import { baseName, partName, type Base } from './catalog.ts';
 import { readJson, type LogPosition } from './feed_messages.ts';
 
 /** A base is stored in parts of about this size, so that each fits into memory and into one request. */
-const partBytes = 8 * 1024 * 1024;
+export const partBytes = 8 * 1024 * 1024;
 
 /**
  * Stores what `LogFeed.base` sends. The file that makes the parts a base is written last, when the snapshot's own digest

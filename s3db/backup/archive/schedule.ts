@@ -11,12 +11,12 @@ interface ScheduleOptions {
   readonly report: (line: string) => void;
 }
 
-interface Task {
+export interface Task {
   readonly name: string;
   /** Longest pause after repeated failures. */
   readonly maxBackoffMs: number;
   /** Resolves with the pause before the next step. */
-  readonly step: () => Promise<number>;
+  readonly step: (signal: AbortSignal) => Promise<number>;
 }
 
 /** Number of intervals after which a segment is written although the log has not grown. */
@@ -44,14 +44,29 @@ export async function archiveOnce(archiver: Archiver): Promise<void> {
  * could be compacted in the time that a large one takes.
  * @throws ArchiveRefusedError
  */
-export async function archiveContinuously(archiver: Archiver, given: ScheduleOptions): Promise<void> {
+export function archiveContinuously(
+  archiver: Archiver,
+  given: ScheduleOptions,
+  more: readonly Task[] = [],
+): Promise<void> {
+  return runTasks([logTask(archiver, given), baseTask(archiver, given), ...more], given);
+}
+
+/**
+ * Repeats each task until the signal aborts or one is refused. Other failures are reported and retried.
+ * @throws ArchiveRefusedError
+ */
+export async function runTasks(tasks: readonly Task[], given: ScheduleOptions): Promise<void> {
   const ended = new AbortController();
   const options = { ...given, signal: AbortSignal.any([given.signal, ended.signal]) };
-  const running = [logTask, baseTask].map((task) =>
-    repeat(task(archiver, options), options).finally(() => ended.abort()),
-  );
+  const running = tasks.map((task) => repeat(task, options).finally(() => ended.abort()));
   await Promise.allSettled(running);
   await Promise.all(running);
+}
+
+/** Returns whether the log grows so fast that it must be read again without a pause. */
+export function isBusy(copied: { readonly entries: number; readonly bytes: number }): boolean {
+  return copied.entries >= busyEntries || copied.bytes >= busyBytes;
 }
 
 function logTask(archiver: Archiver, { intervalMs, report }: ScheduleOptions): Task {
@@ -63,14 +78,14 @@ function logTask(archiver: Archiver, { intervalMs, report }: ScheduleOptions): T
       isAnnounced = true;
       report(`the archive is up to date at ${timeText(untilMs)}`);
     }
-    return copied.entries >= busyEntries || copied.bytes >= busyBytes ? 0 : intervalMs;
+    return isBusy(copied) ? 0 : intervalMs;
   };
   return { name: 'copying the log', maxBackoffMs: intervalMs, step };
 }
 
-function baseTask(archiver: Archiver, { intervalMs, signal }: ScheduleOptions): Task {
+function baseTask(archiver: Archiver, { intervalMs }: ScheduleOptions): Task {
   let prunedMs = performance.now();
-  const step = async (): Promise<number> => {
+  const step = async (signal: AbortSignal): Promise<number> => {
     const { needsBase } = archiver;
     try {
       if (needsBase) await archiver.takeBase(signal);
@@ -93,7 +108,7 @@ async function repeat(task: Task, { intervalMs, signal, report }: ScheduleOption
   while (!isStopped()) {
     let pauseMs: number;
     try {
-      pauseMs = await task.step();
+      pauseMs = await task.step(signal);
       if (failures > 0) report(`${task.name} works again`);
       failures = 0;
     } catch (error) {

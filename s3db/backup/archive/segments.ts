@@ -1,3 +1,4 @@
+import assert from 'node:assert';
 import { ByteReader, ByteWriter } from '../../../base/bytes/byte_codec.ts';
 import type { Entry } from '../../raft/types.ts';
 import { clockOffsetIn } from '../../time/clock_marks.ts';
@@ -31,7 +32,7 @@ interface TimedEntry extends Entry {
   readonly timeMs: number;
 }
 
-interface SegmentContents {
+export interface SegmentContents {
   readonly head: SegmentHead;
   readonly entries: readonly TimedEntry[];
 }
@@ -81,6 +82,17 @@ export function nextSegment(
   const nextMs = Math.max(timeMs, untilMs + 1);
   const segment = { chain: tail.chain, after: tail.last, last, untilMs };
   return { head: { ...segment, nextMs, offsetMs, proposedMs, lastEntry }, entries, stepBackMs };
+}
+
+/** Returns one segment with the entries of two. The second must begin within the first, or at its end. */
+export function joinSegments(first: SegmentContents, second: SegmentContents): SegmentContents {
+  const [a, b] = [first.head, second.head];
+  assert(a.chain === b.chain && a.after <= b.after && b.after <= a.last, 'the segments have a gap');
+  const times = { untilMs: Math.max(a.untilMs, b.untilMs), nextMs: Math.max(a.nextMs, b.nextMs) };
+  return {
+    head: { ...(b.last >= a.last ? b : a), after: a.after, ...times },
+    entries: [...first.entries, ...second.entries.filter(({ index }) => index > a.last)],
+  };
 }
 
 export async function writeSegment(files: ArchiveFiles, { head, entries }: SegmentContents): Promise<void> {

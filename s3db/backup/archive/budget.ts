@@ -1,0 +1,86 @@
+/** Rules that keep the work and the space of an archive in proportion to the changes and to the size of a base. */
+import { baseName, currentPeriod, partName, segmentName, type Base, type Catalog } from './catalog.ts';
+
+/** A catalog with the size of each file by its name. */
+export interface SizedCatalog extends Catalog {
+  readonly sizes: ReadonlyMap<string, number>;
+}
+
+/** A smaller base counts as this large, so that a small store doesn't write one after the other. */
+const leastBaseBytes = 16 * 1024 * 1024;
+/** Older times are kept only while the archive is at most this many times as large as a base. */
+const maxBases = 6;
+/** Age at which nobody is expected to complete a base any more. */
+const abandonedMs = 86_400_000;
+
+/** Returns the size of the newest base; 0 if there is none. */
+export function baseBytes(catalog: SizedCatalog): number {
+  const base = catalog.bases.at(-1);
+  return base === undefined
+    ? 0
+    : bytesOf(
+        catalog,
+        partNames(catalog, (part) => compare(part, base) === 0),
+      );
+}
+
+/** Returns whether the log since the newest base is as large as that base, so a new one at most doubles the work. */
+export function isBaseDue(catalog: SizedCatalog): boolean {
+  const { chain = 0, index = 0 } = catalog.bases.at(-1) ?? {};
+  const log = catalog.segments.filter(
+    (one) => one.chain > chain || (one.chain === chain && one.after >= index),
+  );
+  return bytesOf(catalog, log.map(segmentName)) >= Math.max(baseBytes(catalog), leastBaseBytes);
+}
+
+/**
+ * Returns the files that only times before the cutoff need, or that exceed the limit of space, in the order in which they
+ * must be deleted. A file goes only for a later base that the log has reached, so two archivers can't each delete what
+ * the other one relies on.
+ */
+export function surplusFiles(
+  catalog: SizedCatalog,
+  time: { readonly cutoffMs: number; readonly nowMs: number },
+): string[] {
+  const usable = catalog.periods.flatMap(({ bases }) => bases);
+  const excess =
+    bytesOf(catalog, [...catalog.sizes.keys()]) - maxBases * Math.max(baseBytes(catalog), leastBaseBytes);
+  let names: string[] = [];
+  for (const [at, base] of usable.entries()) {
+    if (at > 0 && base.timeMs > time.cutoffMs && bytesOf(catalog, names) >= excess) break;
+    names = filesBefore(catalog, base);
+  }
+  const newest = currentPeriod(catalog)?.bases.at(-1);
+  const unfinished = partNames(
+    catalog,
+    (part) =>
+      !catalog.sizes.has(baseName(part)) &&
+      ((newest !== undefined && compare(part, newest) < 0) || time.nowMs - part.timeMs > abandonedMs),
+  );
+  return [...new Set([...names, ...unfinished])];
+}
+
+function filesBefore(catalog: Catalog, base: Base): string[] {
+  const isOlder = (other: Base): boolean => compare(other, base) < 0;
+  const segments = catalog.segments.filter(
+    ({ chain, last, untilMs }) =>
+      chain < base.chain || (chain === base.chain && last <= base.index && untilMs < base.timeMs),
+  );
+  return [
+    ...catalog.bases.filter(isOlder).map(baseName),
+    ...partNames(catalog, isOlder),
+    ...segments.map(segmentName),
+  ];
+}
+
+function compare(a: Base, b: Base): number {
+  return a.chain - b.chain || a.index - b.index || a.timeMs - b.timeMs;
+}
+
+function partNames({ parts }: Catalog, isWanted: (part: Base) => boolean): string[] {
+  return parts.filter(isWanted).map((one) => partName(one, one.part));
+}
+
+function bytesOf({ sizes }: SizedCatalog, names: readonly string[]): number {
+  return names.reduce((sum, name) => sum + (sizes.get(name) ?? 0), 0);
+}
