@@ -119,7 +119,7 @@ export class EngineContentIndex implements ContentIndex {
     const prefix = firstByte === undefined ? new Uint8Array(0) : Uint8Array.of(firstByte);
     const page = await this.#state.scan({ table: 'objects', prefix, limit, ...given({ startAfter }) });
     const contents = page.items.flatMap(({ key, value }) => {
-      if (key.byteLength !== contentIdBytes || otherPrefixOf(key) !== undefined) return [];
+      if (!isContentKey(key)) return [];
       const { locator } = decodeContent(value);
       return locator === undefined ? [] : [{ contentId: key, locator }];
     });
@@ -190,6 +190,11 @@ export class EngineContentIndex implements ContentIndex {
 function firstByteIn(partition: number, startAfter: Uint8Array | undefined): number {
   const first = partition === 0 ? 0 : (beforePartition(partition)[0] ?? 0) + 1;
   return Math.max(first, startAfter?.[0] ?? 0);
+}
+
+/** Returns whether a key of table `objects` is that of a content row. */
+export function isContentKey(key: Uint8Array): boolean {
+  return key.byteLength === contentIdBytes && otherPrefixOf(key) === undefined;
 }
 
 function otherPrefixOf(key: Uint8Array): Buffer | undefined {

@@ -10,7 +10,7 @@ import { deleteRow, isAbsenceCertain, putRow, tryBatch, unchanged } from './stat
 import { stateKey } from './keys.ts';
 
 /** Key of the lineage row in table `state`. LINEAGE.md explains lineages and describes the row. */
-const lineageKey: Uint8Array = stateKey('cluster:lineage');
+export const lineageKey: Uint8Array = stateKey('cluster:lineage');
 /**
  * Key of the row in table `state` that stops all deletion of stored content, because content that the metadata doesn't
  * reference may still be needed. Its value is a text for operators. A restore writes it too; `s3d admin audit resume`
@@ -278,6 +278,18 @@ export async function lastDecision(state: GlobalState): Promise<string> {
   return (bytes && decodeRow(bytes).former.at(-1)) ?? '';
 }
 
+/** Returns the lineages whose marks a stored row accepts, and the time of its newest point; 0 if it has none. */
+export function summarizeLineage(value: Uint8Array): { lineages: string[]; markedMs: number } {
+  const { lineage, former, points } = decodeRow(value);
+  const markedMs = Math.max(0, ...[...points.values()].flat().map(pointTimeMs));
+  return { lineages: [...former, lineage], markedMs };
+}
+
+/** Returns when the point of a mark was made, in milliseconds since 1970. */
+export function pointTimeMs(point: bigint): number {
+  return Number(point >> randomPointBits);
+}
+
 /**
  * Compares a store's mark with the metadata. `known`: this metadata gave the mark. `unmarked`: there is no mark, or it
  * is older than those in the row because the store was restored from an older copy. `stranger`: other metadata gave it.
@@ -296,7 +308,7 @@ function relationOf(
 
 function describe(row: LineageRow, { store, mark }: Look): string {
   if (mark?.lineage !== row.lineage) return `${store.name} served other metadata than this`;
-  const time = new Date(Number(mark.point >> randomPointBits)).toISOString();
+  const time = new Date(pointTimeMs(mark.point)).toISOString();
   return `${store.name} served newer metadata than this, up to ${time}`;
 }
 

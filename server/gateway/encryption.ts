@@ -52,7 +52,7 @@ function namingKeys(config: Config, error: Error): Error {
   return new UsageError(`${config.file}: ${name}${error.message}`, { cause: error });
 }
 
-function keySource(config: Config): KeySource | undefined {
+export function keySource(config: Config): KeySource | undefined {
   const { key_file: file, key_command: command } = config.encryption;
   if (file !== '') return { file };
   const [program, ...args] = command;
