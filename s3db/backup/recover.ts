@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { UsageOfDirectoryError } from '../driver/driver_errors.ts';
 import { decodeCommand, encodeBatch, encodeBatchCommand } from '../wire/command.ts';
 import { encodeConfiguration, latestConfiguration } from '../raft/configuration_codec.ts';
+import type { LogEnd } from '../raft/return_check.ts';
 import type { Entry } from '../raft/types.ts';
 import { openUndamaged, type ReplicaFiles, type StartingPoint } from '../replica/replica_files.ts';
 import { mintIdentity, saveIdentity } from '../replica/replica_identity.ts';
@@ -33,25 +34,32 @@ export interface Survivor {
  * @throws Error if the directory is in use, damaged, or does not belong to a replica
  */
 export async function inspectReplica(directory: string, slot: number): Promise<Survivor> {
-  return withReplica(directory, slot, async (files, start, clusterId) => {
-    const last = start.log.entries.at(-1) ?? start.log.snapshot;
-    return {
-      slot,
-      directory,
-      clusterId,
-      term: start.hardState.term,
-      lastIndex: last.index,
-      lastTerm: last.term,
-      commit: Math.max(start.hardState.commit, files.state.applied.index),
-      lastWriteMs: lastWriteMs(files, start),
-      voters: latestConfiguration(start.log).voters.length,
-      isLearner: latestConfiguration(start.log).learners.includes(files.identity.replicaId),
-    };
-  });
+  return withReplica(directory, slot, async (files, start, clusterId) =>
+    survivorOf(files, { start, directory, clusterId }),
+  );
+}
+
+/** Describes a replica that `withReplica` has opened. */
+export function survivorOf(
+  files: ReplicaFiles,
+  { start, ...place }: Pick<Survivor, 'directory' | 'clusterId'> & { readonly start: StartingPoint },
+): Survivor {
+  const last = start.log.entries.at(-1) ?? start.log.snapshot;
+  return {
+    ...place,
+    slot: files.identity.slot,
+    term: start.hardState.term,
+    lastIndex: last.index,
+    lastTerm: last.term,
+    commit: Math.max(start.hardState.commit, files.state.applied.index),
+    lastWriteMs: lastWriteMs(files, start),
+    voters: latestConfiguration(start.log).voters.length,
+    isLearner: latestConfiguration(start.log).learners.includes(files.identity.replicaId),
+  };
 }
 
 /** Returns the replica with the most up-to-date log, by the rule that voters use for candidates (paper 5.4.1). */
-export function mostAdvanced(survivors: readonly Survivor[]): Survivor | undefined {
+export function mostAdvanced<T extends LogEnd>(survivors: readonly T[]): T | undefined {
   return survivors.toSorted((a, b) => b.lastTerm - a.lastTerm || b.lastIndex - a.lastIndex)[0];
 }
 
@@ -102,7 +110,8 @@ export async function supersede(survivor: Survivor, by: Survivor, nowMs: number)
   await noteDamage(survivor.directory, `a new cluster was made from db ${by.slot}, which has more`, nowMs);
 }
 
-async function withReplica<T>(
+/** Opens the directory of a stopped replica for as long as `run` takes. */
+export async function withReplica<T>(
   directory: string,
   slot: number,
   run: (files: ReplicaFiles, start: StartingPoint, clusterId: string) => Promise<T>,

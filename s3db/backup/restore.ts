@@ -195,7 +195,7 @@ export const auditHalted = {
 } as const;
 
 /** Returns the row that stops the audit, with the ID of the restore in its value. */
-function haltedBy(id: string): typeof auditHalted {
+export function haltedBy(id: string): typeof auditHalted {
   return { ...auditHalted, value: new Uint8Array(Buffer.from(`restored ${id}`)) };
 }
 

@@ -32,12 +32,8 @@ export async function replayToBackup(
   const { plan, directory } = options;
   const state = await StateMachine.open(directory);
   try {
-    await state.install(await state.stage(readBase(files, plan.base)));
-    for await (const entries of roundsOf(files, plan)) await state.apply(entries, () => undefined);
+    await replayInto(state, { files, plan });
     const created = timeText(plan.timeMs);
-    if (state.cluster.restore !== undefined) {
-      throw new ArchiveRefusedError(`${created} can't be restored: a backup was being restored at that time`);
-    }
     await options.inspect?.(state);
     const file = join(directory, 'backup');
     await writeBackup(state, { file, created, cluster: files.database });
@@ -45,6 +41,22 @@ export async function replayToBackup(
   } finally {
     await state.close();
   }
+}
+
+/**
+ * Gives an empty state the rows of the plan's time.
+ * @throws ArchiveDamagedError, ArchiveRefusedError
+ */
+export async function replayInto(
+  state: StateMachine,
+  { files, plan }: { readonly files: ArchiveFiles; readonly plan: RestorePlan },
+): Promise<void> {
+  await state.install(await state.stage(readBase(files, plan.base)));
+  for await (const entries of roundsOf(files, plan)) await state.apply(entries, () => undefined);
+  if (state.cluster.restore === undefined) return;
+  throw new ArchiveRefusedError(
+    `${timeText(plan.timeMs)} can't be restored: a backup was being restored at that time`,
+  );
 }
 
 /** Yields the entries between the plan's base and its time, each once. */
@@ -57,7 +69,7 @@ async function* roundsOf(files: ArchiveFiles, plan: RestorePlan): AsyncGenerator
     for (const { entries } of await Promise.all(segments.map((segment) => readSegment(files, segment)))) {
       for (const entry of entries) {
         if (entry.index <= last) continue;
-        isComplete ||= entry.timeMs > plan.timeMs;
+        isComplete ||= plan.takesAll !== true && entry.timeMs > plan.timeMs;
         if (isComplete) break;
         round.push(entry);
         last = entry.index;

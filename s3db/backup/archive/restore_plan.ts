@@ -24,6 +24,8 @@ export interface RestorePlan {
   readonly timeMs: number;
   readonly base: Base;
   readonly segments: readonly Segment[];
+  /** Whether the segments' entries after `timeMs` are replayed too. */
+  readonly takesAll?: true;
 }
 
 /**
@@ -40,7 +42,24 @@ export async function planRestore(store: ArchiveStore, request: RestoreRequest):
         "and after 's3d admin audit resume' the content of its objects may be gone; give -again to use it all the same",
     );
   }
-  const timeMs = request.to === 'latest' ? period.untilMs : request.to;
+  return planIn(period, request.to === 'latest' ? period.untilMs : request.to);
+}
+
+/**
+ * Like `planRestore`, for an archive that may have lost files. For `latest`, it takes the last period with all its
+ * entries, even if files follow after a gap.
+ * @throws ArchiveRefusedError
+ */
+export function planRecovery(catalog: Catalog, request: RestoreRequest): RestorePlan {
+  const period = catalog.periods.at(-1);
+  if (period === undefined) throw new ArchiveRefusedError('it has no complete snapshot that the log continues');
+  if (request.to !== 'latest') return planIn(choosePeriod(catalog, request), request.to);
+  const { timeMs, base } = planIn(period, period.untilMs);
+  const segments = period.segments.filter(({ after, last }) => last > Math.max(after, base.index));
+  return { timeMs, base, segments, takesAll: true };
+}
+
+function planIn(period: Period, timeMs: number): RestorePlan {
   const base = period.bases.findLast((one) => one.timeMs <= timeMs);
   if (base === undefined) throw new Error('a period begins with a base');
   const end = period.segments.findIndex(({ untilMs }) => untilMs >= timeMs);

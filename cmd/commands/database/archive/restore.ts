@@ -75,7 +75,7 @@ async function replay(
 }
 
 /** Records that the archive's history has ended. The archive may be read-only, which doesn't undo the restore. */
-async function recordRestore(files: ArchiveFiles, print: (line: string) => void): Promise<void> {
+export async function recordRestore(files: ArchiveFiles, print: (line: string) => void): Promise<void> {
   try {
     await files.write(restoreName(Date.now()), new Uint8Array());
   } catch (error) {
@@ -93,7 +93,8 @@ function describe({ rows, created, index, contents, keys }: CheckedBackup, resul
   ];
 }
 
-function requestOf(call: Call): RestoreRequest {
+/** Reads the flags `-to`, `-chain` and `-again`. */
+export function requestOf(call: Call): RestoreRequest {
   const [to = '', chain] = [call.text('to'), call.text('chain')];
   const timeMs = timeForm.test(to) ? parseDate(to) : undefined;
   if (timeMs === undefined && to !== 'latest') {
