@@ -18,7 +18,7 @@ const floors = {
   ],
   'backend/distributed': [
     ...['erasure', 'placement', 'members', 'read', 'write'],
-    ...['transfer', 'repair', 'rebalance', 'audit', 'wrong_shards'],
+    ...['transfer', 'repair', 'rebalance', 'audit', 'wrong_shards', 'archive'],
   ],
   s3db: [
     'tables',

@@ -151,13 +151,39 @@ export class DistributedDataStore implements DataStore {
     body: AsyncIterable<Uint8Array>,
     options: WriteContentOptions = {},
   ): Promise<WrittenContent> {
-    const { clock, logger, nodes, inlineBytes = 0 } = this.#options;
+    const { inlineBytes = 0 } = this.#options;
     const { sizeBytes: announcedBytes = 0, signal } = options;
     const rest = await writeInline(id, body, { sizeBytes: announcedBytes, signal, inlineBytes });
     if ('locator' in rest) return rest;
     const codec = this.#codecFor(options.storageClass);
-    const content = { contentId: id, data: codec.data, parity: codec.parity, sizeBytes: announcedBytes };
-    const { layout, missing, conditions } = await writeContent(rest, {
+    return this.writeShards(id, rest, { ...options, code: codec, memory: this.#writeMemory });
+  }
+
+  /** Erasure code of new content without a storage class of its own. */
+  get code(): CodeShape {
+    const { data, parity } = this.#codec;
+    return { data, parity };
+  }
+
+  get codecs(): CodecFactory {
+    return this.#codecs;
+  }
+
+  /** Like `write`, but with the given code, and never into the locator. */
+  async writeShards(
+    id: ContentId,
+    body: AsyncIterable<Uint8Array>,
+    options: WriteContentOptions & { readonly code: CodeShape; readonly memory: WriteMemory },
+  ): Promise<WrittenContent> {
+    const { clock, logger, nodes } = this.#options;
+    const codec = this.#codecs.codec(options.code);
+    const content = {
+      contentId: id,
+      data: codec.data,
+      parity: codec.parity,
+      sizeBytes: options.sizeBytes ?? 0,
+    };
+    const { layout, missing, conditions } = await writeContent(body, {
       id,
       codec,
       sizeBytes: options.sizeBytes,
@@ -175,7 +201,7 @@ export class DistributedDataStore implements DataStore {
       clock,
       timing: this.#timing,
       slowNodes: this.#slowNodes.writes,
-      memory: this.#writeMemory,
+      memory: options.memory,
       avoidsBigBlocks: this.#options.avoidsBigBlocks,
       logger,
     });

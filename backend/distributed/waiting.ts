@@ -2,11 +2,14 @@ import { withTimeout } from '../../base/async/waiting.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
 import type { Clock } from '../../base/time/clock.ts';
 
+/** Time limit for one call. */
+export interface Deadline {
+  readonly clock: Clock;
+  readonly ms: number;
+}
+
 /** Returns the outcome of `promise`, or rejects with UnavailableError after `ms`. A later outcome is ignored. */
-export function withDeadline<T>(
-  promise: Promise<T>,
-  limit: { readonly clock: Clock; readonly ms: number },
-): Promise<T> {
+export function withDeadline<T>(promise: Promise<T>, limit: Deadline): Promise<T> {
   return withTimeout(promise, {
     ...limit,
     late: () => {

@@ -1,5 +1,24 @@
 import { given } from '../../../base/given.ts';
 import type { ShardKey, ShardStat, ShardStorage } from '../../../shards/shard_storage.ts';
+import { contentIdBefore } from '../shard_order.ts';
+import { withDeadline, type Deadline } from '../waiting.ts';
+
+/** Returns all shards of a node whose content IDs have this prefix. */
+export async function shardsWithPrefix(
+  storage: Pick<ShardStorage, 'scan'>,
+  { prefix, deadline }: { readonly prefix: Uint8Array; readonly deadline: Deadline },
+): Promise<ShardStat[]> {
+  const shards: ShardStat[] = [];
+  const before = contentIdBefore(Buffer.concat([prefix], 32));
+  // A scan has no upper bound, so its pages begin small.
+  for (let limit = 32; ; limit = Math.min(4 * limit, 1000)) {
+    const startAfter = shards.at(-1) ?? (before && { contentId: before, index: 255 });
+    const page = await withDeadline(storage.scan({ limit, ...given({ startAfter }) }), deadline);
+    const own = page.filter(({ contentId }) => prefix.every((byte, at) => contentId[at] === byte));
+    shards.push(...own);
+    if (own.length < limit) return shards;
+  }
+}
 
 /** The shards of one node in their order, read a page ahead. Several listings can so advance in step. */
 export class ShardListing {

@@ -77,8 +77,7 @@ export async function addToRepair(
   { locator, index }: { readonly locator: Locator; readonly index: number },
 ): Promise<boolean> {
   const content = decodeLocator(locator);
-  const levels = Math.max(content.parity, 1);
-  const keys = Array.from({ length: levels }, (_, spare) => repairKey(content, levels - spare));
+  const keys = repairKeys(content);
   for (let attempt = 1; ; attempt += 1) {
     const values = await Promise.all(keys.map((key) => state.get('state', key)));
     const queued = values.flatMap((value) => (value === undefined ? [] : [repairRows.decode(value).missing]));
@@ -104,6 +103,17 @@ export function crowdedOperation(content: ContentLayout, locator: Locator): Oper
 
 export function crowdedKey({ contentId }: ContentLayout): Uint8Array {
   return Buffer.concat([crowdedPrefix, contentId]);
+}
+
+/** Returns every key that the content can have in both parts of the queue. */
+export function queueKeysOf(content: ContentLayout): Uint8Array[] {
+  return [...repairKeys(content), crowdedKey(content)];
+}
+
+/** Returns the content's key at each level, the most urgent first. */
+function repairKeys(content: ContentLayout): Uint8Array[] {
+  const levels = Math.max(content.parity, 1);
+  return Array.from({ length: levels }, (_, spare) => repairKey(content, levels - spare));
 }
 
 /** Returns the row's key. Keys sort by the number of shards that can still be lost before the content is lost. */

@@ -57,7 +57,7 @@ async function sampleConflicts(
 }
 
 /** Yields all subsets of this size: first those of the first `size` + 1 items, which avoid any single item, and so on. */
-function* subsets(items: readonly number[], size: number): Generator<readonly number[]> {
+export function* subsets<T>(items: readonly T[], size: number): Generator<readonly T[]> {
   if (size === 0) {
     yield [];
     return;

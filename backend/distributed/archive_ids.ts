@@ -1,0 +1,12 @@
+import type { ContentId } from '../data_store.ts';
+
+/**
+ * Start of the content IDs of the archive's files. Other IDs are hashes of random bytes. The zeros put the archive first
+ * in every scan, repair and rebalancing.
+ */
+export const archivePrefix: Uint8Array = Buffer.from('\0\0\0\0s3da');
+
+/** Returns whether content is a file of the archive on the disks, and so belongs to no object. */
+export function isArchiveId(contentId: ContentId): boolean {
+  return contentId.length === 32 && archivePrefix.every((byte, at) => contentId[at] === byte);
+}
