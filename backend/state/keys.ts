@@ -91,6 +91,7 @@ export const stateKeys = [
       'scrub-paused': 'While this row exists, no node scrubs.',
       'scrub-request': "An operator's last request for a scrub.",
       'directory/{role}/{ID}': 'Place and size of a data directory.',
+      'replica-moves': 'The database replica that moves now, and those that must leave.',
       'failed-disk/{role}/{ID}': 'A data directory that is out of service while its process runs.',
       'disk-order/{role}/{ID}': 'Order to mark the new disk in the place of a failed one, and its answer.',
     },

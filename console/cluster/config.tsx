@@ -51,6 +51,18 @@ const meanings: Readonly<Record<string, readonly [string, string]>> = {
     'Request log for some buckets',
     'Other levels, as JSON: [{"bucket": "photos", "prefix": "2026/", "level": "headers"}]',
   ],
+  'metadata.move_after': [
+    'Wait before a replica moves',
+    'How long a disk must stay failed until its database replica moves.',
+  ],
+  'metadata.move_replicas': [
+    'Move database replicas',
+    'Whether another disk takes over the replica of a dead disk or host.',
+  ],
+  'metadata.replicas': [
+    'Number of database replicas',
+    'With 3 or 5, replicas are added up to that number. None is removed.',
+  ],
   'objects.chunk_size': [
     'Size of a stripe',
     'How much of a new object is split into shards at a time. 0 is automatic.',

@@ -27,6 +27,9 @@ export const runtimeKeys: Readonly<Record<string, (config: Config) => unknown>> 
   'logging.body_size': ({ logging }) => size(logging.body_size),
   'logging.requests': ({ logging }) => logging.requests,
   'logging.rules': ({ logging }) => logging.rules,
+  'metadata.move_after': ({ metadata }) => duration(metadata.move_after),
+  'metadata.move_replicas': ({ metadata }) => metadata.move_replicas,
+  'metadata.replicas': ({ metadata }) => metadata.replicas,
   'objects.chunk_size': ({ objects }) => size(objects.chunk_size),
   'objects.max_object_size': ({ objects }) => size(objects.max_object_size),
   'repair.disk_rate': ({ repair }) => rate(repair.disk_rate),
@@ -36,7 +39,11 @@ export const runtimeKeys: Readonly<Record<string, (config: Config) => unknown>> 
 };
 
 /** Format version that every process must support before a key may change, because an older one would ignore it. */
-export const formatOfKey: Readonly<Record<string, number>> = {};
+export const formatOfKey: Readonly<Record<string, number>> = {
+  'metadata.move_after': 7,
+  'metadata.move_replicas': 7,
+  'metadata.replicas': 7,
+};
 
 /** Writes a size with the largest unit that needs no rounding. */
 function withUnit(bytes: number): string {

@@ -172,6 +172,15 @@ export const configSchema = z.strictObject({
       row_cache: sizeOrZero('1MiB', '1GiB')
         .default(8 * 1024 ** 2)
         .describe('Memory for recent rows'),
+      move_replicas: z.boolean().default(false).describe('Whether another disk takes over a dead replica'),
+      move_after: duration.default(60_000).describe('Time after which the replica of a failed disk moves'),
+      replicas: z
+        .int()
+        .min(0)
+        .max(5)
+        .refine((count) => [0, 3, 5].includes(count), 'expected 0, 3 or 5')
+        .default(0)
+        .describe('Replicas are added until there are 3 or 5; 0 adds none'),
     })
     .prefault({}),
   admin: z
