@@ -29,6 +29,7 @@ import { Restore } from '../backup/restore.ts';
 import type { Retention } from '../driver/log_retention.ts';
 import { StateComparer, type ComparisonTiming } from '../state/state_comparer.ts';
 import type { StateMachine } from '../state/state_machine.ts';
+import { StateSize } from '../state/state_size.ts';
 
 interface ClusterReplicaOptions {
   readonly identity: SlotHolder;
@@ -84,6 +85,7 @@ export class ClusterReplica {
   readonly replica: Replica;
   readonly driver: RaftDriver;
   readonly state: StateMachine;
+  readonly stateSize: StateSize;
   readonly restore: Restore;
   readonly comparer: StateComparer;
   readonly #options: ClusterReplicaOptions;
@@ -101,6 +103,7 @@ export class ClusterReplica {
     this.#options = options;
     this.#preference = new PreferredLeader(options.preference);
     this.state = files.state;
+    this.stateSize = new StateSize(options.directory, logger);
     this.#links = new PeerLinks({
       clusterId,
       peers: peers.bySlot,

@@ -132,6 +132,8 @@ export interface StatusInfo {
     /** Free space below which only deletes are accepted. */
     readonly reserve_bytes: number;
     readonly low: boolean;
+    /** Size of the state's files. Null unless this replica leads and has measured them. Absent before 0.12.0. */
+    readonly state_bytes?: number | null;
   };
   readonly queue: {
     readonly writes_waiting: number;

@@ -74,6 +74,7 @@ export function replicaStatus(sources: StatusSources): StatusInfo {
       free_bytes: freeBytes ?? null,
       reserve_bytes: reserveBytes,
       low: freeBytes !== undefined && freeBytes < reserveBytes,
+      state_bytes: status?.role === 'leader' ? (member?.stateSize.read() ?? null) : null,
     },
     queue: {
       writes_waiting: queue?.writesWaiting ?? 0,
