@@ -22,6 +22,8 @@ export interface DialOptions {
   readonly resolve?: Resolve;
   /** ID of the peer that must answer. Its certificate and the handshake of each lane must prove it. */
   readonly peer: PeerId;
+  /** ID that the certificate must prove instead, for a peer that was added after its host's certificate was made. */
+  readonly certifiedAs?: PeerId | undefined;
   readonly self: PeerId;
   readonly clusterId: string;
   /** Secret of the cluster, at least 16 bytes. */
@@ -226,7 +228,7 @@ export class DialedPeer implements Peer {
       connect: {
         host: options.host,
         port: options.port,
-        servername: certificateName(options.peer, options.clusterId),
+        servername: certificateName(options.certifiedAs ?? options.peer, options.clusterId),
         timeoutMs: connectMs,
         signal: this.#closing.signal,
         ...given({ resolve: options.resolve, tls: options.tls, logger: options.logger }),

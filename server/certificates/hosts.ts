@@ -24,7 +24,7 @@ export interface HostRoles {
 interface HostsConfig {
   readonly host: string;
   readonly domain: string;
-  readonly nodes: readonly { readonly id: number; readonly host: string }[];
+  readonly nodes: readonly { readonly id: number; readonly host: string; readonly beside?: number }[];
   readonly db: readonly { readonly id: number; readonly host: string }[];
 }
 
@@ -56,7 +56,7 @@ export function hostsOf(config: HostsConfig, machineNames = namesOfThisMachine):
   const hosts = new Set([config.host, ...[...config.nodes, ...config.db].map(({ host }) => host)]);
   return Array.from(hosts, (host) => ({
     host,
-    nodes: config.nodes.filter((node) => node.host === host).map(({ id }) => id),
+    nodes: config.nodes.filter((node) => node.host === host).map(({ id, beside }) => beside ?? id),
     dbs: config.db.filter((db) => db.host === host).map(({ id }) => id),
     names: wildcardAddresses.includes(host) ? [...gatewayNames, ...machineNames()] : gatewayNames,
   }));

@@ -128,6 +128,7 @@ export class LiveNodes {
       host: member.host,
       port: member.port,
       peer: `node-${member.id}`,
+      certifiedAs: `node-${member.certifiedAs ?? member.id}`,
       authority: this.#authority,
     };
     const peer = dial(this.#context, {
@@ -194,5 +195,5 @@ function isWorking(store: NearbyNode['store'] | undefined): boolean {
 }
 
 function addressOf(member: Member): string {
-  return `${member.host}:${member.port}`;
+  return `${member.host}:${member.port}/${member.certifiedAs ?? member.id}`;
 }

@@ -3,6 +3,7 @@ import { balanceMembers } from '../../backend/distributed/members/balancing.ts';
 import { MemberRegistry } from '../../backend/distributed/members/member_registry.ts';
 import {
   addMember,
+  certifyMember,
   MemberChangeError,
   planSets,
   replaceMember,
@@ -126,6 +127,8 @@ async function settle(context: ProcessContext, registry: MemberRegistry): Promis
     if (member.host !== node.host || member.port !== node.port) {
       await move(context, registry, { node, member });
     }
+    if (member.certifiedAs !== node.beside)
+      await changeOrRefuse(registry, node, (set) => certifyMember(set, { id: node.id, as: node.beside }));
     warnAboutWeight(context, { node, member });
     warnAboutPlace(context, { node, set: registry.current });
   }
@@ -245,6 +248,7 @@ async function answers(context: ProcessContext, member: Member): Promise<boolean
     host: member.host,
     port: member.port,
     peer: `node-${member.id}`,
+    certifiedAs: `node-${member.certifiedAs ?? member.id}`,
     self: 'gateway',
     clusterId: identity.clusterId,
     secret: identity.secret,

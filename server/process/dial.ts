@@ -17,6 +17,7 @@ interface Dialed {
   readonly port: number;
   /** ID of the process that must answer, such as `node-2` or `db-1`. Its certificate must prove this ID. */
   readonly peer: string;
+  readonly certifiedAs?: string | undefined;
   readonly authority: TrustedAuthority;
   /** Gives the connection a name of its own, because a server limits the lanes of each name. */
   readonly purpose?: 'repair';

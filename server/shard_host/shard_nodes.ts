@@ -220,7 +220,9 @@ async function listen(
   const { identity, logger, clock } = context;
   const { node, store } = served;
   const self = `node-${node.id}`;
-  const tls = await identity.certificate(node.host, [self]);
+  // Only the CA could put the name of an added disk into the certificate, and this host may lack its key.
+  const certified = [`node-${node.beside ?? node.id}`];
+  const tls = await identity.certificate(node.host, certified);
   const options: ListenOptions = {
     driver: transportDriver(context.config),
     host: node.host,
@@ -251,7 +253,7 @@ async function listen(
   reloadListener(context, {
     name: `transport of node ${node.id}`,
     current: tls,
-    read: () => identity.certificate(node.host, [self]),
+    read: () => identity.certificate(node.host, certified),
     use: (next) => server.reloadCertificates(next),
     longestCallMs: () => server.longestCallMs(),
     position: Math.max(

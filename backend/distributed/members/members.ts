@@ -31,6 +31,8 @@ export interface Member {
   readonly rack?: string;
   /** Size of the node's file system, which its weight follows; 0 until it is measured. Absent if the weight is fixed. */
   readonly capacityBytes?: number;
+  /** For a disk that was added at run time: the node of its host whose name it presents in TLS. */
+  readonly certifiedAs?: number;
 }
 
 /**
@@ -126,12 +128,18 @@ export function encodeMembers(set: MemberSet): Uint8Array {
       member.sinceVersion,
       ...(rowVersion === ringRowVersion ? [] : [member.set ?? -1]),
       ...(rowVersion >= placesRowVersion ? [member.zone ?? '', member.rack ?? ''] : []),
-      ...(member.capacityBytes === undefined ? [] : [[[member.capacityBytes]]]),
+      ...trailingNumbers([member.capacityBytes, member.certifiedAs]),
     ]),
     ...(rowVersion === ringRowVersion ? [] : [set.setSize ?? -1]),
     ...(set.codes === undefined ? [] : codeFields(set.codes)),
     ...(isBalanced ? [[[set.unitBytes ?? -1]]] : []),
   ]);
+}
+
+/** Encodes optional numbers at the end of a list, each as a list of at most one list. */
+function trailingNumbers(values: readonly (number | undefined)[]): number[][][] {
+  const count = values.findLastIndex((value) => value !== undefined) + 1;
+  return values.slice(0, count).map((value) => (value === undefined ? [] : [[value]]));
 }
 
 function codeFields({ current, sinceVersion, former, recoded }: StoreCodes): unknown[] {
@@ -173,7 +181,8 @@ function readMember(fields: ListFields): Member {
   const names = fields.version >= placesRowVersion ? [fields.text(), fields.text()] : [];
   const [zone, rack] = names.map((name) => (name === '' ? undefined : name));
   const [capacityBytes] = fields.lists((inner) => inner.number());
-  return { ...member, state, sinceVersion, ...given({ set, zone, rack, capacityBytes }) };
+  const [certifiedAs] = fields.lists((inner) => inner.number());
+  return { ...member, state, sinceVersion, ...given({ set, zone, rack, capacityBytes, certifiedAs }) };
 }
 
 function optionalNumber(fields: ListFields): number | undefined {
@@ -316,6 +325,23 @@ export function replaceMember(
   const { zone, rack } = at.host === member.host ? member : (neighbour ?? member);
   // Keep the state and `sinceVersion`: only the address changes.
   return changed(set, { ...member, host: at.host, port: at.port, ...given({ zone, rack }) });
+}
+
+/** Records the node whose name a member presents in TLS. Undefined stands for its own. */
+export function certifyMember(
+  set: MemberSet,
+  { id, as }: { readonly id: number; readonly as: number | undefined },
+): MemberSet {
+  const { certifiedAs, ...member } = memberOf(set, id);
+  return certifiedAs === as ? set : changed(set, { ...member, ...given({ certifiedAs: as }) });
+}
+
+/**
+ * Takes an ID for a node that doesn't run yet. It counts as removed until `addMember` adds it.
+ * @throws MemberChangeError if it couldn't be added
+ */
+export function reserveMember(set: MemberSet, added: Seed): MemberSet {
+  return changed(set, { ...memberOf(addMember(set, added), added.id), state: 'removed' });
 }
 
 /**
