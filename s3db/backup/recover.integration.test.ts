@@ -95,11 +95,8 @@ describe('recovery from a survivor', { timeout: 60_000 }, () => {
     await until('it leads', () => first.status().role === 'leader');
     // Start the two replicas that were thought lost. Together, they are a majority of the old cluster.
     for (const id of [2, 3]) await cluster.startServer(id);
-    await until('both step aside', () => cluster.failures.length >= 2);
-    for (const failure of cluster.failures) expect(failure.message).toContain('was made a new cluster');
-    for (const id of [2, 3]) await cluster.stopServer(id);
-    for (const id of [2, 3]) await cluster.startServer(id);
     await until('all vote', () => JSON.stringify(votersOf(1)) === '[1,2,3]', 30_000);
+    expect(cluster.failures).toEqual([]);
     await put(client, 'b');
     expect(await has(client, 'a')).toBe(true);
     // The machine on which the new cluster was made had a clock that was a year ahead.

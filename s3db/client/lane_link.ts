@@ -16,6 +16,7 @@ import {
   inlineBytes,
   laneMethods,
   maxBatches,
+  methodOfCluster,
 } from '../wire/lane_codec.ts';
 import {
   NotSentError,
@@ -58,13 +59,16 @@ export class LaneLink implements ReplicaLink {
   readonly name: string;
   readonly takesManyRows = true;
   readonly #peer: Peer;
+  readonly #clusterId: string | undefined;
   readonly #batches: CallBatcher<Waiting<Batch>>;
 
   /**
    * @param name `host:port` of the replica's REST listener
    * @param peer connection to the replica; closed with the link
+   * @param clusterId if given, calls fail unless the replica's cluster is this one, or was recovered from it
    */
-  constructor(name: string, peer: Peer) {
+  constructor(name: string, peer: Peer, clusterId?: string) {
+    this.#clusterId = clusterId;
     this.name = name;
     this.#peer = peer;
     this.#batches = new CallBatcher({
@@ -218,7 +222,7 @@ export class LaneLink implements ReplicaLink {
       return answerOf(leader, reply);
     } catch (error) {
       // Answer of a replica whose version does not support this call.
-      if (error instanceof TransportError && error.code === 'protocol') {
+      if (error instanceof TransportError && error.code === 'protocol' && this.#clusterId === undefined) {
         return { reply: { kind: 'time', timeMs: undefined }, leader: undefined };
       }
       throw this.#failureOf(error);
@@ -232,7 +236,7 @@ export class LaneLink implements ReplicaLink {
   ): Promise<Uint8Array> {
     const { timeoutMs, signal } = options;
     const response = await this.#peer.call(
-      method,
+      this.#clusterId === undefined ? method : methodOfCluster(method, this.#clusterId),
       request.length <= inlineBytes ? { header: request } : { body: bodyOf(request) },
       { deadlineMs: timeoutMs + marginMs, ...given({ signal }) },
     );

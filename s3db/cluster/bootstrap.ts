@@ -12,10 +12,10 @@ import type { ReplicaId } from '../raft/types.ts';
 import {
   clusterFromJson,
   clusterToJson,
+  continues,
   memberFromJson,
   memberToJson,
   type ClusterIdentity,
-  type JoinsOnly,
   type SlotHolder,
   type ReplicaIdentity,
 } from '../replica/replica_identity.ts';
@@ -86,6 +86,8 @@ interface FirstBootOptions {
   readonly cofounders: readonly number[];
   /** Reason why this replica must not found a cluster; undefined if it may. */
   readonly mustJoin: string | undefined;
+  /** ID of the cluster that this host was recovered with. It takes precedence over the one that the identity names. */
+  readonly recoveredId: string | undefined;
   /** Names a peer in messages. */
   readonly nameOf: (slot: number) => string;
   readonly onGreeting: (greeting: Greeting) => void;
@@ -110,7 +112,10 @@ export async function firstBoot(options: FirstBootOptions): Promise<FirstBoot> {
     for (const greeting of heard) options.onGreeting(greeting);
     const clusters = heard.map(({ cluster }) => cluster).filter((cluster) => cluster !== undefined);
     const { joinsOnly } = identity;
-    const cluster = clusters.find((one) => mayJoin(one, joinsOnly));
+    const wanted = options.recoveredId ?? joinsOnly?.clusterId;
+    const cluster = clusters
+      .filter(({ id }) => !clusters.some(({ former }) => former.includes(id)))
+      .find((one) => wanted === undefined || continues(one, wanted));
     if (cluster !== undefined) {
       const founder = cluster.founders.some((member) => member.replicaId === replicaId);
       if (founder && joinsOnly !== undefined)
@@ -141,7 +146,7 @@ export async function firstBoot(options: FirstBootOptions): Promise<FirstBoot> {
         [
           joinsOnly === undefined
             ? `no cluster yet: ${mustJoin ?? 'every [[db]] must answer, with the same [[db]] configuration'}`
-            : 'this replica was set aside and waits for one that still belongs to its cluster',
+            : "this replica was set aside and waits for one that still belongs to its cluster; if none is left, run 's3d recover'",
           ...silent.map((other) => `${options.nameOf(other)} does not answer`),
           ...differing.map((greeting) => `${options.nameOf(greeting.slot)} has another configuration`),
         ].join('; '),
@@ -149,11 +154,6 @@ export async function firstBoot(options: FirstBootOptions): Promise<FirstBoot> {
     }
     await pause(signal);
   }
-}
-
-function mayJoin(cluster: ClusterIdentity, joinsOnly: JoinsOnly | undefined): boolean {
-  const { clusterId } = joinsOnly ?? { clusterId: undefined };
-  return clusterId === undefined || cluster.id === clusterId || cluster.former.includes(clusterId);
 }
 
 /**

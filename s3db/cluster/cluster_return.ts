@@ -13,6 +13,10 @@ interface ReturnOptions {
   readonly onGreeting: (greeting: Greeting) => void;
   /** Called with the reason why this replica cannot take part in the cluster yet, and with undefined once it can. */
   readonly onObstacle: (obstacle: string | undefined) => void;
+  /** Whether a replica of a cluster that replaces this one has been heard. */
+  readonly isSuperseded: () => boolean;
+  /** Reason why this replica must never take part, and only waits until it is superseded. */
+  readonly refusal: string | undefined;
   readonly slotOf: (id: ReplicaId) => number | undefined;
   /** Names the replica of a slot in messages. */
   readonly nameOf: (slot: number) => string;
@@ -32,7 +36,7 @@ const nobody: Configuration = { voters: [], learners: [], removed: [] };
  */
 export async function returnToCluster(
   options: ReturnOptions,
-): Promise<Exclude<ReturnVerdict, { kind: 'wait' }>> {
+): Promise<Exclude<ReturnVerdict, { kind: 'wait' }> | { readonly kind: 'superseded' }> {
   const { own, peers, signal, logger, slotOf } = options;
   const namesOf = (ids: readonly ReplicaId[]): string =>
     ids
@@ -55,6 +59,7 @@ export async function returnToCluster(
       if (greeting.cluster?.id === options.clusterId)
         check.heard(greeting.answer ?? answerOfOldVersion(greeting));
     }
+    if (options.isSuperseded()) return { kind: 'superseded' };
     const nowMs = performance.now();
     // A replica that has only seeds in its configuration may not know any address yet.
     const lacksAddresses = peers.size === 0 && own.configuration.voters.some((id) => id !== own.id);
@@ -64,7 +69,10 @@ export async function returnToCluster(
     });
     const isTimeToWarn = nowMs >= warnAtMs;
     if (isTimeToWarn) warnAtMs = nowMs + warnEveryMs;
-    if (verdict.kind === 'enter') {
+    if (options.refusal !== undefined) {
+      options.onObstacle(options.refusal);
+      if (isTimeToWarn) logger.error({}, options.refusal);
+    } else if (verdict.kind === 'enter') {
       options.onObstacle(undefined);
       if (verdict.silent.length > 0 && heard.length < peers.size) {
         logger.warn(
@@ -73,8 +81,7 @@ export async function returnToCluster(
         );
       }
       return verdict;
-    }
-    if (verdict.kind === 'outdated') {
+    } else if (verdict.kind === 'outdated') {
       if (verdict.majorityIsLeft) return verdict;
       const obstacle = describeObstacle(verdict, options);
       options.onObstacle(obstacle);

@@ -173,7 +173,12 @@ export function clusterFromJson(json: unknown): ClusterIdentity | undefined {
   return { id, founders: members, former };
 }
 
-function isClusterId(value: unknown): value is string {
+/** Returns whether the cluster has this ID, or was recovered from the one that had it. */
+export function continues(cluster: Pick<ClusterIdentity, 'id' | 'former'>, id: string): boolean {
+  return cluster.id === id || cluster.former.includes(id);
+}
+
+export function isClusterId(value: unknown): value is string {
   return typeof value === 'string' && /^[0-9a-f]{32}$/.test(value);
 }
 

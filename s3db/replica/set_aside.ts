@@ -7,6 +7,7 @@ import { NumberedDirectories } from '../state/numbered_directories.ts';
 import {
   IdentityDamagedError,
   identityFile,
+  isClusterId,
   loadIdentity,
   mintIdentity,
   saveIdentity,
@@ -20,6 +21,8 @@ import { stateDirectories } from '../state/state_directory.ts';
  * `damaged-<number>/` inside the replica's directory, and the replica starts again with a new ID. Once the replica is a
  * voter again, only the newest two of these directories are kept. The file `damaged.json` marks a quarantine that is
  * due or under way; it is moved last.
+ *
+ * The data of a cluster that a recovery has replaced is never deleted, because it may have writes that the recovery lacks.
  */
 const markerName = 'damaged.json';
 const asideDirectories = new NumberedDirectories('damaged');
@@ -30,22 +33,35 @@ export interface Damage {
   /** Number of the quarantine directory. */
   readonly number: number;
   readonly reason: string;
+  /** ID of the cluster that has replaced the one of this data. */
+  readonly supersededBy?: string | undefined;
 }
 
 /**
  * Marks the directory as damaged, durably, so that the next start does not use it. If it is marked already, the first
  * reason stays.
  */
-export async function noteDamage(directory: string, reason: string, nowMs: number): Promise<Damage> {
+export async function noteDamage(
+  directory: string,
+  reason: string,
+  nowMs: number,
+  supersededBy?: string,
+): Promise<Damage> {
   const noted = await notedDamage(directory);
   if (noted !== undefined) return noted;
   const number = ((await asideDirectories.numbers(directory)).at(-1) ?? 0) + 1;
-  const text = JSON.stringify({ format: markerFormat, number, reason, time: new Date(nowMs).toISOString() });
+  const text = JSON.stringify({
+    format: markerFormat,
+    number,
+    reason,
+    supersededBy,
+    time: new Date(nowMs).toISOString(),
+  });
   await replaceFile(join(directory, markerName), {
     temporary: join(directory, `${markerName}.tmp`),
     content: `${text}\n`,
   });
-  return { number, reason };
+  return { number, reason, supersededBy };
 }
 
 /** Returns the recorded damage; undefined if there is none. */
@@ -53,8 +69,9 @@ export async function notedDamage(directory: string): Promise<Damage | undefined
   const text = await unlessMissing(readFile(join(directory, markerName), 'utf8'));
   if (text === undefined) return undefined;
   try {
-    const { number, reason } = JSON.parse(text) as { readonly number?: unknown; readonly reason?: unknown };
-    if (Number.isSafeInteger(number) && typeof reason === 'string') return { number: Number(number), reason };
+    const { number, reason, supersededBy } = JSON.parse(text) as Partial<Record<keyof Damage, unknown>>;
+    if (Number.isSafeInteger(number) && typeof reason === 'string')
+      return { number: Number(number), reason, ...(isClusterId(supersededBy) ? { supersededBy } : {}) };
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error;
   }
@@ -71,7 +88,8 @@ export async function setAside(directory: string, slot: number, damage: Damage):
   await removeUnfilled(directory, damage.number);
   await createDirectories(aside);
   if (!(await hasNewIdentity(directory, slot, damage.number))) {
-    const joinsOnly = await formerCluster(directory, slot);
+    const { supersededBy: clusterId } = damage;
+    const joinsOnly = clusterId === undefined ? await formerCluster(directory, slot) : { clusterId };
     for (const entry of await readdir(directory)) {
       if (entry === markerName || entry === 'lost+found' || asideDirectories.has(entry)) continue;
       // Move the identity last: its cluster must be known until the new identity is saved.
@@ -93,7 +111,7 @@ export async function setAside(directory: string, slot: number, damage: Damage):
  * it has everything that its cluster has.
  */
 export async function removeOutlived(directory: string): Promise<void> {
-  await remove(directory, (await asideDirectories.numbers(directory)).slice(0, -keptDirectories));
+  await remove(directory, (await removable(directory)).slice(0, -keptDirectories));
 }
 
 /** Quarantines only the state. Call this if the log can rebuild it completely. */
@@ -145,8 +163,14 @@ async function copyIdentity(directory: string, aside: string): Promise<void> {
  * directories. Later directories are from replicas that never became voters.
  */
 async function removeUnfilled(directory: string, next: number): Promise<void> {
-  const others = (await asideDirectories.numbers(directory)).filter((number) => number !== next);
+  const others = (await removable(directory)).filter((number) => number !== next);
   await remove(directory, others.slice(keptDirectories + 1));
+}
+
+async function removable(directory: string): Promise<number[]> {
+  const numbers = await asideDirectories.numbers(directory);
+  const notes = await Promise.all(numbers.map((one) => notedDamage(asideDirectories.path(directory, one))));
+  return numbers.filter((_, at) => notes[at]?.supersededBy === undefined);
 }
 
 async function remove(directory: string, numbers: readonly number[]): Promise<void> {

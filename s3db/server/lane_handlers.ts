@@ -11,6 +11,7 @@ import { InvalidRequestError, StorageFullError, UnavailableError, UnknownOutcome
 import { maxEncodedBatchBytes, validateBatch, ValueDamagedError } from '../tables/level_tables.ts';
 import type { Outcome } from '../tables/request_memory.ts';
 import { checkWritable } from '../tables/reserved_tables.ts';
+import type { ClusterIdentity } from '../replica/replica_identity.ts';
 import { encodePage } from '../wire/binary_page.ts';
 import type { DatabaseService, ReadRequest } from './database_service.ts';
 import { clockHandler, clockMethod } from '../time/clock_call.ts';
@@ -24,6 +25,7 @@ import {
   encodeReplies,
   inlineBytes,
   laneMethods,
+  methodOfCluster,
   replyTo,
   type EncodedBatch,
   type Get,
@@ -91,6 +93,14 @@ export function laneHandlers(service: LaneService): Handlers {
       }),
     },
   };
+}
+
+/** Serves the database to gateways that name the cluster in each call. */
+export function clusterLaneHandlers(service: LaneService, { id, former }: ClusterIdentity): Handlers {
+  const named = Object.entries(laneHandlers(service).calls).flatMap(([method, handler]) =>
+    [id, ...former].map((one) => [methodOfCluster(method, one), handler] as const),
+  );
+  return { calls: Object.fromEntries(named) };
 }
 
 async function tellTime(service: LaneService, timeoutMs: number): Promise<LaneReply> {

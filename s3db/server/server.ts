@@ -21,7 +21,7 @@ import type { ReplicaFailedError } from '../driver/driver_errors.ts';
 import { UnavailableError } from '../errors.ts';
 import { LockService } from '../locks/lock_service.ts';
 import { LocalDatabase } from './local_database.ts';
-import { laneHandlers } from './lane_handlers.ts';
+import { clusterLaneHandlers, laneHandlers } from './lane_handlers.ts';
 import { ListPublisher } from '../cluster/list_publisher.ts';
 import type { ReplicaList } from '../cluster/replica_list.ts';
 import { replicaMetrics, type ReplicaMetrics } from './metrics.ts';
@@ -48,7 +48,14 @@ import { listenRest, type RestListener } from './rest/listener.ts';
 import type { StatusInfo } from './database_service.ts';
 import type { S3dbServerOptions } from './server_options.ts';
 import { noteDamage, removeOutlived } from '../replica/set_aside.ts';
-import { allAddresses, canBeRebuilt, mustJoin, otherVoters } from './configured_replicas.ts';
+import {
+  allAddresses,
+  canBeRebuilt,
+  mustJoin,
+  mustNotFound,
+  otherVoters,
+  refusalOf,
+} from './configured_replicas.ts';
 import { PeerContacts } from './peer_contacts.ts';
 import { replicaStatus } from './replica_status.ts';
 import { ReplicaService } from './replica_service.ts';
@@ -80,6 +87,8 @@ export class S3dbServer {
   #entering: Promise<void> | undefined;
   /** Reason why this replica cannot take part now, while it waits for others. */
   #obstacle: string | undefined;
+  /** ID of a cluster that replaces the one of this replica, once one of its replicas has been heard. */
+  #successor: string | undefined;
   #onRaftNotice: ((from: PeerId, payload: Uint8Array) => void) | undefined;
   #publisher: ListPublisher | undefined;
   #maintenanceTimer: NodeJS.Timeout | undefined;
@@ -280,8 +289,9 @@ export class S3dbServer {
       { ...credentials, accountId: '', displayName: 's3db', admin: false, policy: [] },
     ]);
     const { start } = this.#files;
+    const reasonToWait = mustJoin(this.#options) ?? refusalOf(this.#identity.cluster, this.#options);
     if (start === undefined) this.#entering = this.#enter();
-    else if (this.#contacts.peers.bySlot.size > 0 || mustJoin(this.#options) !== undefined)
+    else if (this.#contacts.peers.bySlot.size > 0 || reasonToWait !== undefined)
       this.#entering = this.#return(start);
     else await this.#run(this.#identity, start);
     const locks = new LockService({ database: this.database(), logger });
@@ -327,7 +337,8 @@ export class S3dbServer {
         commands: this.#files.state.newestCommandVersion,
         peers: this.#contacts.peers.bySlot,
         cofounders: otherVoters(this.#options),
-        mustJoin: mustJoin(this.#options),
+        mustJoin: mustNotFound(this.#options),
+        recoveredId: this.#options.recovered?.id,
         nameOf: (slot) => this.#contacts.peers.nameOf(slot),
         onGreeting: (greeting) => this.#heard(greeting),
         signal: this.#closing.signal,
@@ -349,7 +360,7 @@ export class S3dbServer {
 
   /**
    * Takes part in the cluster again after a restart, once the others have confirmed that the disk is up to date. If it
-   * is not, quarantines the data and joins as a new replica.
+   * is not, or a recovery has replaced its cluster, quarantines the data and joins as a new replica.
    */
   async #return(start: StartingPoint): Promise<void> {
     const { logger, timing } = this.#options;
@@ -369,12 +380,16 @@ export class S3dbServer {
         peers: this.#contacts.peers.bySlot,
         onGreeting: (greeting) => this.#heard(greeting),
         onObstacle: (obstacle) => (this.#obstacle = obstacle),
+        isSuperseded: () => this.#successor !== undefined,
+        refusal: refusalOf(cluster, this.#options),
         patienceMs: patienceMs(timing),
         signal: this.#closing.signal,
         logger,
       });
-      if (verdict.kind === 'outdated') {
-        await this.#setAside(describeOutdated(verdict, { own, slotOf }));
+      if (verdict.kind !== 'enter') {
+        await this.#setAside(
+          verdict.kind === 'outdated' ? describeOutdated(verdict, { own, slotOf }) : superseded,
+        );
         await this.#enter();
         return;
       }
@@ -390,7 +405,7 @@ export class S3dbServer {
   /** Quarantines the data on the disk and starts with an empty replica and a new ID, as after damage. */
   async #setAside(reason: string): Promise<void> {
     const { directory } = this.#options;
-    await noteDamage(directory, reason, Date.now());
+    await noteDamage(directory, reason, Date.now(), this.#successor);
     await this.#peerMemory.close();
     await this.#saving;
     await this.#files.state.close();
@@ -401,6 +416,7 @@ export class S3dbServer {
     this.#identity = this.#files.identity;
     this.#members = new SlotHolders([this.#identity]);
     this.#obstacle = undefined;
+    this.#successor = undefined;
   }
 
   async #run(identity: ReplicaIdentity, start: StartingPoint, logToMatch?: LogEnd): Promise<void> {
@@ -410,6 +426,7 @@ export class S3dbServer {
     if (transport === undefined || cluster === undefined) throw new Error('not in a cluster yet');
     await this.#contacts.book.read(this.#files.state);
     this.#contacts.connect();
+    if (this.#successor !== undefined) throw new SupersededError(superseded);
     const member = ClusterReplica.start({
       identity: { replicaId: identity.replicaId, slot: identity.slot },
       clusterId: new Uint8Array(Buffer.from(cluster.id, 'hex')),
@@ -441,6 +458,7 @@ export class S3dbServer {
     });
     const { calls, notices } = member.handlers();
     transport.addHandlers({ calls });
+    transport.addHandlers(clusterLaneHandlers(this.#service, cluster));
     this.#onRaftNotice = notices?.[raftNotice];
     this.#member = member;
     if (options.discovery !== undefined) this.#publisher = this.#openPublisher(member, cluster);
@@ -502,7 +520,8 @@ export class S3dbServer {
     if ('list' in member && member.list !== undefined) this.learn(member.list);
     if ('commands' in member) this.#member?.knowsCommands(member.replicaId, member.commands);
     if (!this.#members.set({ slot: member.slot, replicaId: member.replicaId })) return;
-    if (this.#identity.cluster === undefined) return;
+    // A save during the quarantine could put the old identity back.
+    if (this.#identity.cluster === undefined || this.#successor !== undefined) return;
     this.#identity = { ...this.#identity, members: this.#members.list() };
     const saved = this.#identity;
     this.#saving = this.#saving.then(async () => {
@@ -515,13 +534,15 @@ export class S3dbServer {
   /**
    * Whether a peer belongs to another cluster and therefore holds no slot of this one. If that cluster was founded from
    * a survivor of this one, because this cluster's majority was thought to be lost for good, only one of the two may
-   * continue. Then this replica stops, and joins the new cluster at its next start.
+   * continue. Then this replica joins the new cluster. If it already takes part in the old one, it has to be opened again.
    */
   #belongsToOtherCluster(other: ClusterIdentity | undefined): boolean {
     const own = this.#identity.cluster;
     if (own === undefined || other === undefined || other.id === own.id) return false;
-    if (other.former.includes(own.id)) {
-      this.#service.fail(new SupersededError('a survivor of this cluster was made a new cluster'));
+    if (refusalOf(other, this.#options) !== undefined) return true;
+    if (other.former.includes(own.id) || refusalOf(own, this.#options) !== undefined) {
+      this.#successor = other.id;
+      if (this.#member !== undefined) this.#service.fail(new SupersededError(superseded));
     }
     return true;
   }
@@ -543,7 +564,7 @@ export class S3dbServer {
     }
     this.#saving = this.#saving.then(async () => {
       await requireIdentity(directory);
-      await noteDamage(directory, error.message, Date.now());
+      await noteDamage(directory, error.message, Date.now(), this.#successor);
     });
     this.#saving.then(
       () => onFatal(error),
@@ -558,7 +579,7 @@ export class S3dbServer {
     const greeting = greetingOf(this.#identity, {
       configurationDigest: this.#configurationDigest(),
       commands: this.#files.state.newestCommandVersion,
-      mustJoin: mustJoin(this.#options),
+      mustJoin: mustNotFound(this.#options),
     });
     return { ...greeting, list: this.#ownList() };
   }
@@ -649,6 +670,7 @@ function openPeerMemory({ directory, logger }: S3dbServerOptions): Promise<PeerM
   return PeerMemoryFile.open(directory, logger, { beforeSave: () => requireIdentity(directory) });
 }
 
+const superseded = 'a recovery has replaced the database of this replica';
 const readyStepMs = 500;
 /** Interval of the periodic tasks (`#maintain`). */
 const maintainEveryMs = 500;

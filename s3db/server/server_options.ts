@@ -14,6 +14,13 @@ import type { Retention } from '../driver/log_retention.ts';
 import type { ComparisonTiming } from '../state/state_comparer.ts';
 import type { TablesMemory } from '../tables/level_tables.ts';
 
+/** The cluster with which the last recovery of this host went on. */
+export interface RecoveredCluster {
+  readonly id: string;
+  /** File that says so, for messages. */
+  readonly file: string;
+}
+
 export interface S3dbServerOptions extends DbAddress {
   /** IP address to listen on instead of `host`, which stays the address that peers connect to. */
   readonly bind?: string | undefined;
@@ -30,6 +37,10 @@ export interface S3dbServerOptions extends DbAddress {
     /** Called about twice a second with the newest known list. */
     readonly remember?: (list: ReplicaList) => Promise<void>;
   };
+  /** If given, the replica takes part only in this cluster, or in one that was recovered from it. */
+  readonly recovered?: RecoveredCluster | undefined;
+  /** Reason why an empty replica must not found a cluster. Unlike `mustJoin`, it doesn't imply that one is running. */
+  readonly mustNotFound?: string | undefined;
   /**
    * Certificate, key and CA in PEM format. The certificate must be valid for the name under which other replicas know
    * this one, `db-<id>.<cluster>.s3d`, and for the host name of the REST service.

@@ -144,6 +144,7 @@ export class TestCluster {
   laneClient(
     ids: readonly number[] = this.addresses.map(({ id }) => id),
     secret = testSecret,
+    clusterId?: string,
   ): DatabaseClient {
     const links = this.addresses
       .filter(({ id }) => ids.includes(id))
@@ -158,7 +159,7 @@ export class TestCluster {
           secret,
           tls: { ca: this.authority.ca },
         });
-        return new LaneLink(`${host}:${port}`, peer);
+        return new LaneLink(`${host}:${port}`, peer, clusterId);
       });
     return DatabaseClient.over(links, { defaultDeadlineMs });
   }

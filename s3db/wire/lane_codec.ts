@@ -26,6 +26,11 @@ export const laneMethods = {
   time: 'db.time',
 } as const;
 
+/** Returns the name under which only replicas of this cluster, or of one that was recovered from it, serve a method. */
+export function methodOfCluster(method: string, clusterId: string): string {
+  return `${method}@${clusterId}`;
+}
+
 /** Maximum size of a request or answer that is sent in the header. Larger ones are sent as a body. */
 export const inlineBytes = 60 * 1024;
 const maxGets = 1024;
