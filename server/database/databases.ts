@@ -18,6 +18,7 @@ import { DatabaseStatus } from './database_status.ts';
 import { dial } from '../process/dial.ts';
 import { hostOf } from '../config/roles.ts';
 import { endpointOptions } from './discovery.ts';
+import { recoveredCluster } from './recovered_cluster.ts';
 import { databaseDriver } from '../process/transport_driver.ts';
 import { trustedAuthority, type TrustedAuthority } from '../process/trusted_authority.ts';
 import { localReplica, openHostedReplica, type NearbyReplica, type OwnReplica } from './hosted_replica.ts';
@@ -123,9 +124,10 @@ export async function connectDatabase(
   shutdown.add('database status', () => status.close());
   const local = (): NearbyReplica[] => [...(own?.current.values() ?? [])];
   const [only, ...more] = roles.dbs.filter(({ id }) => own?.ids.includes(id));
+  const recoveredId = (await recoveredCluster(config))?.id;
   const follower = new ReplicaFollower({
     discovery,
-    dial: (replica) => dialReplica(context, { replica, authority }),
+    dial: (replica) => dialReplica(context, { replica, authority, recoveredId }),
     // Several replicas of one process are also reached by links, for calls that the one in use doesn't answer.
     isOwn: ({ host, port }) => more.length === 0 && only?.host === host && only.port === port,
     isNear: ({ id, host }) => config.discovery.read_from?.includes(id) ?? host === hostOf(roles, config),
@@ -157,7 +159,15 @@ export async function connectDatabase(
 
 function dialReplica(
   context: ProcessContext,
-  { replica, authority }: { readonly replica: DbAddress; readonly authority: TrustedAuthority },
+  {
+    replica,
+    authority,
+    recoveredId,
+  }: {
+    readonly replica: DbAddress;
+    readonly authority: TrustedAuthority;
+    readonly recoveredId: string | undefined;
+  },
 ): LaneLink {
   const peer = dial(context, {
     driver: databaseDriver(context.config),
@@ -167,7 +177,7 @@ function dialReplica(
     authority,
     onState: (state) => context.logger.info({ db: replica.id, state }, 'database replica changed its state'),
   });
-  return new LaneLink(formatAddress(replica), peer);
+  return new LaneLink(formatAddress(replica), peer, recoveredId);
 }
 
 /**

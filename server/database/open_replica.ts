@@ -13,6 +13,7 @@ import { reloadListener } from '../process/reload_listener.ts';
 import { hasSeeds } from '../config/discovery.ts';
 import type { DbConfig } from '../config/roles.ts';
 import { addressOf, isOutdated, openDiscovery, type DatabaseAccess } from './discovery.ts';
+import { recoveredCluster } from './recovered_cluster.ts';
 import { databaseDriver } from '../process/transport_driver.ts';
 
 /** Replica that this process is to run. */
@@ -71,6 +72,7 @@ export async function openReplica(
       mustJoin: reasonToJoin(context, replica),
       remember: (list) => discovery.file.save(list),
     },
+    recovered: await recoveredCluster(config),
     preferredLeaders: config.db.filter((one) => one.leader).map((one) => one.id),
     registry,
     mayReadMetrics,
