@@ -13,7 +13,7 @@ import type { Database } from '../database.ts';
 import type { ReplicaListFile } from './replica_list_file.ts';
 
 /** Address of a replica's REST API. The ID of a seed is unknown. */
-export type Contact = HostPort & { readonly id?: number };
+export type Contact = HostPort & Partial<Pick<DbAddress, 'id' | 'certifiedAs'>>;
 
 interface DiscoveryOptions {
   readonly configured: readonly DbAddress[];

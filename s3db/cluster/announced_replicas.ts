@@ -1,3 +1,4 @@
+import { given } from '../../base/given.ts';
 import type { Batch } from '../database.ts';
 import { InvalidRequestError } from '../errors.ts';
 import { asBuffer } from '../key_bytes.ts';
@@ -55,7 +56,14 @@ export class Announcements {
  */
 export function checkAddress(json: unknown): DbAddress {
   if (typeof json !== 'object' || json === null) throw new InvalidRequestError('a [[db]] must be an object');
-  const { id, host, port, raftPort, readReplica = false } = json as Readonly<Record<string, unknown>>;
+  const {
+    id,
+    host,
+    port,
+    raftPort,
+    readReplica = false,
+    certifiedAs,
+  } = json as Readonly<Record<string, unknown>>;
   if (!isWhole(id, 0xffff_ffff)) throw new InvalidRequestError('id must be a whole number of 1 or more');
   if (typeof host !== 'string' || host.length > 255 || !/^[A-Za-z0-9.:-]+$/.test(host)) {
     throw new InvalidRequestError('host must be a host name or an address');
@@ -63,7 +71,9 @@ export function checkAddress(json: unknown): DbAddress {
   if (!isWhole(port, 65_535)) throw new InvalidRequestError('port must be a port number');
   if (!isWhole(raftPort, 65_535)) throw new InvalidRequestError('raft_port must be a port number');
   if (typeof readReplica !== 'boolean') throw new InvalidRequestError('read_replica must be true or false');
-  return { id, host, port, raftPort, ...(readReplica ? { readReplica } : {}) };
+  if (certifiedAs !== undefined && certifiedAs !== 0 && !isWhole(certifiedAs, 65_535))
+    throw new InvalidRequestError('certified_as must be the ID of a shard node');
+  return { id, host, port, raftPort, ...given({ certifiedAs }), ...(readReplica ? { readReplica } : {}) };
 }
 
 function isWhole(value: unknown, max: number): value is number {

@@ -7,4 +7,11 @@ export interface DbAddress {
   readonly raftPort: number;
   /** Whether the replica is a read replica: a learner that is never promoted. Default false. */
   readonly readReplica?: boolean;
+  /** ID of the shard node whose certificate the replica presents. A host that takes a replica over can't get a new one. */
+  readonly certifiedAs?: number | undefined;
+}
+
+/** Returns the peer that the replica's certificate must name. */
+export function certifiedPeer({ id, certifiedAs }: Pick<DbAddress, 'id' | 'certifiedAs'>): string {
+  return certifiedAs === undefined ? `db-${id}` : `node-${certifiedAs}`;
 }

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
+import { given } from '../../base/given.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Configuration } from '../raft/types.ts';
 import { isDamage } from '../replica/damage.ts';
@@ -114,7 +115,7 @@ export class ListPublisher {
     const before = listedReplica(book.stored.list, id);
     // Clients follow the list. They must not be sent to a mistyped address, or to a replica of another cluster.
     const keepsAddress = member !== undefined && before?.incarnation === incarnation && !isConfirmed(address);
-    const { host, port, raftPort, announced } = keepsAddress
+    const { host, port, raftPort, announced, certifiedAs } = keepsAddress
       ? before
       : { ...address, announced: book.isAnnounced(id) };
     const voter = member !== undefined && voters.includes(member);
@@ -127,6 +128,7 @@ export class ListPublisher {
       voter,
       announced,
       incarnation,
+      ...given({ certifiedAs }),
     };
   }
 

@@ -23,7 +23,12 @@ export class PeerSet {
     if (address.id === this.#self) return;
     const known = this.#addresses.get(address.id);
     this.#addresses.set(address.id, address);
-    if (known?.host === address.host && known.raftPort === address.raftPort) return;
+    if (
+      known?.host === address.host &&
+      known.raftPort === address.raftPort &&
+      known.certifiedAs === address.certifiedAs
+    )
+      return;
     void this.bySlot.get(address.id)?.close();
     this.bySlot.set(address.id, this.#dial(address));
   }

@@ -1,3 +1,4 @@
+import { given } from '../../base/given.ts';
 import { jsonFields } from '../../base/text/json_fields.ts';
 import { asBuffer } from '../key_bytes.ts';
 import type { DbAddress } from './db_address.ts';
@@ -48,8 +49,17 @@ export function currentReplicas(
   const remaining = configured.filter(({ id }) => list?.left.includes(id) !== true);
   const replicas = new Map(remaining.map((address) => [address.id, address]));
   for (const listed of list?.replicas ?? []) {
-    const { id, host, port, raftPort } = listed.announced ? listed : (replicas.get(listed.id) ?? listed);
-    replicas.set(id, { id, host, port, raftPort, readReplica: listed.readReplica });
+    const { id, host, port, raftPort, certifiedAs } = listed.announced
+      ? listed
+      : (replicas.get(listed.id) ?? listed);
+    replicas.set(id, {
+      id,
+      host,
+      port,
+      raftPort,
+      readReplica: listed.readReplica,
+      ...given({ certifiedAs }),
+    });
   }
   return [...replicas.values()].sort((a, b) => a.id - b.id);
 }
@@ -78,9 +88,20 @@ export function replicaListFromJson(json: unknown): ReplicaList | undefined {
 }
 
 function isListedReplica(json: unknown): boolean {
-  const { id, host, port, raftPort, readReplica, voter, announced, incarnation } = fieldsOf(json);
+  const {
+    id,
+    host,
+    port,
+    raftPort,
+    readReplica,
+    voter,
+    announced,
+    incarnation,
+    certifiedAs = 0,
+  } = fieldsOf(json);
   return (
     isText(host) &&
+    Number.isSafeInteger(certifiedAs) &&
     [id, port, raftPort].every(isPositive) &&
     [readReplica, voter, announced].every((value) => typeof value === 'boolean') &&
     (incarnation === null || (isText(incarnation) && /^\d{1,20}$/.test(incarnation)))

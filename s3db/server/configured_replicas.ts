@@ -4,8 +4,11 @@ import type { S3dbServerOptions } from './server_options.ts';
 
 /** Returns the configured replicas, including this one. */
 export function allAddresses(options: S3dbServerOptions): DbAddress[] {
-  const { id, host, port, raftPort, readReplica = false } = options;
-  return [...options.peers.filter((peer) => peer.id !== id), { id, host, port, raftPort, readReplica }];
+  const { id, host, port, raftPort, readReplica = false, certifiedAs } = options;
+  return [
+    ...options.peers.filter((peer) => peer.id !== id),
+    { id, host, port, raftPort, readReplica, certifiedAs },
+  ];
 }
 
 /** Returns the slots of the configured voters, without this replica. */

@@ -3,7 +3,7 @@ import type { Peer } from '../../transport/transport.ts';
 import { AddressBook } from '../cluster/address_book.ts';
 import { greet, type Greeting } from '../cluster/bootstrap.ts';
 import type { ClusterReplica } from '../cluster/cluster_replica.ts';
-import type { DbAddress } from '../cluster/db_address.ts';
+import { certifiedPeer, type DbAddress } from '../cluster/db_address.ts';
 import { peerIdOf, type SlotHolders } from '../cluster/peer_links.ts';
 import { PeerSet } from '../cluster/peer_set.ts';
 import type { ReplicaList } from '../cluster/replica_list.ts';
@@ -142,6 +142,7 @@ export class PeerContacts {
       ...transport,
       self: peerIdOf(id),
       peer: peerIdOf(address.id),
+      certifiedAs: certifiedPeer(address),
       host: address.host,
       port: address.raftPort,
       tls: this.#authority,

@@ -9,6 +9,7 @@ import type { DatabaseView } from '../../admin/cluster/cluster_view.ts';
 const deadlineMs = 1000;
 /** The first request also loads the HTTP client and connects, which takes longer on a busy machine. */
 const firstDeadlineMs = 3000;
+const postDeadlineMs = 10_000;
 
 const roles: readonly string[] = [
   'leader',
@@ -39,24 +40,45 @@ export class DatabaseStatus {
     await this.#closeExcept(replicas.map(keyOf));
     return Promise.all(
       replicas.map(async (replica) => {
-        const view = await this.#ask(replica);
+        const view = viewOf(replica.id, await this.#ask(replica));
         return replica.readReplica === true ? { ...view, read_replica: true } : view;
       }),
     );
+  }
+
+  /** Returns the whole status of each replica that takes part. */
+  async answers(): Promise<readonly StatusInfo[]> {
+    const all = await Promise.all(this.#replicas().map((replica) => this.#ask(replica)));
+    return all.filter((status): status is StatusInfo => roles.includes(status.role ?? ''));
+  }
+
+  /** Sends an operator's request to one replica, on a connection of its own, so that it delays no status. */
+  async post(slot: number, path: string, body: object): Promise<void> {
+    const replica = this.#replicas().find(({ id }) => id === slot);
+    if (replica === undefined) throw new Error(`the address of database ${slot} is not known yet`);
+    const endpoint = new ClientEndpoint(this.#ways.optionsOf(replica));
+    try {
+      const call = { method: 'POST', path, headers: {}, body: Buffer.from(JSON.stringify(body)) } as const;
+      const answer = await endpoint.send(call, AbortSignal.timeout(postDeadlineMs));
+      if (answer.status !== 200)
+        throw new Error(`database ${slot} refused ${path}: ${Buffer.from(answer.body).toString()}`);
+    } finally {
+      await endpoint.close();
+    }
   }
 
   close(): Promise<void> {
     return this.#closeExcept([]);
   }
 
-  async #ask(replica: DbAddress): Promise<DatabaseView> {
+  async #ask(replica: DbAddress): Promise<Partial<StatusInfo>> {
     try {
       const own = this.#ways.askOwn(replica);
       const status = own && withTimeout(own, { ms: firstDeadlineMs, late: () => ({}) });
-      return viewOf(replica.id, await (status ?? this.#request(replica)));
+      return await (status ?? this.#request(replica));
     } catch {
       // The replica is down, unreachable or stuck. Its own log says which.
-      return { id: replica.id, role: 'unknown', up: false };
+      return {};
     }
   }
 

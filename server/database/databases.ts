@@ -3,7 +3,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Registry } from 'prom-client';
 import { claimServer } from '../../transport/drivers/in_process.ts';
 import { ReplicaFollower } from '../../s3db/client/replica_follower.ts';
-import type { DbAddress } from '../../s3db/cluster/db_address.ts';
+import { certifiedPeer, type DbAddress } from '../../s3db/cluster/db_address.ts';
 import type { Database } from '../../s3db/database.ts';
 import { NearDatabase } from '../../s3db/client/near_database.ts';
 import { LaneLink } from '../../s3db/client/lane_link.ts';
@@ -32,6 +32,8 @@ const degradedReadyMs = 15_000;
 /** A gateway's connection to the metadata database, with the status of all replicas. */
 export interface ConnectedDatabase extends Database {
   readonly status: Pick<DatabaseStatus, 'read'>;
+  /** Access to the replicas themselves. Absent with PostgreSQL. */
+  readonly control?: Pick<DatabaseStatus, 'answers' | 'post'>;
   /** Whether writes fail although reads may work. That can't happen in s3db, where both need the leader and a quorum. */
   readonly isFailing?: boolean;
   /** Returns what slows the database down, one line each. */
@@ -154,7 +156,7 @@ export async function connectDatabase(
         });
   shutdown.add('discovery of databases', () => follower.close());
   await follower.start(database);
-  return Object.assign(database, { status, replicas: () => discovery.members });
+  return Object.assign(database, { status, control: status, replicas: () => discovery.members });
 }
 
 function dialReplica(
@@ -174,6 +176,7 @@ function dialReplica(
     host: replica.host,
     port: replica.raftPort,
     peer: `db-${replica.id}`,
+    certifiedAs: certifiedPeer(replica),
     authority,
     onState: (state) => context.logger.info({ db: replica.id, state }, 'database replica changed its state'),
   });

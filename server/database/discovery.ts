@@ -1,9 +1,10 @@
 import { join } from 'node:path';
+import { given } from '../../base/given.ts';
 import { jsonFields } from '../../base/text/json_fields.ts';
 import { ClientEndpoint, type EndpointOptions } from '../../s3db/client/client_endpoint.ts';
 import { ReplicaDiscovery, type Contact } from '../../s3db/client/replica_discovery.ts';
 import { ReplicaListFile } from '../../s3db/client/replica_list_file.ts';
-import type { DbAddress } from '../../s3db/cluster/db_address.ts';
+import { certifiedPeer, type DbAddress } from '../../s3db/cluster/db_address.ts';
 import { replicaListFromJson, type ReplicaList } from '../../s3db/cluster/replica_list.ts';
 import { certificateName } from '../../transport/peer_name.ts';
 import type { Config } from '../config/config.ts';
@@ -34,14 +35,19 @@ export function openDiscovery(
 }
 
 /** Returns the options for one connection to a replica. The certificate of a seed must have the seed's host name. */
-export function endpointOptions(access: DatabaseAccess, { id, host, port }: Contact): EndpointOptions {
+export function endpointOptions(
+  access: DatabaseAccess,
+  { id, host, port, certifiedAs }: Contact,
+): EndpointOptions {
   const { config, clusterId, ca } = access;
   const keys = databaseKeys(config);
   return {
     endpoint: {
       host,
       port,
-      ...(id === undefined ? {} : { servername: certificateName(`db-${id}`, clusterId) }),
+      ...(id === undefined
+        ? {}
+        : { servername: certificateName(certifiedPeer({ id, certifiedAs }), clusterId) }),
     },
     ca,
     region: config.region,
@@ -59,6 +65,7 @@ export function addressOf(db: DbConfig): DbAddress {
     port: db.port,
     raftPort: db.raft_port,
     readReplica: db.read_replica === true,
+    ...given({ certifiedAs: db.beside }),
   };
 }
 

@@ -1,5 +1,6 @@
 import { processDriver } from '../process/dial.ts';
 import type { ReplicaDiscovery } from '../../s3db/client/replica_discovery.ts';
+import { certifiedPeer } from '../../s3db/cluster/db_address.ts';
 import { S3dbServer } from '../../s3db/server/server.ts';
 import type { S3dbServerOptions } from '../../s3db/server/server_options.ts';
 import { observedFileSystem } from '../../base/files/disk_observer.ts';
@@ -37,7 +38,7 @@ export async function discover(
 
 export async function discoverFor(context: ProcessContext, db: DbConfig): Promise<ReplicaDiscovery> {
   const { config, identity } = context;
-  const { ca } = await identity.certificate(db.host, [`db-${db.id}`]);
+  const { ca } = await identity.certificate(db.host, [certifiedPeer(addressOf(db))]);
   return discover(context, { config, clusterId: identity.clusterId, ca });
 }
 
@@ -60,7 +61,8 @@ export async function openReplica(
   const { config, identity, shutdown, logger, fatal, roles, meters, signal } = context;
   const self = `db-${db.id}`;
   const driver = processDriver(context, databaseDriver(config));
-  const tls = await identity.certificate(db.host, [self]);
+  const certified = [certifiedPeer(addressOf(db))];
+  const tls = await identity.certificate(db.host, certified);
   const options: S3dbServerOptions = {
     ...addressOf(db),
     bind: db.bind,
@@ -103,7 +105,7 @@ export async function openReplica(
   reloadListener(context, {
     name: `database ${db.id}`,
     current: tls,
-    read: () => identity.certificate(db.host, [self]),
+    read: () => identity.certificate(db.host, certified),
     use: (next) => server.reloadCertificates(next),
     position: config.db.findIndex(({ id }) => id === db.id),
   });

@@ -23,6 +23,7 @@ interface Address {
   readonly id: number;
   readonly host: string;
   readonly port: number;
+  readonly certifiedAs?: number | undefined;
 }
 
 const callMs = 30_000;
@@ -176,12 +177,12 @@ export class DatabaseAdmin {
     await Promise.all([...this.#endpoints.values()].map((endpoint) => endpoint.close()));
   }
 
-  #endpoint({ id, host, port }: Address): ClientEndpoint {
+  #endpoint({ id, host, port, certifiedAs }: Address): ClientEndpoint {
     const name = `${id} ${formatAddress({ host, port })}`;
     const known = this.#endpoints.get(name);
     if (known !== undefined) return known;
     const endpoint = new ClientEndpoint({
-      ...endpointOptions(this.#access, { id, host, port }),
+      ...endpointOptions(this.#access, { id, host, port, certifiedAs }),
       maxResponseBytes: -1,
     });
     this.#endpoints.set(name, endpoint);

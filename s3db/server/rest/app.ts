@@ -147,10 +147,10 @@ export function databaseApp(options: AppOptions): Hono<Bindings> {
   });
   app.post('/v1/join', async (c) => {
     const json = jsonBody(await signedBody(c));
-    const { raft_port: raftPort, read_replica: readReplica, ...rest } = json;
+    const { raft_port: raftPort, read_replica: readReplica, certified_as: certifiedAs, ...rest } = json;
     const port = Number(json['port']);
     await service.join(
-      checkAddress({ ...rest, readReplica, raftPort: raftPort ?? port + 1000 }),
+      checkAddress({ ...rest, readReplica, certifiedAs, raftPort: raftPort ?? port + 1000 }),
       timeoutOf(c),
     );
     return answers.json(c, {});
