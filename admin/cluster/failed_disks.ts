@@ -1,4 +1,4 @@
-import { basename, dirname } from 'node:path';
+import { basename, dirname, resolve } from 'node:path';
 import type { FailedDiskView, NodeView } from './cluster_view.ts';
 
 /** The directories that are out of service on one disk, a shard node's first. */
@@ -37,6 +37,9 @@ type Place = Pick<FailedDiskView, 'host' | 'path'>;
 /** Returns the path for `disk replace`. `init` puts `shards` and `db` side by side on a disk, and one command serves both. */
 export function replacedPath({ host, path }: Place, all: readonly Place[]): string {
   const disk = dirname(path);
+  // A replica that has moved may lie within the directory of a node.
+  if (disk !== path && all.some((one) => one.host === host && resolve(one.path) === disk))
+    return replacedPath({ host, path: disk }, all);
   const isOfInit = all.some((one) => one.host === host && one.path === `${disk}/shards`);
-  return isOfInit && ['shards', 'db'].includes(basename(path)) ? disk : path;
+  return isOfInit && /^(?:shards|db|db-\d)$/.test(basename(path)) ? disk : path;
 }

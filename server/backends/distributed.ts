@@ -29,6 +29,7 @@ import type { ProcessContext } from '../process/context.ts';
 import { tracedDatabase } from '../process/tracing/traced_ports.ts';
 import { connectDatabase, type ConnectedDatabase } from '../database/databases.ts';
 import type { NearbyReplica, OwnReplica } from '../database/hosted_replica.ts';
+import { startMoves } from '../database/moves/start_moves.ts';
 import { StoppingDatabase } from '../database/stopping_database.ts';
 import { clusterControl } from '../cluster/cluster_control.ts';
 import { clusterMaintenance } from '../cluster/cluster_maintenance.ts';
@@ -216,6 +217,15 @@ export async function startDistributed(
   const maintenance = clusterMaintenance(context, { state, nodes, own, registry: members });
   linkClusterJobs(jobs, { state, view, cluster: maintenance });
   publishDirectories(context, { state, disks });
+  const mover = startMoves(context, {
+    ...view,
+    state,
+    database,
+    disks,
+    members: sources.members,
+    nodes: sources.nodes,
+  });
+  if (mover !== undefined) suggesters.push(mover.suggestions);
   const diskOrders = new DiskOrders({ state, disks, logger, replaceOwn: ownDiskReplacer(context, disks) });
   shutdown.add('orders for disks', () => diskOrders.close());
   diskOrders.start();

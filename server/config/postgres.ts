@@ -34,6 +34,7 @@ export function checkEngine(config: Config, report: (key: string, text: string) 
   const ofS3db = {
     db: config.db.length > 0,
     discovery: config.discovery.seeds.length > 0,
+    'metadata.replicas': config.metadata.replicas > 0,
     archive: config.archive.target !== undefined,
   };
   for (const [key, isGiven] of Object.entries(ofS3db)) {

@@ -23,8 +23,11 @@ export async function markNode(
  * Marks an empty directory as belonging to a database replica, and creates it if it is missing. The mark is a new
  * identity of the replica. Without `mayFound`, the replica joins a running cluster and never founds one.
  */
-export async function markReplica(db: DbConfig, { mayFound }: { readonly mayFound: boolean }): Promise<void> {
-  const joinsOnly = mayFound ? undefined : { clusterId: undefined };
+export async function markReplica(
+  db: DbConfig,
+  { mayFound, clusterId }: { readonly mayFound: boolean; readonly clusterId?: string },
+): Promise<void> {
+  const joinsOnly = mayFound ? undefined : { clusterId };
   await makeDirectory(db.path);
   await saveIdentity(db.path, mintIdentity(db.id, { joinsOnly, setAside: undefined }));
 }

@@ -1,0 +1,254 @@
+import type { Suggestion } from '../../../admin/cluster/api.ts';
+import { BackendError } from '../../../backend/errors.ts';
+import type { Logger } from '../../../base/logger.ts';
+import { counted } from '../../../base/text/counted.ts';
+import {
+  dueReplicas,
+  endedMove,
+  moveRules,
+  nextMove,
+  nextRemoval,
+  stayingReplicas,
+  targetsFor,
+  targetsForGrowth,
+  type Move,
+  type Target,
+} from '../../../s3db/cluster/move_rules.ts';
+import { listedReplica } from '../../../s3db/cluster/replica_list.ts';
+import { essential } from '../../../s3db/database.ts';
+import { placeOf } from './layout.ts';
+import { moveRow, type MoveRow, type PlannedMove } from './move_row.ts';
+import { Observer, type Observation, type ObserverSources } from './observer.ts';
+import type { ReplicaHost } from './replica_host.ts';
+
+export interface MoverOptions extends ObserverSources {
+  readonly host: Pick<ReplicaHost, keyof ReplicaHost>;
+  /** Returns the IDs of the shard nodes that are up. */
+  readonly nodesUp: () => readonly number[];
+  /** Sends a request to the REST API of a replica. */
+  readonly post: (slot: number, path: string, body: object) => Promise<void>;
+  readonly requireFormat: (version: number) => Promise<void>;
+  readonly logger: Logger;
+}
+
+const pauses = { idleMs: 5000, troubleMs: 1000, movingMs: 300 };
+/** Time for which a disk gets no replica after a move to it has stalled. */
+const avoidMs = 3_600_000;
+const noTarget =
+  'no other disk can take it; that needs a working disk with room and without a replica, in a host, rack and zone with no more replicas';
+
+/** Carries out the steps of `move_rules.ts` that fall to this process. Each step can be repeated. */
+export class ReplicaMover {
+  readonly #options: MoverOptions;
+  readonly #observer: Observer;
+  /** Times until which disks are avoided, by the IDs of their nodes. */
+  readonly #avoidedUntilMs = new Map<number, number>();
+  #notes: readonly Suggestion[] = [];
+
+  constructor(options: MoverOptions) {
+    this.#options = options;
+    this.#observer = new Observer(options);
+  }
+
+  /** What moves or can't move, as of the last turn. */
+  get notes(): readonly Suggestion[] {
+    return this.#notes;
+  }
+
+  /** Does what is due, and returns the pause until the next turn. */
+  async turn(): Promise<number> {
+    const view = await this.#look();
+    if (view === undefined) {
+      this.#notes = [];
+      return pauses.idleMs;
+    }
+    // A removal that Raft refuses may need another move first, so its failure must not hold that up.
+    await this.#retire(view).finally(() =>
+      view.record.move === undefined ? this.#begin(view) : this.#goOn(view.record.move, view),
+    );
+    if (view.record.move !== undefined) return pauses.movingMs;
+    const isCalm = view.replicas.every(
+      ({ slot, state, isVoter }) => isVoter && state === 'current' && !view.record.retired.includes(slot),
+    );
+    return isCalm && this.#notes.length === 0 ? pauses.idleMs : pauses.troubleMs;
+  }
+
+  /**
+   * Asks that a replica of this process leave its disk. Call it until the process no longer has the directory.
+   * @returns the reason why it can't move now, if there is one
+   */
+  async vacate(slot: number, { dryRun = false } = {}): Promise<string | undefined> {
+    const view = await this.#observer.look();
+    const { move, retired, leaving } = view.record;
+    if (move?.from === slot || retired.includes(slot)) return undefined;
+    if (view.list.left.includes(slot)) {
+      if (!dryRun) await this.#options.host.release(slot);
+      return undefined;
+    }
+    const leave = `give the replica up with 's3d admin db leave ${slot}'`;
+    const source = view.replicas.find((one) => one.slot === slot);
+    if (source?.incarnation === undefined)
+      return `database ${slot} does not vote, so it does not move; ${leave}`;
+    const obstacle = await this.#obstacle(view);
+    if (obstacle !== undefined) return `database ${slot} can't move: ${obstacle}`;
+    if (targetsFor(source, view, await this.#targets(view)).length === 0)
+      return `database ${slot} can't move: ${noTarget}. Add a disk, or ${leave}`;
+    if (!dryRun && !leaving.includes(source.incarnation))
+      await this.#write(view, { leaving: [...leaving, source.incarnation] });
+    return undefined;
+  }
+
+  /** Returns undefined in a store in which nothing has ever moved or may move. */
+  async #look(): Promise<Observation | undefined> {
+    const { settings, state } = this.#options;
+    const { move_replicas: movesDead, replicas } = settings().metadata;
+    let view: Observation | undefined;
+    try {
+      if (movesDead || replicas > 0 || (await moveRow.find(state)) !== undefined)
+        view = await this.#observer.look();
+      return view;
+    } finally {
+      if (view === undefined) this.#observer.forget();
+    }
+  }
+
+  async #retire(view: Observation): Promise<void> {
+    const { host, slots, post } = this.#options;
+    const { record, leader, list } = view;
+    for (const slot of slots().own.filter((one) => record.retired.includes(one))) {
+      if (listedReplica(list, slot) === undefined) await host.release(slot);
+    }
+    const slot = nextRemoval(view);
+    if (slot === undefined) return;
+    const heir = stayingReplicas(view).find(({ isVoter, state }) => isVoter && state === 'current');
+    if (slot !== leader.id) await post(leader.id, '/v1/leave', { id: slot });
+    else if (heir !== undefined) await post(leader.id, '/v1/transfer', { id: heir.slot });
+  }
+
+  async #begin(view: Observation): Promise<void> {
+    const { host, logger } = this.#options;
+    if (dueReplicas(view).length === 0 && stayingReplicas(view).length >= view.policy.replicas) {
+      this.#notes = [];
+      return;
+    }
+    const obstacle = await this.#obstacle(view);
+    if (obstacle !== undefined) {
+      this.#notes = [{ problem: 'no database replica can move or be added', remedy: obstacle }];
+      return;
+    }
+    const targets = await this.#targets(view);
+    this.#notes = waitingNotes(view, targets);
+    // A new leader has not measured the metadata yet.
+    const next = view.leader.disk.state_bytes === null ? undefined : nextMove(view, targets);
+    if (next === undefined) return;
+    const move = await host.plan(next, view.list);
+    // Only a majority can commit this, so no directory is given up while the cluster waits for it.
+    if (!(await this.#write(view, { move }))) return;
+    logger.warn({ ...move }, moveText(move));
+    this.#notes = [movingNote(move)];
+  }
+
+  async #goOn(move: PlannedMove, view: Observation): Promise<void> {
+    const { host, logger, monotonicMs } = this.#options;
+    this.#notes = [movingNote(move)];
+    // Another process may be the one that gives the move up, so the disk is avoided until the move is seen to succeed.
+    if (view.stalledMs > view.policy.giveUpMs / 2)
+      this.#avoidedUntilMs.set(move.node, monotonicMs() + avoidMs);
+    const ended = endedMove(view);
+    if (ended === undefined) {
+      if (host.hasNode(move.node)) await this.#start(move, view);
+      return;
+    }
+    if (ended.isDone) this.#avoidedUntilMs.delete(move.node);
+    if (!(await this.#write(view, { ...ended.record, move: undefined }))) return;
+    const name = `database ${move.slot} at ${move.path} on ${move.host}`;
+    if (ended.isDone) logger.info({ ...move }, `${name} has all metadata now`);
+    else logger.error({ ...move }, `${name} is given up: it does not answer; check its disk and its ports`);
+  }
+
+  async #start(move: PlannedMove, view: Observation): Promise<void> {
+    const { host, post } = this.#options;
+    if (!host.runs(move)) {
+      // The old disk may be back, for example if the process was restarted after it had recorded the move.
+      if (isNeedless(move, view)) {
+        await this.#write(view, { move: undefined });
+        return;
+      }
+      await host.start(move, view.list.cluster);
+    }
+    if (listedReplica(view.list, move.slot) === undefined)
+      await post(view.leader.id, '/v1/join', host.announcement(move));
+  }
+
+  /** Returns the disks that work and take shards: this process's with room, the emptiest first, and all of the others. */
+  async #targets({ layout, leader }: Observation): Promise<Target[]> {
+    const { host, nodesUp, monotonicMs } = this.#options;
+    const up = new Set(nodesUp());
+    const nodes = layout.nodes.filter(
+      ({ id, emptying }) =>
+        emptying !== true && up.has(id) && monotonicMs() >= (this.#avoidedUntilMs.get(id) ?? 0),
+    );
+    // A replica that falls behind gets a second copy of the state before it deletes its own.
+    const neededBytes = 2 * (leader.disk.state_bytes ?? 0) + leader.log.bytes + leader.disk.reserve_bytes;
+    const offered = await host.nodesWithRoom(neededBytes);
+    return nodes
+      .filter(({ id }) => offered.includes(id) || !host.hasNode(id))
+      .sort((a, b) => offered.indexOf(a.id) - offered.indexOf(b.id))
+      .map((node) => ({
+        node: node.id,
+        place: placeOf(layout, { ...node, role: 'node' }),
+        isOffered: offered.includes(node.id),
+      }))
+      .filter(({ place }) => place.disk !== undefined);
+  }
+
+  /** Returns what keeps all replicas from moving, with the next step. */
+  async #obstacle({ statuses }: Observation): Promise<string | undefined> {
+    // The format gate doesn't see processes that run only a database.
+    const older = statuses.find(({ disk }) => disk.state_bytes === undefined);
+    if (older !== undefined) return `database ${older.id} runs an older version of s3d; upgrade it first`;
+    try {
+      await this.#options.requireFormat(7);
+    } catch (error) {
+      if (error instanceof BackendError) return error.message;
+      throw error;
+    }
+    return this.#options.host.obstacle;
+  }
+
+  #write({ record, stored }: Observation, change: Partial<MoveRow>): Promise<boolean> {
+    const to = { ...record, ...change, serial: record.serial + 1 };
+    return moveRow.replace(this.#options.state, { from: stored, to, conditions: [essential] });
+  }
+}
+
+function isNeedless({ slot, from, former }: Move, { replicas }: Observation): boolean {
+  const source = replicas.find(({ incarnation }) => incarnation === former);
+  return slot === from && (source === undefined || !moveRules.mayMoveInPlace(source));
+}
+
+function moveText({ slot, from, path, host }: PlannedMove): string {
+  if (from === undefined) return `database ${slot} is being added at ${path} on ${host}`;
+  return `database ${from} moves to ${path} on ${host}${slot === from ? '' : `, as database ${slot}`}`;
+}
+
+function movingNote(move: PlannedMove): Suggestion {
+  return { problem: moveText(move), remedy: 'wait, and take no other disk out until then' };
+}
+
+function waitingNotes(view: Observation, targets: readonly Target[]): Suggestion[] {
+  const check =
+    "wait; if this lasts, check the free space of the disks, and see 's3d admin logs -level warn'";
+  const notes = dueReplicas(view).map((one) => ({
+    problem: `database ${one.slot} waits for another disk`,
+    remedy: targetsFor(one, view, targets).length === 0 ? noTarget : check,
+  }));
+  const { length } = stayingReplicas(view);
+  if (length >= view.policy.replicas) return notes;
+  const problem = `the metadata has ${counted(length, 'replica')}, and metadata.replicas asks for ${view.policy.replicas}`;
+  const remedy =
+    targetsForGrowth(view, targets).length === 0
+      ? 'add disks: each replica needs its own, and no host, rack or zone may gain a majority of them'
+      : 'wait; they are added one after another while all replicas are up';
+  return [...notes, { problem, remedy }];
+}
