@@ -4,7 +4,7 @@ import { jsonFields } from '../base/text/json_fields.ts';
 import type { LineageMark, MarkChange } from './shard_storage.ts';
 import { hasCode } from '../base/system_errors.ts';
 
-const LINEAGE_FILE = 'lineage.json';
+export const LINEAGE_FILE = 'lineage.json';
 /**
  * Lineage mark of a store whose `lineage.json` cannot be read. No metadata matches it, so no shards are deleted until
  * an operator decides.

@@ -15,6 +15,15 @@ export function startLines(
       `warning: ${nameOf(disk)} is out of service; its disk, ${disk.path}, is ${disk.state}: ${disk.reason}`,
     ),
   );
+  const voters = config.db.filter((db) => db.read_replica !== true);
+  const lost = failed.filter(
+    ({ role, id, state }) => role === 'db' && state !== 'opening' && voters.some((db) => db.id === id),
+  );
+  if (lost.length > 0 && lost.length >= voters.length / 2) {
+    problems.push(
+      "warning: too few database replicas are left; mount their disks, or if they are lost, stop s3d and run 's3d recover'",
+    );
+  }
   const isInOneFolder = roles.isWholeStore && !directories.some(({ requiresMark }) => requiresMark);
   if (isInOneFolder || roles.nodes.length === 0) return [folder, ...problems];
   // A replica that has left the cluster is in the roles, but not among the directories.

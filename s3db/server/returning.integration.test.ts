@@ -86,5 +86,5 @@ describe('a majority of the old cluster that returns after a recovery', { timeou
 it('founds no empty cluster on a recovered host', async () => {
   await rm(cluster.directoryOf(1), { recursive: true });
   const empty = await cluster.startServer(1, { recovered, peers: [] });
-  await expect(empty.ready(500)).rejects.toThrow(UnavailableError);
+  await expect(empty.ready(500)).rejects.toThrow("run 's3d recover'");
 });

@@ -192,7 +192,8 @@ export class S3dbServer {
           await Promise.race([this.#service.leader(stepMs), this.#failed.promise]);
           return;
         } catch (error) {
-          if (!(error instanceof UnavailableError) || late.signal.aborted) throw error;
+          if (!(error instanceof UnavailableError)) throw error;
+          if (late.signal.aborted) throw this.#explained(error);
         }
         await pause(this.#closing.signal);
       }
@@ -231,6 +232,11 @@ export class S3dbServer {
     this.#isAbandoned = true;
     this.#service.fail(reason);
     return this.close();
+  }
+
+  #explained(error: UnavailableError): UnavailableError {
+    const reason = this.#identity.cluster === undefined ? mustNotFound(this.#options) : this.#obstacle;
+    return reason === undefined ? error : new UnavailableError(`${error.message}: ${reason}`);
   }
 
   #status(failure: Error | undefined): StatusInfo {

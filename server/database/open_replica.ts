@@ -14,6 +14,7 @@ import { reloadListener } from '../process/reload_listener.ts';
 import { hasSeeds } from '../config/discovery.ts';
 import type { DbConfig } from '../config/roles.ts';
 import { addressOf, isOutdated, openDiscovery, type DatabaseAccess } from './discovery.ts';
+import { reasonToRecover } from './lost_database.ts';
 import { recoveredCluster } from './recovered_cluster.ts';
 import { databaseDriver } from '../process/transport_driver.ts';
 
@@ -75,6 +76,7 @@ export async function openReplica(
       remember: (list) => discovery.file.save(list),
     },
     recovered: await recoveredCluster(config),
+    mustNotFound: await reasonToRecover(context),
     preferredLeaders: config.db.filter((one) => one.leader).map((one) => one.id),
     registry,
     mayReadMetrics,
