@@ -52,6 +52,13 @@ export function isDiskError(error: unknown): boolean {
   return has(DiskFailedError, WalError, ShardStoreError) || isDamage(error) || chain.some(isFileError);
 }
 
+/** Returns whether the next opening of the directory ends the failure. */
+export function isMendedByReopening(error: Error): boolean {
+  return (
+    error instanceof ReopeningNeededError || causesOf(error).some((one) => one instanceof SupersededError)
+  );
+}
+
 /** Describes the error with which a directory failed. */
 export function problemOf(error: unknown): DiskProblem {
   if (error instanceof ProbeFailedError) return error.problem;

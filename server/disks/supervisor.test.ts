@@ -1,7 +1,7 @@
 import { describe, expect, test, vi } from 'vitest';
 import { ManualClock } from '../../base/testing/manual_clock.ts';
 import { quietLogger } from '../../base/testing/quiet_logger.ts';
-import { RetiredError } from '../../s3db/cluster/bootstrap.ts';
+import { RetiredError, SupersededError } from '../../s3db/cluster/bootstrap.ts';
 import { ReplicaFailedError } from '../../s3db/driver/driver_errors.ts';
 import { LogFailedError } from '../../wal/errors.ts';
 import { UsageError } from '../errors.ts';
@@ -186,6 +186,14 @@ test('the only directory of a process is opened again to mend it, instead of end
   await pass(5);
   expect([sessions.length, disk.serving, supervisor.problem]).toEqual([2, 1, undefined]);
   expect(fatal).not.toHaveBeenCalled();
+});
+
+test('a replica that a recovery has replaced does not end its process', async () => {
+  const { supervisor, pass, sessions, fatal } = rig({ isEssential: true });
+  await supervisor.start();
+  sessions[0]!.fail(new ReplicaFailedError('failed', { cause: new SupersededError('replaced') }));
+  await pass(5);
+  expect([sessions.length, fatal.mock.calls]).toEqual([2, []]);
 });
 
 test('the start does not wait for an opening that reports its progress', async () => {

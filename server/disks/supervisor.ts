@@ -4,7 +4,7 @@ import type { Logger } from '../../base/logger.ts';
 import { abortable } from '../../base/async/waiting.ts';
 import { Shutdown } from '../process/shutdown.ts';
 import { nameOf, type DataDirectory, type DiskProblem } from './directories.ts';
-import { isDiskError, ProbeFailedError, problemOf, ReopeningNeededError } from './disk_errors.ts';
+import { isDiskError, isMendedByReopening, ProbeFailedError, problemOf } from './disk_errors.ts';
 import { DiskWatch, tickMs } from './disk_watch.ts';
 import { noMark, probe } from './probe.ts';
 import { patientClock } from '../../base/time/patient_clock.ts';
@@ -184,7 +184,7 @@ export class Supervisor<Part> {
   /** @throws the error, if the process can't do without the directory */
   #takeOut(error: Error): void {
     const { directory, isEssential, logger } = this.#options;
-    if (isEssential && !(error instanceof ReopeningNeededError)) throw error;
+    if (isEssential && !isMendedByReopening(error)) throw error;
     const problem = problemOf(error);
     if (problem.state !== this.#problem?.state) {
       const message = `${nameOf(directory)} is out of service; it is used again when its disk works`;
