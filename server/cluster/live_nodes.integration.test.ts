@@ -26,6 +26,7 @@ it('repairs over a connection that takes no place from the gateways without node
   });
   const context: unknown = {
     config: { transport: { driver: 'auto' }, nodes: [] },
+    settings: {},
     roles: { nodes: [], host },
     identity: { clusterId, secret, certificate: async () => ({ ca: authority.ca }) },
     logger: new RecordingLogger(),
