@@ -67,3 +67,14 @@ export function isSameCode(a: CodeShape, b: CodeShape): boolean {
 export function codeText({ data, parity }: CodeShape): string {
   return `${data}+${parity}`;
 }
+
+/** Reads what `codeText` writes. Undefined for other text, and for an impossible code. */
+export function parseCodeText(text: string): CodeShape | undefined {
+  const [, data, parity] = /^(\d{1,3}) ?\+ ?(\d{1,3})$/.exec(text) ?? [];
+  const code = { data: Number(data), parity: Number(parity) };
+  return code.data >= 1 && shardCount(code) <= 256 ? code : undefined;
+}
+
+export function usablePercent({ data, parity }: CodeShape): number {
+  return Math.round((100 * data) / (data + parity));
+}

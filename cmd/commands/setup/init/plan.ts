@@ -1,5 +1,6 @@
 import { isIP } from 'node:net';
 import { posix } from 'node:path';
+import { codeText, parseCodeText, usablePercent } from '../../../../backend/distributed/erasure/codec.ts';
 import { hostFiles, isAuthorityName } from '../../../../server/certificates/hosts.ts';
 import { isHost } from '../../../../server/config/consistency.ts';
 import { isLoopback } from '../../../../server/config/roles.ts';
@@ -104,11 +105,10 @@ export function parseShards(
   text: string,
   { nodes, advice }: { readonly nodes: number; readonly advice: string },
 ): Code {
-  const [, first, second] = /^(\d{1,3}) ?\+ ?(\d{1,3})$/.exec(text) ?? [];
-  const code = { data: Number(first), parity: Number(second) };
-  const shards = code.data + code.parity;
-  if (!(code.data >= 1 && shards <= maxShards))
+  const code = parseCodeText(text);
+  if (code === undefined)
     throw refusal(`-code: expected DATA+PARITY such as 4+2, with at most ${maxShards} shards, got '${text}'`);
+  const shards = code.data + code.parity;
   if (shards > nodes)
     throw refusal(
       `-code: ${text} needs ${shards} disks, one for each shard, but there are ${nodes}; ${advice}`,
@@ -116,13 +116,7 @@ export function parseShards(
   return code;
 }
 
-export function usablePercent({ data, parity }: Code): number {
-  return Math.round((100 * data) / (data + parity));
-}
-
-export function codeText({ data, parity }: Code): string {
-  return `${data}+${parity}`;
-}
+export { codeText, usablePercent };
 
 /**
  * Parses the value of `-databases`.

@@ -1,4 +1,5 @@
 /** Failure tolerance of a new cluster, and the choice of its erasure code and database hosts. */
+import { usualCodes } from '../../../../backend/distributed/erasure/usual_codes.ts';
 import {
   domainLevels,
   domainOf,
@@ -27,38 +28,16 @@ interface Tolerance {
   readonly writes: number;
 }
 
-/** Codes to fall back on if that for the number of hosts doesn't survive a zone or rack, the most economical first. */
-const narrowerCodes: readonly Code[] = [
-  { data: 6, parity: 3 },
-  { data: 4, parity: 2 },
-  { data: 3, parity: 2 },
-  { data: 3, parity: 3 },
-  { data: 2, parity: 2 },
-];
-
 /**
  * Returns a code with which reads and writes survive the loss of a host, and that of a zone or rack if the databases do.
  * Without zones and racks, reads survive two hosts out of five or more.
  */
 export function defaultCode(hardware: Hardware): Code {
-  const usual = codeForHosts(hardware);
+  const usual = usualCodes({ hosts: hardware.hosts.length, nodes: nodeCount(hardware) });
   const levels = survivableLevels(hardware);
   const fits = (code: Code): boolean =>
-    code.data <= usual.data &&
-    code.data + code.parity <= nodeCount(hardware) &&
     levels.every((level) => toleranceOf({ ...hardware, code, voters: 3 }, level).writes > 0);
-  return [usual, ...narrowerCodes].find(fits) ?? { data: 1, parity: 2 };
-}
-
-function codeForHosts(hardware: Hardware): Code {
-  const hosts = hardware.hosts.length;
-  const nodes = nodeCount(hardware);
-  if (hosts >= 12) return { data: 8, parity: 4 };
-  if (hosts >= 9) return { data: 6, parity: 3 };
-  if (hosts === 5) return { data: 3, parity: 2 };
-  // 4 + 2 needs five nodes for a write while one host is down.
-  if (nodes - nodes / hosts >= 5) return { data: 4, parity: 2 };
-  return nodes === 6 ? { data: 3, parity: 3 } : { data: nodes - 2, parity: 2 };
+  return usual.find(fits) ?? { data: 1, parity: 2 };
 }
 
 /**
