@@ -18,7 +18,7 @@ const floors = {
   ],
   'backend/distributed': [
     ...['erasure', 'placement', 'members', 'read', 'write'],
-    ...['transfer', 'repair', 'rebalance', 'audit', 'wrong_shards', 'archive'],
+    ...['transfer', 'repair', 'rebalance', 'audit', 'wrong_shards', 'recode', 'archive'],
   ],
   s3db: [
     'tables',
@@ -44,6 +44,7 @@ const floors = {
   cmd: ['cli', 'commands'],
   admin: [
     'http',
+    'code',
     'cluster',
     'buckets',
     'settings',

@@ -9,7 +9,7 @@ import type { GlobalState } from '../state/global_state.ts';
 import { decodeMembers, membersKey } from './members/members.ts';
 import { uint64Bytes } from '../state/fields.ts';
 import { stateKey } from '../state/keys.ts';
-import { putRow, tryBatch, unchanged } from '../state/state_rows.ts';
+import { putRow, scanPages, tryBatch, unchanged } from '../state/state_rows.ts';
 
 const version = 2;
 const maxMintAttempts = 8;
@@ -333,6 +333,14 @@ export class Epochs {
     const { startedMs, renewals, membersVersion } = epoch;
     return encode([version, this.#options.holder, startedMs, this.#leaseMs, membersVersion, renewals]);
   }
+}
+
+/** Returns whether all writes that can still be committed use this version of the member set or a newer one. */
+export async function isFenced(state: GlobalState, membersVersion: number): Promise<boolean> {
+  for await (const page of scanPages(state, { table: 'state', prefix: epochPrefix, limit: 1000 })) {
+    if (page.items.some((item) => decodeEpochRow(item.value).membersVersion < membersVersion)) return false;
+  }
+  return true;
 }
 
 /** Returns the key of an epoch's row. */

@@ -100,9 +100,7 @@ export class MemberChangeError extends Error {
     | 'member_exists'
     | 'too_few_members'
     | 'invalid_member'
-    | 'wrong_state'
-    | 'unfit_code'
-    | 'less_protection';
+    | 'wrong_state';
 
   constructor(code: MemberChangeError['code'], message: string) {
     super(message);

@@ -3,9 +3,8 @@ import type { Pace } from '../../../base/async/pace.ts';
 import type { GlobalState } from '../../state/global_state.ts';
 import type { LeasedRun } from '../../jobs/lease.ts';
 import { PartitionLeases } from '../../jobs/partitions.ts';
-import { scanPages } from '../../state/state_rows.ts';
 import type { ContentIndex } from '../content_index.ts';
-import { decodeEpochRow, epochPrefix } from '../epochs.ts';
+import { isFenced } from '../epochs.ts';
 import type { Member, MemberSet } from '../members/members.ts';
 import { Placer } from '../placement/placer.ts';
 import { isRebalanceStopped } from '../repair/operator_rows.ts';
@@ -174,7 +173,7 @@ export class Rebalancer {
     let begun: RunningRow | undefined;
     if (isSettled || row?.goal !== goal.name) begun = await this.#begin(goal);
     else if (row.at === undefined) {
-      const gainsFence = !row.fenced && (await this.#isFenced(goal.version));
+      const gainsFence = !row.fenced && (await isFenced(this.#options.state, goal.version));
       if (!gainsFence && (row.waiting === 0 || this.#isResting())) return 'waiting';
       begun = await this.#begin(goal, row);
     } else if (row.lap === undefined) {
@@ -297,7 +296,7 @@ export class Rebalancer {
       goal: goal.name,
       reasons: goal.reasons,
       membersVersion: goal.membersVersion,
-      fenced: await this.#isFenced(goal.version),
+      fenced: await isFenced(this.#options.state, goal.version),
       at: new Uint8Array(32),
       lap: this.#newLap(firstLap(this.#outage(goal))),
       startedMs: before?.startedMs ?? clock.nowMs(),
@@ -338,7 +337,7 @@ export class Rebalancer {
     }
     const ahead = row.ahead && { ...row.ahead, transfers: undefined };
     // Only the last lap shows that a member is empty, so uploads that have ended by now need no further pass.
-    return { ...row, ahead, lap: this.#newLap(row.lap.next), fenced: await this.#isFenced(goal.version) };
+    return { ...row, ahead, lap: this.#newLap(row.lap.next), fenced: await isFenced(this.#options.state, goal.version) };
   }
 
   async #finish(row: RebalanceRow, { isStopped }: Work): Promise<RebalanceOutcome> {
@@ -368,18 +367,6 @@ export class Rebalancer {
     if (await isRebalanceStopped(this.#options.state)) return;
     await this.#options.onEmptied(emptying);
     this.#reportedGoal = name;
-  }
-
-  /** Returns whether all writes that can still be committed use this version of the member set or a newer one. */
-  async #isFenced(version: number): Promise<boolean> {
-    for await (const page of scanPages(this.#options.state, {
-      table: 'state',
-      prefix: epochPrefix,
-      limit: 1000,
-    })) {
-      if (page.items.some((item) => decodeEpochRow(item.value).membersVersion < version)) return false;
-    }
-    return true;
   }
 
   /** Returns the placement that content should have now. */

@@ -31,6 +31,13 @@ export interface Destination {
   readonly storageClass: string;
   /** Undefined for a class in the data store. */
   readonly tier?: TierRow | undefined;
+  /** Whether the move fails with WeakCopyError instead of leaving the copy to repair. */
+  readonly needsWholeCopy?: boolean | undefined;
+}
+
+/** The copy lacks shards or has too many in one failure domain, so it may be less safe than its source. */
+export class WeakCopyError extends Error {
+  override readonly name = 'WeakCopyError';
 }
 
 /** Content with bytes of its own: an object without parts, or a part. */
@@ -77,10 +84,13 @@ export class PieceCopy {
 
   async #toDataStore(source: ContentRow): Promise<void> {
     const { data } = this.#context;
-    const { copyId, storageClass, signal } = this.#options;
+    const { copyId, storageClass, needsWholeCopy, signal } = this.#options;
     const sizeBytes = storedBytes(source);
     const written = await data.write(copyId, this.#read(source), { sizeBytes, storageClass, signal });
     try {
+      // The operations of a write queue its repair.
+      if (needsWholeCopy === true && written.operations.length > 0)
+        throw new WeakCopyError("a copy was not fully protected, because a disk is down, slow or full; see 's3d admin health'");
       await this.#putRow({ locator: written.locator }, written);
     } catch (error) {
       if (!(error instanceof CommitUnknownError)) await data.remove(written.locator);

@@ -85,6 +85,11 @@ export class Staging {
   }
 }
 
+/** Yields the content IDs of the copies that are being made. */
+export async function* stagedIds({ state }: EngineContext): AsyncGenerator<Uint8Array> {
+  for await (const { key } of stagedCopies.scan(state)) yield key.subarray(stagedCopies.key.length);
+}
+
 /** Makes garbage of the copies whose gateways are gone. */
 export async function abandonStaleCopies(context: EngineContext): Promise<void> {
   for await (const { key, bytes, row } of stagedCopies.scan(context.state, { pageRows: 100 })) {

@@ -1,0 +1,57 @@
+import { boolean, bytes, integer, mapOf, oneOf, optional, text } from '../../state/fields.ts';
+import { defineRow } from '../../state/row.ts';
+
+/** The request to recode old objects, with its progress. */
+export interface RecodeRow {
+  /** `StoreCodes.sinceVersion` of the wanted code. The row means nothing once another code is set. */
+  readonly sinceVersion: number;
+  readonly isDone: boolean;
+  /** Versions that were recoded so far, and their size. */
+  readonly versions: number;
+  readonly bytes: number;
+  /** Absent between two passes. */
+  readonly pass?: RecodePass | undefined;
+  /** Versions and uploads that the last pass could not recode. Absent until one has ended. */
+  readonly left?: number | undefined;
+  /** Why one of them was left. */
+  readonly problem?: string | undefined;
+  /** Why the job doesn't advance. */
+  readonly waiting?: string | undefined;
+}
+
+export interface RecodePass {
+  /** Whether nothing could write with a former code any more when the pass began. */
+  readonly isFenced: boolean;
+  readonly table: 'multipart' | 'versions';
+  /** Key of the last row that was handled. */
+  readonly after?: Uint8Array | undefined;
+  readonly checked: number;
+  /** Whether a row had content with another code. */
+  readonly hasFound: boolean;
+  readonly left: number;
+}
+
+export const recodeRow = defineRow<RecodeRow>({
+  key: 'recode-progress',
+  kind: 'recode',
+  version: 1,
+  fields: {
+    sinceVersion: integer,
+    isDone: boolean,
+    versions: integer,
+    bytes: integer,
+    pass: optional(
+      mapOf<RecodePass>({
+        isFenced: boolean,
+        table: oneOf(['multipart', 'versions']),
+        after: optional(bytes),
+        checked: integer,
+        hasFound: boolean,
+        left: integer,
+      }),
+    ),
+    left: optional(integer),
+    problem: optional(text),
+    waiting: optional(text),
+  },
+});

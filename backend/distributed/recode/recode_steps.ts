@@ -1,0 +1,141 @@
+import type { Job } from '../../../base/async/job.ts';
+import { messageOf } from '../../../base/text/error_causes.ts';
+import type { Authorize } from '../../backend.ts';
+import { ContentMissingError } from '../../data_store.ts';
+import type { EngineContext } from '../../engine/context.ts';
+import { keyOfOrdered, uploadIdOfKey } from '../../engine/rows/row_keys.ts';
+import { decodeUpload } from '../../engine/rows/upload_rows.ts';
+import { decodeVersion } from '../../engine/rows/version_row.ts';
+import { NoSpaceToMoveError } from '../../engine/tiers/move_space.ts';
+import type { Mover } from '../../engine/tiers/mover.ts';
+import { readContent, WeakCopyError } from '../../engine/tiers/piece_copy.ts';
+import { stagedIds } from '../../engine/tiers/staging.ts';
+import { readAllParts } from '../../engine/uploads/read_parts.ts';
+import type { LeasedRun } from '../../jobs/lease.ts';
+import type { Row } from '../../state/state_rows.ts';
+import { isSameCode, type CodeShape } from '../erasure/codec.ts';
+import { decodeLocator } from '../locator.ts';
+import type { StoreCodes } from '../members/members.ts';
+import type { RecodePass } from './recode_row.ts';
+
+export interface StepOptions {
+  readonly mover: Mover;
+  /** Returns why the disks can't take copies of this size now, with the next step. */
+  readonly obstacle: (sizeBytes: number) => Promise<string | undefined>;
+}
+
+/** `changed`: a client came first. `left`: the next pass tries again. `later`: this pass must not go past the row. */
+export type Outcome =
+  | { readonly is: 'fine' | 'changed' }
+  | { readonly is: 'recoded'; readonly sizeBytes: number }
+  | { readonly is: 'left' | 'later'; readonly why?: string };
+
+interface ObjectName {
+  readonly bucket: string;
+  readonly key: string;
+}
+
+type TurnOptions = StepOptions & { readonly codes: StoreCodes; readonly run: LeasedRun & { readonly job: Job } };
+
+const refuseMigrating: Authorize = ({ settings }) => {
+  if (settings.has('migration')) throw new Error('its bucket is being migrated; finish the migration');
+};
+
+/** Handles the rows that one turn of the recoder reads. */
+export class RecodeSteps {
+  readonly #context: EngineContext;
+  readonly #options: TurnOptions;
+  /** Size of the versions that are being copied. The disks don't show all of it yet. */
+  #copyingBytes = 0;
+
+  constructor(context: EngineContext, options: TurnOptions) {
+    this.#context = context;
+    this.#options = options;
+  }
+
+  /** Recodes a version, or checks an upload. Never rejects, so that one object doesn't hold up the others. */
+  async handle(table: RecodePass['table'], row: Row): Promise<Outcome> {
+    const { job, signal } = this.#options.run;
+    const bucket = Buffer.from(row.key.subarray(0, row.key.indexOf(0))).toString();
+    const name = { bucket, key: keyOfOrdered(bucket, row.key) };
+    try {
+      return await (table === 'versions' ? this.#version(name, row) : this.#upload(name, row));
+    } catch (error) {
+      if (signal.aborted) return { is: 'later' };
+      if (error instanceof NoSpaceToMoveError || error instanceof WeakCopyError)
+        return { is: 'later', why: error.message };
+      job.failed(error);
+      return left(name, messageOf(error));
+    }
+  }
+
+  /** Returns whether a running transition or recall may still give a version parts with a former code. */
+  async isFormerCodeStaged(): Promise<boolean> {
+    const isFormer = (code: CodeShape): boolean => this.#options.codes.former.some((one) => isSameCode(one, code));
+    for await (const contentId of stagedIds(this.#context)) {
+      try {
+        if (await this.#hasCode(contentId, isFormer)) return true;
+      } catch (error) {
+        // Parts are copied in order, and this one isn't there yet.
+        if (!(error instanceof ContentMissingError)) throw error;
+      }
+    }
+    return false;
+  }
+
+  async #upload(name: ObjectName, { key, value }: Row): Promise<Outcome> {
+    const { storageClass } = decodeUpload(value);
+    for (const { row } of (await readAllParts(this.#context, uploadIdOfKey(key))).values()) {
+      if (await this.#isOld({ contentId: row.contentId, storageClass }))
+        return left(name, "its upload is unfinished; complete it, or abort it with 's3d admin uploads clean'");
+    }
+    return { is: 'fine' };
+  }
+
+  async #version(name: ObjectName, { value }: Row): Promise<Outcome> {
+    const { mover, obstacle, run } = this.#options;
+    const { versionId, contentId, storageClass, sizeBytes, deleteMarker } = decodeVersion(value);
+    if (deleteMarker === true || !(await this.#isOld({ contentId, storageClass }))) return { is: 'fine' };
+    this.#copyingBytes += sizeBytes;
+    try {
+      const why = await obstacle(this.#copyingBytes);
+      // Smaller objects may still fit.
+      if (why !== undefined) return (await obstacle(0)) === undefined ? left(name, why) : { is: 'later', why };
+      const outcome = await mover.move(
+        {
+          ...{ ...name, versionId, contentId, storageClass, from: storageClass },
+          needsWholeCopy: true,
+          authorize: refuseMigrating,
+          // A transition between classes with the same code keeps the content, and must not be undone.
+          isWanted: ({ version }) => version?.row.storageClass === storageClass,
+        },
+        run,
+      );
+      if (outcome === 'moved') return { is: 'recoded', sizeBytes };
+      if (outcome === 'outdated') return { is: 'changed' };
+      return { is: outcome === 'stopped' ? 'later' : 'left' };
+    } finally {
+      this.#copyingBytes -= sizeBytes;
+    }
+  }
+
+  async #isOld(content: { readonly contentId: Uint8Array; readonly storageClass: string }): Promise<boolean> {
+    // These classes have codes of their own.
+    if (this.#context.storageClasses.has(content.storageClass)) return false;
+    return this.#hasCode(content.contentId, (code) => !isSameCode(code, this.#options.codes.current));
+  }
+
+  /** Returns whether the content, or one of its parts, has shards with such a code. */
+  async #hasCode(contentId: Uint8Array, matches: (code: CodeShape) => boolean): Promise<boolean> {
+    this.#options.run.signal.throwIfAborted();
+    const { locator, tier, parts = [] } = (await readContent(this.#context, contentId)).row;
+    if (tier !== undefined) return false;
+    for (const part of parts) if (await this.#hasCode(part.contentId, matches)) return true;
+    const layout = locator && decodeLocator(locator);
+    return layout !== undefined && layout.placement.length > 0 && matches(layout);
+  }
+}
+
+function left({ bucket, key }: ObjectName, why: string): Outcome {
+  return { is: 'left', why: `${JSON.stringify(`${bucket}/${key}`)}: ${why}` };
+}
