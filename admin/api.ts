@@ -4,6 +4,7 @@ import { account } from './account/api.ts';
 import { apply } from './apply/api.ts';
 import { objects, usage } from './buckets/api.ts';
 import { cluster, health } from './cluster/api.ts';
+import { code } from './code/api.ts';
 import { connections } from './connections/api.ts';
 import { diagnostics } from './diagnostics/api.ts';
 import { history } from './history/api.ts';
@@ -31,7 +32,7 @@ export const subjects = {
   locks,
   users: { ...users, ...keys, ...minioUsers, ...access },
   cluster,
-  maintenance: { ...maintenance, ...jobs, ...usage },
+  maintenance: { ...maintenance, ...jobs, ...usage, ...code },
   remotes,
   migrations,
   replication,

@@ -20,6 +20,7 @@ import { LoginThrottle } from '../base/http/login_throttle.ts';
 import { maintenanceRoutes } from './maintenance/routes.ts';
 import { metricsRoutes, reportFailedLogins } from './cluster/metrics_routes.ts';
 import { nodeRoutes } from './cluster/node_routes.ts';
+import { codeRoutes } from './code/routes.ts';
 import { fromOwnPages } from './http/csrf_guard.ts';
 import { objectRoutes } from './buckets/object_routes.ts';
 import type { AdminEnv, AdminOptions } from './options.ts';
@@ -60,6 +61,7 @@ export function createAdminApp(options: AdminOptions): Hono<AdminEnv> {
   app.get('/openapi.json', async (c) => c.json((await import('./openapi/document.ts')).openApiDocument()));
   app.route('/', consoleRoutes(options));
   app.route('/', nodeRoutes(options));
+  app.route('/', codeRoutes(options));
   for (const routes of options.featureRoutes ?? []) app.route('/', routes(options));
   app.route('/', tierRoutes(options));
   app.route('/', jobRoutes(options));

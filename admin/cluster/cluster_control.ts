@@ -1,3 +1,4 @@
+import type { CodeControl } from '../code/code_control.ts';
 import type { DiskReplacement } from './api.ts';
 
 /** Decisions about orphans, for both backends. A refused change throws ControlRefusedError. */
@@ -13,6 +14,7 @@ export interface AuditControl {
 
 /** Changes that an administrator can make to the cluster's shard nodes. A refused change throws ControlRefusedError. */
 export interface ClusterControl extends AuditControl {
+  readonly code?: CodeControl;
   add(
     node: NodeAddress &
       HostPlace & { readonly weight?: number | undefined; readonly set?: number | undefined },

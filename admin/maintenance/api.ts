@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { erasureCode } from '../code/api.ts';
 import { storedAmount } from '../buckets/api.ts';
 import {
   databaseReplica,
@@ -14,7 +15,6 @@ import { named, outcome, text, time, wholeNumber, type Json, type Routes } from 
 
 const storeDisk = named('StoreDisk', disk.shape);
 
-const erasureCode = named('ErasureCode', { data: z.int(), parity: z.int() });
 
 const storeInfo = named('StoreInfo', {
   version: text.describe('Version of the gateway that answers, like uptime_s.'),

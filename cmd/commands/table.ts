@@ -1,6 +1,7 @@
 import type { Command } from '../cli/command.ts';
 import { accessCommands } from './access/table.ts';
 import { applyCommands } from './apply/table.ts';
+import { codeCommands } from './code/table.ts';
 import { databaseCommands } from './database/table.ts';
 import { exportCommands } from './export/table.ts';
 import { diagnosticCommands } from './diagnostics/table.ts';
@@ -25,6 +26,7 @@ export const commands: readonly Command[] = [
   ...diagnosticCommands,
   ...nodeCommands,
   ...diskCommands,
+  ...codeCommands,
   ...jobCommands,
   ...maintenanceCommands,
   ...settingCommands,

@@ -26,6 +26,7 @@ const purposes: Readonly<Record<string, readonly [string, string]>> = {
   'key-rotation': ['Key rotation', 'Moves encrypted objects to a new master key.'],
   lifecycle: ['Lifecycle rules', 'Deletes and moves objects as the lifecycle rules of buckets say.'],
   migration: ['Moving in', 'Copies buckets from another store, and verifies them.'],
+  recode: ['Recoding', "Gives old objects the store's erasure code, on request."],
   'moved-shards': ['Old copies', 'Deletes the old copies of shards that were moved.'],
   notifications: ['Events', 'Delivers the events of buckets to their targets.'],
   'orphan-audit': [

@@ -59,11 +59,16 @@ export async function isShardSpaceScarce(nodes: readonly ShardNode[], shards: nu
   for (const [at, disk] of disks.entries()) {
     if (disk === undefined) continue;
     const set = writable[at]?.set;
-    const isShort = disk.freeBytes < RESERVE_BYTES + Math.min(margin.bytes, margin.share * disk.sizeBytes);
+    const isShort = disk.freeBytes < scarceBelowBytes(disk.sizeBytes);
     if (isShort) isAnyShort = true;
     else roomyBySet.set(set, (roomyBySet.get(set) ?? 0) + 1);
   }
   return isAnyShort && Math.max(0, ...roomyBySet.values()) < shards;
+}
+
+/** Returns the free space below which a disk of this size is nearly full. */
+export function scarceBelowBytes(sizeBytes: number): number {
+  return RESERVE_BYTES + Math.min(margin.bytes, margin.share * sizeBytes);
 }
 
 /** Returns whether the database refuses writes for lack of space. A minority of full replicas only gives up leadership. */

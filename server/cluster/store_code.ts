@@ -1,0 +1,151 @@
+import assert from 'node:assert/strict';
+import type { Suggestion } from '../../admin/cluster/api.ts';
+import type { CodeStatus } from '../../admin/code/api.ts';
+import type { CodeControl, CodeOrder } from '../../admin/code/code_control.ts';
+import { ControlRefusedError } from '../../admin/http/refused_error.ts';
+import { codeText, isSameCode, usablePercent } from '../../backend/distributed/erasure/codec.ts';
+import { withCode } from '../../backend/distributed/members/code_changes.ts';
+import type { MemberRegistry } from '../../backend/distributed/members/member_registry.ts';
+import type { MemberSet } from '../../backend/distributed/members/members.ts';
+import type { Membership } from '../../backend/distributed/ports.ts';
+import { recodeRow, type RecodeRow } from '../../backend/distributed/recode/recode_row.ts';
+import { Recoder } from '../../backend/distributed/recode/recoder.ts';
+import type { EngineContext } from '../../backend/engine/context.ts';
+import type { SpaceOptions } from '../../backend/engine/tiers/move_space.ts';
+import { Mover } from '../../backend/engine/tiers/mover.ts';
+import { reusedFor } from '../../base/async/reused_for.ts';
+import { counted } from '../../base/text/counted.ts';
+import { RESERVE_BYTES } from '../../shards/store/shard_store.ts';
+import type { Config } from '../config/config.ts';
+import { betterCode, lossesOf, misfitOf, type CodedStore } from './code_rules.ts';
+import { recodeObstacle, writableDisks } from './recode_room.ts';
+
+/** Time for which the recoder reuses the answers of the disks. */
+const disksMs = 1000;
+
+interface CodeParts {
+  readonly config: Pick<Config, 'rs' | 'storage_classes' | 'lifecycle'>;
+  readonly engine: EngineContext;
+  readonly registry: MemberRegistry;
+  readonly nodes: Membership;
+  readonly space: SpaceOptions;
+}
+
+/** Shows and changes the store's erasure code. The caller starts and closes `recoder`. */
+export class StoreCode implements CodeControl {
+  readonly recoder: Recoder;
+  readonly #parts: CodeParts;
+
+  constructor(parts: CodeParts) {
+    const { config, engine, registry, nodes, space } = parts;
+    const disks = reusedFor(disksMs, () => writableDisks(nodes()));
+    this.#parts = parts;
+    this.recoder = new Recoder(engine, {
+      members: registry,
+      mover: new Mover(engine, { transitionRate: config.lifecycle.transition_rate }, space),
+      obstacle: async (sizeBytes) =>
+        recodeObstacle(await disks(), { code: this.#store(registry.current).current, sizeBytes }),
+    });
+  }
+
+  async status(): Promise<CodeStatus> {
+    const { engine, registry } = this.#parts;
+    // The job changes the members before its row. Read in this order, it is never done with former codes left.
+    const row = await recodeRow.read(engine.state);
+    const store = this.#store(await registry.refresh());
+    const { codes } = store.members;
+    return {
+      code: store.current,
+      source: codes === undefined ? 'file' : 'runtime',
+      former: codes?.former ?? [],
+      suggested: betterCode(store) ?? null,
+      recode: row !== undefined && row.sinceVersion === codes?.sinceVersion ? this.#describe(row) : null,
+    };
+  }
+
+  async set({ code, allowsLosses, isDryRun }: CodeOrder): Promise<readonly string[]> {
+    const { config, engine, registry, nodes } = this.#parts;
+    await engine.requireFormat(7);
+    await registry.refresh();
+    const roomy = (await writableDisks(nodes())).filter(({ freeBytes }) => freeBytes >= RESERVE_BYTES);
+    let losses: string[] = [];
+    await registry.change((set) => {
+      const store = { ...this.#store(set), usable: roomy.map(({ id }) => id) };
+      const misfit = misfitOf(code, store);
+      if (misfit !== undefined) throw new ControlRefusedError('unfit_code', misfit);
+      losses = lossesOf(code, store);
+      if (isDryRun) return set;
+      if (losses.length > 0 && !allowsLosses)
+        throw new ControlRefusedError(
+          'less_protection',
+          `with ${codeText(code)}, ${losses.join(', and ')}; accept that with less_protection, or with -yes`,
+        );
+      return withCode(set, { code, configured: config.rs });
+    });
+    return losses;
+  }
+
+  async recode(): Promise<void> {
+    const { config, engine, registry } = this.#parts;
+    await engine.requireFormat(7);
+    // Configs may differ between hosts, so the job needs a code that all processes follow.
+    const { codes } = await registry.change((set) =>
+      withCode(set, { code: this.#store(set).current, configured: config.rs }),
+    );
+    assert(codes !== undefined, 'the members have no code although one was set');
+    await this.recoder.request(codes);
+  }
+
+  /** Returns what `health` suggests. It reads the metadata only while objects may have a former code. */
+  async suggestions(): Promise<Suggestion[]> {
+    const { config, registry } = this.#parts;
+    // Until the members have been read, the store's code isn't known.
+    if (registry.current.version === 0) return [];
+    const store = this.#store(registry.current);
+    const { current } = store;
+    const { former = [], recoded = [] } = store.members.codes ?? {};
+    const better = betterCode(store);
+    const suggestions: Suggestion[] = [];
+    if (better !== undefined)
+      suggestions.push({
+        problem:
+          `the disks allow the code ${codeText(better)}: objects survive the loss of ${counted(better.parity, 'disk')} and ${usablePercent(better)}% of the space is usable, ` +
+          `against ${current.parity} and ${usablePercent(current)}% with ${codeText(current)}`,
+        remedy: `run 's3d admin code set ${codeText(better)}'`,
+      });
+    if (![current, ...former, ...recoded].some((code) => isSameCode(code, config.rs)))
+      suggestions.push({
+        problem: `the code ${codeText(config.rs)} in [rs] is not used, because ${codeText(current)} was set for the store`,
+        remedy: `run 's3d admin code set ${codeText(config.rs)}', or correct the config`,
+      });
+    if (former.length === 0) return suggestions;
+    const { recode } = await this.status();
+    const old = `old objects may still have the code ${former.map(codeText).join(' or ')} instead of ${codeText(current)}`;
+    suggestions.push(
+      recode === null
+        ? { problem: old, remedy: "run 's3d admin code recode'" }
+        : { problem: `${old}; the job recode is ${recode.state}`, remedy: "see 's3d admin code status'" },
+    );
+    return suggestions;
+  }
+
+  #store(members: MemberSet): CodedStore {
+    const { config, nodes } = this.#parts;
+    const usable = nodes().flatMap((node) => (node.state() === 'up' ? [node.id] : []));
+    return { members, current: members.codes?.current ?? config.rs, classes: config.storage_classes, usable };
+  }
+
+  #describe({ isDone, versions, bytes, pass, left = 0, problem, waiting }: RecodeRow): CodeStatus['recode'] {
+    const isWaiting = waiting !== undefined || (pass === undefined && left > 0);
+    const active = isWaiting ? 'waiting' : 'running';
+    const unfinished = this.recoder.job.isPaused ? 'paused' : active;
+    return {
+      state: isDone ? 'done' : unfinished,
+      versions,
+      bytes,
+      checked: pass?.checked ?? 0,
+      left: Math.max(left, pass?.left ?? 0),
+      problem: waiting ?? problem ?? null,
+    };
+  }
+}
