@@ -25,7 +25,8 @@ function format(clusterId: string, secretHex: string): string {
   );
 }
 
-function parseSecret(file: string, text: string): ClusterSecret {
+/** @throws CertificateError `malformed` */
+export function parseSecret(file: string, text: string): ClusterSecret {
   const table = parseTable(file, text);
   const { cluster_id: clusterId, secret } = table;
   if (typeof clusterId !== 'string' || !/^[0-9a-f]{16}$/.test(clusterId)) {

@@ -2,12 +2,14 @@ import { join, relative, resolve } from 'node:path';
 import { parse, stringify } from 'smol-toml';
 import { z } from 'zod';
 import { certificateDirectory } from '../certificates/cluster_identity.ts';
+import { parseSecret } from '../certificates/cluster_secret.ts';
 import { readIfPresent, readRequired } from '../certificates/files.ts';
 import { hostFiles, isAuthorityName } from '../certificates/hosts.ts';
 import type { Config } from '../config/config.ts';
+import { disksFilePath } from '../config/disks_file.ts';
 import type { Flags } from '../config/flags.ts';
 import { hostOf, type Roles } from '../config/roles.ts';
-import { recipientsFile, recipientsText, type Recipients } from './recipients.ts';
+import { recipientsFile, recipientsText, type Recipients, type StoreSecret } from './recipients.ts';
 
 export const contentsSchema = z.object({
   /** Name of the host in the config, or null if one process runs the whole store. */
@@ -34,6 +36,7 @@ export interface Setup {
   /** Text from which `config` was read. Later edits are untried, and count from the next start. */
   readonly configText: string;
   readonly roles: Roles;
+  readonly identity: StoreSecret;
   readonly flags: Partial<Flags>;
   readonly members?: RecoveryContents['members'];
 }
@@ -43,10 +46,10 @@ const standInKeyFile = 'encryption.keys';
 
 /**
  * Reads the files that belong into a recovery file. They are listed by name, so no other secret in their folders comes along.
- * @throws CertificateError if one is missing, so that a complete recovery file isn't replaced by a useless one
+ * @throws if one is missing or the secret is wrong, so that a complete recovery file isn't replaced by a useless one
  */
 export async function collectContents(setup: Setup, recipients: Recipients): Promise<RecoveryContents> {
-  const { config, roles, flags } = setup;
+  const { config, roles, flags, identity } = setup;
   const certs = certificateDirectory(config);
   const members = [...roles.nodes, ...roles.dbs].map(({ host }) => host);
   const pairs = [...members, ...(roles.gateway ? [hostOf(roles, config)] : [])]
@@ -59,13 +62,20 @@ export async function collectContents(setup: Setup, recipients: Recipients): Pro
   ];
   const optional = [
     config.admin.metrics_token_file,
-    ...['disks.json', 'db-replicas.json', 'start'].map((name) => join(config.base_path, name)),
+    disksFilePath(config),
+    ...['db-replicas.json', 'start'].map((name) => join(config.base_path, name)),
     // With a cluster's CA, one host could pose as any other.
     roles.isWholeStore ? join(certs, 'ca.key') : '',
   ].filter((path) => path !== '');
-  const texts = new Map<string, string | undefined>([[recipientsFile(config), recipientsText(recipients)]]);
+  const texts = new Map<string, string | undefined>([
+    [recipientsFile(config), recipientsText(recipients, identity)],
+  ]);
   for (const path of new Set(required)) texts.set(path, await readRequired(path, 'put it back'));
   for (const path of optional) texts.set(path, await readIfPresent(path));
+  const { secret_file: secretFile } = config.cluster;
+  const { clusterId, secret } = parseSecret(secretFile, texts.get(secretFile) ?? '');
+  if (clusterId !== identity.clusterId || Buffer.compare(secret, identity.secret) !== 0)
+    throw new Error(`${secretFile} is no longer the secret of this store; put the right one back`);
   return {
     host: roles.isWholeStore ? null : (members[0] ?? config.host),
     workingDirectory: resolve(),

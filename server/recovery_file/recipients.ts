@@ -1,6 +1,7 @@
 import { createHmac } from 'node:crypto';
 import { join } from 'node:path';
 import { z } from 'zod';
+import { jsonFields } from '../../base/text/json_fields.ts';
 import type { ClusterIdentity } from '../certificates/cluster_identity.ts';
 import type { Config } from '../config/config.ts';
 import { makeRecoveryKey } from './recovery_key.ts';
@@ -11,7 +12,6 @@ type AccessKey = Config['auth'][number];
 
 const recipientsSchema = z.object({
   version: z.literal(1),
-  clusterId: z.string(),
   /** Time at which the recovery key was made, but always later than that of the key before it. */
   madeMs: z.int(),
   key: recipientSchema,
@@ -26,8 +26,16 @@ export function recipientsFile(config: Pick<Config, 'base_path'>): string {
   return join(config.base_path, 'recovery.json');
 }
 
-export function recipientsText(recipients: Recipients): string {
-  return `${JSON.stringify(recipientsSchema.parse(recipients))}\n`;
+/** The text has a digest, because nobody could open the files that were sealed for a damaged public key. */
+export function recipientsText(recipients: Recipients, store: StoreSecret): string {
+  const fields = recipientsSchema.parse(recipients);
+  return `${JSON.stringify({ ...fields, digest: keyedDigest(store, fields) })}\n`;
+}
+
+/** Returns undefined if the text is damaged, or belongs to another store. */
+export function parseRecipients(text: string, store: StoreSecret): Recipients | undefined {
+  const { digest, ...fields } = jsonFields(Buffer.from(text)) ?? {};
+  return digest === keyedDigest(store, fields) ? recipientsSchema.safeParse(fields).data : undefined;
 }
 
 /** Makes a recovery key, which is stored nowhere. `admins` must be empty without `hasArgon2`. */
@@ -37,7 +45,7 @@ export async function makeRecipients(
 ): Promise<{ readonly recoveryKey: string; readonly recipients: Recipients }> {
   const recoveryKey = makeRecoveryKey();
   const key = await makeRecipient('key', recoveryKey);
-  const recipients: Recipients = { version: 1, clusterId: store.clusterId, madeMs, key, admins: [] };
+  const recipients: Recipients = { version: 1, madeMs, key, admins: [] };
   for (const admin of admins) {
     recipients.admins.push({
       ...(await makeRecipient('admin', admin.secret_access_key)),

@@ -30,6 +30,8 @@ const headerSchema = z.object({
   clusterId: hexBytes(8),
   /** Of two files of one host, the newer has the higher number. */
   generation: z.int(),
+  /** The `madeMs` of its recipients. */
+  keyMadeMs: z.int(),
   /** Tells a process, which can't open the file, whether it is current. */
   digest: hexBytes(32),
   slots: z.array(slotSchema).max(maxSlots),
@@ -54,16 +56,16 @@ export class RecoveryFileError extends UsageError {
 }
 
 /** Everything that a recovery file is made from, but its generation. */
-export interface Draft extends Pick<Header, 'clusterId' | 'digest'> {
+export interface Draft extends Pick<Header, 'clusterId' | 'keyMadeMs' | 'digest'> {
   readonly contents: RecoveryContents;
   readonly recipients: readonly Recipient[];
 }
 
 /** Returns the text of a recovery file. Each has a new key, so a secret that opened an earlier one is of no help. */
-export function seal({ clusterId, digest, contents, recipients }: Draft, generation: number): string {
+export function seal({ contents, recipients, ...fields }: Draft, generation: number): string {
   const key = randomBytes(32);
   const slots = recipients.map((recipient) => makeSlot(recipient, key));
-  const header = JSON.stringify(headerSchema.parse({ version, clusterId, generation, digest, slots }));
+  const header = JSON.stringify(headerSchema.parse({ ...fields, version, generation, slots }));
   const body = encrypt(Buffer.from(JSON.stringify(contents)), { key, header }).toString('base64');
   const text = `${header}\n${body}\n${checksumOf(header, body)}\n`;
   if (text.length > maxFileBytes)

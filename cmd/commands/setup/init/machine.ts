@@ -8,8 +8,7 @@ import { defaultConfigFile, type Flags } from '../../../../server/config/flags.t
 import { loadConfig } from '../../../../server/config/load.ts';
 import { markNode, markReplica } from '../../../../server/disks/marks.ts';
 import { directoriesOf } from '../../../../server/disks/directories.ts';
-import { seal } from '../../../../server/recovery_file/sealed_file.ts';
-import { carriers, draftOf, writeRecoveryFile } from '../../../../server/recovery_file/write.ts';
+import { draftOf, needsFile, renewRecoveryFile } from '../../../../server/recovery_file/write.ts';
 import { machineText } from './config_text.ts';
 import { allOrNothing, requireEmpty } from './created_paths.ts';
 import { deviceWarnings, requireOffDisks, type LocalDisk } from './local_disks.ts';
@@ -98,8 +97,12 @@ function writeMachine(machine: Machine): Promise<string> {
     const { recoveryKey, recipients } = await createRecoveryKey(create, { config, identity });
     const roles = { gateway: true, nodes: config.nodes, dbs: config.db, isWholeStore: true };
     const draft = await draftOf({ config, configText, roles, flags: {}, identity }, recipients);
-    const sealed = seal(draft, recipients.madeMs);
-    for (const { path } of carriers(directoriesOf(roles))) await writeRecoveryFile(path, sealed);
+    for (const directory of directoriesOf(roles))
+      await renewRecoveryFile(directory, {
+        draft,
+        nowMs: recipients.madeMs,
+        creates: needsFile(directory, config),
+      });
     return recoveryKey;
   });
 }

@@ -6,6 +6,7 @@ import {
   type StoreSecret,
 } from '../../../../server/recovery_file/recipients.ts';
 import { hasArgon2 } from '../../../../server/recovery_file/slots.ts';
+import { keyLines } from '../../recovery_key/key_lines.ts';
 import type { Creator } from './created_paths.ts';
 
 /** Makes the recovery key of a new store. The config's secret key is random, so it may open the recovery files too. */
@@ -14,14 +15,13 @@ export async function createRecoveryKey(
   { config, identity }: { readonly config: Config; readonly identity: StoreSecret },
 ): ReturnType<typeof makeRecipients> {
   const made = await makeRecipients(identity, { admins: hasArgon2() ? config.auth : [], madeMs: Date.now() });
-  await create.file(recipientsFile(config), { text: recipientsText(made.recipients), mode: 0o600 });
+  await create.file(recipientsFile(config), { text: recipientsText(made.recipients, identity), mode: 0o600 });
   return made;
 }
 
 export function recoveryKeyLines(recoveryKey: string): string[] {
   return [
-    `Recovery key: ${recoveryKey}`,
-    "It is shown only now. Keep it private, and away from the store: with it and the disks, 's3d recover' brings the store back.",
+    ...keyLines(recoveryKey),
     hasArgon2()
       ? "The config's secret access key works in its place, until you change that."
       : "The config's secret access key doesn't work in its place, because that needs Node.js 24.7 or newer.",
