@@ -8,7 +8,7 @@ export interface DiskArchiveReport {
    * to `index`. `yielded`: it has stopped for lack of space.
    */
   readonly state: 'waiting' | 'starting' | 'running' | 'yielded';
-  /** Why it waits, or why its last step failed. */
+  /** Why it waits, or what has kept failing for a while. */
   readonly problem?: string | undefined;
   /** ID under which the files are stored, and ID of the database whose log they have. Absent before the first file. */
   readonly history?: string | undefined;
@@ -17,6 +17,10 @@ export interface DiskArchiveReport {
   readonly index: number;
   /** The archive has every change that was acknowledged by this time of the leader's wall clock; 0 if it has none. */
   readonly untilMs: number;
+  /** The same moment by the store's time; 0 if it is unknown. */
+  readonly untilStoreMs: number;
+  /** Whether nothing has changed since the report before, so that the next one may take a while. */
+  readonly isIdle: boolean;
   /** Time of this report by the gateway's wall clock, and how far the archive was behind then. */
   readonly atMs: number;
   readonly lagMs: number;
@@ -36,6 +40,8 @@ export const diskArchiveRow = defineRow<DiskArchiveReport>({
     database: optional(text),
     index: integer,
     untilMs: integer,
+    untilStoreMs: integer,
+    isIdle: boolean,
     atMs: integer,
     lagMs: integer,
     bytes: integer,

@@ -272,6 +272,16 @@ export class Lineage {
   }
 }
 
+/**
+ * Returns whether one of the marks is of a lineage that the metadata has never had, as with a database that was started
+ * empty. An older copy of the right metadata knows the lineage. The marks must be read before this is called.
+ */
+export async function hasForeignLineage(state: GlobalState, marks: readonly LineageMark[]): Promise<boolean> {
+  const bytes = await state.get('state', lineageKey);
+  const row = bytes && decodeRow(bytes);
+  return marks.some(({ lineage }) => lineage !== row?.lineage && row?.former.includes(lineage) !== true);
+}
+
 /** Like `Lineage.lastDecision`. The text is empty before the first `resume`. */
 export async function lastDecision(state: GlobalState): Promise<string> {
   const bytes = await state.get('state', lineageKey);
