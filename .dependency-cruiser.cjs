@@ -80,6 +80,7 @@ const floors = {
     'shard_host',
     'status',
     'cluster',
+    'archive',
     'backends',
   ],
 };

@@ -207,6 +207,11 @@ export class S3dbServer {
     return new LocalDatabase(this.#service);
   }
 
+  /** Returns what an archiver in this thread reads from. Rejects unless this replica leads. */
+  logFeed(timeoutMs: number): ReturnType<ReplicaService['logFeed']> {
+    return this.#service.logFeed(timeoutMs);
+  }
+
   /** Takes a replica list from outside the log, if it is a newer one of this replica's cluster. */
   learn(list: ReplicaList): void {
     this.#contacts.learn(list);

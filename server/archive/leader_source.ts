@@ -1,87 +1,155 @@
-import { ArchiveUnavailableError } from '../../../../s3db/backup/archive/archive_store.ts';
-import type { ArchiveSource } from '../../../../s3db/backup/archive/archiver.ts';
-import type { LogPosition } from '../../../../s3db/backup/archive/feed_messages.ts';
-import type { Config } from '../../../../server/config/config.ts';
-import { DatabaseAdmin, post } from '../client.ts';
+import { buffer } from 'node:stream/consumers';
+import { setTimeout as delay } from 'node:timers/promises';
+import { abortable } from '../../base/async/waiting.ts';
+import { messageOf } from '../../base/text/error_causes.ts';
+import { jsonFields } from '../../base/text/json_fields.ts';
+import { ArchiveUnavailableError } from '../../s3db/backup/archive/archive_store.ts';
+import type { ArchiveSource } from '../../s3db/backup/archive/archiver.ts';
+import type { LogPosition } from '../../s3db/backup/archive/feed_messages.ts';
+import type { LogFeed } from '../../s3db/backup/archive/log_feed.ts';
+import { ClientEndpoint, type Call, type EndpointOptions } from '../../s3db/client/client_endpoint.ts';
+
+interface Replicas {
+  /** Returns how to reach each replica. It is asked whenever the leader must be found. */
+  readonly endpoints: () => Promise<readonly EndpointOptions[]>;
+  /** Returns the feed of the leader if it runs on this thread, which saves the HTTP client and its memory. */
+  readonly localFeed?: (timeoutMs: number) => Promise<LogFeed> | undefined;
+  /** Time without progress after which a request for the log fails. It doubles while that keeps happening. */
+  readonly stallMs?: number;
+}
+
+interface Request extends Pick<Call, 'method' | 'path'> {
+  readonly local: (feed: LogFeed) => Promise<AsyncIterable<Uint8Array> | readonly Uint8Array[]>;
+  readonly stallMs: number;
+  readonly signal?: AbortSignal | undefined;
+}
 
 const pageStallMs = 15_000;
 const baseStallMs = 60_000;
+const electionPollMs = 200;
 
 /** Reads the log and the bases from whichever replica leads. */
 export class LeaderSource implements ArchiveSource {
-  /** Each client has one connection, and a base occupies it for a long time. */
-  readonly #forLog: DatabaseAdmin;
-  readonly #forBases: DatabaseAdmin;
-  /** The leader, until a request fails. Asking for it each time would wait for replicas that are down. */
-  #leader: Awaited<ReturnType<DatabaseAdmin['leader']>> | undefined;
+  readonly #replicas: Replicas;
+  readonly #endpoints = new Map<string, ClientEndpoint>();
+  /** The leader, until a request fails. */
+  #leader: ClientEndpoint | undefined;
+  #stalls = 0;
 
-  private constructor(forLog: DatabaseAdmin, forBases: DatabaseAdmin) {
-    this.#forLog = forLog;
-    this.#forBases = forBases;
-  }
-
-  static async open(config: Config, caFile: string | undefined): Promise<LeaderSource> {
-    return new LeaderSource(
-      await DatabaseAdmin.open(config, caFile),
-      await DatabaseAdmin.open(config, caFile),
-    );
+  constructor(replicas: Replicas) {
+    this.#replicas = replicas;
   }
 
   async begin(): Promise<LogPosition> {
-    return (await this.#forLog.askLeader(
-      post('/v1/archive/begin', {}),
-      pageStallMs,
-    )) as unknown as LogPosition;
+    const answer = this.#ask({
+      method: 'POST',
+      path: '/v1/archive/begin',
+      local: async (feed) => [Buffer.from(JSON.stringify(await feed.begin()))],
+      stallMs: this.#stallMs,
+    });
+    return JSON.parse((await buffer(answer)).toString()) as LogPosition;
   }
 
   page(after: number): AsyncIterable<Uint8Array> {
-    return this.#download(this.#forLog, { path: `/v1/archive/log?after=${after}`, stallMs: pageStallMs });
+    return this.#ask({
+      method: 'GET',
+      path: `/v1/archive/log?after=${after}`,
+      local: async (feed) => [await feed.page(after)],
+      stallMs: this.#stallMs,
+    });
   }
 
   base(signal?: AbortSignal): AsyncIterable<Uint8Array> {
-    return this.#download(this.#forBases, { path: '/v1/archive/base', stallMs: baseStallMs, signal });
-  }
-
-  /** Returns the value of a row, if there is one. Must not be called while a base is read. */
-  async row({
-    table,
-    key,
-  }: {
-    readonly table: string;
-    readonly key: Buffer;
-  }): Promise<Uint8Array | undefined> {
-    const hex = key.toString('hex');
-    const call = { method: 'GET', path: `/v1/scan/${table}?prefix=${hex}&limit=1`, headers: {} } as const;
-    const { items } = await this.#forBases.askLeader(call, pageStallMs);
-    const [first] = items as readonly { readonly key: string; readonly value: string }[];
-    return first?.key === hex ? Buffer.from(first.value, 'base64') : undefined;
+    return this.#ask({
+      method: 'GET',
+      path: '/v1/archive/base',
+      local: (feed) => feed.base(),
+      stallMs: baseStallMs,
+      signal,
+    });
   }
 
   async close(): Promise<void> {
-    await Promise.all([this.#forLog.close(), this.#forBases.close()]);
+    await Promise.all([...this.#endpoints.values()].map((endpoint) => endpoint.close()));
   }
 
-  async *#download(
-    database: DatabaseAdmin,
-    request: { readonly path: string; readonly stallMs: number; readonly signal?: AbortSignal | undefined },
-  ): AsyncGenerator<Uint8Array> {
-    const { path, stallMs } = request;
+  get #stallMs(): number {
+    return Math.min(pageStallMs, (this.#replicas.stallMs ?? pageStallMs) * 2 ** this.#stalls);
+  }
+
+  async *#ask(request: Request): AsyncGenerator<Uint8Array> {
+    const { stallMs } = request;
     const stalled = new AbortController();
     const timer = setTimeout(() => stalled.abort(new Error(`no progress for ${stallMs / 1000}s`)), stallMs);
     const signal =
       request.signal === undefined ? stalled.signal : AbortSignal.any([stalled.signal, request.signal]);
+    const pieces = this.#pieces(request, signal);
     try {
-      const leader = (this.#leader ??= await database.leader());
-      for await (const piece of await database.download(leader, path, signal)) {
+      for (;;) {
+        // A replica of this thread takes no signal, and its disk may hang.
+        const next = await abortable(signal, () => pieces.next());
+        if (next.done === true) break;
         timer.refresh();
-        yield piece;
+        yield next.value;
       }
+      this.#stalls = 0;
     } catch (error) {
       this.#leader = undefined;
-      if (!(error instanceof Error)) throw error;
-      throw new ArchiveUnavailableError(`the database can't be read: ${error.message}`);
+      if (stalled.signal.aborted) this.#stalls++;
+      throw new ArchiveUnavailableError(`the database can't be read: ${messageOf(error)}`);
     } finally {
       clearTimeout(timer);
+      // This releases the leader's snapshot, but only after a read that hangs has ended.
+      void Promise.allSettled([pieces.return(undefined)]);
     }
   }
+
+  async *#pieces({ method, path, local, stallMs }: Request, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+    const feed = this.#replicas.localFeed?.(stallMs);
+    if (feed !== undefined) {
+      yield* await local(await feed);
+      return;
+    }
+    const leader = (this.#leader ??= await this.#findLeader(signal));
+    const { status, pieces } = await leader.download({ method, path, headers: {} }, signal);
+    if (status !== 200) throw refusal(status, await buffer(pieces));
+    yield* pieces;
+  }
+
+  /** Asks all replicas at once, so that those that are down delay nothing. */
+  async #findLeader(signal: AbortSignal): Promise<ClientEndpoint> {
+    const endpoints = (await this.#replicas.endpoints()).map((options) => this.#endpoint(options));
+    const ended = new AbortController();
+    const asking = AbortSignal.any([signal, ended.signal]);
+    const onceLeading = async (endpoint: ClientEndpoint): Promise<ClientEndpoint> => {
+      const { status, body } = await endpoint.send({ method: 'GET', path: '/status', headers: {} }, asking);
+      if (status !== 200) throw refusal(status, Buffer.from(body));
+      if (jsonFields(Buffer.from(body))?.['role'] === 'leader') return endpoint;
+      // An election may be under way.
+      await delay(electionPollMs, undefined, { signal: asking });
+      return onceLeading(endpoint);
+    };
+    try {
+      return await Promise.any(endpoints.map(onceLeading));
+    } catch (error) {
+      const [first = 'none is known'] = (error as AggregateError).errors as unknown[];
+      throw new Error(`no replica leads: ${messageOf(first)}`, { cause: error });
+    } finally {
+      ended.abort();
+    }
+  }
+
+  #endpoint(options: EndpointOptions): ClientEndpoint {
+    const name = JSON.stringify(options.endpoint);
+    // A base occupies one connection for a long time.
+    const endpoint =
+      this.#endpoints.get(name) ?? new ClientEndpoint({ ...options, connections: 2, maxResponseBytes: -1 });
+    this.#endpoints.set(name, endpoint);
+    return endpoint;
+  }
+}
+
+function refusal(status: number, body: Buffer): Error {
+  const message = jsonFields(body)?.['message'];
+  return new Error(typeof message === 'string' ? message : `status ${status}`);
 }

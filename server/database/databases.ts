@@ -2,6 +2,7 @@ import type { Problem } from '../../admin/cluster/verdict.ts';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Registry } from 'prom-client';
 import { claimServer } from '../../transport/drivers/in_process.ts';
+import type { EndpointOptions } from '../../s3db/client/client_endpoint.ts';
 import { ReplicaFollower } from '../../s3db/client/replica_follower.ts';
 import { certifiedPeer, type DbAddress } from '../../s3db/cluster/db_address.ts';
 import type { Database } from '../../s3db/database.ts';
@@ -40,6 +41,8 @@ export interface ConnectedDatabase extends Database {
   readonly warnings?: () => Promise<readonly Problem[]>;
   /** Returns the replicas that belong to the cluster at present. */
   readonly replicas: () => readonly DbAddress[];
+  /** Returns how to reach the REST service of each replica. PostgreSQL has none. */
+  readonly endpoints?: () => readonly EndpointOptions[];
 }
 
 /**
@@ -156,7 +159,12 @@ export async function connectDatabase(
         });
   shutdown.add('discovery of databases', () => follower.close());
   await follower.start(database);
-  return Object.assign(database, { status, control: status, replicas: () => discovery.members });
+  return Object.assign(database, {
+    status,
+    control: status,
+    replicas: () => discovery.members,
+    endpoints: () => discovery.members.map((replica) => endpointOptions(access, replica)),
+  });
 }
 
 function dialReplica(

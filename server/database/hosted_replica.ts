@@ -14,7 +14,8 @@ import { discoverFor, openReplica } from './open_replica.ts';
 
 /** Replica of this process, as a gateway uses it. */
 export interface NearbyReplica {
-  readonly server: Pick<S3dbServer, 'id' | 'healthy' | 'leads'> & Partial<Pick<S3dbServer, 'learn'>>;
+  readonly server: Pick<S3dbServer, 'id' | 'healthy' | 'leads'> &
+    Partial<Pick<S3dbServer, 'learn' | 'logFeed'>>;
   readonly database: NearReplica;
   /** Present on the main thread. */
   readonly status?: () => Promise<StatusInfo>;

@@ -1,7 +1,12 @@
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { jsonFields } from '../../../base/text/json_fields.ts';
-import { ClientEndpoint, type Answer, type Call } from '../../../s3db/client/client_endpoint.ts';
+import {
+  ClientEndpoint,
+  type Answer,
+  type Call,
+  type EndpointOptions,
+} from '../../../s3db/client/client_endpoint.ts';
 import type { StatusInfo } from '../../../s3db/server/database_service.ts';
 import { formatAddress } from '../../../base/http/address.ts';
 import { readPemFile, TextEncodingError } from '../../../base/files/text_file.ts';
@@ -87,6 +92,12 @@ export class DatabaseAdmin {
     const problems = await this.#discovery.search();
     this.#searchedMs = performance.now();
     return problems;
+  }
+
+  /** Returns how to reach each replica that belongs to the cluster now. */
+  async endpoints(): Promise<readonly EndpointOptions[]> {
+    if (performance.now() - this.#searchedMs > searchEveryMs) await this.discover();
+    return this.#discovery.members.map((address) => endpointOptions(this.#access, address));
   }
 
   /** Returns the status of each database by ID, or an error message if the database doesn't report its status. */

@@ -99,6 +99,7 @@ export const databaseCommands: readonly Command[] = [
     flags: {
       once: { help: 'end when the archive is up to date' },
       list: { help: 'only show the times that the archive can restore' },
+      forget: { help: "only tell 'health' that the archiver has ended for good" },
     },
     load: () => import('./archive/archive.ts').then(({ archive }) => archive),
   },

@@ -2,21 +2,27 @@ import { Archiver } from '../../../../s3db/backup/archive/archiver.ts';
 import { describePeriods, timeText } from '../../../../s3db/backup/archive/catalog.ts';
 import { readCatalog } from '../../../../s3db/backup/archive/restore_plan.ts';
 import { archiveContinuously, archiveOnce } from '../../../../s3db/backup/archive/schedule.ts';
+import { LeaderSource } from '../../../../server/archive/leader_source.ts';
 import { windowWarnings } from '../../../../server/config/archive.ts';
 import type { Call } from '../../../cli/call.ts';
 import type { Config } from '../../../../server/config/config.ts';
-import { gcDelayWith, valuesRow } from '../../../../server/config/stored_values.ts';
+import { gcDelayWith } from '../../../../server/config/stored_values.ts';
+import { DatabaseAdmin } from '../client.ts';
 import { s3dbConfig } from '../open.ts';
-import { LeaderSource } from './leader_source.ts';
+import { readStoredValues, reportPosition } from './rows.ts';
 import { openFiles, openStore } from './target.ts';
 
 const hourMs = 3_600_000;
+const reportIntervalMs = 5000;
 const stopSignals = ['SIGTERM', 'SIGINT'] as const;
 
-/** Runs `s3d admin db archive`, which always ends with the times that can be restored. */
+/** Runs `s3d admin db archive`, which ends with the times that can be restored. */
 export async function archive(call: Call): Promise<void> {
   if (call.has('list') && call.has('once')) throw call.mistake('give either -list or -once');
+  if (call.has('forget') && (call.has('list') || call.has('once') || call.args.length > 0))
+    throw call.mistake('-forget takes no target, -list or -once');
   const config = await s3dbConfig(call);
+  if (call.has('forget')) return forget(call, config);
   const store = await openStore(config, call.args);
   if (!call.has('list')) await runArchiver(call, config);
   const catalog = await readCatalog(store);
@@ -28,33 +34,57 @@ export async function archive(call: Call): Promise<void> {
   call.output.result({ periods }, describePeriods(catalog));
 }
 
+async function forget(call: Call, config: Config): Promise<void> {
+  const database = await DatabaseAdmin.open(config, call.text('tls-ca'));
+  try {
+    await reportPosition(database, undefined);
+  } finally {
+    await database.close();
+  }
+  call.output.result({ forgotten: true }, [
+    "'health' no longer watches the external archive; its files are unchanged",
+  ]);
+}
+
 async function runArchiver(call: Call, config: Config): Promise<void> {
   const report = call.output.note;
   for (const warning of windowWarnings(config)) report(`warning: ${warning}`);
   const { window, base_interval: baseInterval } = config.archive;
   const baseIntervalMs = baseInterval ?? Math.min(Math.max(window ?? config.gc.delay, hourMs), 24 * hourMs);
-  const source = await LeaderSource.open(config, call.text('tls-ca'));
-  const windowMs = window ?? (async () => gcDelayWith(config, await source.row(valuesRow)));
+  const database = await DatabaseAdmin.open(config, call.text('tls-ca'));
+  const source = new LeaderSource({ endpoints: () => database.endpoints() });
+  const windowMs = window ?? (async () => gcDelayWith(config, await readStoredValues(database)));
   try {
     const files = await openFiles(config, call.args);
     const archiver = await Archiver.open({ files, source, windowMs, baseIntervalMs, report });
-    await (call.has('once')
-      ? archiveOnce(archiver)
-      : runUntilStopped(archiver, { intervalMs: config.archive.interval, report }));
+    const isContinuous = !call.has('once');
+    const publish = async (): Promise<number> => {
+      const untilMs = archiver.covered?.untilMs;
+      if (untilMs === undefined) return config.archive.interval;
+      await reportPosition(database, { untilMs, isContinuous });
+      return reportIntervalMs;
+    };
+    if (isContinuous)
+      await runUntilStopped(archiver, { intervalMs: config.archive.interval, report }, publish);
+    else await archiveOnce(archiver);
+    await publish();
   } finally {
-    await source.close();
+    await Promise.all([source.close(), database.close()]);
   }
 }
 
 async function runUntilStopped(
   archiver: Archiver,
   schedule: { readonly intervalMs: number; readonly report: (line: string) => void },
+  publish: () => Promise<number>,
 ): Promise<void> {
   const stopped = new AbortController();
   const stop = (): void => stopped.abort();
   for (const name of stopSignals) process.once(name, stop);
   try {
-    await archiveContinuously(archiver, { ...schedule, signal: stopped.signal });
+    await archiveContinuously(archiver, { ...schedule, signal: stopped.signal }, [
+      { name: 'reporting the position', maxBackoffMs: reportIntervalMs, step: publish },
+    ]);
     // An operator who stops the archiver for a restore needs the writes of the last interval too.
     await archiver.copyLog();
   } finally {
