@@ -188,7 +188,7 @@ export type Suggestion = Json<typeof suggestion>;
 const metadataArchive = named('MetadataArchive', {
   kind: z.enum(['disks', 'external']),
   state: z
-    .enum(['waiting', 'starting', 'current', 'behind', 'yielded'])
+    .enum(['waiting', 'starting', 'current', 'behind', 'failing', 'yielded'])
     .describe(
       'waiting: it may not begin yet. starting: its first copy is under way. yielded: space is scarce.',
     ),
@@ -196,7 +196,7 @@ const metadataArchive = named('MetadataArchive', {
     .number()
     .nullable()
     .describe('Changes of this many seconds may be missing. Null if it has none yet.'),
-  reason: text.optional().describe('Why it waits, or why its last step failed.'),
+  reason: text.optional().describe('Why it waits, or what keeps failing.'),
   bytes: z.int().optional().describe('Its size on the disks, without parity.'),
 });
 export type MetadataArchive = Json<typeof metadataArchive>;
@@ -212,6 +212,10 @@ const findingList = named('FindingList', {
     .describe(
       'Failures that are tolerated now, one line each. The first counts disks, that is file systems, if all are known.',
     ),
+  archives: z
+    .array(text)
+    .optional()
+    .describe('How far each archive of the metadata is behind, one line each.'),
 });
 export type FindingList = Json<typeof findingList>;
 

@@ -1,6 +1,7 @@
 import { sleep } from '../../base/time/clock.ts';
 import { withTimeout } from '../../base/async/waiting.ts';
 import type { FindingList, Health, NodeList } from './api.ts';
+import { archiveLine } from './archive_lines.ts';
 import { diskNameOf } from './capacity.ts';
 import type { ClusterView, DatabaseView, DirectoryView } from './cluster_view.ts';
 import { describeDisk, describeFailedDisk, describeNode, describeRepair } from './descriptions.ts';
@@ -104,6 +105,7 @@ export async function describeFindings(view: ClusterView): Promise<FindingList> 
     summary: health.summary,
     findings: findingsOf(health).sort(bySeverity),
     whole: health.status === 'ok' && isWhole(health),
+    archives: health.archives?.map(archiveLine),
     may_fail: [...diskToleranceLines(health, directories), ...protectionLines(health.protection)],
   };
 }

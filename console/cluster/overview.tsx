@@ -35,6 +35,7 @@ export function Overview({ session }: PageProps): VNode {
   }, [problems]);
   const [replaced, setReplaced] = useState<FailedDisk>();
   const saving = useAction();
+  const archives = findings.value?.archives ?? [];
   const mayFail = findings.value?.may_fail ?? [];
   return (
     <>
@@ -51,6 +52,13 @@ export function Overview({ session }: PageProps): VNode {
       </Heading>
       <Alert message={saving.error} />
       <Verdict loaded={findings} onReplace={setReplaced} />
+      {archives.length > 0 && (
+        <section class="card" aria-label="Archive of the metadata">
+          {archives.map((line) => (
+            <Sentence text={line} />
+          ))}
+        </section>
+      )}
       {mayFail.length > 0 && (
         <details class="card">
           <summary>What may fail, in detail</summary>

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Finding, Health } from '../../../admin/cluster/api.ts';
+import { archiveLine } from '../../../admin/cluster/archive_lines.ts';
 import { bySeverity, findingsOf, unknownFinding } from '../../../admin/cluster/findings.ts';
 import { summaryOf } from '../../../admin/cluster/summary.ts';
 import { verdictOf } from '../../../admin/cluster/verdict.ts';
@@ -43,9 +44,11 @@ export async function health(call: Call): Promise<number> {
     .sort((a, b) => a.may_fail.nodes - b.may_fail.nodes || a.may_fail.hosts - b.may_fail.hosts);
   const [worst] = answers.map(({ answer }) => answer).sort(worstFirst);
   const summary = worst && (worst.summary ?? summaryOf(worst));
-  call.output.result({ healthy, verdict, summary, gateways: names, findings, protection }, [
+  const archives = worst?.archives;
+  call.output.result({ healthy, verdict, summary, gateways: names, findings, protection, archives }, [
     // The filesystem backend has no disks to count.
     ...(summary === undefined || worst?.nodes?.length === 0 ? [] : [summary]),
+    ...(archives ?? []).map(archiveLine),
     ...findings.flatMap((finding) => findingText(finding, gateways.length)),
     ...(healthy ? [`ok: nothing is wrong, as seen from ${names.join(', ')}`] : []),
   ]);
