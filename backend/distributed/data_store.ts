@@ -16,7 +16,7 @@ import { bufferPool } from '../../base/bytes/buffer_pool.ts';
 import { Healer } from './wrong_shards/healer.ts';
 import { EngineContentIndex, type ContentIndex } from './content_index.ts';
 import { ReadAheadMemory } from './read/read_ahead.ts';
-import { writeContent } from './write/write_content.ts';
+import { acquireForWrite, writeContent } from './write/write_content.ts';
 import { WriteMemory } from './write/write_memory.ts';
 import { Epochs } from './epochs.ts';
 import { checkShape, type Codec, type CodeShape } from './erasure/codec.ts';
@@ -155,14 +155,18 @@ export class DistributedDataStore implements DataStore {
     const { sizeBytes: announcedBytes = 0, signal } = options;
     const rest = await writeInline(id, body, { sizeBytes: announcedBytes, signal, inlineBytes });
     if ('locator' in rest) return rest;
-    const codec = this.#codecFor(options.storageClass);
-    return this.writeShards(id, rest, { ...options, code: codec, memory: this.#writeMemory });
-  }
-
-  /** Erasure code of new content without a storage class of its own. */
-  get code(): CodeShape {
-    const { data, parity } = this.#codec;
-    return { data, parity };
+    // The code is chosen under an epoch, so that a process that missed a change reads it first, and so that recoding
+    // waits for this write. The shards may get a later epoch.
+    const use = options.sizeBytes === 0 ? undefined : await acquireForWrite(this.#epochs);
+    try {
+      const code = this.#codecFor(options.storageClass);
+      const written = await this.writeShards(id, rest, { ...options, code, memory: this.#writeMemory });
+      const { conditions } = written;
+      if (use === undefined || conditions.every((one) => one === use.condition)) return written;
+      return { ...written, conditions: [...conditions, use.condition] };
+    } finally {
+      use?.release();
+    }
   }
 
   get codecs(): CodecFactory {

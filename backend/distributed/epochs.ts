@@ -83,6 +83,8 @@ export interface EpochUse {
 interface Epoch {
   readonly id: bigint;
   readonly key: Uint8Array;
+  /** All uses of the epoch get this same object. */
+  readonly condition: Condition;
   readonly startedMs: number;
   /** Start of the epoch. This field, `leasedUntilMs` and `lastUseMs` are times of the monotonic clock. */
   readonly sinceMs: number;
@@ -220,7 +222,7 @@ export class Epochs {
     let released = false;
     return {
       epoch: epoch.id,
-      condition: { table: 'state', key: epoch.key, exists: true },
+      condition: epoch.condition,
       release: () => {
         if (released) return;
         released = true;
@@ -247,9 +249,10 @@ export class Epochs {
       });
       // Another process uses the same number, or the members have just changed.
       if (!isStarted) continue;
-      const epoch = {
+      const epoch: Epoch = {
         id,
         key,
+        condition: { table: 'state', key, exists: true },
         startedMs,
         sinceMs,
         renewals: 0,

@@ -88,7 +88,7 @@ export async function writeContent(
   try {
     for await (const stripe of cutIntoStripes(body, { ...options, interruptible })) {
       if (upload === undefined) {
-        // Acquire the epoch only now, so that a slow client doesn't hold one while it sends its first stripe.
+        // Acquire the epoch only now, because empty content needs none.
         upload = await beginUpload(options, interruptible);
         blockSizeBytes = stripe.blockBytes;
       }
@@ -152,13 +152,18 @@ async function* cutIntoStripes(
   }
 }
 
-async function beginUpload(options: ContentWriteOptions, interruptible: Interruptible): Promise<Upload> {
-  const { id: contentId, codec, pool, clock, timing, slowNodes, memory, logger } = options;
-  await memory.admit();
-  const use = await options.epochs.acquire().catch((cause: unknown) => {
+/** @throws UnavailableError */
+export function acquireForWrite(epochs: Pick<Epochs, 'acquire'>): Promise<EpochUse> {
+ return epochs.acquire().catch((cause: unknown) => {
     // Nothing of this write is stored yet, so it can simply be tried again, even if the epoch row was written.
     throw new UnavailableError('could not start an epoch for this write', { cause });
   });
+}
+
+async function beginUpload(options: ContentWriteOptions, interruptible: Interruptible): Promise<Upload> {
+  const { id: contentId, codec, pool, clock, timing, slowNodes, memory, logger } = options;
+  await memory.admit();
+  const use = await acquireForWrite(options.epochs);
   const giveUpMs = clock.monotonicMs() + timing.unavailableMs;
   for (;;) {
     try {
