@@ -39,6 +39,7 @@ import type { ThreadFeatures } from '../features/thread_features.ts';
 import { openGatewayEngine } from '../gateway/engine.ts';
 import { startGateway } from '../gateway/gateway.ts';
 import { clusterMetrics } from '../gateway/metrics.ts';
+import { StoreCode } from '../cluster/store_code.ts';
 import { startRepair } from '../cluster/repair.ts';
 import { viewFailedDisks } from '../cluster/failed_disks_view.ts';
 import type { NearbyNode, OwnNode } from '../shard_host/own_node.ts';
@@ -62,6 +63,7 @@ export interface DistributedParts {
   readonly database: ConnectedDatabase;
   readonly state: DistributedState;
   readonly storedSettings: StoredSettings;
+  readonly code: StoreCode;
   readonly jobs: JobBoard;
 }
 
@@ -125,18 +127,19 @@ export async function openDistributed(
     healRate: () => rateOr(settings.current.repair.rate, healBytesPerSecond),
     repairTurn: (signal) => context.admission?.turn({ isRepair: true, signal }),
   });
+  const garbage = garbageOptions(config, {
+        nodes: () => nodes.members,
+        databases: () => database.status.read(),
+        code: () => settings.code,
+        shards: () => mostShards(context),
+      });
   const opened = await openGatewayEngine({ context, registry: metrics, jobs, holder }, (options) =>
     openEngineAndContext({
       ...options,
       type: 'distributed',
       state,
       data,
-      ...garbageOptions(config, {
-        nodes: () => nodes.members,
-        databases: () => database.status.read(),
-        code: () => settings.code,
-        shards: () => mostShards(context),
-      }),
+      ...garbage,
       directoryIds: roles.isWholeStore ? directoryIds(roles.nodes.map(({ path }) => path)) : undefined,
       requireFormat: formatGate(state, clock),
       runsBackgroundJobs: context.mainThread === undefined,
@@ -146,10 +149,11 @@ export async function openDistributed(
 
   const registry = await openMembership(context, { state, nodes });
   membership.registry = registry;
+  const code = new StoreCode({ config, engine, registry, nodes: () => nodes.members, space: garbage });
   const storedSettings = await StoredSettings.open(context, state);
   if (context.mainThread === undefined)
     startRepair(context, { data, state, nodes, registry, holder, onJob: jobs.add });
-  return { backend, engine, features, nodes, own, database, state, registry, storedSettings, jobs };
+  return { backend, engine, features, nodes, own, database, state, registry, storedSettings, code, jobs };
 }
 
 /** Returns the maximum number of nodes that a new object needs. */
@@ -215,6 +219,11 @@ export async function startDistributed(
   };
   clusterMetrics(registry, { view, skewsMs: () => skew.skewsMs });
   const maintenance = clusterMaintenance(context, { state, nodes, own, registry: members });
+  const { code } = parts;
+  suggesters.push(() => code.suggestions());
+  jobs.add(code.recoder.job);
+  shutdown.add('recoder', () => code.recoder.close());
+  code.recoder.start();
   linkClusterJobs(jobs, { state, view, cluster: maintenance });
   publishDirectories(context, { state, disks });
   const mover = startMoves(context, {
@@ -241,7 +250,7 @@ export async function startDistributed(
     ...parts,
     view,
     registry,
-    control,
+    control: { ...control, code },
     cluster: maintenance,
     shareStorage: (thread) => {
       own.accompany('shard nodes of a thread', ({ id, serve }) => {

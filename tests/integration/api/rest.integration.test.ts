@@ -396,6 +396,14 @@ describe('the OpenAPI document', () => {
     for (const line of ['GET /nodes', 'POST /audit/resume', 'POST /audit/approve']) await ok(line);
   });
 
+  it('describes the erasure code', async () => {
+    await ok('POST /code/recode');
+    await ok('GET /code');
+    await vi.waitFor(() => ok('PUT /code', { json: { data: 1, parity: 2, dry_run: true } }), 60_000);
+    expect((await api.send('PUT /code', { json: { data: 4, parity: 2 } })).text).toContain('unfit_code');
+    expect((await api.send('PUT /code', { json: { data: 255, parity: 2 } })).status).toBe(400);
+  });
+
   it('shows a change of a node in the next answer', async () => {
     for (const weight of [2, 3, 4]) {
       await ok('POST /nodes/1/weight', { json: { weight } });
