@@ -13,6 +13,7 @@ export const stateKeys = [
       'audit-approved': 'The next audit may delete any number of orphans.',
       'metadata-backup/{time}': 'One of the last complete backups of the metadata.',
       'archive:disks': 'State and position of the archive on the disks.',
+      'archive:hold': 'Requests of the jobs that wait for the archive on the disks before they free content.',
       'archive:external': 'Position of an external archive.',
       'archive:lease': 'Lease of the gateway that writes the archive on the disks.',
       'runtime-config': 'Config values and connections that were set at run time.',

@@ -3,6 +3,7 @@ import { quietLogger } from '../../../base/testing/quiet_logger.ts';
 import { ManualClock } from '../../../base/testing/manual_clock.ts';
 import { auditHaltedKey } from '../../state/lineage.ts';
 import type { Row } from '../../state/state_rows.ts';
+import { hastyClock, stallArchive, whileArchiving } from '../../testing/fake_archiver.ts';
 import { MemoryState } from '../../testing/memory_state.ts';
 import { EngineContentIndex } from '../content_index.ts';
 import { encodeLocator } from '../locator.ts';
@@ -77,6 +78,16 @@ it('deletes an old copy that was retired "in the future", by a clock that was wr
 it('keeps an old copy until its delay is over, because reads may still use it', async () => {
   await retire({ retiredMs: clock.nowMs() - delayMs + 1, epoch });
   expect(await sweep()).toEqual({ copies: 1, rows: 1 });
+});
+
+it.each(['has the move', 'is stuck for an hour'])('keeps an old copy until the archive %s', async (end) => {
+  state.timeMs = () => clock.nowMs();
+  clock.after = hastyClock.after;
+  await stallArchive(state);
+  expect(await sweep()).toEqual({ copies: 1, rows: 1 });
+  const left =
+    end === 'has the move' ? whileArchiving(state, sweep) : clock.advance(3_600_000).then(() => sweep());
+  expect(await left).toEqual({ copies: 0, rows: 0 });
 });
 
 it('deletes nothing while the metadata may be an older copy', async () => {

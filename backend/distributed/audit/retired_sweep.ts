@@ -2,6 +2,7 @@ import { given } from '../../../base/given.ts';
 import { Job } from '../../../base/async/job.ts';
 import { mapConcurrently } from '../../../base/async/concurrently.ts';
 import type { LeasedRun } from '../../jobs/lease.ts';
+import { awaitArchived, longestHoldMs } from '../../state/archive_hold.ts';
 import { auditHaltedKey } from '../../state/lineage.ts';
 import { removeAllUnchanged, type Row } from '../../state/state_rows.ts';
 import type { RepairPorts } from '../transfer/repair_ports.ts';
@@ -74,7 +75,7 @@ export class RetiredSweep {
       if (await state.exists('state', auditHaltedKey)) return;
       const place = given({ startAfter: pass.startAfter });
       const page = await state.scan({ table: 'state', prefix: retiredPrefix, limit: rowsPerPage, ...place });
-      const freed = await this.#freePage(page.items, pass);
+      const freed = await this.#freePage(page.items, pass, run.signal);
       await removeAllUnchanged(this.#options.state, freed);
       this.job.did(freed.length);
       pass.left += page.items.length - freed.length;
@@ -98,12 +99,24 @@ export class RetiredSweep {
     return Math.abs(clock.nowMs() - retiredMs) >= (typeof delayMs === 'number' ? delayMs : delayMs());
   }
 
+  /** Returns the wall clock's time before which the archive on the disks has the moves of these rows. */
+  async #archivedBeforeMs(rows: readonly Row[], signal: AbortSignal): Promise<number> {
+    const { state, clock } = this.#options;
+    const due = rows.map(({ value }) => retiredRows.decode(value).retiredMs).filter((ms) => this.#isDue(ms));
+    if (due.length === 0) return -Infinity;
+    const aheadMs = clock.nowMs() - (state.timeMs() ?? clock.nowMs());
+    const newestMs = Math.max(...due);
+    const { beforeMs, stuckMs } = await awaitArchived(state, { newestMs: newestMs - aheadMs, signal, clock });
+    return stuckMs >= longestHoldMs.usual ? Infinity : Math.min(beforeMs + aheadMs, newestMs + 1);
+  }
+
   /** Deletes the copies of a page that are due. Resolves with the rows that are no longer needed. */
-  async #freePage(rows: readonly Row[], pass: Pass): Promise<readonly Row[]> {
+  async #freePage(rows: readonly Row[], pass: Pass, signal: AbortSignal): Promise<readonly Row[]> {
+    const archivedMs = await this.#archivedBeforeMs(rows, signal);
     const members = new Map(this.#options.nodes().map((node) => [node.id, node]));
     const isDue = ({ value }: Row): boolean => {
       const { retiredMs } = retiredRows.decode(value);
-      if (this.#isDue(retiredMs)) return true;
+      if (this.#isDue(retiredMs) && retiredMs < archivedMs) return true;
       pass.oldestMs = Math.min(pass.oldestMs, retiredMs);
       return false;
     };

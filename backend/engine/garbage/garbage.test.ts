@@ -5,6 +5,8 @@ import { anyone, bytesOf, newBucket, put } from '../../../tests/contract/request
 import { recordBackup } from '../../state/backup_rows.ts';
 import { auditHaltedKey } from '../../state/lineage.ts';
 import type { EngineOptions } from '../engine.ts';
+import { stallArchive, whileArchiving } from '../../testing/fake_archiver.ts';
+import { encodeDeleted } from '../rows/deleted_row.ts';
 import { deletedPrefix } from '../rows/row_keys.ts';
 import { stateKey } from '../../state/keys.ts';
 import { openFixture, type Fixture } from '../testing/fixture.ts';
@@ -225,5 +227,38 @@ describe('the pause after a long pass', () => {
 
   it('is long if it was in vain', async () => {
     expect(await pauseAfterRemoval(() => Promise.reject(new Error('the disk fails')))).toBe(minuteMs);
+  });
+});
+
+describe('the archive on the disks', () => {
+  it('holds content until it has the deletion, whatever the delay is', async () => {
+    await open({ gcDelayMs: 1 });
+    await stallArchive(fixture.state);
+    await discard('a');
+    expect(await collect()).toEqual(['a']);
+    expect(await whileArchiving(fixture.state, collect)).toEqual([]);
+  });
+
+  it.each([1, hourMs])('holds scarce space only briefly, with a delay of %i ms', async (gcDelayMs) => {
+    await open({ gcDelayMs });
+    await discard('a');
+    await stallArchive(fixture.state);
+    scarce = ['content'];
+    nowMs += 20_000;
+    expect(await collect()).toEqual(['a']);
+    nowMs += 20_000;
+    expect(await collect()).toEqual([]);
+    expect(warnings).toContainEqual({ stuckMs: 40_000 });
+  });
+
+  it('holds only the old copies of moved objects once it has been stuck for an hour', async () => {
+    await open({ gcDelayMs: 1 });
+    await stallArchive(fixture.state);
+    await discard('moved');
+    for await (const key of fixture.state.listKeys('objects', deletedPrefix()))
+      await fixture.state.set('objects', key, encodeDeleted({ deletedMs: nowMs, isMoved: true }));
+    await discard('deleted');
+    nowMs += hourMs;
+    expect(await collect()).toEqual(['moved']);
   });
 });

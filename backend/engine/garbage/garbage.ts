@@ -219,6 +219,7 @@ export class GarbageWorker {
       job: this.job,
       delayMs,
       movedDelayMs: this.#movedDelayMs,
+      space: this.#space,
       hold,
       early,
       share: (parts) => this.#share(current, { parts, guards }),
@@ -292,6 +293,7 @@ export class GarbageWorker {
       job: this.job,
       delayMs,
       movedDelayMs: this.#movedDelayMs,
+      space: this.#space,
       hold: { sinceMs, limitBytes: Infinity },
     });
     const part = {

@@ -2,6 +2,7 @@ import type { Job } from '../../../base/async/job.ts';
 import { given } from '../../../base/given.ts';
 import type { LeasedRun } from '../../jobs/lease.ts';
 import { beforePartition, partitionCount, partitionOf } from '../../jobs/partitions.ts';
+import { awaitArchived, longestHoldMs } from '../../state/archive_hold.ts';
 import type { Row } from '../../state/state_rows.ts';
 import type { EngineContext } from '../context.ts';
 import { readsOfGateways } from '../content/shared_reads.ts';
@@ -13,7 +14,7 @@ import { ContentRemoval } from './content_removal.ts';
 import { mayWork } from '../engine_job.ts';
 import { GarbageAges } from './garbage_ages.ts';
 import { isInTier, measure, noteSizes, type DeletedContent, type MeasuredContent } from './garbage_sizes.ts';
-import { scarceDelayMs, type EarlyStep } from './scarce_space.ts';
+import { scarceDelayMs, type EarlyStep, type ScarceSpace } from './scarce_space.ts';
 
 const rowsPerPage = 1000;
 /** Removals in a later page that show a backlog. After an interrupted pass, the first page may have none of it. */
@@ -46,6 +47,8 @@ interface ContentSweepOptions extends LeasedRun {
   readonly job?: Job;
   /** Whether space is scarce. Clients then gain more from the space than they lose by the work. Default: false. */
   readonly isUrgent?: boolean;
+  /** Asked when the archive on the disks is stuck. Absent: space is never scarce. */
+  readonly space?: Pick<ScarceSpace, 'check'> | undefined;
   readonly hold?: GarbageHold | undefined;
   /** What may be removed before the delay has passed. Absent: nothing. */
   readonly early?: EarlyStep | undefined;
@@ -97,6 +100,8 @@ export class ContentSweep {
   #fruitlessMs = 0;
   #hasFreedEarly = false;
   #isStopped = false;
+  /** Whether this pass has stopped waiting for an archive that is stuck. */
+  #hasLeftArchive = false;
 
   constructor(context: EngineContext, options: ContentSweepOptions) {
     this.#context = context;
@@ -280,7 +285,7 @@ export class ContentSweep {
 
   async #free(garbage: readonly DeletedContent[]): Promise<number> {
     const { job, isUrgent = false } = this.#options;
-    const left = [...garbage];
+    const left = await this.#archivedOf(garbage);
     let total = 0;
     while (left.length > 0 && !this.#isStopped) {
       // Beside clients, a whole page could outlast the lease, a pause or a halt.
@@ -292,6 +297,30 @@ export class ContentSweep {
       if (left.length > 0 && !(await mayWork(this.#options))) this.#stop();
     }
     return total;
+  }
+
+  /** Leaves out what a recovery from the archive on the disks would still take for live content. */
+  async #archivedOf(garbage: readonly DeletedContent[]): Promise<DeletedContent[]> {
+    if (garbage.length === 0) return [];
+    const { state, logger } = this.#context;
+    const { signal, space } = this.#options;
+    const newestMs = Math.max(...garbage.map(({ storedMs }) => storedMs));
+    const { beforeMs, stuckMs } = await awaitArchived(state, { newestMs, signal });
+    const isOverdue =
+      stuckMs >= longestHoldMs.usual ||
+      (stuckMs >= longestHoldMs.scarce && space !== undefined && (await space.check()).size > 0);
+    const archived = garbage.filter(({ storedMs }) => storedMs < beforeMs);
+    if (!isOverdue) return archived;
+    const held = garbage.filter(({ storedMs }) => storedMs >= beforeMs);
+    const released = (await measure(this.#context, held)).filter(yieldsToSpace);
+    if (released.length > 0 && !this.#hasLeftArchive) {
+      this.#hasLeftArchive = true;
+      logger.warn(
+        { stuckMs },
+        "freeing deleted content that the archive on the disks still names, because the archive is stuck: see 's3d admin health'",
+      );
+    }
+    return [...archived, ...released];
   }
 
   /** Nobody has deleted a moved object, so its downloads must finish, however long they take. */

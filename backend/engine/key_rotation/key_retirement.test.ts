@@ -7,6 +7,7 @@ import { rowKey } from '../../content/encryption/key_register.ts';
 import { Keyring } from '../../content/encryption/keyring.ts';
 import { fingerprintOf } from '../../content/encryption/wrapping.ts';
 import { openEngineAndContext, type Engine, type EngineOptions } from '../engine.ts';
+import { stallArchive, whileArchiving } from '../../testing/fake_archiver.ts';
 import { KeyRotation } from './key_rotation.ts';
 import { encodeRecord } from '../../../base/bytes/cbor_record.ts';
 import { decodeContent } from '../rows/content_row.ts';
@@ -92,6 +93,17 @@ it('retires no key while the metadata has not passed its check', async () => {
   const rotating = await gateway(switched);
   expect(await rotating.engine.rotateKeys()).toBe(false);
   expect(await neededBy(rotating.engine)).toContain('a rest');
+});
+
+it('retires no key before the archive on the disks has the rotation, however long that takes', async () => {
+  await put(fixture.engine, 'k', Buffer.from('content'));
+  vi.spyOn(fixture.state, 'timeMs').mockReturnValue(1);
+  await stallArchive(fixture.state);
+  vi.restoreAllMocks();
+  const { engine } = await gateway(switched);
+  expect(await engine.rotateKeys()).toBe(false);
+  expect(await neededBy(engine)).toContain('a rest');
+  expect(await whileArchiving(fixture.state, () => engine.rotateKeys())).toBe(true);
 });
 
 describe('a gateway with an old key file', () => {

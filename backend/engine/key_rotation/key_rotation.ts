@@ -6,6 +6,7 @@ import { systemClock, type Clock } from '../../../base/time/clock.ts';
 import { isSameKey, type KeyRow } from '../../content/encryption/key_register.ts';
 import type { MasterKeys } from '../../content/encryption/master_keys.ts';
 import type { LeasedRun } from '../../jobs/lease.ts';
+import { awaitArchived } from '../../state/archive_hold.ts';
 import { bytes, integer, optional } from '../../state/fields.ts';
 import { defineRow } from '../../state/row.ts';
 import { isAbsenceCertain, tryBatch } from '../../state/state_rows.ts';
@@ -156,9 +157,22 @@ export class KeyRotation extends EngineJob {
     if (cursor === undefined || cursor.failed > 0) return false;
     // Content that a damaged file hides may still need the key.
     if (!(await isAbsenceCertain(this.#context.state, run.signal))) return false;
+    if (!(await this.#isArchived(run))) return false;
     for (const key of begun.marked) if (!(await this.#retire(key))) left++;
     this.#context.logger.info({ scanned: cursor.scanned, rewrapped: cursor.rewrapped }, 'keys were rotated');
     return left === 0;
+  }
+
+  /** A recovery needs the old keys until the archive on the disks has all data keys under the new ones. */
+  async #isArchived({ signal }: LeasedRun): Promise<boolean> {
+    const { state, logger } = this.#context;
+    const { beforeMs } = await awaitArchived(state, { newestMs: Infinity, signal });
+    if (beforeMs === Infinity) return true;
+    logger.warn(
+      {},
+      "the old keys are needed until the archive on the disks has caught up: see 's3d admin health'",
+    );
+    return false;
   }
 
   async #retire(key: KeyRow): Promise<boolean> {
