@@ -1,5 +1,6 @@
 import type { NodeView } from '../../admin/cluster/cluster_view.ts';
 import { holdsShards } from '../../admin/cluster/failed_disks.ts';
+import { lastArchiveId } from '../../backend/distributed/archive_ids.ts';
 import { EngineContentIndex } from '../../backend/distributed/content_index.ts';
 import type { CodeShape } from '../../backend/distributed/erasure/codec.ts';
 import { decodeLocator, type ContentLayout } from '../../backend/distributed/locator.ts';
@@ -158,7 +159,7 @@ export function countOf(queued: readonly QueuedRepair[]): number {
 
 /** Content IDs are hashes, so the first rows are a random sample. */
 async function sampleContents(state: GlobalState): Promise<Sample> {
-  const page = await new EngineContentIndex(state).list({ startAfter: undefined, limit: sampledRows });
+  const page = await new EngineContentIndex(state).list({ startAfter: lastArchiveId, limit: sampledRows });
   const contents = page.contents.map(({ locator }) => decodeLocator(locator));
   return {
     contents: contents.filter(({ placement }) => placement.length > 0),

@@ -1,6 +1,6 @@
 import { mapConcurrently } from '../../../base/async/concurrently.ts';
 import { byteString } from '../../../base/bytes/byte_string.ts';
-import { systemClock, type Clock } from '../../../base/time/clock.ts';
+import { foregroundClock, type Clock } from '../../../base/time/clock.ts';
 import {
   ArchiveDamagedError,
   ArchiveRefusedError,
@@ -54,7 +54,7 @@ const labelsAtOnce = 8;
 export async function findArchives(
   options: FindOptions,
 ): Promise<{ readonly histories: readonly FoundHistory[]; readonly silent: ShardSurvey['silent'] }> {
-  const { nodes, secret, clock = systemClock, callMs = 30_000 } = options;
+  const { nodes, secret, clock = foregroundClock, callMs = 30_000 } = options;
   const deadline = { clock, ms: callMs };
   const reader = new FileReader({ secret, deadline, codecs: await CodecFactory.open() });
   const { files, silent } = await surveyFiles(nodes, { prefix: archivePrefix, deadline });

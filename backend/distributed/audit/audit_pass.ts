@@ -4,6 +4,7 @@ import { PassPace } from '../../../base/async/pass_pace.ts';
 import type { ShardStat } from '../../../shards/shard_storage.ts';
 import { isSuspicious } from '../../state/audit_report.ts';
 import type { LeasedRun } from '../../jobs/lease.ts';
+import { archivePrefix } from '../archive_ids.ts';
 import { decodeLocator, type ContentLayout } from '../locator.ts';
 import type { ShardNode } from '../ports.ts';
 import { contentIdBefore } from '../shard_order.ts';
@@ -14,7 +15,7 @@ import type { NodeLineage } from './node_lineage.ts';
 import { removeOrphans, type Orphan } from './orphan_removal.ts';
 import type { RepairPorts } from '../transfer/repair_ports.ts';
 import { isRetired } from '../transfer/retired_rows.ts';
-import { ShardListing } from './shard_listing.ts';
+import { ShardListing, shardsWithPrefix } from './shard_listing.ts';
 
 export interface AuditPorts extends RepairPorts {
   readonly lineage: NodeLineage;
@@ -330,10 +331,12 @@ export class AuditPass {
     walk.found = [];
   }
 
-  /** Returns how many shards the node has, or those that were checked if it doesn't answer. */
+  /** Returns how many shards of objects the node has, or those that were checked if it doesn't answer. */
   async #countShards(node: ShardNode, checked: number): Promise<number> {
     try {
-      return Math.max((await this.#inTime(node.storage.usage())).shards, checked);
+      const deadline = { clock: this.#options.clock, ms: this.#options.timing.callMs };
+      const archived = await shardsWithPrefix(node.storage, { prefix: archivePrefix, deadline });
+      return Math.max((await this.#inTime(node.storage.usage())).shards - archived.length, checked);
     } catch {
       return checked;
     }

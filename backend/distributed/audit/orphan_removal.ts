@@ -1,6 +1,7 @@
 import { mapConcurrently } from '../../../base/async/concurrently.ts';
 import type { ShardKey } from '../../../shards/shard_storage.ts';
 import type { Locator } from '../../data_store.ts';
+import { isArchiveId } from '../archive_ids.ts';
 import { decodeLocator } from '../locator.ts';
 import type { ShardNode } from '../ports.ts';
 import { withDeadline } from '../waiting.ts';
@@ -84,7 +85,7 @@ async function deleteOrphan(
       clock,
       ms: timing.callMs,
     });
-    if (deleted) {
+    if (deleted && !isArchiveId(orphan.contentId)) {
       const contentId = Buffer.from(orphan.contentId).toString('hex');
       logger.info(
         { contentId, shard: orphan.index, node: node.id, epoch: String(orphan.epoch) },

@@ -1,5 +1,6 @@
 import { given } from '../../../base/given.ts';
 import type { ShardKey, ShardStat, ShardStorage } from '../../../shards/shard_storage.ts';
+import { isArchiveId } from '../archive_ids.ts';
 import { contentIdBefore } from '../shard_order.ts';
 import { withDeadline, type Deadline } from '../waiting.ts';
 
@@ -20,7 +21,10 @@ export async function shardsWithPrefix(
   }
 }
 
-/** The shards of one node in their order, read a page ahead. Several listings can so advance in step. */
+/**
+ * The shards of one node in their order, read a page ahead. Several listings can so advance in step. Those of the archive
+ * on the disks are left out, because it has a sweep of its own.
+ */
 export class ShardListing {
   /** Shards that were read and not yet passed. */
   ahead: readonly ShardStat[] = [];
@@ -60,7 +64,7 @@ export class ShardListing {
             .scan({ limit, ...place })
             .then((page) => ({ shards: page, next: page.length < limit ? undefined : page.at(-1) })),
     );
-    this.ahead = [...this.ahead, ...shards];
+    this.ahead = [...this.ahead, ...shards.filter(({ contentId }) => !isArchiveId(contentId))];
     this.#next = next;
     this.#isRead = next === undefined;
   }

@@ -2,6 +2,7 @@ import { given } from '../../../base/given.ts';
 import type { GlobalState } from '../../state/global_state.ts';
 import { partitionCount } from '../../jobs/partitions.ts';
 import { scanPages, type Row } from '../../state/state_rows.ts';
+import { isArchiveId, lastArchiveId } from '../archive_ids.ts';
 import { decodeLocator, type ContentLayout } from '../locator.ts';
 import {
   afterPartition,
@@ -34,7 +35,7 @@ interface WeighedRow {
   readonly weight: number;
 }
 
-/** Returns the content in the repair queue, the most endangered first. Of a long queue, it returns a sample. */
+/** Returns the objects in the repair queue, the most endangered first. Of a long queue, it returns a sample. */
 export async function sampleRepairs(state: Pick<GlobalState, 'scan'>): Promise<readonly QueuedRepair[]> {
   const repairs = new Map<string, QueuedRepair>();
   for await (const { rows, longLevel } of levelStarts(state, rowsPerPage)) {
@@ -43,6 +44,7 @@ export async function sampleRepairs(state: Pick<GlobalState, 'scan'>): Promise<r
     for (const { row, weight } of [...whole, ...sampled]) {
       const { locator, missing } = repairRows.decode(row.value);
       const content = decodeLocator(locator);
+      if (isArchiveId(content.contentId)) continue;
       const name = Buffer.from(content.contentId).toString('base64');
       // Content may have several rows. The first one is the most urgent.
       if (!repairs.has(name)) repairs.set(name, { content, missing, weight });
@@ -101,7 +103,13 @@ async function* levelStarts(
 async function sampleLevel(state: Pick<GlobalState, 'scan'>, level: number): Promise<WeighedRow[]> {
   const samples = await Promise.all(
     Array.from({ length: partitionCount }, async (_, partition) => {
-      const { rows, next } = await readPartition(state, { level, partition, limit: rowsPerPartition });
+      const startAfter = partition === 0 ? repairRows.at(Buffer.of(level), lastArchiveId).key : undefined;
+      const { rows, next } = await readPartition(state, {
+        level,
+        partition,
+        startAfter,
+        limit: rowsPerPartition,
+      });
       const [first = 0, last = 0] = [rows[0], rows.at(-1)].map(
         (row) => row && positionOf(contentIdOfRow(row.key)),
       );
@@ -122,7 +130,8 @@ export async function sampleCrowded(
   let covered = 1;
   const request = { table: 'state', prefix: crowdedPrefix, limit: Math.min(rowsPerPage, limit) } as const;
   for await (const { items, next } of scanPages(state, request)) {
-    contents.push(...items.map(({ value }) => decodeLocator(repairRows.decode(value).locator)));
+    const queued = items.map(({ value }) => decodeLocator(repairRows.decode(value).locator));
+    contents.push(...queued.filter(({ contentId }) => !isArchiveId(contentId)));
     if (next === undefined || contents.length < limit) continue;
     covered = positionOf(next.subarray(crowdedPrefix.length));
     break;

@@ -1,3 +1,4 @@
+import { lastArchiveId } from '../archive_ids.ts';
 import { decodeLocator, type ContentLayout } from '../locator.ts';
 import { comparePage } from './page_comparison.ts';
 import type { RepairPorts } from '../transfer/repair_ports.ts';
@@ -71,7 +72,8 @@ async function sampleAfter(
   ports: Pick<Ports, 'contents'>,
   at: Uint8Array | undefined,
 ): Promise<{ readonly contents: readonly ContentLayout[]; readonly share: number }> {
-  const page = await ports.contents.list({ startAfter: at, limit: sampledContents });
+  const startAfter = at !== undefined && Buffer.compare(at, lastArchiveId) > 0 ? at : lastArchiveId;
+  const page = await ports.contents.list({ startAfter, limit: sampledContents });
   const listed = page.contents.map(({ locator }) => decodeLocator(locator));
   const isDeleted = await ports.contents.areDeleted(listed.map(({ contentId }) => contentId));
   return {
