@@ -59,6 +59,9 @@ function controlThatNotes(changes: string[]): ClusterControl {
     balance: () => note('balance', 0),
     changeSet: (id, change) => note(`${change} set`, id),
     replaceDisk: () => Promise.reject(new Error('no disk has failed')),
+    addDisk: () => Promise.reject(new Error('no disk is offered')),
+    removeDisk: () => Promise.reject(new Error('no disk may go')),
+    diskChanges: async () => ({ offers: [], removals: [] }),
     resumeAudit: () => note('resume', 0),
     approveAudit: () => note('approve', 0),
   };

@@ -259,6 +259,25 @@ const diskReplacement = named('DiskReplacement', {
 });
 export type DiskReplacement = Json<typeof diskReplacement>;
 
+const diskChange = named('DiskChange', {
+  host: text,
+  path: text,
+  node: z.int().optional().describe("ID of the disk's shard node. Absent if it has only a database replica."),
+  port: z.int().optional().describe('Port of an added node, if other processes must reach it.'),
+  warnings: z.array(text),
+});
+export type DiskChange = Json<typeof diskChange>;
+
+const diskChangeList = named('DiskChangeList', {
+  offers: z
+    .array(named('DiskOffer', { node: z.int(), host: text, path: text }))
+    .describe('Unused paths of [disks] offered, each with a node of the process that may add it.'),
+  removals: z
+    .array(named('DiskRemoval', { host: text, path: text, obstacle: text.optional() }))
+    .describe('Disks that are being emptied, and are still open.'),
+});
+export type DiskChangeList = Json<typeof diskChangeList>;
+
 const joinConfig = named('JoinConfig', { config: anyObject() });
 export type JoinConfig = Json<typeof joinConfig>;
 
@@ -270,6 +289,10 @@ const accepted = {
   answer: outcome,
   meaning: 'The change is stored. GET /nodes shows its progress.',
 } as const;
+const diskOfProcess = {
+  node: id.describe("ID of any shard node of the disk's process."),
+  path: text.min(2).max(900).describe('Absolute path at which the disk is mounted.'),
+};
 const changeById = { path: z.object({ id: wholeNumber(0, 65_535) }), ...accepted };
 
 /** Databases, shard nodes, placement and repair. The filesystem backend has no routes that change nodes. */
@@ -307,6 +330,34 @@ export const cluster = {
         .describe("Accepts a path on the system disk, although the host's other nodes have their own disks."),
     }),
     answer: diskReplacement,
+  },
+  'GET /disks/changes': {
+    id: 'listDiskChanges',
+    summary: 'Returns the disks that may be added, and those that are being removed.',
+    answer: diskChangeList,
+  },
+  'POST /disks/add': {
+    id: 'addDisk',
+    summary: 'Adds a disk to a running process. Its path must have been offered on its host.',
+    body: z.strictObject({
+      ...diskOfProcess,
+      system_disk: z
+        .boolean()
+        .optional()
+        .describe('Accepts a path on the system disk, or on the disk of another node.'),
+      port: address.port.optional(),
+      weight: z.number().optional(),
+      set: id.optional(),
+    }),
+    answer: diskChange,
+  },
+  'POST /disks/remove': {
+    id: 'removeDisk',
+    summary: 'Moves the shards and the database replica off a disk, and then closes it.',
+    body: z.strictObject(diskOfProcess),
+    status: 202,
+    answer: diskChange,
+    meaning: 'The removal has begun. GET /disks/changes lists it until it has ended.',
   },
   'POST /nodes': {
     id: 'addNode',

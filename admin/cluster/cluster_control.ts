@@ -1,5 +1,5 @@
 import type { CodeControl } from '../code/code_control.ts';
-import type { DiskReplacement } from './api.ts';
+import type { DiskChange, DiskChangeList, DiskReplacement } from './api.ts';
 
 /** Decisions about orphans, for both backends. A refused change throws ControlRefusedError. */
 export interface AuditControl {
@@ -13,7 +13,7 @@ export interface AuditControl {
 }
 
 /** Changes that an administrator can make to the cluster's shard nodes. A refused change throws ControlRefusedError. */
-export interface ClusterControl extends AuditControl {
+export interface ClusterControl extends AuditControl, DiskControl {
   readonly code?: CodeControl;
   add(
     node: NodeAddress &
@@ -31,8 +31,30 @@ export interface ClusterControl extends AuditControl {
   balance(): Promise<void>;
   /** Changes all nodes of an erasure set at once. */
   changeSet(id: number, change: 'drain' | 'activate' | 'remove'): Promise<void>;
+}
+
+/** Changes that the process of a disk carries out. */
+export interface DiskControl {
   /** Has the process of a failed disk mark the empty one in its place. */
   replaceDisk(order: DiskOrder): Promise<DiskReplacement>;
+  /** The process refuses a path that wasn't offered on its host. */
+  addDisk(order: DiskToAdd): Promise<DiskChange>;
+  /** Begins to empty a disk, which its process then lets go. */
+  removeDisk(order: DiskOfProcess): Promise<DiskChange>;
+  diskChanges(): Promise<DiskChangeList>;
+}
+
+export interface DiskOfProcess {
+  /** ID of any shard node of the process. */
+  readonly node: number;
+  readonly path: string;
+}
+
+export interface DiskToAdd extends DiskOfProcess {
+  readonly allowsSystemDisk: boolean;
+  readonly port?: number | undefined;
+  readonly weight?: number | undefined;
+  readonly set?: number | undefined;
 }
 
 /** Names a failed disk by one of its users. The path always comes from the config of that user's process. */

@@ -24,6 +24,15 @@ export function nodeRoutes({ view, control, maintenance }: AdminOptions): Hono<A
     c.set('subject', { [role]: id, allowsSystemDisk });
     return control.replaceDisk({ role, id, allowsSystemDisk });
   });
+  router.serve('GET /disks/changes', () => control.diskChanges());
+  router.serve('POST /disks/add', ({ body: { system_disk: allowsSystemDisk = false, ...disk } }, c) => {
+    c.set('subject', { node: disk.node, disk: disk.path, allowsSystemDisk });
+    return control.addDisk({ ...disk, allowsSystemDisk });
+  });
+  router.serve('POST /disks/remove', ({ body }, c) => {
+    c.set('subject', { node: body.node, disk: body.path });
+    return control.removeDisk(body);
+  });
   router.serve('POST /nodes', ({ body }, c) => {
     c.set('subject', { node: body.id, host: body.host, port: body.port });
     return accepted(control.add(body));

@@ -49,6 +49,8 @@ const requests: Readonly<Record<string, { readonly query?: string; readonly json
   'POST /migrations/{bucket}/finish': { json: {} },
   'POST /replication/{bucket}/compare': { json: {} },
   'POST /tiers': { json: { name: 'COLD', remote: 'far', bucket: 'mine' } },
+  'POST /disks/add': { json: { node: 1, path: '/mnt/e' } },
+  'POST /disks/remove': { json: { node: 1, path: '/mnt/e' } },
   'POST /disks/replace': { json: { role: 'node', id: 1 } },
   'POST /account/buckets/{bucket}/lifecycle-preview': {
     json: {

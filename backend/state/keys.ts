@@ -97,6 +97,8 @@ export const stateKeys = [
       'replica-moves': 'The database replica that moves now, and those that must leave.',
       'failed-disk/{role}/{ID}': 'A data directory that is out of service while its process runs.',
       'disk-order/{role}/{ID}': 'Order to mark the new disk in the place of a failed one, and its answer.',
+      'disk-change/{node}': "Order to add a disk to a node's process or to remove one, and its answer.",
+      'disk-removal/{host}{path}': 'A disk that is being emptied, and is then let go.',
     },
   },
   {

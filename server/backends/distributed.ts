@@ -21,10 +21,10 @@ import { clockObstacles, SkewWatch } from '../shard_host/clock_skew.ts';
 import type { Config } from '../config/config.ts';
 import { publishFailedDisks } from '../disks/failed_disk_rows.ts';
 import { publishDirectories, viewDirectories } from '../disks/directory_rows.ts';
-import { DiskOrders } from '../disks/disk_orders.ts';
+import { startDiskControl } from '../disks/changes/disk_control.ts';
+import { listedOffers } from '../disks/changes/offers.ts';
 import type { InService, Nearby } from '../disks/in_service.ts';
 import type { OwnDisks } from '../disks/own_disks.ts';
-import { ownDiskReplacer } from '../disks/replace_own_disk.ts';
 import type { ProcessContext } from '../process/context.ts';
 import { tracedDatabase } from '../process/tracing/traced_ports.ts';
 import { connectDatabase, type ConnectedDatabase } from '../database/databases.ts';
@@ -128,11 +128,11 @@ export async function openDistributed(
     repairTurn: (signal) => context.admission?.turn({ isRepair: true, signal }),
   });
   const garbage = garbageOptions(config, {
-        nodes: () => nodes.members,
-        databases: () => database.status.read(),
-        code: () => settings.code,
-        shards: () => mostShards(context),
-      });
+    nodes: () => nodes.members,
+    databases: () => database.status.read(),
+    code: () => settings.code,
+    shards: () => mostShards(context),
+  });
   const opened = await openGatewayEngine({ context, registry: metrics, jobs, holder }, (options) =>
     openEngineAndContext({
       ...options,
@@ -225,7 +225,7 @@ export async function startDistributed(
   shutdown.add('recoder', () => code.recoder.close());
   code.recoder.start();
   linkClusterJobs(jobs, { state, view, cluster: maintenance });
-  publishDirectories(context, { state, disks });
+  publishDirectories(context, { state, disks, offered: listedOffers(config) });
   const mover = startMoves(context, {
     ...view,
     state,
@@ -235,16 +235,21 @@ export async function startDistributed(
     nodes: sources.nodes,
   });
   if (mover !== undefined) suggesters.push(mover.suggestions);
-  const diskOrders = new DiskOrders({ state, disks, logger, replaceOwn: ownDiskReplacer(context, disks) });
-  shutdown.add('orders for disks', () => diskOrders.close());
-  diskOrders.start();
   const control = clusterControl({
-    replaceDisk: (order) => diskOrders.replace(order),
     registry: members,
     state,
     nodes: () => nodes.members,
     logger,
     shards: () => mostShards(context),
+  });
+  const diskControl = startDiskControl(context, {
+    state,
+    disks,
+    own,
+    registry: members,
+    nodes: () => view.nodes(),
+    removeNode: (id) => control.remove(id),
+    vacate: async (id, options) => mover?.vacate(id, options),
   });
   const { url, lines } = await startGateway(context, {
     ...parts,

@@ -19,10 +19,10 @@ import { defaultTiming, type Membership } from '../../backend/distributed/ports.
 import type { GlobalState } from '../../backend/state/global_state.ts';
 import { Lineage } from '../../backend/state/lineage.ts';
 import { refuseWhileHalted } from '../../admin/cluster/audit_view.ts';
-import type { ClusterControl } from '../../admin/cluster/cluster_control.ts';
+import type { ClusterControl, DiskControl } from '../../admin/cluster/cluster_control.ts';
 import { ControlRefusedError } from '../../admin/http/refused_error.ts';
 
-interface ControlParts extends Pick<ClusterControl, 'replaceDisk'> {
+interface ControlParts {
   readonly registry: MemberRegistry;
   readonly state: GlobalState;
   readonly nodes: Membership;
@@ -32,7 +32,7 @@ interface ControlParts extends Pick<ClusterControl, 'replaceDisk'> {
 }
 
 /** Returns the functions with which the admin listener changes the cluster's shard nodes and decides about orphans. */
-export function clusterControl(parts: ControlParts): ClusterControl {
+export function clusterControl(parts: ControlParts): Omit<ClusterControl, keyof DiskControl> {
   const { registry, state, nodes, logger, shards } = parts;
   const clock = systemClock;
   const lineage = new Lineage({ state, clock, randomBytes, logger });
@@ -55,7 +55,6 @@ export function clusterControl(parts: ControlParts): ClusterControl {
     locate: (at) => change((set) => locateHost(set, at)),
     balance: () => change((set) => balanceMembers(set)),
     changeSet: (id, how) => change((set) => changeErasureSet(set, { id, change: how })),
-    replaceDisk: parts.replaceDisk,
     resumeAudit: () => lineage.resume(marks.stores()),
     approveAudit: async () => {
       await refuseWhileHalted(state);

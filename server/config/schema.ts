@@ -200,6 +200,11 @@ export const configSchema = z.strictObject({
     })
     .prefault({}),
   discovery: discoverySchema,
+  disks: z
+    .strictObject({
+      offered: z.array(name).max(256).default([]).describe('Mount points that the console may add as disks'),
+    })
+    .prefault({}),
   cluster: z
     .strictObject({
       secret_file: name.default('cluster.secret').describe('Secret that all processes share'),

@@ -13,8 +13,8 @@ import { readVersion } from '../version.ts';
 import type { DataDirectory } from './directories.ts';
 import { isSame } from './failed_disk_rows.ts';
 import type { OwnDisks } from './own_disks.ts';
-import { converted, integer, number, optional, text } from '../../backend/state/fields.ts';
-import { defineRow } from '../../backend/state/row.ts';
+import { arrayOf, converted, integer, number, optional, text } from '../../backend/state/fields.ts';
+import { defineRow, type ValueOf } from '../../backend/state/row.ts';
 
 const version = 1;
 /** The rows by which each gateway learns the paths and sizes of other processes' disks. */
@@ -34,8 +34,11 @@ const directoryRows = defineRow({
     sizeBytes: optional(number),
     version: text,
     startedMs: integer,
+    offered: optional(arrayOf(text)),
   },
 });
+/** Start of this process, which also tells it from earlier ones with the same directories. */
+export const startedMs: number = Math.floor(performance.timeOrigin);
 const pageRows = 1000;
 const readMs = 1000;
 const keptMs = 1000;
@@ -51,14 +54,17 @@ interface Sources {
 /** Keeps the rows of this process's directories up to date. */
 export function publishDirectories(
   { shutdown, logger }: Pick<ProcessContext, 'shutdown' | 'logger'>,
-  { state, disks }: Sources,
+  { state, disks, offered = [] }: Sources & { readonly offered?: readonly string[] },
 ): void {
   if (disks.directories.length === 0) return;
-  const startedMs = Math.floor(performance.timeOrigin);
   const loop = new WorkLoop({
     name: 'the record of directories',
     turn: async (signal) => {
-      const process = { version: await readVersion(), startedMs };
+      const process = {
+        version: await readVersion(),
+        startedMs,
+        offered: offered.length > 0 ? offered : undefined,
+      };
       // The status counts disks only when all rows are there, so they are written together.
       const records = disks.directories.map(async (directory) => {
         // The path of a failed disk may hang, or lead to the system disk.
@@ -118,7 +124,7 @@ async function measure(path: string): Promise<Pick<DirectoryView, 'device' | 'si
   return { device: (await stat(path)).dev, sizeBytes: (await diskOf(path)).sizeBytes };
 }
 
-async function readDirectories(state: GlobalState): Promise<DirectoryView[]> {
+export async function readDirectories(state: GlobalState): Promise<ValueOf<typeof directoryRows>[]> {
   const request = { table: 'state', prefix: directoryRows.key, limit: pageRows } as const;
   const pages = await Array.fromAsync(scanPages(state, request, { deadlineMs: readMs }));
   // A row of a later version must not make `/health` fail.

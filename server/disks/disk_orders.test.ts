@@ -28,7 +28,14 @@ async function twoProcesses(owner: string | undefined) {
   const replaceOwn = vi.fn(async (_: DiskOrder) => done);
   const open = (failed: (typeof disk)[]): DiskOrders => {
     const disks = { directories: [], failed, startId: 'first', onChange: () => undefined };
-    const orders = new DiskOrders({ state, disks, replaceOwn, logger: quietLogger, clock });
+    const orders = new DiskOrders({
+      state,
+      disks,
+      replaceOwn,
+      changeOwn: vi.fn(),
+      logger: quietLogger,
+      clock,
+    });
     onTestFinished(() => orders.close());
     return orders;
   };

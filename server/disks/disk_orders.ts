@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
-import type { DiskReplacement } from '../../admin/cluster/api.ts';
-import type { DiskOrder } from '../../admin/cluster/cluster_control.ts';
+import type { DiskChange, DiskReplacement } from '../../admin/cluster/api.ts';
+import type { DiskOfProcess, DiskOrder, DiskToAdd } from '../../admin/cluster/cluster_control.ts';
 import { ControlRefusedError } from '../../admin/http/refused_error.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
 import { decodeRecord, encodeRecord, type RecordFields } from '../../base/bytes/cbor_record.ts';
@@ -13,19 +13,25 @@ import { isSame, readFailedDisks } from './failed_disk_rows.ts';
 import type { OwnDisks } from './own_disks.ts';
 import { stateKey } from '../../backend/state/keys.ts';
 import { deleteRow, putRow, tryBatch, unchanged } from '../../backend/state/state_rows.ts';
+import { readDirectories, startedMs } from './directory_rows.ts';
 
 const version = 1;
 const pollMs = 500;
 /** Pause of a process without a failed disk. A failure ends it. */
-const idleMs = 3_600_000;
+const idleMs = 2000;
+const mostNodes = 1000;
 /** Time for which an order is valid, and for which its answer is awaited. */
 const orderMs = 20_000;
 const readMs = 2000;
+
+export type ChangeOrder =
+  (DiskToAdd & { readonly verb: 'add' }) | (DiskOfProcess & { readonly verb: 'remove' });
 
 interface DiskOrderOptions {
   readonly state: GlobalState;
   readonly disks: Pick<OwnDisks, 'directories' | 'failed' | 'startId' | 'onChange'>;
   readonly replaceOwn: (order: DiskOrder) => Promise<DiskReplacement>;
+  readonly changeOwn: (order: ChangeOrder) => Promise<DiskChange>;
   readonly logger: Logger;
   readonly clock?: Clock;
 }
@@ -33,7 +39,7 @@ interface DiskOrderOptions {
 type User = Pick<DiskOrder, 'role' | 'id'>;
 
 /**
- * Carries the order to replace a disk from any gateway to the disk's process, and the answer back. Both travel in a row of
+ * Carries an order for a disk from any gateway to the disk's process, and the answer back. Both travel in a row of
  * the metadata, because the listener of a shard node is closed while its disk is out of service.
  *
  * An order is carried out at most once, and only while somebody waits for it: it names one start of the process, it
@@ -52,11 +58,11 @@ export class DiskOrders {
       name: 'the orders for disks',
       clock,
       turn: async () => {
-        for (const disk of disks.failed) await this.#follow(disk);
+        await this.#followAll();
         return disks.failed.length === 0 ? idleMs : 2 * pollMs;
       },
       failed: (error) => {
-        logger.debug({ err: error }, 'could not follow the orders for failed disks; will retry');
+        logger.debug({ err: error }, 'could not follow the orders for disks; will retry');
         return 2 * pollMs;
       },
     });
@@ -88,7 +94,10 @@ export class DiskOrders {
       const message = `s3d on ${disk.host} is an earlier version, which can't be asked to replace a disk; ${byHand}`;
       throw new ControlRefusedError('earlier_version', message);
     }
-    const answer = await this.#send(order, disk.owner);
+    const answer = await this.#send(keyOf(order), {
+      fields: { owner: disk.owner, allowsSystemDisk: order.allowsSystemDisk },
+      busy: `the disk of ${nameOf(order)} is being replaced already`,
+    });
     if (answer?.has('code') === true)
       throw new ControlRefusedError(answer.text('code'), answer.text('message'));
     if (answer?.has('path') !== true) {
@@ -104,69 +113,118 @@ export class DiskOrders {
     };
   }
 
+  /**
+   * Has the process of `order.node` add or remove a disk.
+   * @throws ControlRefusedError
+   */
+  async change(order: ChangeOrder): Promise<DiskChange> {
+    const { state, disks, changeOwn } = this.#options;
+    const node = { role: 'node', id: order.node } as const;
+    if (disks.directories.some((own) => isSame(own, node))) return changeOwn(order);
+    const process = (await readDirectories(state)).find((one) => isSame(one, node));
+    if (process === undefined)
+      throw new ControlRefusedError(
+        'unknown_member',
+        `no process has reported ${nameOf(node)}; check that it runs`,
+      );
+    const answer = await this.#send(changeKey(node.id), {
+      fields: { owner: String(process.startedMs), change: JSON.stringify(order) },
+      busy: `another disk of ${process.host} is being changed; try again`,
+    });
+    if (answer?.has('code') === true)
+      throw new ControlRefusedError(answer.text('code'), answer.text('message'));
+    if (answer?.has('done') === true) return JSON.parse(answer.text('done')) as DiskChange;
+    const message = `s3d on ${process.host} has not answered, so it may or may not have begun; check that it runs, and try again`;
+    throw new ControlRefusedError('no_answer', message);
+  }
+
   /** Stores the order, waits for the answer, and deletes the row. Returns the row as it was last seen. */
-  async #send(order: DiskOrder, owner: string): Promise<RecordFields | undefined> {
+  async #send(
+    key: Uint8Array,
+    order: { readonly fields: object; readonly busy: string },
+  ): Promise<RecordFields | undefined> {
     const { signal } = this.#loop;
-    const busy = new ControlRefusedError(
-      'disk_busy',
-      `the disk of ${nameOf(order)} is being replaced already`,
-    );
-    const earlier = await this.#read(order);
+    const busy = new ControlRefusedError('disk_busy', order.busy);
+    const earlier = await this.#read(key);
     if (earlier !== undefined && !this.#hasExpired(earlier.fields)) throw busy;
     const token = randomUUID();
     const expiresMs = Math.ceil(this.#options.state.timeMs() ?? 0) + orderMs;
-    const to = encodeRecord(version, { token, owner, expiresMs, allowsSystemDisk: order.allowsSystemDisk });
-    if (!(await this.#swap(order, { from: earlier?.value, to }))) throw busy;
+    const to = encodeRecord(version, { token, expiresMs, ...order.fields });
+    if (!(await this.#swap(key, { from: earlier?.value, to }))) throw busy;
     for (const endMs = this.#clock.monotonicMs() + orderMs; ;) {
       await sleep(pollMs, { clock: this.#clock, signal });
-      const row = await this.#read(order);
+      const row = await this.#read(key);
       if (row?.fields.text('token') !== token) return undefined;
-      const isOver = row.fields.has('code') || row.fields.has('path') || this.#clock.monotonicMs() > endMs;
-      if (isOver && (await this.#swap(order, { from: row.value, to: undefined }))) return row.fields;
+      const isOver =
+        ['code', 'path', 'done'].some((name) => row.fields.has(name)) || this.#clock.monotonicMs() > endMs;
+      if (isOver && (await this.#swap(key, { from: row.value, to: undefined }))) return row.fields;
       signal.throwIfAborted();
     }
   }
 
-  async #follow({ role, id }: User): Promise<void> {
-    const row = await this.#read({ role, id });
+  async #followAll(): Promise<void> {
+    const { state, disks, replaceOwn, changeOwn } = this.#options;
+    for (const { role, id } of disks.failed) {
+      await this.#follow(keyOf({ role, id }), {
+        owner: disks.startId,
+        run: (fields) => replaceOwn({ role, id, allowsSystemDisk: fields.boolean('allowsSystemDisk') }),
+      });
+    }
+    const own = disks.directories.flatMap(({ role, id }) => (role === 'node' ? [changeKey(id)] : []));
+    const request = { table: 'state', prefix: stateKey('disk-change/'), limit: mostNodes } as const;
+    const { items } = await state.scan(request, { deadlineMs: readMs, signal: this.#loop.signal });
+    for (const key of own.filter((one) => items.some((item) => Buffer.compare(item.key, one) === 0))) {
+      await this.#follow(key, {
+        owner: String(startedMs),
+        run: async (fields) => ({
+          done: JSON.stringify(await changeOwn(JSON.parse(fields.text('change')) as ChangeOrder)),
+        }),
+      });
+    }
+  }
+
+  async #follow(
+    key: Uint8Array,
+    { owner, run }: { readonly owner: string; readonly run: (fields: RecordFields) => Promise<object> },
+  ): Promise<void> {
+    const row = await this.#read(key);
     if (row === undefined || row.fields.has('isTaken') || this.#hasExpired(row.fields)) return;
     const { fields } = row;
-    const owner = fields.text('owner');
-    if (owner !== this.#options.disks.startId) return;
-    const allowsSystemDisk = fields.boolean('allowsSystemDisk');
+    if (fields.text('owner') !== owner) return;
     const taken = {
       token: fields.text('token'),
       owner,
       expiresMs: fields.integer('expiresMs'),
-      allowsSystemDisk,
       isTaken: true,
     };
     const from = encodeRecord(version, taken);
-    if (!(await this.#swap({ role, id }, { from: row.value, to: from }))) return;
-    const answer = await this.#options.replaceOwn({ role, id, allowsSystemDisk }).catch((error: unknown) => {
+    if (!(await this.#swap(key, { from: row.value, to: from }))) return;
+    const answer = await run(fields).catch((error: unknown) => {
       if (error instanceof ControlRefusedError) return { code: error.code, message: error.message };
-      this.#options.logger.error({ [role]: id, err: error }, 'a new disk could not be marked');
+      this.#options.logger.error(
+        { order: Buffer.from(key).toString(), err: error },
+        'a disk could not be changed',
+      );
       return {
         code: 'disk_unusable',
-        message: "the disk could not be marked; the log of the disk's host has the reason",
+        message: "the disk could not be changed; the log of the disk's host has the reason",
       };
     });
-    await this.#swap({ role, id }, { from, to: encodeRecord(version, { ...taken, ...answer }) });
+    await this.#swap(key, { from, to: encodeRecord(version, { ...taken, ...answer }) });
   }
 
   #hasExpired(fields: RecordFields): boolean {
     return (this.#options.state.timeMs() ?? Infinity) > fields.integer('expiresMs');
   }
 
-  async #read(user: User): Promise<{ value: Uint8Array; fields: RecordFields } | undefined> {
+  async #read(key: Uint8Array): Promise<{ value: Uint8Array; fields: RecordFields } | undefined> {
     const { signal } = this.#loop;
-    const value = await this.#options.state.get('state', keyOf(user), { deadlineMs: readMs, signal });
+    const value = await this.#options.state.get('state', key, { deadlineMs: readMs, signal });
     return value && { value, fields: decodeRecord(value, { kind: 'disk order', newest: version }) };
   }
 
   /** Changes the row if it is still `from`, and returns whether it was. Undefined stands for no row. */
-  #swap(user: User, { from, to }: Record<'from' | 'to', Uint8Array | undefined>): Promise<boolean> {
-    const key = keyOf(user);
+  #swap(key: Uint8Array, { from, to }: Record<'from' | 'to', Uint8Array | undefined>): Promise<boolean> {
     const operations = [to === undefined ? deleteRow(key) : putRow(key, to)];
     const batch = { conditions: [essential, unchanged(key, from)], operations };
     return tryBatch(this.#options.state, batch, { signal: this.#loop.signal });
@@ -175,4 +233,8 @@ export class DiskOrders {
 
 function keyOf({ role, id }: User): Uint8Array {
   return stateKey('disk-order/', `${role}/${id}`);
+}
+
+function changeKey(node: number): Uint8Array {
+  return stateKey('disk-change/', String(node));
 }

@@ -31,7 +31,7 @@ interface MarkedDisk {
 }
 
 /** Returns whether the directory is at or below an absolute path. */
-export function isOn(disk: string, { path }: DataDirectory): boolean {
+export function isOn(disk: string, { path }: Pick<DataDirectory, 'path'>): boolean {
   return `${resolve(path)}/`.startsWith(`${disk}/`);
 }
 

@@ -53,7 +53,7 @@ export function ownDiskReplacer(
       throw hanging;
     };
     const done = await withTimeout(marking, { ms: hangMs, late }).catch((error: unknown) => {
-      throw refusalOf(error, disk);
+      throw refusalOf(error, disk, 'replace');
     });
     const marked = done.marked.map(({ path }) => path);
     if (marked.length > 0) logger.info({ marked }, 'a new disk was marked for an administrator');
@@ -61,10 +61,11 @@ export function ownDiskReplacer(
   };
 }
 
-function refusalOf(error: unknown, disk: string): unknown {
+/** Converts an error of `s3d disk VERB` that the operator can correct to a refusal. */
+export function refusalOf(error: unknown, disk: string, verb: string): unknown {
   if (error instanceof NotMountedError) return new ControlRefusedError('system_disk', error.message);
   if (hasCode(error, 'EACCES', 'EPERM')) {
-    const message = `s3d may not write to ${disk}; make the user that runs s3d its owner, or run 's3d disk replace' there as root`;
+    const message = `s3d may not write to ${disk}; make the user that runs s3d its owner, or run 's3d disk ${verb}' there as root`;
     return new ControlRefusedError('disk_unusable', message);
   }
   const isOfDisk = error instanceof Error && (error instanceof UsageError || isDiskError(error));

@@ -65,7 +65,11 @@ async function explain(
   return error;
 }
 
-async function isTaken({ host, bind, port }: ConfiguredListener): Promise<boolean> {
+export async function isTaken({
+  host,
+  bind,
+  port,
+}: Pick<ConfiguredListener, 'host' | 'bind' | 'port'>): Promise<boolean> {
   try {
     await listenAny({ host, bind, port, resolveMs: 1000 }, (address) => requireFreePort(port, address));
     return false;

@@ -3,11 +3,11 @@ import { loadClusterSecret } from '../../../server/certificates/cluster_secret.t
 import type { Call } from '../../cli/call.ts';
 import type { Config } from '../../../server/config/config.ts';
 import { loadConfig } from '../../../server/config/load.ts';
-import { isLocalAddress } from '../../../server/config/roles.ts';
 import { directoriesOf, nameOf, type DataDirectory } from '../../../server/disks/directories.ts';
 import { isOn, markDisk, NotMountedError } from '../../../server/disks/mark_disk.ts';
 import { UsageError } from '../../../server/errors.ts';
 import { serverFlagsOf } from '../server_flags.ts';
+import { thisHost } from './this_host.ts';
 
 /**
  * Runs `s3d disk replace PATH`, which marks an empty disk for the shard nodes and replicas that the config puts on it. A
@@ -57,16 +57,6 @@ function directoriesOn(
       `${config.file} has no [[nodes]] or [[db]] at or below ${disk}; its paths are: ${paths || 'none'}`,
     );
   }
-  // The hosts of a cluster often have the same mount points, and the mark of another host's node would be refused.
-  const hosts = [...new Set(there.map((directory) => directory.host))];
-  const guesses = [hosts.filter((one) => one === config.host), hosts.filter(isLocalAddress), hosts];
-  const [chosen] =
-    (host === undefined ? guesses : [hosts.filter((one) => one === host)]).find(
-      ({ length }) => length === 1,
-    ) ?? [];
-  if (chosen === undefined)
-    throw new UsageError(
-      `say with -node-host which host this is; ${config.file} has ${disk} on ${hosts.join(', ')}`,
-    );
+  const chosen = thisHost(there, { config, host, what: disk });
   return there.filter((directory) => directory.host === chosen);
 }

@@ -78,7 +78,7 @@ export async function remove(call: Call): Promise<number | undefined> {
   return left;
 }
 
-function removalState(id: number, { nodes, repair }: NodeList): WorkState {
+export function removalState(id: number, { nodes, repair }: NodeList): WorkState {
   const { membership } = nodes.find((node) => node.id === id) ?? {};
   if (membership === undefined) return { stage: 'unknown', text: `the gateway does not list node ${id}` };
   if (membership === 'removed') return { stage: 'done', text: '' };
