@@ -7,7 +7,7 @@ import { UnavailableError } from '../errors.ts';
 import type { RaftDriver } from '../driver/driver.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { SlotHolders } from './peer_links.ts';
-import type { ConfigurationChange, ReplicaId } from '../raft/types.ts';
+import type { Configuration, ConfigurationChange, ReplicaId } from '../raft/types.ts';
 import { memberFromJson, memberToJson, type SlotHolder } from '../replica/replica_identity.ts';
 
 /**
@@ -45,14 +45,15 @@ interface MembershipOptions {
 }
 
 /** Returns the next step towards making `member` the voter of its slot; undefined if it is one already. */
-function nextJoinStep(options: MembershipOptions, member: SlotHolder): ConfigurationChange | undefined {
-  const { voters, learners } = options.driver.status().configuration;
+export function nextJoinStep(
+  { voters, learners }: Configuration,
+  member: SlotHolder,
+  slotOf: (id: ReplicaId) => number | undefined,
+): ConfigurationChange | undefined {
   const { replicaId, slot } = member;
   if (voters.includes(replicaId)) return undefined;
   if (!learners.includes(replicaId)) return { type: 'addLearner', id: replicaId };
-  const former = [...voters, ...learners].find(
-    (id) => id !== replicaId && options.members.slotOf(id) === slot,
-  );
+  const former = [...voters, ...learners].find((id) => id !== replicaId && slotOf(id) === slot);
   return former === undefined ? { type: 'promote', id: replicaId } : { type: 'remove', id: former };
 }
 
@@ -93,7 +94,9 @@ export function joinHandler(options: MembershipOptions, heard: (member: SlotHold
       const problem = `db ${member.slot} has read_replica = true, but the cluster expects a voter`;
       throw new TransportError('remote', problem, { remoteCode: 'NotConfigured' });
     }
-    const step = nextJoinStep(options, member);
+    const step = nextJoinStep(options.driver.status().configuration, member, (id) =>
+      options.members.slotOf(id),
+    );
     if (step === undefined) return {};
     if (step.type === 'promote' && isReadReplica) return { header: Uint8Array.of(admitted) };
     const answer = options.driver.proposeConfiguration(step);

@@ -15,7 +15,7 @@ export class Network {
   readonly #deliver: (to: Address, message: Message) => void;
   /** Address to which messages for a replica id are sent. */
   readonly addressOf = new Map<ReplicaId, Address>();
-  /** Links that lose all messages, with the number of partitions that cut each of them. The key is `from * 64 + to`. */
+  /** Links that lose all messages, with the number of partitions that cut each of them. The key is `from * 4096 + to`. */
   readonly #cut = new Map<number, number>();
   /** Time until which a link holds back all messages. */
   readonly #clogged = new Map<number, number>();
@@ -105,5 +105,5 @@ export class Network {
 }
 
 function linkOf(from: Address, to: Address): number {
-  return from * 64 + to;
+  return from * 4096 + to;
 }

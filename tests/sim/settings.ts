@@ -66,6 +66,8 @@ export interface Settings {
     /** Replaces a replica's disk by an older copy. This affects at most a minority. */
     readonly olderCopy: number;
     readonly membership: number;
+    /** A host takes a turn at moving replicas. No operator changes the membership then. */
+    readonly moves: number;
     readonly transfer: number;
     /** Chance that a new leader soon crashes or loses its connections. */
     readonly newLeader: number;
@@ -111,6 +113,12 @@ function drawFull(seed: number): number {
 function drawInstallDelay(seed: number): number {
   const random = new Random(seed + 2 ** 44);
   return random.chance(0.25) ? random.between(10, 500) * 1000 : 0;
+}
+
+/** Like `drawOlderCopy`. */
+function drawMoves(seed: number): number {
+  const random = new Random(seed + 2 ** 47);
+  return random.chance(0.2) ? random.between(10, 40) * 1000 : 0;
 }
 
 /**
@@ -165,6 +173,7 @@ export function drawSettings(seed: number, overrides: Overrides = {}): Settings 
       destruction: sometimes(0.4, () => random.between(2000, 10_000) * ms),
       olderCopy: drawOlderCopy(seed),
       membership: sometimes(0.5, () => random.between(300, 3000) * ms),
+      moves: drawMoves(seed),
       transfer: sometimes(0.4, () => random.between(500, 3000) * ms),
       newLeader: sometimes(0.3, () => random.float() * 0.7),
       duration: random.between(100, 2000) * ms,

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { mutants, mutantsOfRealParts } from './mutants/mutants.ts';
+import { moving, mutants, mutantsOfRealParts } from './mutants/mutants.ts';
 import { control, search } from './mutants/search.ts';
 import { simulateSeed } from './simulate_seed.ts';
 import { Simulation } from './simulation.ts';
@@ -14,6 +14,12 @@ describe('the true core', () => {
       expect(violation, `node tests/sim/run.ts --seed ${seed} --events ${events}`).toBeUndefined();
       expect(undecided).toBe(0);
     }
+  });
+
+  test('replicas move while disks die, and break no promise', () => {
+    const outcomes = [1, 2, 3, 4].map((seed) => new Simulation(seed, { overrides: moving }).run());
+    expect(outcomes.flatMap(({ violation }) => violation ?? [])).toEqual([]);
+    expect(outcomes.reduce((sum, { counts }) => sum + counts.moves, 0)).toBeGreaterThan(8);
   });
 
   test('a seed gives the same trace each time, and another seed another', () => {

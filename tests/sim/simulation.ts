@@ -16,6 +16,7 @@ import { Disk } from './disk.ts';
 import { checkLinearizable } from './linearizability.ts';
 import { mix } from './machine.ts';
 import type { Machine } from './machine.ts';
+import { Moves } from './moves.ts';
 import { Network } from './network.ts';
 import type { Address } from './network.ts';
 import { Random } from './random.ts';
@@ -43,6 +44,10 @@ export interface Parts {
   readonly asksNobody?: boolean;
   /** Replicas don't remember each other's logs. */
   readonly forgetsPeers?: boolean;
+  /** A host writes the record of moves although another has changed it. */
+  readonly overwritesMoves?: boolean;
+  /** The new replica of a move founds a cluster. */
+  readonly foundsAfterMove?: boolean;
 }
 
 /** One replica over all its restarts: its address, its disk, and its current run, if any. */
@@ -94,6 +99,7 @@ export interface Outcome {
     readonly changes: number;
     readonly olderCopies: number;
     readonly setAside: number;
+    readonly moves: number;
   };
 }
 
@@ -121,6 +127,7 @@ export class Simulation {
   readonly #seats = new Map<ReplicaId, Seat>();
   readonly #clients: Client[] = [];
   readonly #history: History = [];
+  #moves: Moves | undefined;
   #nextId = 1n;
   #acknowledged = 0;
   #calm = false;
@@ -202,6 +209,7 @@ export class Simulation {
         changes: this.#changes,
         olderCopies: this.#olderCopies,
         setAside: this.#setAside,
+        moves: this.#moves?.done ?? 0,
       },
     };
   }
@@ -226,11 +234,46 @@ export class Simulation {
     this.#every(faults.partition, () => this.#partition());
     this.#every(faults.clog, () => this.#clog());
     this.#every(faults.destruction, () => this.#destroySome());
-    this.#every(faults.membership, () => this.#changeMembership());
+    if (faults.moves === 0) this.#every(faults.membership, () => this.#changeMembership());
     this.#every(faults.transfer, () => this.#transfer());
     this.#every(faults.olderCopy, () => this.#bringBackOlderCopy());
-    if (faults.destruction + faults.olderCopy > 0 && faults.membership === 0)
+    if (faults.moves > 0) this.#beginMoves();
+    else if (faults.destruction + faults.olderCopy > 0 && faults.membership === 0)
       this.#every(faults.duration, () => this.#changeMembership());
+  }
+
+  #beginMoves(): void {
+    const moves = new Moves({
+      settings: this.settings,
+      random: this.#random.fork(),
+      now: () => this.#timeline.now,
+      after: (time, run) => this.#timeline.after(time, () => this.#calm || run()),
+      leader: () => this.#leader(),
+      change: (change) => {
+        if (this.#leader()?.change(change) === 'proposed') this.#changes++;
+      },
+      isRunning: (id) => this.#seats.get(id)?.life !== undefined,
+      lastIndexOf: (id) => {
+        const seat = this.#seats.get(id);
+        // A disk that has failed since may have lost what it had.
+        return seat?.outdated === undefined ? (seat?.life?.status().lastIndex ?? Infinity) : Infinity;
+      },
+      canSpare: (id) => this.#majorityWithout((seat) => seat.id === id),
+      add: (slot) => {
+        const voters = this.#parts.foundsAfterMove === true ? [this.#nextId] : [];
+        const seat = this.#seat(slot - 1, { voters, learners: [], removed: [] });
+        this.#start(seat);
+        return seat.id;
+      },
+      switchOff: (id) => {
+        const seat = this.#seats.get(id);
+        seat?.life?.kill();
+        if (seat !== undefined) Object.assign(seat, { life: undefined, returning: undefined, gone: true });
+      },
+      overwritesRecord: this.#parts.overwritesMoves === true,
+    });
+    this.#moves = moves;
+    this.#every(this.settings.faults.moves, () => moves.turn());
   }
 
   #addClient(id: number): void {

@@ -1,3 +1,4 @@
+import { moveRules, type SeenReplica } from '../../../s3db/cluster/move_rules.ts';
 import { RaftCore } from '../../../s3db/raft/core.ts';
 import { SafetyRules } from '../../../s3db/raft/rules.ts';
 import type { RetainedLog } from '../../../s3db/raft/reconcile.ts';
@@ -61,6 +62,7 @@ const quiet: Overrides = {
       destruction: 0,
       olderCopy: 0,
       membership: 0,
+      moves: 0,
       transfer: 0,
       newLeader: 0,
     },
@@ -87,6 +89,17 @@ const slowDisk = { syncDelay: 10 * ms, stall: 0.05 };
 /** Sends few calls, so that a run has many elections. */
 const idle = { clients: 2, thinkTime: 50 * ms };
 const churn = { membership: 60 * ms };
+/** Disks die or stay away for a while, and replicas move. */
+export const moving = faults({
+  faults: {
+    moves: 15 * ms,
+    destruction: 1500 * ms,
+    crash: 1500 * ms,
+    partition: 1500 * ms,
+    duration: 500 * ms,
+  },
+  workload: idle,
+});
 
 /**
  * The numbers are those of the list in the design. Number 1 includes a leader that changes the configuration before it
@@ -348,6 +361,55 @@ export const mutants: readonly Mutant[] = [
     rules: { isUpToDate: () => true },
     faults: faults({ faults: partitions }),
     seeds: 20,
+  },
+  {
+    name: 'move-two-at-once',
+    bug: 'a move begins while another is under way',
+    patch: () => replaceMethods(moveRules, { mayBegin: () => true }),
+    faults: moving,
+    seeds: 30,
+  },
+  {
+    name: 'move-overwrites-record',
+    bug: 'a host that was slow records its decision over a later one',
+    parts: { overwritesMoves: true },
+    faults: moving,
+    seeds: 30,
+  },
+  {
+    name: 'move-stops-a-working-replica',
+    bug: 'a replica that works gives up its directory for an empty one',
+    patch: () => replaceMethods(moveRules, { mayMoveInPlace: ({ isOwn }: SeenReplica) => isOwn }),
+    faults: moving,
+    seeds: 30,
+  },
+  {
+    name: 'move-ends-too-early',
+    bug: 'the old replica is retired as soon as the new one is a member',
+    patch: () => replaceMethods(moveRules, { isFilled: (successor: unknown) => successor !== undefined }),
+    faults: moving,
+    seeds: 30,
+  },
+  {
+    name: 'move-ignores-domains',
+    bug: 'a replica moves to a host that has one',
+    patch: () => replaceMethods(moveRules, { keepsDomains: () => true }),
+    faults: moving,
+    seeds: 30,
+  },
+  {
+    name: 'move-removes-too-early',
+    bug: 'a working voter is removed while its successor is a learner',
+    patch: () => replaceMethods(moveRules, { mayRemove: () => true }),
+    faults: moving,
+    seeds: 30,
+  },
+  {
+    name: 'move-founds-a-cluster',
+    bug: 'the empty replica of a move founds a cluster of its own',
+    parts: { foundsAfterMove: true },
+    faults: moving,
+    seeds: 30,
   },
 ];
 
