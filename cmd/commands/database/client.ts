@@ -28,7 +28,6 @@ interface Address {
   readonly id: number;
   readonly host: string;
   readonly port: number;
-  readonly certifiedAs?: number | undefined;
 }
 
 const callMs = 30_000;
@@ -188,8 +187,9 @@ export class DatabaseAdmin {
     await Promise.all([...this.#endpoints.values()].map((endpoint) => endpoint.close()));
   }
 
-  #endpoint({ id, host, port, certifiedAs }: Address): ClientEndpoint {
-    const name = `${id} ${formatAddress({ host, port })}`;
+  #endpoint({ id, host, port }: Address): ClientEndpoint {
+    const certifiedAs = this.#discovery.replicas.find((one) => one.id === id)?.certifiedAs;
+    const name = `${id} ${certifiedAs} ${formatAddress({ host, port })}`;
     const known = this.#endpoints.get(name);
     if (known !== undefined) return known;
     const endpoint = new ClientEndpoint({

@@ -1,6 +1,7 @@
 import { formatAddress, parseAddress } from '../../../base/http/address.ts';
 import type { Call } from '../../cli/call.ts';
 import type { Config } from '../../../server/config/config.ts';
+import { moveRow, rowOfCluster } from '../../../server/database/moves/move_row.ts';
 import { UsageError } from '../../../server/errors.ts';
 import { DatabaseRefusedError, post, type DatabaseAdmin } from './client.ts';
 import { s3dbConfig, withReplicas } from './open.ts';
@@ -10,6 +11,7 @@ export async function join(call: Call): Promise<void> {
   const config = await s3dbConfig(call);
   const address = joiningAddress(call, config);
   await withReplicas({ call, config }, async (database) => {
+    await refuseRetired(database, address.id);
     if (address.read_replica) await requireReadReplicaSupport(database);
     await database.askLeader(post('/v1/join', address));
     await database.discover();
@@ -59,6 +61,19 @@ export async function recoverCluster(call: Call): Promise<number> {
     output: call.output,
     nowMs: Date.now(),
   });
+}
+
+/** @throws DatabaseRefusedError if a move has retired the ID. The replica would be removed again at once. */
+async function refuseRetired(database: DatabaseAdmin, id: number): Promise<void> {
+  const get = (path: string) => database.askLeader({ method: 'GET', path, headers: {} });
+  const { items } = await get(`/v1/scan/state?prefix=${Buffer.from(moveRow.key).toString('hex')}&limit=1`);
+  const [item] = items as readonly { readonly value: string }[];
+  if (item === undefined) return;
+  const { cluster_id: cluster } = await get('/status');
+  if (rowOfCluster(moveRow.decode(Buffer.from(item.value, 'base64')), String(cluster)).retired.includes(id))
+    throw new DatabaseRefusedError(
+      `another replica has taken over from db ${id}; choose an id that was never used`,
+    );
 }
 
 /** @throws DatabaseRefusedError if a replica runs an older version, which would make a read replica a voter */
