@@ -46,6 +46,7 @@ const subjects: Readonly<Record<string, readonly string[]>> = {
   recovery: quorum,
   redis_cache: ['backend/content/cache/'],
   remotes_and_full_disk: [...remotes, ...disks],
+  replica_moves: [...quorum, ...disks],
   replication: [...remotes, 'backend/replication/', 's3/replication/', 'docs/use/replicate.md'],
   policy_warnings: [
     ...identities,

@@ -20,6 +20,7 @@ const faultTests = [
   'first_cluster',
   'membership',
   'postgres/faults',
+  'replica_moves',
   'three_machines',
 ].map((name) => `tests/e2e/${name}.test.ts`);
 const common = {

@@ -70,6 +70,7 @@ export function machineText(machine: MachinePlan & Omit<Top, 'backend'>): string
   return `# The config of s3d on this machine. s3d reads it when it starts. Keep a copy of it on another machine.
 ${topKeys({ ...machine, backend: 'distributed' }, "The store's secret and its certificates are below this folder. Keep a copy of it too.")}
 ${storageTables(code)}
+${movesTable}
 # The replicas of the metadata database. Their key and their ports are used by s3d alone.
 # With require_mark, nothing is written to a folder whose disk isn't mounted. To take a new disk into use, mount it in
 # the place of the old one and run: s3d disk replace MOUNT_POINT
@@ -136,6 +137,11 @@ const inlineTable = `# Objects up to this size are stored in the metadata, which
 inline = "4KiB"
 `;
 
+const movesTable = `# If the disk of a database replica stays dead, another disk takes the replica over.
+[metadata]
+move_replicas = true
+`;
+
 const bucketExample = `# To serve a folder that exists as a bucket:
 # [[buckets]]
 # name = "downloads"
@@ -187,6 +193,7 @@ function clusterTables(plan: Plan): string {
     )
     .map((node, id) => nodeTable({ id, ...node }) + later);
   return `${storageTables(code)}
+${movesTable}
 # Prometheus sends the text of this file as a bearer token to read /metrics.
 [admin]
 ${line('metrics_token_file', metricsTokenFile)}
