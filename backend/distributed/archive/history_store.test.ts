@@ -22,7 +22,7 @@ it('stores, replaces and deletes files, in batches that a full database accepts'
   await store.put('a', one);
   await archive.history('h').put('a', two);
   expect(await store.get('a')).toEqual(two);
-  expect(await store.files()).toEqual([{ name: 'a', sizeBytes: 3 }]);
+  expect(await store.files()).toMatchObject([{ name: 'a', sizeBytes: 3 }]);
   expect(shardCount(cluster)).toBe(8);
   await store.delete('a');
   await store.delete('a');

@@ -44,10 +44,15 @@ export class HistoryStore implements ArchiveStore {
     return (await this.files()).map(({ name }) => name);
   }
 
-  /** Like `list`, with the sizes that were given to `put`. */
-  async files(): Promise<readonly { readonly name: string; readonly sizeBytes: number }[]> {
-    const sizes = new Map((await available(() => this.#readAll())).map((row) => [row.name, row.sizeBytes]));
-    return Array.from(sizes, ([name, sizeBytes]) => ({ name, sizeBytes: sizeBytes - sealBytes }));
+  /** Like `list`, with the sizes that were given to `put`, and the codes. */
+  async files(): Promise<readonly Pick<FileRow, 'name' | 'sizeBytes' | 'data' | 'parity'>[]> {
+    const rows = new Map((await available(() => this.#readAll())).map((row) => [row.name, row]));
+    return Array.from(rows, ([name, { sizeBytes, data, parity }]) => ({
+      name,
+      sizeBytes: sizeBytes - sealBytes,
+      data,
+      parity,
+    }));
   }
 
   async get(name: string): Promise<Uint8Array | undefined> {
