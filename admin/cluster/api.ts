@@ -198,6 +198,7 @@ const metadataArchive = named('MetadataArchive', {
     .describe('Changes of this many seconds may be missing. Null if it has none yet.'),
   reason: text.optional().describe('Why it waits, or what keeps failing.'),
   bytes: z.int().optional().describe('Its size on the disks, without parity.'),
+  spare: z.int().optional().describe('Number of disks that its weakest file can still lose.'),
 });
 export type MetadataArchive = Json<typeof metadataArchive>;
 

@@ -17,8 +17,6 @@ export interface DiskArchiveReport {
   readonly index: number;
   /** The archive has every change that was acknowledged by this time of the leader's wall clock; 0 if it has none. */
   readonly untilMs: number;
-  /** The same moment by the store's time; 0 if it is unknown. */
-  readonly untilStoreMs: number;
   /** Whether nothing has changed since the report before, so that the next one may take a while. */
   readonly isIdle: boolean;
   /** Time of this report by the gateway's wall clock, and how far the archive was behind then. */
@@ -26,6 +24,8 @@ export interface DiskArchiveReport {
   readonly lagMs: number;
   /** Size of all files, without parity. */
   readonly bytes: number;
+  /** Number of disks that its weakest file can still lose, if that is known. */
+  readonly spare?: number | undefined;
 }
 
 /** The row is absent while the archive on the disks is off. */
@@ -40,11 +40,11 @@ export const diskArchiveRow = defineRow<DiskArchiveReport>({
     database: optional(text),
     index: integer,
     untilMs: integer,
-    untilStoreMs: integer,
     isIdle: boolean,
     atMs: integer,
     lagMs: integer,
     bytes: integer,
+    spare: optional(integer),
   },
 });
 

@@ -2,7 +2,8 @@ import { ByteReader, ByteWriter } from '../../base/bytes/byte_codec.ts';
 import { mintRequestId } from '../request_id.ts';
 import { encodeBatch, type BatchCommand, type DecodedCommand } from '../wire/command.ts';
 
-const row = { table: 's3db-clock', key: new Uint8Array(Buffer.from('wall')) };
+export const clockTable = 's3db-clock';
+const row = { table: clockTable, key: new Uint8Array(Buffer.from('wall')) };
 const format = 1;
 /** Both clocks are rounded down to milliseconds, so their difference varies by this much although neither drifts. */
 const roundingMs = 1;

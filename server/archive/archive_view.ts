@@ -102,6 +102,7 @@ function describeReport(report: DiskArchiveReport, nowMs: number): MetadataArchi
       ? "no gateway writes it; if it is meant to be off, run 's3d admin config set archive.disks=false'"
       : report.problem,
     bytes: report.bytes,
+    spare: report.spare,
   } as const;
   if (isSilent) return { ...known, state: 'behind' };
   if (report.state === 'waiting' || report.state === 'yielded') return { ...known, state: report.state };

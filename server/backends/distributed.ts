@@ -12,6 +12,8 @@ import type { MemberRegistry } from '../../backend/distributed/members/member_re
 import type { EngineContext } from '../../backend/engine/context.ts';
 import { openEngineAndContext, type Engine } from '../../backend/engine/engine.ts';
 import { busyRepairBytesPerSecond } from '../../shards/store/disk_pace.ts';
+import { viewArchives } from '../archive/archive_view.ts';
+import { startArchive } from '../archive/start_archive.ts';
 import { rateOr } from '../config/units.ts';
 import { usesPostgres } from '../config/postgres.ts';
 import { StoredSettings } from '../gateway/stored_settings.ts';
@@ -153,6 +155,8 @@ export async function openDistributed(
   const storedSettings = await StoredSettings.open(context, state);
   if (context.mainThread === undefined)
     startRepair(context, { data, state, nodes, registry, holder, onJob: jobs.add });
+  if (context.mainThread === undefined)
+    startArchive(context, { data, state, nodes: () => nodes.members, database, databases, jobs, holder });
   return { backend, engine, features, nodes, own, database, state, registry, storedSettings, code, jobs };
 }
 
@@ -202,9 +206,12 @@ export async function startDistributed(
   };
   const cluster = distributedView(sources);
   const suggesters: (() => Promise<readonly Suggestion[]>)[] = [];
+  const archives = viewArchives({ state, settings: context.settings, clock });
+  suggesters.push(archives.suggestions);
   const view = {
     ...cluster,
     suggestions: async () => (await Promise.all(suggesters.map((read) => read()))).flat(),
+    archives: archives.archives,
     usesPostgres: usesPostgres(config),
     directories: viewDirectories({ state, disks }),
     failedDisks: viewFailedDisks({ state, disks, nodes, database }),
@@ -215,7 +222,11 @@ export async function startDistributed(
         : []),
     ],
     obstacles: async () => [...(await cluster.obstacles()), ...clockObstacles(skew.skewsMs)],
-    warnings: async () => [...((await cluster.warnings?.()) ?? []), ...((await database.warnings?.()) ?? [])],
+    warnings: async () => [
+      ...((await cluster.warnings?.()) ?? []),
+      ...((await database.warnings?.()) ?? []),
+      ...(await archives.warnings()),
+    ],
   };
   clusterMetrics(registry, { view, skewsMs: () => skew.skewsMs });
   const maintenance = clusterMaintenance(context, { state, nodes, own, registry: members });

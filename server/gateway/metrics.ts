@@ -1,4 +1,5 @@
 import type { Registry } from 'prom-client';
+import type { MetadataArchive } from '../../admin/cluster/api.ts';
 import type {
   AuditView,
   ClusterView,
@@ -35,7 +36,7 @@ export function filesystemMetrics(
 }
 
 export interface ClusterSources {
-  readonly view: Pick<ClusterView, 'nodes' | 'repair' | 'failedDisks' | 'protection'>;
+  readonly view: Pick<ClusterView, 'nodes' | 'repair' | 'failedDisks' | 'protection' | 'archives'>;
   readonly skewsMs: () => ReadonlyMap<string, number>;
 }
 
@@ -52,6 +53,7 @@ export function clusterMetrics(registry: Registry, { view, skewsMs }: ClusterSou
   repairMetrics(registry, repair);
   const protection = sharedReading(async () => view.protection?.());
   protectionMetrics(registry, protection);
+  archiveMetrics(registry, async () => (view.archives === undefined ? [] : view.archives()));
   auditMetrics(registry, async () => (await repair())?.audit);
   readGauge(registry, {
     name: 's3d_clock_skew_seconds',
@@ -59,6 +61,25 @@ export function clusterMetrics(registry: Registry, { view, skewsMs }: ClusterSou
     labelNames: ['peer'],
     read: () => [...skewsMs()].map(([peer, skewMs]) => [{ peer }, skewMs / 1000]),
   });
+}
+
+function archiveMetrics(registry: Registry, read: NonNullable<ClusterView['archives']>): void {
+  const gauge = (name: string, help: string, valueOf: (archive: MetadataArchive) => number | null): void =>
+    readGauge(registry, {
+      name,
+      help,
+      labelNames: ['archive'],
+      read: async () => (await read())?.map((one): Sample => [{ archive: one.kind }, valueOf(one)]),
+    });
+  gauge(
+    's3d_archive_lag_seconds',
+    "How far the metadata's archive is behind: `disks` or `external`",
+    (one) => one.lag_s,
+  );
+  gauge('s3d_archive_current', 'Whether that archive works and keeps up', (one) =>
+    Number(one.state === 'current'),
+  );
+  gauge('s3d_archive_bytes', 'Size of the archive on the disks, without parity', (one) => one.bytes ?? null);
 }
 
 const upOfState = { up: 1, suspect: 0.5, down: 0, removed: null };

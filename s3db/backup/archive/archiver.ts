@@ -4,7 +4,7 @@ import type { Entry } from '../../raft/types.ts';
 import { commandForms } from '../../wire/command.ts';
 import type { ArchiveFiles } from './archive_files.ts';
 import { ArchiveDamagedError, ArchiveRefusedError, ArchiveUnavailableError } from './archive_store.ts';
-import { writeBase } from './bases.ts';
+import { writeBase, type PartCheck } from './bases.ts';
 import { catalogOf, currentPeriod, timeText, type Base, type Catalog, type Segment } from './catalog.ts';
 import { decodeLogPage, type LogPage, type LogPosition } from './feed_messages.ts';
 import { expiredFiles } from './prune.ts';
@@ -147,10 +147,13 @@ export class Archiver {
     }
   }
 
-  /** Adds a base to the current chain. */
-  async takeBase(signal?: AbortSignal): Promise<void> {
+  /**
+   * Adds a base to the current chain.
+   * @param admit is asked before each part, and throws to give the base up
+   */
+  async takeBase(signal?: AbortSignal, admit?: PartCheck): Promise<void> {
     const { files, source, report } = this.#options;
-    const base = await writeBase(files, { chain: this.#chain, pieces: source.base(signal) });
+    const base = await writeBase(files, { chain: this.#chain, pieces: source.base(signal), admit });
     this.#base = base;
     report(`base at entry ${base.index}, ${timeText(base.timeMs)} (chain ${base.chain})`);
     if (this.#gapAfterMs === undefined || base.chain !== this.#tail?.chain) return;

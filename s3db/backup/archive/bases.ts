@@ -9,13 +9,15 @@ import { readJson, type LogPosition } from './feed_messages.ts';
 /** A base is stored in parts of about this size, so that each fits into memory and into one request. */
 export const partBytes = 8 * 1024 * 1024;
 
+export type PartCheck = ((part: number) => Promise<void>) | undefined;
+
 /**
  * Stores what `LogFeed.base` sends. The file that makes the parts a base is written last, when the snapshot's own digest
  * was verified.
  */
 export async function writeBase(
   files: ArchiveFiles,
-  from: { readonly chain: number; readonly pieces: AsyncIterable<Uint8Array> },
+  from: { readonly chain: number; readonly pieces: AsyncIterable<Uint8Array>; readonly admit?: PartCheck },
 ): Promise<Base> {
   const frames = readFrames(from.pieces, incomplete);
   try {
@@ -25,7 +27,7 @@ export async function writeBase(
     files.checkDatabase(database);
     const base = { chain: from.chain, index, timeMs };
     const out = new ByteWriter();
-    out.varint(await writeParts(files, { base, frames }));
+    out.varint(await writeParts(files, { base, frames, admit: from.admit }));
     await files.write(baseName(base), out.finish());
     return base;
   } finally {
@@ -45,11 +47,16 @@ export async function* readBase(files: ArchiveFiles, base: Base): AsyncGenerator
 /** Resolves with the number of parts. Deletes them after a failure, so that repeated attempts don't pile up. */
 async function writeParts(
   files: ArchiveFiles,
-  { base, frames }: { readonly base: Base; readonly frames: AsyncIterable<Frame> },
+  {
+    base,
+    frames,
+    admit,
+  }: { readonly base: Base; readonly frames: AsyncIterable<Frame>; readonly admit: PartCheck },
 ): Promise<number> {
   let parts = 0;
   async function* stored(): AsyncGenerator<Uint8Array> {
     for await (const part of joinFrames(frames)) {
+      await admit?.(parts);
       await files.write(partName(base, parts++), part);
       yield part;
     }

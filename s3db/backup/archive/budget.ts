@@ -60,7 +60,8 @@ export function surplusFiles(
   return [...new Set([...names, ...unfinished])];
 }
 
-function filesBefore(catalog: Catalog, base: Base): string[] {
+/** Returns the files that only times before a base need. */
+export function filesBefore(catalog: Catalog, base: Base): string[] {
   const isOlder = (other: Base): boolean => compare(other, base) < 0;
   const segments = catalog.segments.filter(
     ({ chain, last, untilMs }) =>

@@ -1,0 +1,125 @@
+import { ArchiveDamagedError, ArchiveUnavailableError } from '../../s3db/backup/archive/archive_store.ts';
+import { partBytes, readBase } from '../../s3db/backup/archive/bases.ts';
+import {
+  baseBytes,
+  filesBefore,
+  isBaseDue,
+  surplusFiles,
+  type SizedCatalog,
+} from '../../s3db/backup/archive/budget.ts';
+import {
+  baseName,
+  catalogOf,
+  currentPeriod,
+  partName,
+  segmentName,
+  type Base,
+} from '../../s3db/backup/archive/catalog.ts';
+import { groupsToMerge, mergeSegments } from '../../s3db/backup/archive/merge.ts';
+import type { History } from './histories.ts';
+import type { ArchiverPorts } from './ports.ts';
+
+/** Keeps a history small and usable: takes its bases, merges its segments, and deletes what it no longer needs. */
+export class Upkeep {
+  /** Number and size of the files at the last round. */
+  count = 0;
+  bytes = 0;
+  /** Number of disks that the weakest file can lose; undefined before the first round with a base. */
+  spare: number | undefined;
+  /** Whether a base is due for which there is no room. The log must not grow meanwhile. */
+  hasYielded = false;
+  /** What keeps the newest base and its log from being read, until another base has replaced them. */
+  damage: string | undefined;
+  readonly #ports: ArchiverPorts;
+  readonly #history: History;
+  /** Name of the last base that was read back. */
+  #verified: string | undefined;
+  #wasTooLarge = false;
+
+  constructor(ports: ArchiverPorts, history: History) {
+    this.#ports = ports;
+    this.#history = history;
+  }
+
+  /** Does one round. It may run while the log is copied. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { archiver, store } = this.#history;
+    // The log reaches a new base with its next segment.
+    if (!archiver.needsBase && archiver.restorableUntilMs === undefined) {
+      this.hasYielded = false;
+      return;
+    }
+    const files = await store.files();
+    const sizes = new Map(files.map(({ name, sizeBytes }) => [name, sizeBytes]));
+    const catalog = { ...catalogOf([...sizes.keys()]), sizes };
+    this.count = files.length;
+    this.bytes = files.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+    const isScarce = await this.#ports.isSpaceScarce();
+    const base = currentPeriod(catalog)?.bases.at(-1);
+    if (base !== undefined) await this.#tidy(catalog, { base, isScarce, signal });
+    const { data, parity } = this.#ports.code();
+    const first = base && files.find(({ name }) => name === partName(base, 0));
+    const isDue =
+      first?.data !== data || first.parity !== parity || this.damage !== undefined || isBaseDue(catalog);
+    // A small base takes less room than the log that it replaces.
+    this.hasYielded = isDue && isScarce && (this.#wasTooLarge || baseBytes(catalog) > partBytes);
+    if (isDue && !this.hasYielded) await this.#takeBase(signal);
+  }
+
+  async #tidy(
+    catalog: SizedCatalog,
+    {
+      base,
+      isScarce,
+      signal,
+    }: { readonly base: Base; readonly isScarce: boolean; readonly signal: AbortSignal },
+  ): Promise<void> {
+    const { archiver, store, files } = this.#history;
+    const { lost, spare } = await store.protection();
+    this.spare = spare;
+    const older = new Set(filesBefore(catalog, base));
+    if (lost.some((name) => !older.has(name))) this.damage = 'too many disks with its files are away';
+    if (this.damage !== undefined) return;
+    // Both this clock and the leader's must have passed the window.
+    const nowMs = Math.min(this.#ports.clock.nowMs(), archiver.covered?.untilMs ?? 0);
+    const cutoffMs = isScarce || lost.length > 0 ? Infinity : nowMs - (await this.#ports.windowMs());
+    const surplus = surplusFiles(catalog, { cutoffMs, nowMs });
+    // Segments before the base are left alone, because they go soon.
+    const recent = catalog.segments.filter((one) => !older.has(segmentName(one)));
+    await this.#notingDamage(async () => {
+      if (surplus.length > 0) await this.#verify(base, signal);
+      for (const name of surplus) if (!signal.aborted) await store.delete(name);
+      for (const group of groupsToMerge(recent, catalog.sizes))
+        if (!signal.aborted) await mergeSegments(files, group);
+    });
+  }
+
+  /** Reads a base back, before anything is deleted for it. */
+  async #verify(base: Base, signal: AbortSignal): Promise<void> {
+    if (this.#verified === baseName(base)) return;
+    const parts = readBase(this.#history.files, base);
+    while ((await parts.next()).done !== true) signal.throwIfAborted();
+    this.#verified = baseName(base);
+  }
+
+  async #notingDamage(work: () => Promise<void>): Promise<void> {
+    try {
+      await work();
+    } catch (error) {
+      if (!(error instanceof ArchiveDamagedError)) throw error;
+      this.damage = error.message;
+      this.#ports.logger.warn({ err: error }, 'the archive on the disks is damaged; taking a new base');
+    }
+  }
+
+  async #takeBase(signal: AbortSignal): Promise<void> {
+    await this.#history.archiver.takeBase(signal, async (part) => {
+      if (part === 0 || !(await this.#ports.isSpaceScarce())) return;
+      this.#wasTooLarge = true;
+      this.hasYielded = true;
+      throw new ArchiveUnavailableError('the disks have no room for a copy of the metadata');
+    });
+    this.#wasTooLarge = false;
+    this.damage = undefined;
+  }
+}
