@@ -211,6 +211,10 @@ function storageTables({ data, parity }: Code): string {
 data = ${data}
 parity = ${parity}
 
+# s3d keeps an archive of the metadata on the data disks, from which 's3d recover' can bring the store back.
+[archive]
+disks = true
+
 ${inlineTable}`;
 }
 
