@@ -29,10 +29,14 @@ export class Load {
     this.#random = random;
   }
 
-  /** Makes the buckets, and of each kind one thing that stays and one that is deleted. */
   async setUp(): Promise<void> {
     await succeed(this.#caller(), { method: 'PUT', path: '/plain' });
     await makeVersionedBucket(this.#caller(), 'versioned');
+    await this.storeEachKind();
+  }
+
+  /** Stores two things of each kind, and deletes one of them. Every request must succeed. */
+  async storeEachKind(): Promise<void> {
     for (const make of this.#kinds) {
       await this.#add(make);
       await this.#delete(await this.#add(make));

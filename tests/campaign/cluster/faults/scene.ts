@@ -28,7 +28,7 @@ const reportMs = 30_000;
  * @throws if that takes longer than `wholeMs`. This ends the campaign, because further faults would prove nothing.
  */
 export async function eventually(
-  { log }: Scene,
+  { log }: Pick<Scene, 'log'>,
   what: string,
   check: () => Promise<string | undefined>,
 ): Promise<void> {
