@@ -29,7 +29,10 @@ export function misfitOf(code: CodeShape, store: CodedStore): string | undefined
     return `${name} needs ${shards} disks, but only ${working} can take shards now; see 's3d admin health'`;
   const [before, after] = [mayFail(current, members), mayFail(code, members)];
   const level = levels.find((one) => isEnded(one, before.reads, after.reads));
-  return level && `with ${name}, the loss of one ${wordFor(level)} would lose objects; choose more parity shards or fewer data shards`;
+  return (
+    level &&
+    `with ${name}, the loss of one ${wordFor(level)} would lose objects; choose more parity shards or fewer data shards`
+  );
 }
 
 /** Returns the ways in which the code protects less than the current one, one line each. */
@@ -39,7 +42,9 @@ export function lossesOf(code: CodeShape, { members, current }: CodedStore): str
     const [had = 0, has = 0] = [before.reads[level], after.reads[level]];
     return [
       ...(has < had ? [`objects survive the loss of ${counted(has, wordFor(level))} instead of ${had}`] : []),
-      ...(isEnded(level, before.writes, after.writes) ? [`writes stop when one ${wordFor(level)} fails`] : []),
+      ...(had > 0 && isEnded(level, before.writes, after.writes)
+        ? [`writes stop when one ${wordFor(level)} fails`]
+        : []),
     ];
   });
 }
@@ -63,7 +68,12 @@ export function betterCode(store: CodedStore): CodeShape | undefined {
 
 /** Returns how many of these nodes one object can use. */
 export function mostInOneSet(nodes: readonly { readonly set?: number | undefined }[]): number {
-  return Math.max(0, ...Map.groupBy(nodes, ({ set }) => set).values().map(({ length }) => length));
+  return Math.max(
+    0,
+    ...Map.groupBy(nodes, ({ set }) => set)
+      .values()
+      .map(({ length }) => length),
+  );
 }
 
 /** Returns what may fail for new content with the code. Old objects and the metadata don't count. */

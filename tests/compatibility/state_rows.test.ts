@@ -14,6 +14,7 @@ import { removalOperation } from '../../backend/distributed/audit/removal_queue.
 import { decodeEpochRow, Epochs } from '../../backend/distributed/epochs.ts';
 import type { ContentLayout } from '../../backend/distributed/locator.ts';
 import { decodeMembers, encodeMembers, membersKey } from '../../backend/distributed/members/members.ts';
+import { recodeRow } from '../../backend/distributed/recode/recode_row.ts';
 import { rebalanceRow } from '../../backend/distributed/rebalance/rebalance_row.ts';
 import {
   decodePosition,
@@ -278,6 +279,17 @@ describe('rows of shard nodes', () => {
     {
       members: { version: 3, members: [member] },
       'members in sets': { version: 3, members: [{ ...member, set: 0 }], setSize: 3 },
+      'members with codes': {
+        version: 3,
+        members: [member],
+        isBalanced: true,
+        codes: {
+          current: { data: 4, parity: 2 },
+          sinceVersion: 3,
+          former: [{ data: 3, parity: 2 }],
+          recoded: [{ data: 2, parity: 2 }],
+        },
+      },
       'members in zones': {
         version: 3,
         members: [{ ...member, zone: 'z', capacityBytes: 2 ** 40 }],
@@ -286,6 +298,17 @@ describe('rows of shard nodes', () => {
       },
     },
   );
+  const recode = { sinceVersion: 3, isDone: false, versions: 7, bytes: 2 ** 40 };
+  testCodec(recodeRow, {
+    'recode request': recode,
+    'recode in a pass': {
+      ...recode,
+      left: 1,
+      problem: 'p',
+      waiting: 'w',
+      pass: { isFenced: true, table: 'versions', after: filled(2), checked: 9, hasFound: true, left: 2 },
+    },
+  });
   testCodec(
     { key: positionKey(3), encode: encodePosition, decode: decodePosition },
     {
