@@ -19,7 +19,7 @@ export interface SetView {
   readonly id: number;
   /** Only an `active` set gets new content. */
   readonly membership: 'active' | 'incomplete' | 'draining' | 'drained';
-  /** What the nodes that are up allow for content with the code of `[rs]`. */
+  /** What the nodes that are up allow for content with the store's code. */
   readonly health: 'ok' | 'degraded' | 'read_only' | 'unavailable';
   readonly nodes: readonly number[];
   /** Number of nodes that answer. */
