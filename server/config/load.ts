@@ -28,6 +28,9 @@ export interface Overrides {
   readonly nodeHost?: string | undefined;
   readonly dbOnly?: boolean;
   readonly dbNode?: number;
+  /** Stand in for a config file and a disks file that a recovery has not written yet. */
+  readonly text?: string | undefined;
+  readonly diskEntries?: readonly DiskEntry[] | undefined;
 }
 
 /**
@@ -36,7 +39,10 @@ export interface Overrides {
  * @throws UsageError with one line per problem: file, key, what is wrong and what is allowed
  */
 export async function loadConfig(file: string, overrides: Overrides = {}): Promise<Config> {
-  const { settings: raw, pathInFile } = expandRanges(file, parseToml(file, await readConfigText(file)));
+  const { settings: raw, pathInFile } = expandRanges(
+    file,
+    parseToml(file, overrides.text ?? (await readConfigText(file))),
+  );
   const result = configSchema.safeParse(raw);
   if (!result.success) {
     const problems = describeIssues(result.error.issues, raw, pathInFile);
@@ -87,7 +93,10 @@ export async function loadConfig(file: string, overrides: Overrides = {}): Promi
       bucket.pathname === undefined ? bucket : { ...bucket, pathname: below(bucket.pathname) },
     ),
   };
-  const laid = withDiskEntries({ ...config, port_shift: 0 }, await diskEntriesFor(config));
+  const laid = withDiskEntries(
+    { ...config, port_shift: 0 },
+    overrides.diskEntries ?? (await diskEntriesFor(config)),
+  );
   checkConsistency(laid);
   return { ...laid, port_shift: shift, db: laid.db.map((db) => movePorts(db, shift)) };
 }

@@ -34,7 +34,7 @@ export interface RetiredShard {
 /** Tells whether an old copy of this shard of some content waits for deletion on this node. */
 export type IsRetired = (index: number, node: number) => boolean;
 
-function retiredKey(shard: RetiredShard): Buffer {
+export function retiredKey(shard: RetiredShard): Buffer {
   const tail = Buffer.alloc(5);
   tail.writeUInt8(shard.index);
   tail.writeUInt32BE(shard.node, 1);
