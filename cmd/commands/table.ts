@@ -12,6 +12,7 @@ import { maintenanceCommands } from './maintenance/table.ts';
 import { migrateCommands } from './migrate/table.ts';
 import { nodeCommands } from './nodes/table.ts';
 import { programCommands } from './program/table.ts';
+import { recoverCommands } from './recover/table.ts';
 import { remoteCommands } from './remotes/table.ts';
 import { replicationCommands } from './replication/table.ts';
 import { settingCommands } from './settings/table.ts';
@@ -26,6 +27,7 @@ export const commands: readonly Command[] = [
   ...diagnosticCommands,
   ...nodeCommands,
   ...diskCommands,
+  ...recoverCommands,
   ...codeCommands,
   ...jobCommands,
   ...maintenanceCommands,

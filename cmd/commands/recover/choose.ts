@@ -1,0 +1,132 @@
+import { timeText } from '../../../s3db/backup/archive/catalog.ts';
+import { mostAdvanced } from '../../../s3db/backup/recover.ts';
+import { isFurther } from '../../../s3db/raft/return_check.ts';
+import { UsageError } from '../../../server/errors.ts';
+import type { LineageMark } from '../../../shards/shard_storage.ts';
+import { hasServed } from './origin.ts';
+import type { ArchiveSurvey } from './survey_archive.ts';
+import type { ReplicaSurvey } from './survey_replicas.ts';
+
+export type FoundSource =
+  | { readonly kind: 'replica'; readonly replica: ReplicaSurvey }
+  | { readonly kind: 'archive'; readonly archive: ArchiveSurvey };
+
+export interface Findings {
+  readonly replicas: readonly ReplicaSurvey[];
+  readonly archives: readonly ArchiveSurvey[];
+  /** Lineage marks of the shard nodes. */
+  readonly marks: readonly LineageMark[];
+  /** Databases that earlier recoveries have given up, as the disks record it. */
+  readonly replaced: readonly string[];
+  /** Whether the operator asks for a moment in the past, which may lie before such a recovery. */
+  readonly wantsPast: boolean;
+  /** The database that the operator asks for. */
+  readonly database?: string | undefined;
+}
+
+interface Newest {
+  readonly source: FoundSource;
+  /** Replicas that go on as they are, because they are a majority. Empty if a new database is needed. */
+  readonly keeps: readonly ReplicaSurvey[];
+  readonly warnings: readonly string[];
+}
+
+/** Times of copies that differ by less say nothing about their order. */
+const slackMs = 60_000;
+
+/**
+ * Chooses the newest metadata: first the database, and then its most complete copy.
+ * @throws UsageError if there is none that belongs to these disks
+ */
+export function choose(findings: Findings): Newest {
+  const { marks, database } = findings;
+  const copies = [...findings.replicas, ...findings.archives];
+  const replaced = new Set([...findings.replaced, ...copies.flatMap(({ former }) => former)]);
+  const databases = [...Map.groupBy(copies, ({ clusterId }) => clusterId)].map(([id, own]) => ({
+    id,
+    timeMs: Math.max(...own.map(({ timeMs }) => timeMs)),
+    // A database that was started empty on these disks is the newest one, and knows nothing of their content. A snapshot
+    // in an archive may be older than the marks, but only this store can have written it.
+    isKnown: marks.length === 0 || own.some((copy) => copy.isRestored || hasServed(copy, marks)),
+    isArchived: findings.archives.some(({ clusterId }) => clusterId === id),
+    isReplaced: replaced.has(id),
+  }));
+  const [chosen] = databases
+    .filter(({ id, isKnown, isArchived }) =>
+      database === undefined ? isKnown || isArchived : id === database,
+    )
+    .sort(
+      (a, b) =>
+        Number(a.isReplaced) - Number(b.isReplaced) ||
+        Number(b.isKnown) - Number(a.isKnown) ||
+        b.timeMs - a.timeMs,
+    );
+  const newest = chosen && newestCopy(findings, chosen.id);
+  if (chosen === undefined || newest === undefined) throw nothingFound(findings);
+  if (chosen.isReplaced && database === undefined && !findings.wantsPast) {
+    throw new UsageError(
+      `only database ${chosen.id} of ${timeText(chosen.timeMs)} was found, which an earlier recovery has replaced; add more disks, or give -backup FILE, or go back to it with -database ${chosen.id}`,
+      { kind: 'refused' },
+    );
+  }
+  const passedOver = databases
+    .filter(({ timeMs }) => timeMs > chosen.timeMs + slackMs && database === undefined)
+    .map(
+      ({ id, timeMs, isReplaced }) =>
+        `database ${id} has later writes, up to ${timeText(timeMs)}, but ${isReplaced ? 'an earlier recovery has replaced it' : 'the shards were not written under it'}; to take it instead, add -database ${id}`,
+    );
+  // The replicas of a replaced database would give way to any replica of its successor.
+  const keeps = chosen.isReplaced ? [] : newest.keeps;
+  return { ...newest, keeps, warnings: [...passedOver, ...abandonedArchives(findings, newest.source)] };
+}
+
+function newestCopy(findings: Findings, id: string): Omit<Newest, 'warnings'> | undefined {
+  const replicas = findings.replicas.filter(({ clusterId, lastIndex }) => clusterId === id && lastIndex > 0);
+  const replica = mostAdvanced(replicas);
+  // A database that was started from an older copy of its disks has used the same indexes twice. The archive of the
+  // abandoned entries has ended earlier.
+  const [archive] = findings.archives
+    .filter(({ clusterId }) => clusterId === id)
+    .sort((a, b) => b.timeMs - a.timeMs);
+  // The archive has only committed entries. A log that is at least as up to date by Raft's rule has all of them.
+  if (
+    archive !== undefined &&
+    (replica === undefined || (isFurther(archive, replica) && archive.timeMs + slackMs > replica.timeMs))
+  )
+    return { source: { kind: 'archive', archive }, keeps: [] };
+  if (replica === undefined) return undefined;
+  const voters = replicas.filter(
+    ({ isSetAside, replicaId }) => !isSetAside && replica.voterIds.includes(replicaId),
+  );
+  const distinct = [...Map.groupBy(voters, ({ slot }) => slot).values()].flatMap(
+    (same) => mostAdvanced(same) ?? [],
+  );
+  const goesOn = distinct.length > replica.voters / 2 && distinct.some((voter) => !isFurther(replica, voter));
+  return { source: { kind: 'replica', replica }, keeps: goesOn ? distinct : [] };
+}
+
+function abandonedArchives({ archives }: Findings, source: FoundSource): string[] {
+  const copy = source.kind === 'replica' ? source.replica : source.archive;
+  return archives
+    .filter((archive) => archive.clusterId === copy.clusterId && isFurther(archive, copy))
+    .map(
+      ({ files, timeMs }) =>
+        `${files.store.location} has more entries, but they end earlier, so the database was started from an older copy, or a clock was wrong; to take them instead, add -to ${timeText(timeMs)}`,
+    );
+}
+
+function nothingFound({ replicas, database }: Findings): UsageError {
+  const [other] = replicas;
+  const problem =
+    database !== undefined
+      ? `-database: nothing of database ${database} was found`
+      : other === undefined
+        ? 'these disks have no database replica, and no archive that can be read'
+        : `the shards on these disks were not written under the database in ${other.directory}: it was started empty, or belongs to another store`;
+  return new UsageError(
+    `${problem}; add more of the store's disks to -disks, or give -backup FILE or -archive TARGET`,
+    {
+      kind: 'not_found',
+    },
+  );
+}

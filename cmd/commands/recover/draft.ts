@@ -1,0 +1,173 @@
+import { createReadStream } from 'node:fs';
+import { appendFile, copyFile, rm, statfs } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { builtInKey } from '../../../backend/content/encryption/built_in_key.ts';
+import { KeyringError } from '../../../backend/content/encryption/errors.ts';
+import { readKeyring } from '../../../backend/content/encryption/key_source.ts';
+import { Keyring } from '../../../backend/content/encryption/keyring.ts';
+import { backupRows, recordBackup } from '../../../backend/state/backup_rows.ts';
+import { makeDirectory } from '../../../base/files/durable_directories.ts';
+import { counted } from '../../../base/text/counted.ts';
+import { replayInto } from '../../../s3db/backup/archive/replay.ts';
+import { loadBackup, loadReplica, writeOffline } from '../../../s3db/backup/offline_state.ts';
+import { StateMachine } from '../../../s3db/state/state_machine.ts';
+import { UsageError } from '../../../server/errors.ts';
+import { keySource } from '../../../server/gateway/encryption.ts';
+import type { Call } from '../../cli/call.ts';
+import { checkContent, type ContentCounts, type Unreadable } from './check_content.ts';
+import { workSuffix } from './find_disks.ts';
+import type { Host, SurvivingNode } from './host.ts';
+import { hasServed, originOf, originRows } from './origin.ts';
+import type { Choice, Source } from './source.ts';
+
+/** The chosen metadata in a temporary folder, checked against the shards. */
+export interface Draft {
+  readonly state: StateMachine;
+  readonly counts: Readonly<ContentCounts>;
+  /** The first of the versions that can't be read. */
+  readonly unreadable: readonly Unreadable[];
+  /** The result of the check, for the operator. The lines have names that clients have chosen. */
+  readonly lines: readonly string[];
+  readonly warnings: readonly string[];
+  /** Writes all versions that can't be read to a file in `base_path`, and returns its path. Null if there are none. */
+  saveUnreadable(): Promise<string | null>;
+  /** Removes the folder. */
+  close(): Promise<void>;
+}
+
+interface DraftOptions {
+  readonly host: Host;
+  readonly nodes: readonly SurvivingNode[];
+  readonly choice: Choice;
+}
+
+const maxShown = 20;
+const progressRows = 200_000;
+
+/** Loads the chosen source, which must be on this host if it is a replica, and checks it. */
+export async function buildDraft(call: Call, options: DraftOptions): Promise<Draft> {
+  const { host, nodes, choice } = options;
+  const folder = await makeWorkFolder(call, host);
+  const list = join(folder, 'unreadable.jsonl');
+  const state = await StateMachine.open(folder);
+  const close = (): Promise<void> => state.close().finally(() => rm(folder, { recursive: true }));
+  try {
+    call.output.progress('loading the metadata');
+    await load(state, choice.source);
+    const { keyring, warnings } = await openKeyring(host);
+    const unreadable: Unreadable[] = [];
+    let rows = 0;
+    const counts = await checkContent(state, {
+      nodes,
+      keyring,
+      readsShards: call.has('read-shards'),
+      onUnreadable: async (versions) => {
+        unreadable.push(...versions.slice(0, maxShown - unreadable.length));
+        await appendFile(list, versions.map((one) => `${JSON.stringify(one)}\n`).join(''), { mode: 0o600 });
+      },
+      onProgress: (more) => {
+        rows += more;
+        call.output.progress(
+          `checking the objects${rows < progressRows ? '' : `: ${rows - (rows % progressRows)} rows`}`,
+        );
+      },
+    });
+    warnings.push(...(await judgeBackup(state, { choice, counts })));
+    const saveUnreadable = async (): Promise<string | null> => {
+      if (counts.unreadable === 0) return null;
+      const file = join(host.config.base_path, `unreadable-${Date.now()}.jsonl`);
+      await copyFile(list, file);
+      return file;
+    };
+    return {
+      state,
+      counts,
+      unreadable,
+      lines: describe(counts, unreadable),
+      warnings,
+      saveUnreadable,
+      close,
+    };
+  } catch (error) {
+    await close();
+    throw error;
+  }
+}
+
+/** Makes an empty folder on the disk with the most room. The temporary folder of a system is often small, or in memory. */
+async function makeWorkFolder(call: Call, { found, config, clusterId }: Host): Promise<string> {
+  const given = call.text('work-dir');
+  const places =
+    found.nodes.length > 0
+      ? found.nodes.map(({ path }) => path)
+      : found.replicas.map(({ path }) => dirname(path));
+  const name = `${clusterId}.${workSuffix}`;
+  let best = { place: config.base_path, freeBytes: -1 };
+  for (const place of places) {
+    await rm(join(place, name), { recursive: true, force: true });
+    const { bavail, bsize } = await statfs(place);
+    if (bavail * bsize > best.freeBytes) best = { place, freeBytes: bavail * bsize };
+  }
+  const folder = join(given ?? best.place, name);
+  await rm(folder, { recursive: true, force: true });
+  await makeDirectory(folder, 0o700);
+  return folder;
+}
+
+async function load(state: StateMachine, source: Source): Promise<void> {
+  if (source.kind === 'replica') return loadReplica(state, source.replica);
+  if (source.kind === 'archive') return replayInto(state, source.archive);
+  await loadBackup(state, createReadStream(source.file, { highWaterMark: 1024 * 1024 }));
+  // A backup doesn't contain its own record, which keeps its content in case that it is needed once more.
+  const { logTime, created, index } = source.backup;
+  const { items } = await state.scan({ table: 'state', prefix: backupRows.key, limit: 100 });
+  const keys = items.map(({ key }) => key);
+  await writeOffline(state, recordBackup({ createdMs: Date.parse(logTime ?? created), index }, keys));
+}
+
+async function openKeyring({ config, secret }: Host): Promise<{ keyring: Keyring; warnings: string[] }> {
+  const builtIn = builtInKey(secret);
+  const source = keySource(config);
+  try {
+    const keyring =
+      source === undefined ? Keyring.ofBuiltIn(builtIn) : (await readKeyring(source)).withBuiltIn(builtIn);
+    return { keyring, warnings: [] };
+  } catch (error) {
+    if (!(error instanceof KeyringError)) throw error;
+    return {
+      keyring: Keyring.ofBuiltIn(builtIn),
+      warnings: [`s3d won't start without its encryption keys: ${error.message}`],
+    };
+  }
+}
+
+/**
+ * A backup doesn't name its store, so only its lineage and its shards can tell.
+ * @throws UsageError if both speak against it
+ */
+async function judgeBackup(
+  state: StateMachine,
+  { choice: { source, marks }, counts }: { readonly choice: Choice; readonly counts: ContentCounts },
+): Promise<string[]> {
+  if (source.kind !== 'backup' || counts.found > 0 || marks.length === 0) return [];
+  if (hasServed(originOf(await state.getMany(originRows)), marks)) return [];
+  if (counts.sharded === 0)
+    return [`nothing on the disks confirms that ${source.file} is a backup of this store`];
+  throw new UsageError(
+    `${source.file} seems to be a backup of another store: none of its shards is on these disks`,
+    { kind: 'refused' },
+  );
+}
+
+function describe(counts: ContentCounts, shown: readonly Unreadable[]): string[] {
+  const { versions, unreadable, remote } = counts;
+  return [
+    `Checked ${counted(versions, 'object version')}: ${unreadable === 0 ? 'none lacks shards or keys that it needs.' : `${unreadable} can't be read.`}`,
+    ...shown.map(
+      ({ bucket, key, version_id: id, reason }) =>
+        `  ${bucket}/${key}${id === 'null' ? '' : ` (version ${id})`}: ${reason}`,
+    ),
+    ...(unreadable > shown.length ? [`  and ${unreadable - shown.length} more`] : []),
+    ...(remote > 0 ? ['Content in tiers and at the sources of migrations was not checked.'] : []),
+  ];
+}

@@ -1,0 +1,83 @@
+import { resolve } from 'node:path';
+import { counted } from '../../../base/text/counted.ts';
+import { s3dCommand } from '../../../server/config/command_line.ts';
+import { defaultConfigFile } from '../../../server/config/flags.ts';
+import { nameOf } from '../../../server/disks/directories.ts';
+import { exitCodes } from '../../../server/errors.ts';
+import type { Call } from '../../cli/call.ts';
+import { isInside } from '../setup/init/lists.ts';
+import { diskOf, ownMembers, type Host } from './host.ts';
+import { givenBasePath } from './host_files.ts';
+import type { Layout } from './layout.ts';
+
+interface Planned {
+  readonly host: Host;
+  readonly layout: Layout;
+}
+
+/** Says which disks were found, and what will change on the host. */
+export function describeLayout({ config, name, nodes, missingFiles }: Host, layout: Layout): string[] {
+  const missing = missingDisks(layout);
+  const written = new Set(
+    missingFiles.map(({ path }) => (isInside(path, config.base_path) ? config.base_path : path)),
+  );
+  return [
+    `Found ${nodes.length} of ${counted(ownMembers(config.nodes, name).length, 'disk')} with shards.${missing.length === 0 ? '' : ` Missing: ${missing.join(', ')}.`}`,
+    ...layout.entries.map((entry) => `The folder of ${nameOf(entry)} will be ${entry.path}.`),
+    ...(written.size === 0
+      ? []
+      : [`The recovery file has what is missing of ${[...written].join(' and ')}.`]),
+  ];
+}
+
+export function nextSteps(call: Call, { host, layout }: Planned): string[] {
+  const [disk, another] = missingDisks(layout);
+  return [
+    ...(host.sealed?.withheld ?? []).map(
+      (what) => `This is never on the disks, so put it back if it is lost: ${what}`,
+    ),
+    'Recovered. Start s3d in this folder with:',
+    '',
+    `  ${startCommand(call, host)}`,
+    '',
+    ...(disk === undefined
+      ? []
+      : [
+          `Then mount an empty disk at ${disk}, and run 's3d disk replace ${disk}'.${another === undefined ? '' : ' Do the same for each missing disk.'}`,
+        ]),
+  ];
+}
+
+/** Returns what `-json` prints about the host. */
+export function hostJson(call: Call, { host, layout }: Planned): object {
+  return {
+    status: 'recovered',
+    config: resolve(host.config.file),
+    start: startCommand(call, host),
+    written: host.missingFiles.map(({ path }) => path),
+    withheld: host.sealed?.withheld ?? [],
+    missing_disks: missingDisks(layout),
+    replicas: layout.replicas.map(({ id, path }) => ({ id, path })),
+  };
+}
+
+export function declined({ output }: Call): number {
+  output.result({ status: 'unchanged' }, 'Nothing was changed.');
+  return exitCodes.failure;
+}
+
+function missingDisks({ missing }: Layout): string[] {
+  const disks = missing.map(({ role, path }) => (role === 'node' ? diskOf(path) : path));
+  return disks.filter((disk) => !disks.some((other) => other !== disk && isInside(disk, other)));
+}
+
+function startCommand(call: Call, { config, name, sealed, missingFiles }: Host): string {
+  const flags = sealed?.flags ?? (name === undefined ? [] : ['-node-host', name]);
+  const isInConfig = missingFiles.some(({ path }) => path === resolve(config.file));
+  const needsBasePath = !isInConfig && (givenBasePath(call) !== undefined || flags.includes('-base-path'));
+  return s3dCommand(
+    ...(resolve(config.file) === resolve(defaultConfigFile) ? [] : ['-config', config.file]),
+    ...(needsBasePath ? ['-base-path', config.base_path] : []),
+    ...flags.filter((word, at) => word !== '-base-path' && flags[at - 1] !== '-base-path'),
+  );
+}

@@ -1,0 +1,121 @@
+import { slicesOf } from '../../base/async/in_slices.ts';
+import { makeDirectory } from '../../base/files/durable_directories.ts';
+import { replicaListRow, type ReplicaList } from '../cluster/replica_list.ts';
+import type { Operation } from '../database.ts';
+import { asBuffer } from '../key_bytes.ts';
+import type { SnapshotMeta } from '../raft/types.ts';
+import { openUndamaged } from '../replica/replica_files.ts';
+import { mintIdentity, saveIdentity, type ClusterIdentity } from '../replica/replica_identity.ts';
+import { mintRequestId } from '../request_id.ts';
+import { decodeBackup, type BackupRow } from '../state/backup_file.ts';
+import type { StateMachine } from '../state/state_machine.ts';
+import { encodeSnapshot, type SnapshotRow } from '../state/state_snapshot.ts';
+import { sealValue, tablePrefix } from '../tables/level_tables.ts';
+import { encodeBatch } from '../wire/command.ts';
+import { withReplica } from './recover.ts';
+import { haltedBy } from './restore.ts';
+
+/*
+ * Fills and changes a state that belongs to no replica, and makes a replica of it. No database runs meanwhile. Each step
+ * takes time in proportion to the rows, and keeps only a few of them in memory.
+ */
+
+const itemsPerRound = 2000;
+
+/** Gives an empty state all that a stopped replica has in its log, committed or not. The replica stays as it is. */
+export async function loadReplica(
+  state: StateMachine,
+  { directory, slot }: { readonly directory: string; readonly slot: number },
+): Promise<void> {
+  await withReplica(directory, slot, async (files, { log }) => {
+    const { index, term } = files.state.applied;
+    const snapshot = await files.state.openSnapshot(() => ({ ...log.snapshot, index, term }));
+    try {
+      await state.install(await state.stage(snapshot.pieces()));
+    } finally {
+      await snapshot.close();
+    }
+    const unapplied = log.entries.filter((entry) => entry.index > index);
+    for (const entries of slicesOf(unapplied, itemsPerRound)) await state.apply(entries, () => undefined);
+  });
+}
+
+/**
+ * Gives an empty state the rows of a backup.
+ * @throws BackupDamagedError
+ */
+export async function loadBackup(state: StateMachine, pieces: AsyncIterable<Uint8Array>): Promise<void> {
+  let timeMs = 0;
+  await decodeBackup(pieces, {
+    head: ({ logTime, created }) => (timeMs = Date.parse(logTime ?? created)),
+    rows: (rows) => writeOffline(state, rows.map(putOf), timeMs),
+  });
+}
+
+/** Applies operations as further entries of the log. Log time stays where it is, unless `timestampMs` is later. */
+export async function writeOffline(
+  state: StateMachine,
+  all: readonly Operation[],
+  timestampMs = state.applied.logTimeMs,
+): Promise<void> {
+  for (const operations of slicesOf(all, itemsPerRound)) {
+    const body = encodeBatch({ conditions: [], operations });
+    const data = state.encodeCommand({ timestampMs, requestId: mintRequestId(timestampMs), body });
+    const { index, term } = state.applied;
+    await state.apply([{ index: index + 1, term, type: 'command', data }], (_, { kind }) => {
+      if (kind !== 'applied') throw new Error(`a batch without conditions was not applied: ${kind}`);
+    });
+  }
+}
+
+/**
+ * Creates the only voter of a new cluster in an empty directory. It has the rows that a backup of the state would have,
+ * and deletion is halted. The directory is of no use if this is interrupted.
+ */
+export async function foundReplica(
+  state: StateMachine,
+  place: Pick<ClusterIdentity, 'id' | 'former'> & { readonly directory: string; readonly slot: number },
+): Promise<void> {
+  const { directory, slot, id, former } = place;
+  await writeOffline(state, [haltedBy(id)]);
+  const identity = mintIdentity(slot);
+  const self = { slot, replicaId: identity.replicaId };
+  const { index, term, logTimeMs } = state.applied;
+  const configuration = { voters: [self.replicaId], learners: [], removed: [] };
+  const meta: SnapshotMeta = { index, term: term + 1, configuration };
+  const list: ReplicaList = { format: 1, cluster: id, former, version: 1, replicas: [], left: [] };
+  await makeDirectory(directory);
+  await saveIdentity(directory, identity);
+  const files = await openUndamaged(directory, slot);
+  try {
+    await files.state.install(
+      await files.state.stage(encodeSnapshot({ meta, logTimeMs }, rowsOf(state, list))),
+    );
+    await files.storage.restart(meta, { term: meta.term, vote: 0n, commit: index });
+  } finally {
+    await files.state.close().finally(() => files.storage.close());
+  }
+  await saveIdentity(directory, { ...identity, cluster: { id, former, founders: [self] }, members: [self] });
+}
+
+async function* rowsOf(state: StateMachine, list: ReplicaList): AsyncGenerator<SnapshotRow> {
+  const rows = await state.openBackup();
+  try {
+    for await (const [key, value] of rows.rows()) yield [key, sealValue(key, value)];
+  } finally {
+    await rows.close();
+  }
+  // With the list, even the first snapshot in an archive says which databases this one has replaced.
+  const key = Buffer.concat([tablePrefix(replicaListRow.table), replicaListRow.key]);
+  yield [key, sealValue(key, Buffer.from(JSON.stringify(list)))];
+}
+
+function putOf([levelKey, value]: BackupRow): Operation {
+  const at = levelKey.indexOf(0);
+  return {
+    type: 'put',
+    table: asBuffer(levelKey).toString('latin1', 0, at),
+    key: levelKey.subarray(at + 1),
+    value,
+  };
+}
