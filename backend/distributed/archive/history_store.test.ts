@@ -4,6 +4,7 @@ import { isEssential } from '../../../s3db/database.ts';
 import { UnknownOutcomeError } from '../../../s3db/errors.ts';
 import { archivePrefix } from '../archive_ids.ts';
 import { epochPrefix } from '../epochs.ts';
+import { rebalanceRow } from '../rebalance/rebalance_row.ts';
 import { sampleRepairs } from '../repair/repair_sample.ts';
 import { withAbsentShards } from '../repair/unqueued_repairs.ts';
 import { foundOn, openArchive, textsOf } from '../testing/archive_cluster.ts';
@@ -113,6 +114,21 @@ it('is rebuilt and moved like other content', async () => {
   expect(await foundOn(empty)).toEqual({ h: texts });
   expect(await textsOf(store)).toEqual(texts);
   expect(await store.protection()).toMatchObject({ isWhole: true });
+});
+
+it("doesn't inflate the estimate of a rebalancing", async () => {
+  const { cluster, archive } = await openArchive({ data: 1, parity: 0 }, 2);
+  const store = archive.history('h');
+  for (let i = 0; i < 600; i++) await store.put(String(i), one);
+  await cluster.remove(cluster.nodes.findIndex(({ shards }) => shards.size > 0));
+  const batch = vi.spyOn(cluster.state, 'batch');
+  await cluster.rebalancer().turn(run);
+  const estimates = batch.mock.calls
+    .flatMap(([{ operations }]) => operations.filter((operation) => operation.type === 'put'))
+    .filter(({ key }) => Buffer.compare(key, rebalanceRow.key) === 0)
+    .map(({ value }) => rebalanceRow.decode(value).ahead?.objects ?? 0);
+  expect(Math.max(...estimates)).toBeGreaterThan(0);
+  expect(Math.max(...estimates)).toBeLessThanOrEqual(600);
 });
 
 it('heals a wrong shard that a read has met', async () => {

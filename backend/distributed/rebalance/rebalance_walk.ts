@@ -2,6 +2,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Clock } from '../../../base/time/clock.ts';
 import type { Pace } from '../../../base/async/pace.ts';
 import type { GlobalState } from '../../state/global_state.ts';
+import { isArchiveId } from '../archive_ids.ts';
 import type { ContentIndex, ContentPage } from '../content_index.ts';
 import { decodeLocator } from '../locator.ts';
 import { shardLength } from '../stripes.ts';
@@ -167,13 +168,15 @@ export class RebalanceWalk {
       const content = decodeLocator(locator);
       if (content.sizeBytes === 0) continue;
       if (goal.isRepairOnly && !goal.lost.some((id) => content.placement.includes(id))) continue;
+      // The estimates rely on evenly distributed IDs, but all files of the archive come first.
+      const isSample = !isArchiveId(content.contentId);
       const urgency = urgencyOf(content, outage);
       if (urgency < this.#row.lap.number) {
         if (urgency > findings.nextLap) step.early.length = 0;
         findings.nextLap = Math.max(findings.nextLap, urgency);
         if (urgency === findings.nextLap && rebuilds(urgency) && step.early.length < mostEarly)
           step.early.push({ locator, content });
-        if (urgency > lastLap)
+        if (urgency > lastLap && isSample)
           findings.later = plus(findings.later, { objects: 1, bytes: shardLength(content) });
         continue;
       }
@@ -181,7 +184,7 @@ export class RebalanceWalk {
       const planned = moves.plan({ locator, content }, planning);
       if (planned.bytes > 0) {
         step.queue.push(planned);
-        findings.found = plus(findings.found, { objects: 1, bytes: planned.bytes });
+        if (isSample) findings.found = plus(findings.found, { objects: 1, bytes: planned.bytes });
       } else if (planned.isStuck) noteWaiting(planned, planning);
     }
     step.until = page.next;
