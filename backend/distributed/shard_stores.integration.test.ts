@@ -11,9 +11,11 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { ShardStore } from '../../shards/store/shard_store.ts';
 import { systemClock } from '../../base/time/clock.ts';
 import { ContentMissingError } from '../data_store.ts';
+import { DiskArchive } from './archive/disk_archive.ts';
 import { DistributedDataStore } from './data_store.ts';
 import { decodeLocator } from './locator.ts';
 import type { NodeState, ShardNode } from './ports.ts';
+import { foundOn, secret } from './testing/archive_cluster.ts';
 import { get, put, repairs } from './testing/cluster.ts';
 import { MemoryState } from '../testing/memory_state.ts';
 
@@ -67,6 +69,17 @@ afterEach(async () => {
 });
 
 describe('on real shard stores', () => {
+  it('the archive is found after a restart, without the metadata and two of the nodes', async () => {
+    const ports = { data: store, state, nodes: () => [], clock: systemClock, logger: quietLogger };
+    const history = new DiskArchive({ ...ports, secret, randomBytes }).history('h');
+    const files = { empty: '', large: randomBytes(2 * mib + 1).toString('latin1') };
+    for (const [name, text] of Object.entries(files)) await history.put(name, Buffer.from(text, 'latin1'));
+    await put(store, randomBytes(10));
+    await Promise.all(stores.map((each) => each.close()));
+    stores = await Promise.all([0, 2, 4].map(openNode));
+    expect(await foundOn(stores.map((storage, id) => ({ id, storage })))).toEqual({ h: files });
+  });
+
   it('content comes back, also after a restart and without any two of the nodes', async () => {
     const contents = [0, 1, 5, 4096, 786_431, 786_432, 786_433, 5 * mib + 3].map((size) => randomBytes(size));
     const locators = await Promise.all(contents.map(async (bytes) => (await put(store, bytes)).locator));
