@@ -266,7 +266,7 @@ export async function startDistributed(
     ...parts,
     view,
     registry,
-    control: { ...control, code },
+    control: { ...control, ...diskControl, code },
     cluster: maintenance,
     shareStorage: (thread) => {
       own.accompany('shard nodes of a thread', ({ id, serve }) => {
