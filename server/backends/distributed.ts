@@ -3,7 +3,6 @@ import type { Registry } from 'prom-client';
 import type { Suggestion } from '../../admin/cluster/api.ts';
 import { addNodeJobs, linkClusterJobs } from '../cluster/cluster_jobs.ts';
 import { JobBoard } from '../process/job_board.ts';
-import { directoryIds } from '../../base/files/directory_ids.ts';
 import { systemClock } from '../../base/time/clock.ts';
 import { newPort } from '../../base/threads/calls.ts';
 import { DistributedDataStore } from '../../backend/distributed/data_store.ts';
@@ -24,6 +23,7 @@ import type { Config } from '../config/config.ts';
 import { publishFailedDisks } from '../disks/failed_disk_rows.ts';
 import { publishDirectories, viewDirectories } from '../disks/directory_rows.ts';
 import { startDiskControl } from '../disks/changes/disk_control.ts';
+import { nodeDirectoryIds } from '../disks/directories.ts';
 import { listedOffers } from '../disks/changes/offers.ts';
 import type { InService, Nearby } from '../disks/in_service.ts';
 import type { OwnDisks } from '../disks/own_disks.ts';
@@ -142,7 +142,7 @@ export async function openDistributed(
       state,
       data,
       ...garbage,
-      directoryIds: roles.isWholeStore ? directoryIds(roles.nodes.map(({ path }) => path)) : undefined,
+      directoryIds: roles.isWholeStore ? nodeDirectoryIds(roles) : undefined,
       requireFormat: formatGate(state, clock),
       runsBackgroundJobs: context.mainThread === undefined,
     }),

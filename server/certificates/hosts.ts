@@ -25,7 +25,7 @@ interface HostsConfig {
   readonly host: string;
   readonly domain: string;
   readonly nodes: readonly { readonly id: number; readonly host: string; readonly beside?: number }[];
-  readonly db: readonly { readonly id: number; readonly host: string }[];
+  readonly db: readonly { readonly id: number; readonly host: string; readonly beside?: number }[];
 }
 
 /** Addresses that a server can listen on but no client can connect to. */
@@ -56,8 +56,11 @@ export function hostsOf(config: HostsConfig, machineNames = namesOfThisMachine):
   const hosts = new Set([config.host, ...[...config.nodes, ...config.db].map(({ host }) => host)]);
   return Array.from(hosts, (host) => ({
     host,
-    nodes: config.nodes.filter((node) => node.host === host).map(({ id, beside }) => beside ?? id),
-    dbs: config.db.filter((db) => db.host === host).map(({ id }) => id),
+    // What was added at run time presents the name of a node of the config, even after that node was removed.
+    nodes: [...config.nodes, ...config.db.filter(({ beside }) => beside !== undefined)]
+      .filter((one) => one.host === host)
+      .map(({ id, beside }) => beside ?? id),
+    dbs: config.db.filter((db) => db.host === host && db.beside === undefined).map(({ id }) => id),
     names: wildcardAddresses.includes(host) ? [...gatewayNames, ...machineNames()] : gatewayNames,
   }));
 }

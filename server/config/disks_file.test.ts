@@ -1,4 +1,4 @@
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { copyFile, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
@@ -33,6 +33,14 @@ test('entries that are saved at once add, move and release directories', async (
   expect(after.nodes.at(-1)).toMatchObject({ path: '/mnt/e', require_mark: true });
   expect(after.db[0]).toEqual({ ...config.db[0], path: '/mnt/db', require_mark: true });
   expect(withDiskEntries(after, entries)).toEqual(after);
+});
+
+test('a copy of base_path has its own directories', async () => {
+  const [original, loadCopy] = [await (await loader())(), await loader()];
+  await saveDiskEntries(original, [{ ...added, path: join(original.base_path, 'e') }]);
+  await copyFile(disksFilePath(original), disksFilePath(await loadCopy()));
+  const copy = await loadCopy();
+  expect(copy.nodes.at(-1)?.path).toBe(join(copy.base_path, 'e'));
 });
 
 test('-port moves the ports of an added replica like the others', async () => {

@@ -3,7 +3,7 @@
  * `[[db]]`, so that s3d never edits the operator's config. `server/disks/README.md` describes the format.
  */
 import { readFile } from 'node:fs/promises';
-import { isAbsolute, join } from 'node:path';
+import { dirname, join, relative, resolve } from 'node:path';
 import { z } from 'zod';
 import { given } from '../../base/given.ts';
 import { hasCode } from '../../base/system_errors.ts';
@@ -20,9 +20,9 @@ const entrySchema = z.strictObject({
   host: z.string().min(1),
   port,
   raft_port: port.optional(),
-  path: z.string().refine(isAbsolute, 'expected an absolute path'),
+  path: z.string().min(1),
   beside: id.optional(),
-  state: z.enum(['leaving', 'released']).optional(),
+  state: z.literal('released').optional(),
 });
 const fileSchema = z.strictObject({ version: z.literal(1), entries: z.array(entrySchema) });
 
@@ -46,7 +46,9 @@ export async function readDiskEntries(config: Pick<Config, 'base_path'>): Promis
 /** @throws UsageError */
 export function parseDiskEntries(file: string, text: string): DiskEntry[] {
   try {
-    return fileSchema.parse(JSON.parse(text)).entries;
+    return fileSchema
+      .parse(JSON.parse(text))
+      .entries.map((entry) => ({ ...entry, path: resolve(dirname(file), entry.path) }));
   } catch (error) {
     const reason = error instanceof z.ZodError ? z.prettifyError(error).replaceAll('\n', '') : String(error);
     throw new UsageError(
@@ -55,7 +57,11 @@ export function parseDiskEntries(file: string, text: string): DiskEntry[] {
   }
 }
 
-export function disksFileText(entries: readonly DiskEntry[]): string {
+/** Paths below `base_path` are stored relative to it, so that a copy of the store doesn't open those of the original. */
+export function disksFileText({ base_path: base }: Config, all: readonly DiskEntry[]): string {
+  const entries = all.map((one) =>
+    one.path.startsWith(`${base}/`) ? { ...one, path: relative(base, one.path) } : one,
+  );
   return `${JSON.stringify(fileSchema.parse({ version: 1, entries }), undefined, 2)}\n`;
 }
 
@@ -103,7 +109,8 @@ function requireSameDisk(
   config: Config,
   { listed, entry }: { readonly listed: NodeConfig; readonly entry: DiskEntry },
 ): void {
-  if (entry.beside === undefined || listed.beside !== undefined || listed.path === entry.path) return;
+  if (entry.beside === undefined || listed.beside !== undefined || resolve(listed.path) === entry.path)
+    return;
   throw new UsageError(
     `${config.file}: nodes: id ${entry.id} has the path ${listed.path}, but 's3d disk add' gave that id to ${entry.path}; choose another id, or correct the path in ${disksFilePath(config)} if it is the same disk`,
   );

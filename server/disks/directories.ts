@@ -1,4 +1,6 @@
 import type { FailedDiskView } from '../../admin/cluster/cluster_view.ts';
+import { directoryIds } from '../../base/files/directory_ids.ts';
+import { rememberLast } from '../../base/remember_last.ts';
 import type { DbConfig, NodeConfig } from '../config/roles.ts';
 
 /** Directory of a shard node or of a database replica. */
@@ -28,4 +30,15 @@ export function directoriesOf(members: {
 /** Returns a name for messages, such as `shard node 3`. */
 export function nameOf({ role, id }: Pick<DataDirectory, 'role' | 'id'>): string {
   return `${role === 'node' ? 'shard node' : 'database'} ${id}`;
+}
+
+/**
+ * Returns `directoryIds` of the nodes that the process runs at the time. Otherwise a store whose disks were all exchanged
+ * while it ran would take itself for a copy at its next start.
+ */
+export function nodeDirectoryIds(roles: {
+  readonly nodes: readonly NodeConfig[];
+}): () => Promise<readonly string[]> {
+  const idsOf = rememberLast((paths: string) => directoryIds(paths.split('\0')));
+  return () => idsOf(roles.nodes.map(({ path }) => path).join('\0'))();
 }

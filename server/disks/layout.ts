@@ -1,5 +1,7 @@
 import type { Config } from '../config/config.ts';
 import type { Roles } from '../config/roles.ts';
+import type { ThreadContext } from '../process/thread_context.ts';
+import { directoriesOf } from './directories.ts';
 
 /** The part of the config that the disks file changes, and the roles that follow from it. */
 export interface Layout {
@@ -20,7 +22,12 @@ export function layoutOf({ config: { nodes, db, released_nodes = [] }, roles }: 
  * Changes the config and the roles of a thread in place, because all its parts share these two objects. The lists in them
  * are replaced, so one that somebody is walking through stays as it is.
  */
-export function useLayout({ config, roles }: HasLayout, layout: Layout): void {
+export function useLayout(
+  { config, roles, meters }: HasLayout & Pick<ThreadContext, 'meters'>,
+  layout: Layout,
+): void {
+  const names = (of: Roles): Set<string> => new Set(directoriesOf(of).map(({ role, id }) => `${role}-${id}`));
+  for (const name of names(roles).difference(names(layout.roles))) meters?.disks.forgetSpace(name);
   Object.assign(config, layout.members);
   Object.assign(roles, layout.roles);
 }

@@ -16,7 +16,6 @@ import { noMark, probe } from './probe.ts';
 import { Supervisor, type Session } from './supervisor.ts';
 import { patientForegroundClock } from '../../base/time/patient_clock.ts';
 import { WorkLoop } from '../../base/async/work_loop.ts';
-import { makeIdentity } from '../certificates/cluster_identity.ts';
 import { checkConsistency } from '../config/consistency.ts';
 import { readDiskEntries, withDiskEntries, type DiskEntry } from '../config/disks_file.ts';
 import { layoutOf, useLayout } from './layout.ts';
@@ -218,8 +217,6 @@ export class OwnDisks {
     if (isDeepStrictEqual([config.nodes, config.db], [context.config.nodes, context.config.db])) return;
     checkConsistency(config);
     const layout = layoutOf({ config, roles: chooseRoles(flags, config) });
-    // A new replica needs its name in the certificate.
-    if (layout.roles.isWholeStore && config.db.length > context.config.db.length) await makeIdentity(config);
     const wanted = directoriesOf(layout.roles);
     const added = without(wanted, directoriesOf(context.roles));
     const gone = without(this.#directories, wanted);

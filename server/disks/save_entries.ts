@@ -28,7 +28,7 @@ export async function saveDiskEntries(config: Config, entries: readonly DiskEntr
     const all = [...(await readDiskEntries(config)), ...entries];
     const merged = [...new Map(all.map((entry) => [`${entry.role}/${entry.id}`, entry])).values()];
     checkConsistency(withDiskEntries(config, merged));
-    await writeSynced(`${file}.new`, disksFileText(merged));
+    await writeSynced(`${file}.new`, disksFileText(config, merged));
     // It has no secret, and whoever may read the config needs it for every command.
     await chmod(`${file}.new`, 0o644);
     await rename(`${file}.new`, file);

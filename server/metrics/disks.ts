@@ -58,6 +58,11 @@ export class DiskMeters {
     );
   }
 
+  /** Ends `watchSpace` for a disk that was let go. Its path may lead to the system disk from now on. */
+  forgetSpace(disk: string): void {
+    this.#spaces.delete(disk);
+  }
+
   /** Shows the space as `watchSpace` does, and returns the observer for the operations in the directory. */
   watch(disk: string, directory: string): DiskObserver {
     this.watchSpace(disk, directory);
