@@ -52,6 +52,7 @@ const floors = {
     'locks',
     'users',
     'keys',
+    'recovery_key',
     'access',
     'account',
     'apply',

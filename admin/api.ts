@@ -14,6 +14,7 @@ import { keys } from './keys/api.ts';
 import { locks } from './locks/api.ts';
 import { maintenance } from './maintenance/api.ts';
 import { migrations } from './migration/api.ts';
+import { recoveryKey } from './recovery_key/api.ts';
 import { remotes } from './remotes/api.ts';
 import { replication } from './replication/api.ts';
 import { settings } from './settings/api.ts';
@@ -32,7 +33,7 @@ export const subjects = {
   locks,
   users: { ...users, ...keys, ...minioUsers, ...access },
   cluster,
-  maintenance: { ...maintenance, ...jobs, ...usage, ...code },
+  maintenance: { ...maintenance, ...jobs, ...recoveryKey, ...usage, ...code },
   remotes,
   migrations,
   replication,

@@ -28,6 +28,7 @@ import { answerErrors } from './http/errors.ts';
 import { routePath } from './http/route_path.ts';
 import { minioUserRoutes } from './users/minio_routes.ts';
 import { userRoutes } from './users/routes.ts';
+import { recoveryKeyRoutes } from './recovery_key/routes.ts';
 import { storageClassRoutes, tierRoutes } from './tiers/routes.ts';
 
 /**
@@ -72,6 +73,7 @@ export function createAdminApp(options: AdminOptions): Hono<AdminEnv> {
   app.route('/', minioUserRoutes(options));
   app.route('/', userRoutes(options));
   app.route('/', keyRoutes(options));
+  app.route('/', recoveryKeyRoutes(options));
   app.route('/', accessRoutes(options));
   app.route('/', applyRoutes(options));
   app.route('/', bucketRoutes(options));

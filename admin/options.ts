@@ -23,6 +23,7 @@ import type { HistorySource } from './history/source.ts';
 import type { JobControl } from './jobs/ports.ts';
 import type { Maintenance } from './maintenance/ports.ts';
 import type { ConnectionControl } from './connections/ports.ts';
+import type { RecoveryKeyControl } from './recovery_key/ports.ts';
 import type { ConfigControl } from './settings/config_control.ts';
 
 export interface AdminOptions {
@@ -46,6 +47,8 @@ export interface AdminOptions {
   readonly maintenance?: Maintenance | undefined;
   /** Storage classes in remotes. If absent, there are no routes for them. */
   readonly tiers?: Tiers | undefined;
+  /** Absent for the filesystem backend. */
+  readonly recoveryKey?: RecoveryKeyControl | undefined;
   /** Background jobs. If absent, there are no routes for them. */
   readonly jobs?: JobControl | undefined;
   /** Traffic, capacity and jobs of all gateways. If absent, diagnostics reach no other gateway. */

@@ -469,6 +469,10 @@ const healthDetails = named('Health', {
   nodes: z.array(shardNode).optional(),
   repair: repair.nullish(),
   ...risks.shape,
+  recovery_files: z
+    .enum(['none', 'incomplete', 'complete', 'unknown'])
+    .optional()
+    .describe("Whether the disks have a sealed copy of the config and the store's secret."),
   archives: z.array(metadataArchive).optional(),
   suggestions: z
     .array(suggestion)

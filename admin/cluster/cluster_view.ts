@@ -1,5 +1,5 @@
 import type { ContentLayout } from '../../backend/distributed/locator.ts';
-import type { MetadataArchive, Suggestion } from './api.ts';
+import type { Health, MetadataArchive, Suggestion } from './api.ts';
 import type { MayFail, ProtectionView } from './protection.ts';
 import type { MovingView, RingView, SetView } from './ring_view.ts';
 import type { Problem } from './verdict.ts';
@@ -32,6 +32,7 @@ export interface ClusterView {
   notes?(): Promise<readonly string[]>;
   /** What would make the store safer, although nothing is wrong. Only for administrators. */
   suggestions?(): Promise<readonly Suggestion[]>;
+  recoveryFiles?(): Promise<Health['recovery_files']>;
   /** The archives of the metadata that are turned on; undefined if unknown. */
   archives?(): Promise<readonly MetadataArchive[] | undefined>;
   /** Lines about policies with parts that never apply; undefined if unknown. They have names, so only administrators see them. */

@@ -52,6 +52,7 @@ export async function examine(view: ClusterView): Promise<Examination> {
     notes,
     directories = [],
     policies = { warnings: [], notes: [] },
+    recoveryFiles,
     suggestions = [],
     archives,
   ] = await Promise.all([
@@ -67,6 +68,7 @@ export async function examine(view: ClusterView): Promise<Examination> {
     read('the layout', view.notes?.()),
     read('the paths of the disks', view.directories?.()),
     read('the policies', view.policies?.()),
+    read('the state of the recovery files', view.recoveryFiles?.()),
     read('the suggestions', view.suggestions?.()),
     read('the state of the archive', view.archives?.()),
   ]);
@@ -90,6 +92,7 @@ export async function examine(view: ClusterView): Promise<Examination> {
     protection: view.protection && (protection === undefined ? null : describeProtection(protection)),
     notes: policies.notes.length === 0 ? notes : [...(notes ?? []), ...policies.notes],
     archives,
+    recovery_files: recoveryFiles,
     suggestions: suggestions.length === 0 ? undefined : suggestions,
     unknown: unknown.size === 0 ? undefined : [...unknown].sort(),
   };

@@ -131,6 +131,7 @@ beforeAll(async () => {
       (admin) => migrationRoutes(admin, { control: failing(), remotes: failing(), checkEncryption: ignore }),
     ],
     tiers: failing(),
+    recoveryKey: failing(),
     jobs: failing(),
     history: Object.create(failing(), { nowMs: { value: Date.now } }) as never,
     users,

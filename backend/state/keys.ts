@@ -148,6 +148,14 @@ export const stateKeys = [
     },
   },
   {
+    subject: 'Recovery files',
+    format: 'server/recovery_file/FORMAT.md',
+    keys: {
+      'recovery-key': 'Public keys for which the hosts seal their recovery files.',
+      'recovery-file/{role}/{ID}': 'Whether the recovery file of a data directory is current.',
+    },
+  },
+  {
     subject: 'History',
     format: 'server/history/FORMAT.md',
     keys: {

@@ -12,6 +12,7 @@ import { Settings } from '../../server/config/settings.ts';
 import { Ballast } from '../../server/process/ballast.ts';
 import { configFlag, s3dCommandAnywhere } from '../../server/config/command_line.ts';
 import type { Config } from '../../server/config/config.ts';
+import { readConfigText } from '../../server/config/config_text.ts';
 import { loadConfig } from '../../server/config/load.ts';
 import type { ProcessContext } from '../../server/process/context.ts';
 import { configWarnings } from '../../server/process/config_warnings.ts';
@@ -53,7 +54,11 @@ const exitMs = 3000;
  * @returns the exit code
  */
 export async function serve(flags: Flags, print: (line: string) => void): Promise<number> {
-  const config = withEmbeddedDatabase(flags, await loadConfig(flags.configFile, flags));
+  const configText = await readConfigText(flags.configFile);
+  const config = withEmbeddedDatabase(
+    flags,
+    await loadConfig(flags.configFile, { ...flags, text: configText }),
+  );
   const roles = chooseRoles(flags, config);
   refuseExampleKeys(config, roles);
   requireMovedMetadata(config, roles);
@@ -120,7 +125,7 @@ export async function serve(flags: Flags, print: (line: string) => void): Promis
       const context = { ...ofThread, threads: plan.gateways > 1 ? new Threads(ofThread, plan) : undefined };
       // The start has deadlines, so jobs make way for it as for a client.
       admission.requestStarted();
-      const addresses = await start(context, { disks, metrics: meters.registry });
+      const addresses = await start(context, { disks, metrics: meters.registry, configText });
       admission.requestFinished();
       disks.followFile(context);
       // Node.js would keep a copy of the compiler's cache in memory until the exit: 13 MiB in a gateway.
@@ -180,7 +185,7 @@ function dataDirectories(config: Config, { directories, failed }: OwnDisks): str
  */
 async function start(
   context: ProcessContext,
-  parts: { readonly disks: OwnDisks; readonly metrics: Meters['registry'] },
+  parts: { readonly disks: OwnDisks; readonly metrics: Meters['registry']; readonly configText: string },
 ): Promise<{ url: string; lines: readonly string[] }> {
   const { roles, config } = context;
   const { metrics: registry } = parts;
@@ -200,6 +205,8 @@ async function start(
   }
   const database = [...databases.current.values()][0]?.local;
   if (database === undefined) throw new Error('no database was chosen');
+  const { keepReplicaFiles } = await import('../../server/database/replica_recovery_files.ts');
+  await keepReplicaFiles(context, { ...parts, databases });
   const url = `https://${formatAddress(database)}`;
   const count = database.status().replica_list?.replicas.length ?? config.db.length;
   return { url, lines: [`database ${url}, one of ${count}`] };

@@ -13,6 +13,7 @@ import { migrateCommands } from './migrate/table.ts';
 import { nodeCommands } from './nodes/table.ts';
 import { programCommands } from './program/table.ts';
 import { recoverCommands } from './recover/table.ts';
+import { recoveryKeyCommands } from './recovery_key/table.ts';
 import { remoteCommands } from './remotes/table.ts';
 import { replicationCommands } from './replication/table.ts';
 import { settingCommands } from './settings/table.ts';
@@ -40,6 +41,7 @@ export const commands: readonly Command[] = [
   ...replicationCommands,
   ...tierCommands,
   ...databaseCommands,
+  ...recoveryKeyCommands,
   ...lockCommands,
   ...exportCommands,
   ...walCommands,

@@ -29,6 +29,8 @@ import type { InService, Nearby } from '../disks/in_service.ts';
 import type { OwnDisks } from '../disks/own_disks.ts';
 import type { ProcessContext } from '../process/context.ts';
 import { tracedDatabase } from '../process/tracing/traced_ports.ts';
+import { RecoveryKeys } from '../recovery_file/control.ts';
+import { RecoveryFileKeeper } from '../recovery_file/keeper.ts';
 import { connectDatabase, type ConnectedDatabase } from '../database/databases.ts';
 import type { NearbyReplica, OwnReplica } from '../database/hosted_replica.ts';
 import { startMoves } from '../database/moves/start_moves.ts';
@@ -177,7 +179,7 @@ function epochTimes(config: Config): { rollMs: number; leaseMs: number; lingerMs
 /** Opens the distributed backend and starts the gateway. */
 export async function startDistributed(
   context: ProcessContext,
-  process: ProcessParts & { readonly databases: InService<OwnReplica> },
+  process: ProcessParts & { readonly databases: InService<OwnReplica>; readonly configText: string },
 ): Promise<{ readonly url: string; readonly lines: readonly string[] }> {
   const { config, shutdown, logger, clock, identity } = context;
   const { disks, metrics: registry } = process;
@@ -208,8 +210,19 @@ export async function startDistributed(
   const suggesters: (() => Promise<readonly Suggestion[]>)[] = [];
   const archives = viewArchives({ state, settings: context.settings, clock });
   suggesters.push(archives.suggestions);
+  const recoveryFiles = new RecoveryFileKeeper(context, { state, disks, configText: process.configText });
+  await recoveryFiles.start(shutdown);
+  const recoveryKey = new RecoveryKeys(context, {
+    state,
+    requireFormat: parts.engine.requireFormat,
+    members: () => members.current.members,
+    replicas: database.replicas,
+    onNewKey: () => recoveryFiles.wake(),
+  });
+  suggesters.push(() => recoveryKey.suggestions());
   const view = {
     ...cluster,
+    recoveryFiles: () => recoveryKey.coverage(),
     suggestions: async () => (await Promise.all(suggesters.map((read) => read()))).flat(),
     archives: archives.archives,
     usesPostgres: usesPostgres(config),
@@ -222,11 +235,15 @@ export async function startDistributed(
         : []),
     ],
     obstacles: async () => [...(await cluster.obstacles()), ...clockObstacles(skew.skewsMs)],
-    warnings: async () => [
-      ...((await cluster.warnings?.()) ?? []),
-      ...((await database.warnings?.()) ?? []),
-      ...(await archives.warnings()),
-    ],
+    warnings: async () =>
+      (
+        await Promise.all([
+          cluster.warnings?.() ?? [],
+          database.warnings?.() ?? [],
+          archives.warnings(),
+          recoveryKey.warnings(),
+        ])
+      ).flat(),
   };
   clusterMetrics(registry, { view, skewsMs: () => skew.skewsMs });
   const maintenance = clusterMaintenance(context, { state, nodes, own, registry: members });
@@ -267,6 +284,7 @@ export async function startDistributed(
     view,
     registry,
     control: { ...control, ...diskControl, code },
+    recoveryKey,
     cluster: maintenance,
     shareStorage: (thread) => {
       own.accompany('shard nodes of a thread', ({ id, serve }) => {

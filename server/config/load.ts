@@ -19,6 +19,8 @@ import { movePorts } from './port_shift.ts';
 
 /** Settings that flags can override. */
 export interface Overrides {
+  /** Text of the config, if the caller has read it. */
+  readonly text?: string;
   readonly host?: string | undefined;
   readonly bind?: string | undefined;
   readonly port?: number | undefined;

@@ -7,6 +7,7 @@ import { administrators } from '../../admin/http/authenticate.ts';
 import { Sessions } from '../../admin/http/sessions.ts';
 import type { ClusterMaintenance } from '../../admin/maintenance/ports.ts';
 import type { JoinEndpoint } from '../../admin/options.ts';
+import type { RecoveryKeyControl } from '../../admin/recovery_key/ports.ts';
 import { serveAdmin } from '../../admin/server.ts';
 import type { SignInFacts } from '../../auth/policy/warnings.ts';
 import type { Engine } from '../../backend/engine/engine.ts';
@@ -61,6 +62,7 @@ export async function startGateway(
     readonly control?: ClusterControl | AuditControl;
     readonly cluster?: ClusterMaintenance;
     readonly join?: JoinEndpoint | undefined;
+    readonly recoveryKey?: RecoveryKeyControl;
     readonly jobs: JobBoard;
     readonly storedSettings: StoredSettings;
     readonly shareStorage: GatewayHost['shareStorage'];
@@ -132,6 +134,7 @@ export async function startGateway(
     control,
     join,
     locks,
+    recoveryKey: served.recoveryKey,
     diagnostics: context.diagnostics,
     users,
     directory,

@@ -27,7 +27,7 @@ type Context = Pick<ProcessContext, 'config' | 'roles' | 'flags' | 'logger' | 'c
 };
 
 interface Sources {
-  readonly state: GlobalState;
+  readonly state: Pick<GlobalState, 'get' | 'batch'>;
   readonly disks: Pick<OwnDisks, 'directories' | 'failed' | 'onChange'>;
   readonly configText: string;
 }
@@ -100,7 +100,10 @@ export class RecoveryFileKeeper {
       if (before?.keyMadeMs === recipients.madeMs && before.problem === problem) return;
       if (problem !== undefined)
         logger.warn({ path: directory.path, problem }, 'the recovery file is not current');
-      await row.write(state, { keyMadeMs: recipients.madeMs, problem });
+      await state.batch({
+        conditions: [essential],
+        operations: [row.put({ keyMadeMs: recipients.madeMs, problem })],
+      });
     });
     await Promise.allSettled(records);
     await Promise.all(records);

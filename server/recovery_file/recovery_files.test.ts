@@ -98,7 +98,7 @@ test('a store gets its files only on request, once all processes are upgraded, a
   expect([await keys.warnings(), (await keys.suggestions()).length]).toEqual([[], 1]);
   await newKey();
   await expect(keys.makeKey({})).rejects.toThrow('-replace');
-  const [before, write] = [await textAt(fileOfA), vi.spyOn(state, 'set')];
+  const [before, write] = [await textAt(fileOfA), vi.spyOn(state, 'batch')];
   expect(await problems()).toBe('');
   expect([await textAt(fileOfA), write.mock.calls]).toEqual([before, []]);
 });

@@ -352,6 +352,11 @@ describe('the OpenAPI document', () => {
     }
   });
 
+  it('describes the recovery key', async () => {
+    await vi.waitFor(() => ok('POST /recovery-key', { json: {} }), 30_000);
+    await ok('GET /recovery-key');
+  });
+
   it('describes locks', async () => {
     const json = { id: 'first-try', owner: 'me', ttl_ms: 600_000, wait_ms: 1, keep_place: true };
     const { token } = (await ok('POST /v1/lock/job', { json })).json;
