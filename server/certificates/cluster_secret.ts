@@ -26,7 +26,7 @@ function format(clusterId: string, secretHex: string): string {
 }
 
 /** @throws CertificateError `malformed` */
-export export function parseSecret(file: string, text: string): ClusterSecret {
+export function parseSecret(file: string, text: string): ClusterSecret {
   const table = parseTable(file, text);
   const { cluster_id: clusterId, secret } = table;
   if (typeof clusterId !== 'string' || !/^[0-9a-f]{16}$/.test(clusterId)) {

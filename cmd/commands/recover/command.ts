@@ -1,4 +1,4 @@
-import { isLevelFull } from '../../../base/level/level_errors.ts';
+import { isLevelFull } from '../../../base/level/level_store.ts';
 import { isNoSpace } from '../../../base/system_errors.ts';
 import { messageOf } from '../../../base/text/error_causes.ts';
 import { usesPostgres } from '../../../server/config/postgres.ts';

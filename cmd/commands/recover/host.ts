@@ -62,6 +62,7 @@ export async function openHost(call: Call): Promise<Host> {
   requireOneStore(all, [own]);
   const nodes = all.nodes.filter(({ stamp }) => config.released_nodes?.includes(stamp.nodeId) !== true);
   const found = { ...all, nodes };
+  if (name === undefined && nodes.length === 0) throw nothingOn(found);
   await requireUsable(found, { config, name });
   for (const { path, reason } of found.failed) warn(`${path} is left out: ${reason}`);
   for (const disk of disks) if (!(await hasAny(disk, found))) warn(`${disk} has nothing of this store`);
@@ -169,7 +170,7 @@ async function requireUsable(
 
 function nothingOn({ failed }: FoundDisks): UsageError {
   const lines = failed.map(({ path, reason }) => `${path} can't be used: ${reason}`);
-  const advice = '-disks: no shards and no database were found; mount the disks, and give their mount points';
+  const advice = 'no shards were found; mount the disks, and give their mount points with -disks';
   return new UsageError([...lines, advice].join('\n'), { kind: 'not_found' });
 }
 
@@ -185,8 +186,9 @@ async function openNodes(
 ): Promise<Pick<Host, 'found' | 'nodes' | 'close'>> {
   const nodes: { readonly id: number; readonly storage: ShardStore }[] = [];
   const errors: { readonly path: string; readonly error: unknown }[] = [];
-  const close = async (): Promise<void> =>
-    void (await Promise.all(nodes.map(({ storage }) => storage.close())));
+  const close = async (): Promise<void> => {
+    await Promise.all(nodes.map(({ storage }) => storage.close()));
+  };
   await Promise.all(
     found.nodes.map(async ({ path, stamp }) => {
       const onReindex = (): void => output.progress('rebuilding the index of a disk');

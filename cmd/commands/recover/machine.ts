@@ -28,6 +28,10 @@ export async function recoverMachine(call: Call, host: Host): Promise<number> {
   const layout = planLayout(host, keeps);
   const isNew = keeps.length === 0;
   if (isNew) founderOf(layout);
+  if (host.config.embeds_database === true && layout.entries.some(({ role }) => role === 'db'))
+    throw new UsageError(
+      `the database must get another folder, so add a [[db]] for it to ${host.config.file}`,
+    );
   const draft = await buildDraft(call, { host, nodes, choice });
   try {
     const mayLackNewer = isNew && !isRestore(call) && (layout.missing.length > 0 || layout.lacksReplicaDisk);

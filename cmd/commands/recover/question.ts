@@ -25,7 +25,7 @@ export async function readLine({ hides }: { readonly hides: boolean }): Promise<
   // A reader that edits the line itself, but has no output, shows nothing of what is typed.
   const reader = createInterface({ input: process.stdin, terminal: hides && process.stdin.isTTY });
   try {
-    const { value } = (await reader[Symbol.asyncIterator]().next()) as IteratorResult<string, undefined>;
+    const { value } = await reader[Symbol.asyncIterator]().next();
     return value?.trim() ?? '';
   } finally {
     reader.close();
