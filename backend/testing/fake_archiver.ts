@@ -8,6 +8,7 @@ export function reportArchive(state: GlobalState, report: Partial<DiskArchiveRep
   return diskArchiveRow.write(state, {
     state: 'running',
     index: 1,
+    isIdle: false,
     untilMs: 1,
     atMs: 1,
     lagMs: 0,
