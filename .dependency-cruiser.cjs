@@ -75,6 +75,7 @@ const floors = {
     'disks',
     'recovery_file',
     'history',
+    'backups',
     'features',
     'gateway',
     'database',

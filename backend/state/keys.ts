@@ -148,6 +148,14 @@ export const stateKeys = [
     },
   },
   {
+    subject: 'Scheduled backups',
+    format: 'server/backups/README.md',
+    keys: {
+      'backup:schedule': 'The backups that `[backup]` has written, and its last attempt.',
+      'backup:lease': 'Lease of the gateway that makes a backup.',
+    },
+  },
+  {
     subject: 'Recovery files',
     format: 'server/recovery_file/FORMAT.md',
     keys: {

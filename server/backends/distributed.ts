@@ -31,6 +31,7 @@ import type { ProcessContext } from '../process/context.ts';
 import { tracedDatabase } from '../process/tracing/traced_ports.ts';
 import { RecoveryKeys } from '../recovery_file/control.ts';
 import { RecoveryFileKeeper } from '../recovery_file/keeper.ts';
+import { backupSource } from '../database/backup_source.ts';
 import { connectDatabase, type ConnectedDatabase } from '../database/databases.ts';
 import type { NearbyReplica, OwnReplica } from '../database/hosted_replica.ts';
 import { startMoves } from '../database/moves/start_moves.ts';
@@ -285,6 +286,7 @@ export async function startDistributed(
     registry,
     control: { ...control, ...diskControl, code },
     recoveryKey,
+    backupSource: (signal) => backupSource(context, { replicas: database.replicas(), signal }),
     cluster: maintenance,
     shareStorage: (thread) => {
       own.accompany('shard nodes of a thread', ({ id, serve }) => {

@@ -144,6 +144,7 @@ function checkPaths(
     ['apply.file', data.apply.file],
     ['archive.target', data.archive.target ?? ''],
     ['archive.ca_file', data.archive.ca_file ?? ''],
+    ['backup.path', data.backup?.path ?? ''],
     ['cluster.secret_file', data.cluster.secret_file],
     ['encryption.key_file', data.encryption.key_file],
     ['metadata.path', data.metadata.path],

@@ -5,6 +5,7 @@ import { discoverySchema } from './discovery.ts';
 import { ldapSchema, oidcSchema } from './identity.ts';
 import { bindSchema, proxySchema, tlsSchema } from './network.ts';
 import { isArchiveTarget } from './archive.ts';
+import { backupSchema } from './backup.ts';
 import { tracingSchema } from './tracing.ts';
 import {
   backgroundRate,
@@ -340,6 +341,7 @@ export const configSchema = z.strictObject({
       ca_file: name.optional().describe('CA of the server of the bucket. Default: those of Node.js'),
     })
     .prefault({}),
+  backup: backupSchema,
   tracing: tracingSchema,
   notifications: z.array(destination).default([]),
   events: z

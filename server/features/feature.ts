@@ -54,6 +54,8 @@ export interface OpenBackend {
   readonly state: GlobalState;
   readonly view: ClusterView;
   readonly usages: AdminOptions['usages'];
+  /** Yields a backup of the metadata. Absent for the filesystem backend. */
+  readonly backupSource?: ((signal: AbortSignal) => AsyncIterable<Uint8Array>) | undefined;
 }
 
 export interface FeatureGateway<Worker> extends FeatureThread, OpenBackend {

@@ -1,4 +1,5 @@
 import type { EngineWorker } from '../../backend/engine/engine.ts';
+import { backups } from './backups.ts';
 import { events } from './events.ts';
 import type { Feature } from './feature.ts';
 import { history } from './history.ts';
@@ -16,5 +17,6 @@ export const features: readonly Feature<EngineWorker | undefined>[] = [
   migration,
   remotes,
   tiers,
+  backups,
   history,
 ];

@@ -3,6 +3,7 @@ import { RemoteControl } from '../../admin/remotes/remote_control.ts';
 import { remoteRoutes } from '../../admin/remotes/routes.ts';
 import { probeTiers } from '../../admin/remotes/tier_probe.ts';
 import { tiersOfRemote } from '../../backend/engine/tiers/tiers.ts';
+import type { RemoteUses } from '../../backend/remotes/remote.ts';
 import { StoredRemotes } from '../../backend/remotes/stored_remotes.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
 import { SecretSealer } from '../../iam/store/sealed_secret.ts';
@@ -12,9 +13,11 @@ import type { Feature } from './feature.ts';
 
 /** Lets administrators add, change and remove other S3 stores. */
 export const remotes: Feature = {
-  routes: (_admin, { engine, remotes: stored, remoteUses }) => {
+  routes: (_admin, { context, engine, remotes: stored, remoteUses }) => {
+    const ofBackups: RemoteUses = async (_state, name) =>
+      name === context.config.backup?.remote ? ['[backup] in the config'] : [];
     // Answers and messages name migrations before replication, and tiers last.
-    const uses = [...remoteUses.toReversed(), tiersOfRemote];
+    const uses = [ofBackups, ...remoteUses.toReversed(), tiersOfRemote];
     return remoteRoutes(
       new RemoteControl({
         stored,

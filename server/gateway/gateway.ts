@@ -126,7 +126,13 @@ export async function startGateway(
   const app = openS3App(context, { backend, credentials, queryApi, metrics, health, jobs });
   jobs.include(() => context.threads?.figures.flatMap((thread) => thread.jobs) ?? []);
   const usages: OpenBackend['usages'] = () => readUsages(engine.state, { maxRows: maxUsageRows });
-  const features = served.features.start({ engine, state, view: ofStore, usages });
+  const features = served.features.start({
+    engine,
+    state,
+    view: ofStore,
+    usages,
+    backupSource: served.backupSource,
+  });
   let s3App: S3App | undefined;
   const adminOptions = {
     ...features.admin,

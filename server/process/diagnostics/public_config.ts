@@ -13,6 +13,7 @@ const publicKeys: ReadonlySet<string> = new Set(
     'storage_classes.name metadata.engine metadata.path metadata.password_file admin.metrics_token_file admin.hosts',
     'apply.file discovery.seeds.host cluster.secret_file transport.driver encryption.key_file',
     'compression.algorithm compression.rules.bucket compression.rules.storage_class compression.rules.algorithm',
+    'backup.path backup.remote',
     'archive.region archive.ca_file notifications.name notifications.type notifications.subject events.source',
     'bind db.bind nodes.bind proxy.trusted proxy.headers proxy.s3_url public_ca public_certificates.cert public_certificates.key',
     'db.host db.path nodes.host nodes.path disks.offered buckets.name buckets.type buckets.pathname',

@@ -1,0 +1,64 @@
+import { hash } from 'node:crypto';
+import { Readable } from 'node:stream';
+import { RemoteError, type BucketPlace, type Remotes } from '../../backend/remotes/remote.ts';
+import type { BackupPlace } from './place.ts';
+
+/** One part is in memory at a time. S3's 10,000 parts then hold 156 GiB. */
+const partBytes = 16 * 1024 ** 2;
+
+/** Returns a prefix in the bucket of a remote as a place. A backup streams there without a local copy. */
+export async function remotePlace(
+  remotes: Remotes,
+  { prefix, signal, ...where }: BucketPlace & { readonly prefix: string; readonly signal: AbortSignal },
+): Promise<BackupPlace> {
+  const bucket = await remotes.bucket(where);
+  const at = (name: string): { key: string; signal: AbortSignal } => ({ key: prefix + name, signal });
+  return {
+    location: `${(await remotes.endpointOf?.(where.remote)) ?? where.remote}/${where.bucket}/${prefix}`,
+    write: async (name, pieces) => {
+      const upload = { ...at(name), uploadId: await bucket.createUpload(at(name)) };
+      const parts: { partNumber: number; etag: string }[] = [];
+      for await (const bytes of partsOf(pieces)) {
+        const partNumber = parts.length + 1;
+        const content = {
+          body: Readable.from(bytes),
+          sizeBytes: bytes.length,
+          contentMd5: hash('md5', bytes, 'buffer'),
+        };
+        parts.push({ partNumber, etag: await bucket.uploadPart({ ...upload, ...content, partNumber }) });
+      }
+      return { name, versionId: (await bucket.completeUpload({ ...upload, parts })).versionId };
+    },
+    async *read({ name }) {
+      yield* (await bucket.get(at(name))).body;
+    },
+    remove: async ({ name, versionId }) => {
+      try {
+        // Without a version, the deletion would only add a marker.
+        await bucket.delete({ ...at(name), versionId: versionId ?? (await bucket.head(at(name))).versionId });
+      } catch (error) {
+        if (!(error instanceof RemoteError && error.status === 404)) throw error;
+      }
+      return true;
+    },
+    removeParts: async (name) => {
+      for (const uploadId of await bucket.listUploads(at(name)))
+        await bucket.abortUpload({ ...at(name), uploadId });
+    },
+  };
+}
+
+/** Some stores demand that all parts but the last have the same size. */
+async function* partsOf(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Buffer> {
+  let held: Uint8Array[] = [];
+  let heldBytes = 0;
+  for await (const piece of pieces) {
+    held.push(piece);
+    for (heldBytes += piece.length; heldBytes > partBytes; heldBytes -= partBytes) {
+      const all = Buffer.concat(held);
+      held = [Buffer.from(all.subarray(partBytes))];
+      yield all.subarray(0, partBytes);
+    }
+  }
+  yield Buffer.concat(held);
+}

@@ -1,0 +1,34 @@
+import { arrayOf, boolean, mapOf, number, optional, text } from '../../backend/state/fields.ts';
+import { defineRow, type ValueOf } from '../../backend/state/row.ts';
+
+/** The backups that the schedule has written. It deletes no others. */
+export const scheduleRow = defineRow({
+  key: 'backup:schedule',
+  kind: 'backup schedule',
+  version: 1,
+  fields: {
+    /** Start of the last attempt, by the store's clock. */
+    triedMs: number,
+    hasFailed: boolean,
+    /** Oldest first. Each is listed before it is written. */
+    backups: arrayOf(
+      mapOf({
+        location: text,
+        host: text,
+        name: text,
+        versionId: optional(text),
+        startedMs: number,
+        isVerified: boolean,
+      }),
+    ),
+  },
+});
+
+export type Schedule = ValueOf<typeof scheduleRow>;
+
+export const noSchedule: Schedule = { triedMs: 0, hasFailed: false, backups: [] };
+
+/** Returns the start of the newest verified backup, or undefined if there is none. */
+export function lastBackupMs({ backups }: Schedule): number | undefined {
+  return backups.findLast(({ isVerified }) => isVerified)?.startedMs;
+}
