@@ -51,8 +51,6 @@ const halt = (): Promise<void> => cluster.state.set('state', auditHaltedKey, Buf
 
 describe('a former history', () => {
   it('goes when the new one is complete', async () => {
-    await archive.sweep({ current: 'new', isComplete: false });
-    expect(shardCount(cluster)).toBe(8);
     expect(await sweep('new')).toEqual(['new']);
     expect(await archive.history('old').list()).toEqual([]);
   });

@@ -16,8 +16,6 @@ import { protectionOf } from './protection.ts';
 export interface SweepRequest {
   /** The history that the caller writes. Undefined if it writes none. */
   readonly current: string | undefined;
-  /** False if the caller could not read that history back, whatever its report says. */
-  readonly isComplete?: boolean;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -40,7 +38,7 @@ export class ArchiveSweep {
     this.#epochs = new EpochWatch(ports, () => undefined);
   }
 
-  async run({ current, isComplete = true, signal }: SweepRequest): Promise<void> {
+  async run({ current, signal }: SweepRequest): Promise<void> {
     const { state } = this.#ports;
     // The order matters. A history that begins after the files were listed is not among them, and one that began before
     // is in the report.
@@ -70,7 +68,7 @@ export class ArchiveSweep {
       current === undefined
         ? isOff
         : report?.state === 'running' && report.history === current && (await this.#isReadable(current));
-    if (isComplete && isSuperseded && (await this.#isMetadataRight())) {
+    if (isSuperseded && (await this.#isMetadataRight())) {
       await this.#forget(former);
       await this.#remove(
         Map.groupBy(unneeded, ({ node }) => node.id),
