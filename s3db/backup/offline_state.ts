@@ -1,5 +1,6 @@
 import { slicesOf } from '../../base/async/in_slices.ts';
 import { makeDirectory } from '../../base/files/durable_directories.ts';
+import { announcement } from '../cluster/announced_replicas.ts';
 import { replicaListRow, type ReplicaList } from '../cluster/replica_list.ts';
 import type { Operation } from '../database.ts';
 import { asBuffer } from '../key_bytes.ts';
@@ -71,10 +72,12 @@ export async function writeOffline(
 /**
  * Creates the only voter of a new cluster in an empty directory. It has the rows that a backup of the state would have,
  * and deletion is halted. The directory is of no use if this is interrupted.
+ * @param members how the replicas differ from those in the configs of the hosts
  */
 export async function foundReplica(
   state: StateMachine,
   place: Pick<ClusterIdentity, 'id' | 'former'> & { readonly directory: string; readonly slot: number },
+  members: Pick<ReplicaList, 'replicas' | 'left'> = { replicas: [], left: [] },
 ): Promise<void> {
   const { directory, slot, id, former } = place;
   await writeOffline(state, [haltedBy(id)]);
@@ -83,7 +86,7 @@ export async function foundReplica(
   const { index, term, logTimeMs } = state.applied;
   const configuration = { voters: [self.replicaId], learners: [], removed: [] };
   const meta: SnapshotMeta = { index, term: term + 1, configuration };
-  const list: ReplicaList = { format: 1, cluster: id, former, version: 1, replicas: [], left: [] };
+  const list: ReplicaList = { ...members, format: 1, cluster: id, former, version: 1 };
   await makeDirectory(directory);
   await saveIdentity(directory, identity);
   const files = await openUndamaged(directory, slot);
@@ -104,6 +107,10 @@ async function* rowsOf(state: StateMachine, list: ReplicaList): AsyncGenerator<S
     for await (const [key, value] of rows.rows()) yield [key, sealValue(key, value)];
   } finally {
     await rows.close();
+  }
+  for (const operation of list.replicas.flatMap((replica) => announcement(replica).operations)) {
+    const key = Buffer.concat([tablePrefix(operation.table), operation.key]);
+    if (operation.type === 'put') yield [key, sealValue(key, operation.value)];
   }
   // With the list, even the first snapshot in an archive says which databases this one has replaced.
   const key = Buffer.concat([tablePrefix(replicaListRow.table), replicaListRow.key]);

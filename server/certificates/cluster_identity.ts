@@ -105,7 +105,8 @@ export function certificateDirectory(config: Pick<Config, 'base_path'>): string 
   return join(config.base_path, 'certs');
 }
 
-function filesOf(
+/** Returns the paths of a host's certificate, its key and the CA. */
+export function filesOf(
   flags: Flags,
   config: Config,
   host: string,

@@ -6,6 +6,7 @@ import type { DirectoryLock } from '../../../base/files/file_system.ts';
 import { isThere } from '../../../base/files/is_there.ts';
 import { NodeFileSystem } from '../../../base/files/node_file_system.ts';
 import { foundReplica } from '../../../s3db/backup/offline_state.ts';
+import type { ReplicaList } from '../../../s3db/cluster/replica_list.ts';
 import { mintIdentity, saveIdentity } from '../../../s3db/replica/replica_identity.ts';
 import { readDiskEntries } from '../../../server/config/disks_file.ts';
 import { noteRecovered } from '../../../server/database/recovered_cluster.ts';
@@ -25,6 +26,7 @@ interface Installation {
   readonly former: readonly string[];
   /** The state of a new database, on the one host that founds it. */
   readonly draft?: Draft | undefined;
+  readonly members?: Pick<ReplicaList, 'replicas' | 'left'>;
 }
 
 /**
@@ -35,19 +37,21 @@ interface Installation {
  */
 export async function install(
   host: Host,
-  { layout, database, former, draft }: Installation,
+  { layout, database, former, draft, members }: Installation,
 ): Promise<string[]> {
   const founder = draft && founderOf(layout);
   const staged = `${founder?.path}.${workSuffix}`;
   await installFiles(host, layout);
   if (draft !== undefined && founder !== undefined) {
     await rm(staged, { recursive: true, force: true });
-    await foundReplica(draft.state, { directory: staged, slot: founder.id, id: database, former }).catch(
-      async (error: unknown) => {
-        await rm(staged, { recursive: true, force: true });
-        throw error;
-      },
-    );
+    await foundReplica(
+      draft.state,
+      { directory: staged, slot: founder.id, id: database, former },
+      members,
+    ).catch(async (error: unknown) => {
+      await rm(staged, { recursive: true, force: true });
+      throw error;
+    });
   }
   const renamed = await setAside(layout.outdated);
   // The list has the addresses of an earlier time. The database publishes it again.

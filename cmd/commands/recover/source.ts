@@ -39,6 +39,8 @@ interface Survivors {
   readonly host: Host;
   readonly nodes: readonly SurvivingNode[];
   readonly replicas: readonly ReplicaSurvey[];
+  /** The databases that were given up, as the disks of other hosts have it. */
+  readonly replaced?: readonly string[];
 }
 
 interface FoundArchives {
@@ -73,7 +75,11 @@ export async function findSource(call: Call, survivors: Survivors): Promise<Choi
     (mark) => mark !== undefined,
   );
   const copies = [...replicas, ...archives.newest];
-  const replaced = [...(await readReplaced(host.found)), ...copies.flatMap(({ former }) => former)];
+  const replaced = [
+    ...(survivors.replaced ?? []),
+    ...(await readReplaced(host.found)),
+    ...copies.flatMap(({ former }) => former),
+  ];
   const { source, keeps, warnings } =
     backup !== undefined
       ? { source: backup, keeps: [], warnings: [] }
