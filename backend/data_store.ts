@@ -54,6 +54,8 @@ export type ContentCheck = (read: ReadStored) => Promise<boolean>;
 export type ContentId = Uint8Array;
 
 export interface WriteContentOptions {
+  /** Whether even small content is kept out of the metadata. */
+  readonly avoidsInline?: boolean;
   /** Length of the content, if known in advance. Small content can then use small blocks. */
   readonly sizeBytes?: number;
   /**

@@ -8,8 +8,11 @@ import type { CodeControl } from './code_control.ts';
 /** Routes that show and change the erasure code. */
 export function codeRoutes({ control }: AdminOptions): Hono<AdminEnv> {
   const codes = (): CodeControl => {
-    if (control !== undefined && 'code' in control && control.code !== undefined) return control.code;
-    throw new ControlRefusedError('no_code', 'this store has the filesystem backend, which uses no erasure code');
+    if (control !== undefined && 'code' in control) return control.code;
+    throw new ControlRefusedError(
+      'no_code',
+      'this store has the filesystem backend, which uses no erasure code',
+    );
   };
   const router = new Router(code);
   router.serve('GET /code', () => codes().status());

@@ -151,7 +151,7 @@ export class DistributedDataStore implements DataStore {
     body: AsyncIterable<Uint8Array>,
     options: WriteContentOptions = {},
   ): Promise<WrittenContent> {
-    const { inlineBytes = 0 } = this.#options;
+    const inlineBytes = options.avoidsInline === true ? 0 : (this.#options.inlineBytes ?? 0);
     const { sizeBytes: announcedBytes = 0, signal } = options;
     const rest = await writeInline(id, body, { sizeBytes: announcedBytes, signal, inlineBytes });
     if ('locator' in rest) return rest;

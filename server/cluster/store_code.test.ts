@@ -229,7 +229,7 @@ describe('recoding', () => {
     const firstPart = Buffer.alloc(5 * 1024 ** 2, content);
     await engine.updateBucketSettings({ bucket, authorize, change: () => ({ versioning: 'Enabled' }) });
     for (const key of ['hidden', 'hidden', 'a\0é']) await put(engine, key, content);
-    await engine.deleteObject({ ...named('hidden'), owner });
+    await engine.deleteObject(named('hidden'));
     await put(engine, 'secret', content, { encryption: { type: 'customer', key: customerKey } });
     await put(engine, 'small', content.subarray(0, 10));
     await put(engine, 'empty', Buffer.alloc(0));
@@ -282,6 +282,18 @@ describe('recoding', () => {
     await store.restart();
     expect(await store.turns(1)).toMatchObject({ state: 'running', versions: 5 });
     expect(await store.turns()).toMatchObject({ state: 'done', bytes: 5 * content.length });
+  });
+
+  it('moves no content into the metadata, although the limit for that has risen', async () => {
+    const store = await open();
+    const { data } = store.context;
+    vi.spyOn(data, 'write').mockImplementationOnce((id, body) =>
+      data.write(id, body, { avoidsInline: true }),
+    );
+    await put(store.engine, 'small', content.subarray(0, 10));
+    await store.set('4+2');
+    await store.recode();
+    expect(await store.codes('small')).toBe('4+2');
   });
 
   it('lets an overwrite win', async () => {

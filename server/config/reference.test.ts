@@ -35,7 +35,7 @@ const tableNotes: Readonly<Record<string, string>> = {
   'logging.rules': 'Other levels of the request log for some buckets or prefixes.',
   website:
     '[Websites](../use/buckets.md#websites), which show only what anyone may read. Names in `hosts` must be listed because anyone could otherwise take over the S3 endpoint with a bucket of its name.',
-  rs: '[The erasure code](../concepts.md#erasure-coding). It needs at least `data + parity` shard nodes. You can change it, on all gateways alike: new objects use the new code, and others stay as they are. Without this table, the code is 3 + 2.',
+  rs: '[The erasure code](../concepts.md#erasure-coding). It needs at least `data + parity` shard nodes. It must be the same on all gateways, and applies to new objects until `s3d admin code` [sets a code](placement.md#changing-the-code). Without this table, the code is 3 + 2.',
   sets: '[Erasure sets](../deploy/topology.md#erasure-sets), for a new cluster. Without this table, all nodes form one ring.',
   storage_classes:
     'Storage classes with an erasure code of their own. STANDARD uses `[rs]`. So do STANDARD_IA, ONEZONE_IA, INTELLIGENT_TIERING, REDUCED_REDUNDANCY and GLACIER_IR, unless they are listed. The filesystem backend only keeps the name.',

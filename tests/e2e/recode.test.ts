@@ -15,7 +15,7 @@ test('a store with 2+1 gets 3+2 under load, and then all its objects survive two
   const config = await writeTestConfig({
     ...{ nodes: 5, databases: 1, rs: { data: 2, parity: 1 } },
     top: 'gateways = 2',
-    extra: '[gc]\nepoch = "8s"',
+    extra: '[gc]\nepoch = "4s"',
   });
   onTestFinished(() => config.remove());
   const start = async () => {
@@ -25,7 +25,9 @@ test('a store with 2+1 gets 3+2 under load, and then all its objects survive two
       args,
       logFile: join(config.directory, 'log'),
     });
-    onTestFinished(async () => void (await started.kill('SIGKILL')));
+    onTestFinished(async () => {
+      await started.kill('SIGKILL');
+    });
     return started;
   };
   const server = await start();
@@ -58,7 +60,7 @@ test('a store with 2+1 gets 3+2 under load, and then all its objects survive two
   await Promise.all([load(), change().finally(() => ended.abort())]);
   await expect
     .poll(async () => (await askAdmin(gateway, { path: '/nodes' })).body, { timeout: 60_000 })
-    .toHaveProperty('protection.reads.nodes', 2);
+    .toHaveProperty('protection.may_fail.nodes', 2);
 
   await server.kill('SIGKILL');
   for (const id of [0, 1]) await rm(join(config.basePath, `shards/node-${id}`), { recursive: true });

@@ -35,7 +35,10 @@ interface ObjectName {
   readonly key: string;
 }
 
-type TurnOptions = StepOptions & { readonly codes: StoreCodes; readonly run: LeasedRun & { readonly job: Job } };
+type TurnOptions = StepOptions & {
+  readonly codes: StoreCodes;
+  readonly run: LeasedRun & { readonly job: Job };
+};
 
 const refuseMigrating: Authorize = ({ settings }) => {
   if (settings.has('migration')) throw new Error('its bucket is being migrated; finish the migration');
@@ -71,7 +74,8 @@ export class RecodeSteps {
 
   /** Returns whether a running transition or recall may still give a version parts with a former code. */
   async isFormerCodeStaged(): Promise<boolean> {
-    const isFormer = (code: CodeShape): boolean => this.#options.codes.former.some((one) => isSameCode(one, code));
+    const isFormer = (code: CodeShape): boolean =>
+      this.#options.codes.former.some((one) => isSameCode(one, code));
     for await (const contentId of stagedIds(this.#context)) {
       try {
         if (await this.#hasCode(contentId, isFormer)) return true;
@@ -87,7 +91,10 @@ export class RecodeSteps {
     const { storageClass } = decodeUpload(value);
     for (const { row } of (await readAllParts(this.#context, uploadIdOfKey(key))).values()) {
       if (await this.#isOld({ contentId: row.contentId, storageClass }))
-        return left(name, "its upload is unfinished; complete it, or abort it with 's3d admin uploads clean'");
+        return left(
+          name,
+          "its upload is unfinished; complete it, or abort it with 's3d admin uploads clean'",
+        );
     }
     return { is: 'fine' };
   }
@@ -100,11 +107,12 @@ export class RecodeSteps {
     try {
       const why = await obstacle(this.#copyingBytes);
       // Smaller objects may still fit.
-      if (why !== undefined) return (await obstacle(0)) === undefined ? left(name, why) : { is: 'later', why };
+      if (why !== undefined)
+        return (await obstacle(0)) === undefined ? left(name, why) : { is: 'later', why };
       const outcome = await mover.move(
         {
           ...{ ...name, versionId, contentId, storageClass, from: storageClass },
-          needsWholeCopy: true,
+          isRecode: true,
           authorize: refuseMigrating,
           // A transition between classes with the same code keeps the content, and must not be undone.
           isWanted: ({ version }) => version?.row.storageClass === storageClass,

@@ -31,8 +31,8 @@ export interface Destination {
   readonly storageClass: string;
   /** Undefined for a class in the data store. */
   readonly tier?: TierRow | undefined;
-  /** Whether the move fails with WeakCopyError instead of leaving the copy to repair. */
-  readonly needsWholeCopy?: boolean | undefined;
+  /** Whether only the code changes. Such a move fails with WeakCopyError instead of leaving the copy to repair. */
+  readonly isRecode?: boolean | undefined;
 }
 
 /** The copy lacks shards or has too many in one failure domain, so it may be less safe than its source. */
@@ -84,13 +84,18 @@ export class PieceCopy {
 
   async #toDataStore(source: ContentRow): Promise<void> {
     const { data } = this.#context;
-    const { copyId, storageClass, needsWholeCopy, signal } = this.#options;
+    const { copyId, storageClass, isRecode = false, signal } = this.#options;
     const sizeBytes = storedBytes(source);
-    const written = await data.write(copyId, this.#read(source), { sizeBytes, storageClass, signal });
+    // If the limit for inline content has risen, a recode could otherwise fill the disks of the metadata.
+    const avoidsInline = isRecode && source.locator !== undefined && data.isInline?.(source.locator) !== true;
+    const options = { sizeBytes, storageClass, avoidsInline, signal };
+    const written = await data.write(copyId, this.#read(source), options);
     try {
       // The operations of a write queue its repair.
-      if (needsWholeCopy === true && written.operations.length > 0)
-        throw new WeakCopyError("a copy was not fully protected, because a disk is down, slow or full; see 's3d admin health'");
+      if (isRecode && written.operations.length > 0)
+        throw new WeakCopyError(
+          "a copy was not fully protected, because a disk is down, slow or full; see 's3d admin health'",
+        );
       await this.#putRow({ locator: written.locator }, written);
     } catch (error) {
       if (!(error instanceof CommitUnknownError)) await data.remove(written.locator);

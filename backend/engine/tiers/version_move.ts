@@ -86,7 +86,7 @@ export class VersionMove {
 
   async #copy(source: ContentRow, options: Parameters<VersionMove['run']>[0]): Promise<void> {
     const context = this.#context;
-    const { contentId, storageClass, tier, needsWholeCopy } = this.#request;
+    const { contentId, storageClass, tier, isRecode } = this.#request;
     await context.protection.start.passed();
     const { copyId, pieces, operations } = this.#plan(source);
     const staging = new Staging(context, { contentId: copyId, freesSpace: tier !== undefined });
@@ -101,7 +101,7 @@ export class VersionMove {
       this.#staging = staging;
       for (const piece of pieces) {
         options.signal.throwIfAborted();
-        await new PieceCopy(context, { ...shared, ...piece, needsWholeCopy }).run();
+        await new PieceCopy(context, { ...shared, ...piece, isRecode }).run();
       }
       await staging.finish(() => this.#switch(source, copyId));
     } catch (error) {
