@@ -20,6 +20,11 @@ export interface DatabaseAccess {
 
 const askMs = 3000;
 
+/** Returns the file in which a host remembers the replicas. */
+export function replicaListPath(config: Config): string {
+  return join(config.base_path, 'db-replicas.json');
+}
+
 /** Opens the discovery of database replicas, with the addresses of the config and those that this host remembers. */
 export function openDiscovery(
   access: DatabaseAccess,
@@ -29,7 +34,7 @@ export function openDiscovery(
   return ReplicaDiscovery.open({
     configured: config.db.map(addressOf),
     seeds: config.discovery.seeds,
-    file: new ReplicaListFile(join(config.base_path, 'db-replicas.json'), warn),
+    file: new ReplicaListFile(replicaListPath(config), warn),
     ask: (contact, signal) => askForList(endpointOptions(access, contact), signal),
   });
 }

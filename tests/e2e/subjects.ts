@@ -43,6 +43,13 @@ const subjects: Readonly<Record<string, readonly string[]>> = {
   proxies: ['base/http/', 'docs/deploy/network.md'],
   python_sdk: ['sdk/python/s3d_client/*.py', 'sdk/python/pyproject.toml', 'tests/e2e/clients/*.py', 'admin/'],
   recipes: ['docs/use/', 'docs/operate/', 'tests/recipes/', 'cmd/'],
+  recover_hosts: [
+    ...quorum,
+    'cmd/commands/recover/',
+    'server/recovery_file/',
+    'server/archive/',
+    'backend/distributed/archive/',
+  ],
   recovery: quorum,
   redis_cache: ['backend/content/cache/'],
   remotes_and_full_disk: [...remotes, ...disks],

@@ -6,6 +6,7 @@ import { UsageError } from '../../../server/errors.ts';
 import type { Call } from '../../cli/call.ts';
 import { requestOf } from '../database/archive/restore.ts';
 import { openHost } from './host.ts';
+import { recoverCluster } from './hosts/recover_cluster.ts';
 import { recoverFiles, recoverMachine } from './machine.ts';
 
 /** Runs `s3d recover`. */
@@ -14,7 +15,8 @@ export async function recover(call: Call): Promise<number> {
   const host = await openHost(call);
   try {
     if (usesPostgres(host.config)) return await recoverFiles(call, host);
-    if (host.name !== undefined) throw new UsageError(`${host.config.file} is the config of a cluster`);
+    if (host.name !== undefined) return await recoverCluster(call, { ...host, name: host.name });
+    if (call.has('without')) throw call.mistake('-without: this store has only one host');
     return await recoverMachine(call, host);
   } catch (error) {
     if (!isNoSpace(error) && !isLevelFull(error)) throw error;

@@ -156,7 +156,7 @@ export class Meeting {
   /** Stays for a moment, until the others know how this run has ended. */
   async leave(failure?: string): Promise<void> {
     const { self, waitMs } = this.#options;
-    this.#failure = failure;
+    this.#failure ??= failure;
     if (failure !== undefined) this.#uninformed = new Set(this.hosts.filter((host) => host !== self));
     const untilMs = performance.now() + Math.min(lingerMs, waitMs);
     while (this.#uninformed.size > 0 && performance.now() < untilMs) {
