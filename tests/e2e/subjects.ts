@@ -15,6 +15,12 @@ const setup = ['cmd/commands/setup/', 'server/certificates/', 'server/cluster/',
 /** Files and folders, by the name of a test or a folder of tests. The longest name that fits counts. */
 const subjects: Readonly<Record<string, readonly string[]>> = {
   apply: ['admin/apply/', 's3/settings/', 'cmd/commands/apply/', 'server/gateway/'],
+  archive_hold: [
+    'backend/distributed/archive/',
+    'backend/state/',
+    'backend/engine/garbage/',
+    'server/archive/',
+  ],
   audit: ['backend/distributed/audit/', 'backend/state/', 'backend/filesystem/'],
   bind: ['server/config/', 'server/process/', 'transport/'],
   console: ['console/', 'admin/'],
