@@ -1,3 +1,4 @@
+import { basename, dirname } from 'node:path';
 import type { FailedDiskView } from '../../admin/cluster/cluster_view.ts';
 import { directoryIds } from '../../base/files/directory_ids.ts';
 import { rememberLast } from '../../base/remember_last.ts';
@@ -25,6 +26,11 @@ export function directoriesOf(members: {
     ...members.nodes.map((node) => directory('node', node)),
     ...members.dbs.map((db) => directory('db', db)),
   ];
+}
+
+/** Returns the folder in which a shard node's disk keeps a replica. `init` puts `shards` and `db` side by side. */
+export function diskFolder(nodePath: string): string {
+  return basename(nodePath) === 'shards' ? dirname(nodePath) : nodePath;
 }
 
 /** Returns a name for messages, such as `shard node 3`. */

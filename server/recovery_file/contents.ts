@@ -60,12 +60,13 @@ export async function collectContents(setup: Setup, recipients: Recipients): Pro
     flags.tlsCa ?? join(certs, 'ca.pem'),
     ...pairs.flatMap(({ certFile, keyFile }) => [flags.tlsCert ?? certFile, flags.tlsKey ?? keyFile]),
   ];
+  const hosts = new Set([...config.nodes, ...config.db, ...(setup.members ?? [])].map(({ host }) => host));
   const optional = [
     config.admin.metrics_token_file,
     disksFilePath(config),
     ...['db-replicas.json', 'start'].map((name) => join(config.base_path, name)),
     // With a cluster's CA, one host could pose as any other.
-    roles.isWholeStore ? join(certs, 'ca.key') : '',
+    roles.isWholeStore && hosts.size === 1 ? join(certs, 'ca.key') : '',
   ].filter((path) => path !== '');
   const texts = new Map<string, string | undefined>([
     [recipientsFile(config), recipientsText(recipients, identity)],
@@ -88,7 +89,7 @@ export async function collectContents(setup: Setup, recipients: Recipients): Pro
       return { path: below.startsWith('..') ? resolve(path) : below, text, mode: modeFor(text) };
     }),
     withheld: withheldBy(config),
-    members: setup.members ?? [],
+    members: roles.isWholeStore ? [] : (setup.members ?? []),
   };
 }
 

@@ -81,10 +81,10 @@ export class RecoveryFileKeeper {
   /** Does one round. */
   async renew(): Promise<void> {
     const { state, disks, configText } = this.#sources;
-    const { config, roles, logger } = this.#context;
+    const { config, logger } = this.#context;
     const recipients = await this.#newestRecipients();
     if (recipients === undefined) return;
-    const stored = roles.isWholeStore ? undefined : await state.get('state', membersKey);
+    const stored = await state.get('state', membersKey);
     const members = (stored === undefined ? [] : decodeMembers(stored).members)
       .filter((member) => member.state !== 'removed')
       .map(({ id, host, port }) => ({ id, host, port }));

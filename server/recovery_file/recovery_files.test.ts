@@ -147,6 +147,11 @@ test('another host learns the key from the metadata, and seals no key of the CA 
   expect((await open(next, ['a/shards', 'b/shards'])).newer).toEqual([]);
 });
 
+test("a cluster's CA stays off the disks even if one process runs all its hosts", async () => {
+  const { contents } = await open(await (await start()).newKey());
+  expect(contents.files.map(({ path }) => path)).not.toContain('certs/ca.key');
+});
+
 test.each([
   'key_file = "keys"',
   'key_command = ["echo", "MASTER"]',

@@ -1,12 +1,12 @@
 import { rm } from 'node:fs/promises';
-import { basename, dirname, join, resolve } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { replaceFile } from '../../base/files/durable_files.ts';
 import { NodeFileSystem } from '../../base/files/node_file_system.ts';
 import { hasCode } from '../../base/system_errors.ts';
 import { requireIdentity } from '../../s3db/replica/replica_identity.ts';
 import { readStamp } from '../../shards/store/stamp.ts';
 import type { Config } from '../config/config.ts';
-import type { DataDirectory } from '../disks/directories.ts';
+import { diskFolder, type DataDirectory } from '../disks/directories.ts';
 import { collectContents, type Setup } from './contents.ts';
 import { currentAdmins, keyedDigest, type Recipients } from './recipients.ts';
 import { readRecoveryFile, RecoveryFileError, recoveryFileName, seal, type Draft } from './sealed_file.ts';
@@ -25,9 +25,10 @@ export async function draftOf(setup: Setup, all: Recipients): Promise<Draft> {
  * set aside, where the file would stay open to a secret that was replaced.
  */
 export function needsFile({ role, host, path }: DataDirectory, { nodes }: Pick<Config, 'nodes'>): boolean {
-  const diskOf = (shards: string): string =>
-    basename(shards) === 'shards' ? dirname(shards) : resolve(shards);
-  return role === 'node' || !nodes.some((node) => node.host === host && diskOf(node.path) === dirname(path));
+  return (
+    role === 'node' ||
+    !nodes.some((node) => node.host === host && diskFolder(resolve(node.path)) === dirname(path))
+  );
 }
 
 interface Renewal {

@@ -54,7 +54,7 @@ test(
     await vi.waitFor(
       async () =>
         expect(JSON.parse((await s3d('admin health -json')).stdout)).toMatchObject({
-          recovery_files: 'complete',
+          healthy: true,
         }),
       30_000,
     );

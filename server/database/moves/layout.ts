@@ -1,17 +1,13 @@
 /** Says in which failure domains the replicas and the disks of shard nodes are. */
-import { basename, dirname, resolve } from 'node:path';
+import { dirname, resolve } from 'node:path';
 import type { DirectoryView } from '../../../admin/cluster/cluster_view.ts';
 import { domainOf, type DomainNode } from '../../../backend/distributed/placement/failure_domains.ts';
 import type { Place } from '../../../s3db/cluster/move_rules.ts';
+import { diskFolder } from '../../disks/directories.ts';
 
 export interface Layout {
   readonly nodes: readonly DomainNode[];
   readonly directories: readonly DirectoryView[];
-}
-
-/** Returns the folder in which a shard node's disk keeps a replica. `init` puts `shards` and `db` side by side. */
-export function diskFolder(nodePath: string): string {
-  return basename(nodePath) === 'shards' ? dirname(nodePath) : nodePath;
 }
 
 /** Returns the folder that a node and a replica on one disk have in common. */

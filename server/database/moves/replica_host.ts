@@ -16,7 +16,8 @@ import { markReplica } from '../../disks/marks.ts';
 import type { OwnDisks } from '../../disks/own_disks.ts';
 import { noMark, probe } from '../../disks/probe.ts';
 import type { ProcessContext } from '../../process/context.ts';
-import { diskFolder, folderOf } from './layout.ts';
+import { diskFolder } from '../../disks/directories.ts';
+import { folderOf } from './layout.ts';
 import type { PlannedMove } from './move_row.ts';
 
 /** Names for a replica's directory. Those of former replicas are never deleted or used again. */
