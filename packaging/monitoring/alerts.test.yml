@@ -346,6 +346,16 @@ tests:
         eval_time: 5m
         exp_samples: [{ labels: '{alertname="S3dReplicationFailed"}', value: 1 }]
 
+  - name: scheduled backups fail
+    interval: 1m
+    input_series:
+      - { series: 's3d_backup_failing{job="s3d", instance="a"}', values: 1+0x60 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 29m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 30m
+        exp_samples: [{ labels: '{alertname="S3dBackupFailing"}', value: 1 }]
+
   - name: a tier lacks content
     interval: 1m
     input_series:

@@ -220,6 +220,14 @@ groups:
           summary: Versions of {{ $labels.bucket }} can't be replicated to {{ $labels.remote }}.
           action: Remove the cause that "s3d admin replication status" names, then run "s3d admin replication retry BUCKET".
 
+      - alert: S3dBackupFailing
+        expr: max by (job) (s3d_backup_failing) > 0
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: The scheduled backup of the metadata has failed or is overdue.
+          action: Run "s3d admin jobs" for the reason.
+
       - alert: S3dTierDamaged
         expr: max by (job, tier) (s3d_tier_unreadable_versions) > 0
         for: 5m
