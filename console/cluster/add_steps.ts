@@ -5,7 +5,7 @@ export interface NewDisk {
   readonly id: number;
   readonly host: string;
   readonly port: number;
-  /** Directory of the shard node. */
+  /** Mount point of the disk. */
   readonly path: string;
   readonly weight?: number | undefined;
   readonly set?: number | undefined;
@@ -28,15 +28,33 @@ interface Store {
   readonly configFile: string;
 }
 
-/** Returns what the operator does on the hosts. A process takes its directories only from its config, at its start. */
+/** Returns what the operator does on the hosts. */
 export function stepsToAdd(disk: NewDisk, { hosts, adminUrl, region, configFile }: Store): Step[] {
-  const { id, host, port, path, weight, set, zone, rack } = disk;
+  const { id, host, port, weight, set, zone, rack } = disk;
+  const config = ['-config', configFile];
+  if (hosts.includes(host)) {
+    const isOneMachine = hosts.every((other) => other === host);
+    const flags = Object.entries({
+      '-node-host': isOneMachine ? undefined : host,
+      '-weight': weight,
+      '-set': set,
+    });
+    const chosen = flags.flatMap(([flag, value]) => (value === undefined ? [] : [flag, value]));
+    return [
+      { text: `Mount the disk at ${disk.path} on ${host}. s3d keeps running.` },
+      {
+        text: 'Run this there, in the folder where s3d is started, as root or as the user that runs s3d.',
+        label: 'Add command',
+        code: command('disk', 'add', disk.path, ...chosen, ...config),
+      },
+    ];
+  }
+  const path = `${disk.path.replace(/\/$/, '')}/shards`;
   // JSON's strings and numbers are also TOML's.
   const entry = Object.entries({ id, host, port, path, require_mark: true, weight, set, zone, rack })
     .filter(([, value]) => value !== undefined)
     .map(([key, value]) => `${key} = ${JSON.stringify(value)}`);
   const table = { label: 'Config lines', code: ['[[nodes]]', ...entry].join('\n') };
-  const config = ['-config', configFile];
   const certificate = {
     text: "On the machine that has the CA's key, in the folder where s3d is started, make the host's certificate.",
     label: 'Certificate commands',
@@ -45,44 +63,22 @@ export function stepsToAdd(disk: NewDisk, { hosts, adminUrl, region, configFile 
       command('certs', 'bundle', host, ...config),
     ].join('\n'),
   };
-  const format = { label: 'Format command', code: command('format', '-node', id, ...config) };
-  if (!hosts.includes(host)) {
-    const join = ['join', adminUrl, '-node', id, '-address', formatAddress(disk), '-region', region];
-    return [
-      certificate,
-      {
-        text: `Copy the contents of bundles/${host} into a folder data/ on ${host}, with the key_file if the config names one. Then fetch the config there.`,
-        label: 'Join command',
-        code: command(...join),
-      },
-      { text: 'In the new cluster.toml, replace the last [[nodes]] with these lines.', ...table },
-      {
-        text: 'Mount the disk, mark it, and start the node.',
-        label: 'Start commands',
-        code: [
-          command('format', '-node', id, '-config', 'cluster.toml'),
-          command('-config', 'cluster.toml', '-node-host', host),
-        ].join('\n'),
-      },
-    ];
-  }
-  const isOneMachine = hosts.every((other) => other === host);
+  const join = ['join', adminUrl, '-node', id, '-address', formatAddress(disk), '-region', region];
   return [
-    { text: `Mount the disk on ${host}, and add these lines to the end of the config there.`, ...table },
-    ...(isOneMachine
-      ? []
-      : [
-          {
-            ...certificate,
-            text: `${certificate.text} Copy the contents of bundles/${host} into base_path on ${host}.`,
-          },
-        ]),
+    certificate,
     {
-      text: 'Mark the disk, as the user that runs s3d.',
-      ...format,
+      text: `Copy the contents of bundles/${host} into a folder data/ on ${host}, with the key_file if the config names one. Then fetch the config there.`,
+      label: 'Join command',
+      code: command(...join),
     },
+    { text: 'In the new cluster.toml, replace the last [[nodes]] with these lines.', ...table },
     {
-      text: `Restart s3d on ${host}${isOneMachine ? '; the store is offline meanwhile' : ', while the overview says that a host may fail'}. If each node there has its own process, start one with -node ${id} and its own -port instead.`,
+      text: 'Mount the disk, mark it, and start the node.',
+      label: 'Start commands',
+      code: [
+        command('format', '-node', id, '-config', 'cluster.toml'),
+        command('-config', 'cluster.toml', '-node-host', host),
+      ].join('\n'),
     },
   ];
 }

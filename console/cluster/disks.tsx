@@ -8,6 +8,7 @@ import { lazy } from '../ui/lazy.tsx';
 import { When } from '../ui/loaded.tsx';
 import type { PageProps } from '../ui/pages.tsx';
 import { Badge, Heading, Name, Table } from '../ui/parts.tsx';
+import { Removals } from './disk_changes.tsx';
 import { hostsOf, type DiskRow } from './disk_tree.ts';
 import { Hosts } from './hosts.tsx';
 import { NodeDialog, SetDialog } from './manage_dialog.tsx';
@@ -64,8 +65,8 @@ export function Disks({ session }: PageProps): VNode {
           const down = hosts
             .flatMap(({ rows }) => rows)
             .filter(({ node, isFaulty }) => node !== undefined && isFaulty).length;
-          const manage = ({ node }: DiskRow): void =>
-            setDialog(node && <NodeDialog {...shared} cluster={cluster} node={node} />);
+          const manage = ({ node, path }: DiskRow): void =>
+            setDialog(node && <NodeDialog {...shared} cluster={cluster} node={node} directory={path} />);
           const replace = ({ failed }: DiskRow): void =>
             setDialog(failed && <ReplaceDialog {...shared} disk={failed} />);
           return (
@@ -76,6 +77,7 @@ export function Disks({ session }: PageProps): VNode {
                   it is back.
                 </p>
               )}
+              {hasNodes && repair !== null && <Removals session={session} />}
               {repair?.rebalance.active === true && <Moves rebalance={repair.rebalance} />}
               {hasNodes ? (
                 <Hosts hosts={hosts} onManage={manage} onReplace={replace} />

@@ -5,7 +5,7 @@ import { readableBytes } from '../../base/text/byte_sizes.ts';
 import type { Session } from '../api/session.ts';
 import { DestroyForm, Dialog, Form } from '../ui/dialog.tsx';
 import { counted } from '../ui/format.ts';
-import { Facts } from '../ui/parts.tsx';
+import { Facts, Name } from '../ui/parts.tsx';
 
 export interface ChangeProps {
   readonly session: Session;
@@ -17,7 +17,11 @@ export interface ChangeProps {
 type Props = ChangeProps & { readonly cluster: Cluster };
 type Task = readonly [title: string, form: VNode];
 
-export function NodeDialog({ node, ...props }: Props & { readonly node: ShardNode }): VNode {
+export function NodeDialog({
+  node,
+  directory,
+  ...props
+}: Props & { readonly node: ShardNode; readonly directory: string | undefined }): VNode {
   const name = `Node ${node.id}`;
   const path = `/nodes/${node.id}`;
   const change = async (verb: string, body: object): Promise<void> => {
@@ -31,6 +35,9 @@ export function NodeDialog({ node, ...props }: Props & { readonly node: ShardNod
   };
   const tasks: Task[] = [
     ...membershipTasks(props, { name, path, membership: node.membership, nodes: [node] }),
+    ...(directory === undefined
+      ? []
+      : [removalTask(props, { node, path: directory.replace(/(?<=.)\/shards$/, '') })]),
     [
       'Change its share (weight)',
       <Form verb="Save" onSubmit={(field) => change('weight', { weight: Number(field('weight')) })}>
@@ -174,6 +181,27 @@ function membershipTasks(
   ];
   const first = ['active', 'incomplete'].includes(membership) ? drain : activate;
   return membership === 'removing' ? [first] : [first, remove];
+}
+
+/** Returns the form that does the work of `s3d disk remove`. */
+function removalTask(
+  { session, cluster, onDone }: Props,
+  { node, path }: { readonly node: ShardNode; readonly path: string },
+): Task {
+  const remove = async (): Promise<void> => {
+    await session.post('/disks/remove', { node: node.id, path });
+    onDone(`The removal of ${path} has begun.`);
+  };
+  return [
+    'Remove it and free its disk',
+    <DestroyForm verb="Remove" name={`Node ${node.id}`} onConfirmed={remove}>
+      <p>
+        The shards and any database replica on <Name text={path} /> move to other disks. Then s3d closes the
+        disk, and you can unmount it without a restart.
+      </p>
+      <Amount leaving={[node]} all={cluster.nodes} />
+    </DestroyForm>,
+  ];
 }
 
 /** Says how much moves, and how much room the others have. The server decides whether enough nodes are left. */

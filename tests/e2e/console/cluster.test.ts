@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { appendFile, mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { CreateBucketCommand, GetObjectCommand, PutObjectCommand, type S3Client } from '@aws-sdk/client-s3';
 import type { Page } from 'playwright-core';
@@ -147,11 +147,13 @@ onEachBackend((visit) => {
       await page.getByText('The check has begun').waitFor();
       await button(page, 'Add a disk').click();
       await page.getByLabel('Host, an existing').fill('new host');
-      await page.getByLabel('Directory on').fill(`/mnt/"${markup}`);
+      await page.getByLabel('Mount point').fill(`/mnt/"${markup}`);
       await inspect(visit, 'add-disk');
       await button(page, 'Show the steps').click();
-      await page.getByText(`path = "/mnt/\\"${markup}"`).waitFor();
+      await page.getByText(`path = "/mnt/\\"${markup}/shards"`).waitFor();
       await page.getByText("s3d certs -node 5 -host 'new host'").waitFor();
+      await page.getByText('Register the node before').click();
+      await button(page, 'Register node 5').waitFor();
       await inspect(visit, 'add-steps');
     });
 
@@ -248,7 +250,7 @@ test.skipIf(!canMountDisks)(
       const [from, host, to] = moved.find(([path]) => table.includes(`"${path}"`)) ?? [];
       return from === undefined ? table : table.replace(hosts[0], host).replace(from, to);
     });
-    await writeFile(file, tables.join(''));
+    await writeFile(file, `${tables.join('')}\n[disks]\noffered = ["${other.path}/offered"]\n`);
     const s3d = async (...args: string[]): Promise<void> => {
       const { code, stdout, stderr } = await runS3d([...args, '-config', file]);
       expect(code, stdout + stderr).toBe(0);
@@ -312,23 +314,32 @@ test.skipIf(!canMountDisks)(
 
     await button(page, 'Add a disk').click();
     await page.getByLabel('Host, an existing').fill(hosts[1]);
-    await page.getByLabel('Directory on').fill(`${other.path}/second`);
+    await page.getByLabel('Mount point').fill(`${other.path}/second`);
     await page.getByLabel('Config file').fill(file);
     await button(page, 'Show the steps').click();
-    const shown = (name: string): Promise<string> => page.getByRole('region', { name }).innerText();
-    await appendFile(file, `\n${await shown('Config lines')}\n`);
-    for (const line of `${await shown('Certificate commands')}\n${await shown('Format command')}`.split('\n'))
-      expect((await runS3d(line.split(' ').slice(1))).code, line).toBe(0);
-    await page.getByText('Register the node before').click();
-    await button(page, 'Register node 5').click();
-    await page.getByText('which is registered').waitFor();
-    await servers[1].kill('SIGTERM');
-    await start(1);
+    await Promise.all(['second', 'offered'].map((name) => mkdir(join(other.path, name))));
+    // A host of a cluster lacks this key.
+    await rm(join(config.basePath, 'certs/ca.key'));
+    const line = await page.getByRole('region', { name: 'Add command' }).innerText();
+    await s3d(...line.split(' ').slice(1), '-system-disk', '-node-port', `${config.port + 45}`);
     await page.getByText('Node 5 has joined').waitFor();
     await page.keyboard.press('Escape');
+    await button(page, 'Add a disk').click();
+    await page.getByLabel('Disk that its host offers').selectOption(`${other.path}/offered on ${hosts[1]}`);
+    await button(page, 'Add this disk').click();
+    await page.getByLabel('belongs on that disk').check();
+    await inspect(visit, 'offered-disk');
+    await button(page, 'Add this disk').click();
+    await page.getByText('is in service as node 6').waitFor();
+    await page.getByLabel('Node 6', { exact: true }).getByText('offered/shards').waitFor();
+    await manage(page, { name: 'Node 6', task: 'Remove it and free its disk' });
+    await page.getByRole('dialog').getByRole('textbox').fill('Node 6');
+    await button(page, 'Remove').click();
+    await page.getByText('has begun').waitFor();
     await manage(page, { name: 'Node 3', task: 'Empty it (drain)' });
     await button(page, 'Drain').click();
     await page.getByLabel('Node 3', { exact: true }).getByText('drained').waitFor();
+    await expect.poll(() => readFile(join(config.basePath, 'disks.json'), 'utf8')).toContain('released');
     await check();
     await manage(page, { name: 'Node 3', task: 'Use it again (activate)' });
     await button(page, 'Activate').click();
