@@ -68,6 +68,8 @@ import { publishDirectories, viewDirectories } from '../../server/disks/director
 import { DiskOrders } from '../../server/disks/disk_orders.ts';
 import { publishFailedDisks, readFailedDisks } from '../../server/disks/failed_disk_rows.ts';
 import type { OwnDisks } from '../../server/disks/own_disks.ts';
+import { scheduleRow } from '../../server/backups/schedule_row.ts';
+import { fileRows } from '../../server/recovery_file/rows.ts';
 import * as history from '../../server/history/rows.ts';
 import { Shutdown } from '../../server/process/shutdown.ts';
 import type { LineageMark, MarkChange } from '../../shards/shard_client.ts';
@@ -690,6 +692,23 @@ describe('rows of remotes and migrations', () => {
     ]);
     expect(ROWS.link(migration).decode(rowOf('link').value)).toEqual(name);
     expect(ROWS.problem('b').decode(rowOf('problem').value)).toEqual(problem);
+  });
+});
+
+describe('rows of recovery files and scheduled backups', () => {
+  testCodec(fileRows.at('node/0'), {
+    'current recovery file': { keyMadeMs: 1, problem: undefined },
+    'stale recovery file': { keyMadeMs: 1, problem: 'p' },
+  });
+  testCodec(scheduleRow, {
+    'backup schedule': {
+      triedMs: 1,
+      hasFailed: false,
+      backups: [
+        { location: '/b', host: 'a', name: 'n', startedMs: 1, versionId: 'v', isVerified: true },
+        { location: '/b', host: 'a', name: 'n', startedMs: 1, versionId: undefined, isVerified: false },
+      ],
+    },
   });
 });
 

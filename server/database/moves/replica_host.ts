@@ -10,13 +10,12 @@ import { databaseKeys } from '../../config/discovery.ts';
 import { entryOf } from '../../config/disks_file.ts';
 import { movePorts } from '../../config/port_shift.ts';
 import { anchorOf, type DbConfig, type NodeConfig } from '../../config/roles.ts';
-import type { DataDirectory } from '../../disks/directories.ts';
+import { diskFolder, type DataDirectory } from '../../disks/directories.ts';
 import { isSame } from '../../disks/failed_disk_rows.ts';
 import { markReplica } from '../../disks/marks.ts';
 import type { OwnDisks } from '../../disks/own_disks.ts';
 import { noMark, probe } from '../../disks/probe.ts';
 import type { ProcessContext } from '../../process/context.ts';
-import { diskFolder } from '../../disks/directories.ts';
 import { folderOf } from './layout.ts';
 import type { PlannedMove } from './move_row.ts';
 
