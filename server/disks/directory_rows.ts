@@ -37,8 +37,6 @@ const directoryRows = defineRow({
     offered: optional(arrayOf(text)),
   },
 });
-/** Start of this process, which also tells it from earlier ones with the same directories. */
-export const startedMs: number = Math.floor(performance.timeOrigin);
 const pageRows = 1000;
 const readMs = 1000;
 const keptMs = 1000;
@@ -51,12 +49,18 @@ interface Sources {
   readonly disks: OwnDisks;
 }
 
+/** Returns the start of this process, which also tells it from earlier ones with the same directories. */
+export function processStartMs(): number {
+  return Math.floor(performance.timeOrigin);
+}
+
 /** Keeps the rows of this process's directories up to date. */
 export function publishDirectories(
   { shutdown, logger }: Pick<ProcessContext, 'shutdown' | 'logger'>,
   { state, disks, offered = [] }: Sources & { readonly offered?: readonly string[] },
 ): void {
   if (disks.directories.length === 0) return;
+  const startedMs = processStartMs();
   const loop = new WorkLoop({
     name: 'the record of directories',
     turn: async (signal) => {

@@ -6,6 +6,7 @@ import { encodeRecord } from '../../base/bytes/cbor_record.ts';
 import { ManualClock } from '../../base/testing/manual_clock.ts';
 import { quietLogger } from '../../base/testing/quiet_logger.ts';
 import { DiskOrders } from './disk_orders.ts';
+import { processStartMs } from './directory_rows.ts';
 
 const disk = {
   role: 'node',
@@ -85,4 +86,48 @@ test.each([
   await clock.advance(11_000);
   expect(replaceOwn).not.toHaveBeenCalled();
   expect(await ask()).toEqual(done);
+});
+
+test('a disk is added by the process of the named node, and only by the start that has recorded it', async () => {
+  const clock = new ManualClock();
+  const state = new MemoryState();
+  state.timeMs = () => clock.nowMs();
+  const added = { host: 'c', path: '/mnt/e', node: 9, warnings: [] };
+  const change = { verb: 'add', node: 3, path: '/mnt/e', allowsSystemDisk: false } as const;
+  const takers: unknown[] = [];
+  const open = (id: number): DiskOrders => {
+    const disks = {
+      directories: [{ ...disk, id, requiresMark: true }],
+      failed: [],
+      startId: '',
+      onChange: () => undefined,
+    };
+    const changeOwn = async (given: object) => {
+      takers.push([id, given]);
+      return added;
+    };
+    const orders = new DiskOrders({
+      state,
+      disks,
+      replaceOwn: vi.fn(),
+      changeOwn,
+      logger: quietLogger,
+      clock,
+    });
+    onTestFinished(() => orders.close());
+    orders.start();
+    return orders;
+  };
+  const gateway = open(1);
+  open(3);
+  const ask = async (recordedMs: number): Promise<unknown> => {
+    const row = encodeRecord(1, { ...disk, version: '', startedMs: recordedMs });
+    await state.set('state', Buffer.from('directory/node/3'), row);
+    const outcome = gateway.change(change).catch((error: unknown) => error);
+    for (let step = 0; step < 50; step++) await clock.advance(500);
+    return outcome;
+  };
+  expect(await ask(processStartMs() - 1)).toMatchObject({ code: 'no_answer' });
+  expect(await ask(processStartMs())).toEqual(added);
+  expect(takers).toEqual([[3, change]]);
 });

@@ -13,7 +13,7 @@ import { isSame, readFailedDisks } from './failed_disk_rows.ts';
 import type { OwnDisks } from './own_disks.ts';
 import { stateKey } from '../../backend/state/keys.ts';
 import { deleteRow, putRow, tryBatch, unchanged } from '../../backend/state/state_rows.ts';
-import { readDirectories, startedMs } from './directory_rows.ts';
+import { processStartMs, readDirectories } from './directory_rows.ts';
 
 const version = 1;
 const pollMs = 500;
@@ -175,7 +175,7 @@ export class DiskOrders {
     const { items } = await state.scan(request, { deadlineMs: readMs, signal: this.#loop.signal });
     for (const key of own.filter((one) => items.some((item) => Buffer.compare(item.key, one) === 0))) {
       await this.#follow(key, {
-        owner: String(startedMs),
+        owner: String(processStartMs()),
         run: async (fields) => ({
           done: JSON.stringify(await changeOwn(JSON.parse(fields.text('change')) as ChangeOrder)),
         }),
@@ -195,6 +195,7 @@ export class DiskOrders {
       token: fields.text('token'),
       owner,
       expiresMs: fields.integer('expiresMs'),
+      ...(fields.has('allowsSystemDisk') && { allowsSystemDisk: fields.boolean('allowsSystemDisk') }),
       isTaken: true,
     };
     const from = encodeRecord(version, taken);

@@ -65,6 +65,7 @@ import { quietLogger as logger } from '../../base/testing/quiet_logger.ts';
 import type { Operation } from '../../s3db/database.ts';
 import * as locks from '../../s3db/locks/lock_rows.ts';
 import { publishDirectories, viewDirectories } from '../../server/disks/directory_rows.ts';
+import { removalRows } from '../../server/disks/changes/remove_disk.ts';
 import { DiskOrders } from '../../server/disks/disk_orders.ts';
 import { publishFailedDisks, readFailedDisks } from '../../server/disks/failed_disk_rows.ts';
 import type { OwnDisks } from '../../server/disks/own_disks.ts';
@@ -551,6 +552,22 @@ describe('rows of disks', () => {
     ]);
   });
 
+  test('disk removals', async () => {
+    const removals = [undefined, 'o'].map((obstacle) => ({ host: 'c', path: '/b', nodes: [3], obstacle }));
+    await expectRows(
+      'disk removals',
+      removals.map((one) => removalRows.at('c/b').put(one)),
+    );
+    expect(rowsOf('disk removals').map(({ value }) => removalRows.decode(value))).toEqual(removals);
+  });
+
+  test('member of an added disk', async () => {
+    const member = { id: 4, host: 'c', port: 1, weight: 1, state: 'active', sinceVersion: 2 } as const;
+    const set = { version: 2, members: [{ ...member, certifiedAs: 3 }] };
+    await expectRows('member of an added disk', [{ key: membersKey, value: encodeMembers(set) }]);
+    expect(decodeMembers(rowOf('member of an added disk').value)).toEqual(set);
+  });
+
   test('failed disk', async () => {
     await expectRows('failed disk', await published(publishFailedDisks, 1));
     expect(await readFailedDisks(await stateOf('failed disk'))).toEqual([{ ...failed, owner: 'first' }]);
@@ -566,11 +583,12 @@ describe('rows of disks', () => {
     state.timeMs = () => timeMs;
     const batch = vi.spyOn(state, 'batch');
     const clock = new ManualClock();
-    const host = new DiskOrders({ state, disks, replaceOwn, logger, clock });
+    const host = new DiskOrders({ state, disks, replaceOwn, changeOwn: vi.fn(), logger, clock });
     const gateway = new DiskOrders({
       state,
       disks: { directories: [], failed: [], startId: '', onChange: () => undefined },
       replaceOwn,
+      changeOwn: vi.fn(),
       logger,
       clock,
     });

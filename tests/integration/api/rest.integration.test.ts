@@ -1,5 +1,5 @@
 /** The admin listener of a real cluster. `CheckedClient` holds every answer against the OpenAPI document. */
-import { rename } from 'node:fs/promises';
+import { mkdir, rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import aws4 from 'aws4';
 import { afterAll, beforeAll, describe, expect, it, vi, onTestFinished } from 'vitest';
@@ -25,7 +25,10 @@ const ok: CheckedClient['send'] = async (line, sent) => {
 };
 
 beforeAll(async () => {
-  store = await startAdminStore('distributed', '[objects]\ndetect_content_type = true\n[sets]\nsize = 3');
+  store = await startAdminStore(
+    'distributed',
+    '[objects]\ndetect_content_type = true\n[sets]\nsize = 3\n[disks]\noffered = ["spare"]',
+  );
   api = new CheckedClient(store);
   await vi.waitFor(() => ok('GET /health/write'), 60_000);
   await ok('POST /buckets?name=mine');
@@ -394,6 +397,11 @@ describe('the OpenAPI document', () => {
     await ok('POST /nodes/5/locate', { json: { zone: 'a' } });
     await ok('POST /nodes/balance');
     for (const line of ['GET /findings', 'GET /disks']) await ok(line);
+    const spare = { node: 0, path: join(store.config.basePath, 'spare') };
+    await mkdir(spare.path);
+    expect((await ok('GET /disks/changes')).text).toContain(spare.path);
+    await ok('POST /disks/add', { json: spare });
+    await ok('POST /disks/remove', { json: spare });
     const working = await api.send('POST /disks/replace', { json: { role: 'node', id: 0 } });
     expect([working.status, working.text]).toEqual([409, expect.stringContaining('disk_in_service')]);
     await rename(join(store.config.basePath, 'shards/node-0'), join(store.config.directory, 'failed-disk'));
