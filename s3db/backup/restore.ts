@@ -199,6 +199,11 @@ export function haltedBy(id: string): typeof auditHalted {
   return { ...auditHalted, value: new Uint8Array(Buffer.from(`restored ${id}`)) };
 }
 
+/** Returns whether a restore or a recovery has written this value of the row `auditHalted`. */
+export function isHaltOfRestore(value: Uint8Array): boolean {
+  return bytesEqual(value.subarray(0, auditHalted.value.length), auditHalted.value);
+}
+
 /** Returns an ID that is the same for the same backup, so that an interrupted restore can be continued. */
 export function restoreIdOf(contents: string): string {
   return createHash('sha256').update(`restore of ${contents}`).digest('hex').slice(0, 32);

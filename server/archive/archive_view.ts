@@ -1,3 +1,4 @@
+import { relative, resolve } from 'node:path';
 import type { MetadataArchive, Suggestion } from '../../admin/cluster/api.ts';
 import { archiveLine } from '../../admin/cluster/archive_lines.ts';
 import { unread, type Problem } from '../../admin/cluster/verdict.ts';
@@ -7,12 +8,17 @@ import {
   type DiskArchiveReport,
 } from '../../backend/state/archive_rows.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
+import type { Config } from '../config/config.ts';
 import { usesPostgres } from '../config/postgres.ts';
 import type { Settings } from '../config/settings.ts';
 import { sharedReading } from '../metrics/reading.ts';
 
 /** Lag from which an archive counts as behind. An external one may read the log only once a minute. */
 const behindMs = { disks: 15_000, external: 120_000 };
+
+/** Time after which an archive without its first copy counts as behind. */
+const firstCopyMs = 60_000;
+const unreported = { state: 'starting', index: 0, untilMs: 0, lagMs: 0, bytes: 0, isIdle: false } as const;
 
 interface ArchiveView {
   readonly archives: () => Promise<readonly MetadataArchive[] | undefined>;
@@ -30,11 +36,16 @@ const remedies = {
 /** Returns what any gateway says about the archives, from the rows in which their archivers report. */
 export function viewArchives(sources: {
   readonly state: GlobalState;
-  readonly settings: Pick<Settings, 'current'>;
+  readonly settings: Pick<Settings, 'current' | 'onChange'>;
   readonly clock: () => number;
 }): ArchiveView {
   const { state, settings, clock } = sources;
   if (usesPostgres(settings.current)) return postgresView;
+  let onSinceMs: number | undefined;
+  const follow = ({ archive }: Config): void =>
+    void (onSinceMs = archive.disks ? (onSinceMs ?? clock()) : undefined);
+  follow(settings.current);
+  settings.onChange(follow);
   const read = async (): Promise<{ archives: MetadataArchive[]; warnings: string[] }> => {
     const [report, external] = await Promise.all([
       diskArchiveRow.read(state),
@@ -42,16 +53,15 @@ export function viewArchives(sources: {
     ]);
     const archives: MetadataArchive[] = [];
     const warnings: string[] = [];
-    if (report !== undefined) {
-      const archive = describeReport(report, clock());
+    if (report !== undefined || onSinceMs !== undefined) {
+      const archive = describeReport(report ?? { ...unreported, atMs: onSinceMs ?? 0 }, clock());
       archives.push(archive);
       // Anybody may read warnings, and the reason may name hosts.
       const line = archiveLine({ ...archive, reason: undefined });
       if (archive.state === 'yielded') warnings.push(`${line}; ${remedies.yielded}`);
       else if (archive.state !== 'current' && archive.state !== 'starting')
         warnings.push(`${line}; ${remedies.disks}`);
-    } else if (settings.current.archive.disks)
-      archives.push({ kind: 'disks', state: 'starting', lag_s: null });
+    }
     if (external !== undefined) {
       const lagMs = Math.max(0, clock() - external.untilMs);
       const isBehind = lagMs > behindMs.external;
@@ -71,6 +81,7 @@ export function viewArchives(sources: {
     archives: async () => (await patient())?.archives,
     warnings: async () => (await quick())?.warnings ?? [unread('the state of the archive')],
     suggestions: async () => {
+      if (isInOneFolder(settings.current)) return [];
       if ((await patient())?.archives.some(({ kind }) => kind === 'disks') !== false) return [];
       const problem =
         'the metadata has no archive on the disks, so without its replicas only a backup brings the objects back';
@@ -90,6 +101,13 @@ const postgresView: ArchiveView = {
   ],
 };
 
+/** Such a store loses its shards together with its metadata. */
+function isInOneFolder({ nodes, db, base_path: basePath }: Config): boolean {
+  const isLocal = ({ host, path }: Pick<Config['nodes'][number], 'host' | 'path'>): boolean =>
+    host === db[0]?.host && !relative(basePath, resolve(basePath, path)).startsWith('..');
+  return db.length > 0 && [...nodes, ...db].every(isLocal);
+}
+
 function describeReport(report: DiskArchiveReport, nowMs: number): MetadataArchive {
   const ageMs = Math.abs(nowMs - report.atMs);
   // An idle archiver reports rarely, but one that falls behind reports at once.
@@ -107,6 +125,6 @@ function describeReport(report: DiskArchiveReport, nowMs: number): MetadataArchi
   if (isSilent) return { ...known, state: 'behind' };
   if (report.state === 'waiting' || report.state === 'yielded') return { ...known, state: report.state };
   if (report.problem !== undefined) return { ...known, state: 'failing' };
-  if (report.state === 'starting') return { ...known, state: 'starting' };
+  if (report.state === 'starting') return { ...known, state: lagMs > firstCopyMs ? 'behind' : 'starting' };
   return { ...known, state: lagMs > behindMs.disks ? 'behind' : 'current' };
 }

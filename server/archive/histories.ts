@@ -17,6 +17,7 @@ import { Archiver, hasDiverged } from '../../s3db/backup/archive/archiver.ts';
 import { catalogOf, type Segment } from '../../s3db/backup/archive/catalog.ts';
 import { decodeLogPage, type LogPage } from '../../s3db/backup/archive/feed_messages.ts';
 import { readSegment } from '../../s3db/backup/archive/segments.ts';
+import { isHaltOfRestore } from '../../s3db/backup/restore.ts';
 import type { ArchiverPorts } from './ports.ts';
 import { isRoutine } from './routine_rows.ts';
 
@@ -126,7 +127,7 @@ export class Histories {
     const { state, nodes, code } = this.#ports;
     const halt = await state.get('state', auditHaltedKey);
     // An operator has chosen this state, although it may be from before the disks' lineage began.
-    if (halt !== undefined && /^(?:restored|recovered)/.test(Buffer.from(halt).toString())) return false;
+    if (halt !== undefined && isHaltOfRestore(halt)) return false;
     const up = nodes().filter((node) => node.state() === 'up');
     const answers = await Promise.allSettled(
       up.map(({ storage }) => withDeadline(storage.mark(), markDeadline)),

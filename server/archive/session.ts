@@ -105,6 +105,7 @@ export class Session {
     this.#obstacle = undefined;
     if (history.id !== this.#row?.history) {
       this.#position = nothingYet;
+      this.#atMs.covered = this.#ports.clock.monotonicMs();
       // The row names the history before it has a file, so no sweep takes its files for leftovers.
       await this.#write(() => ({
         ...this.#describe(undefined),

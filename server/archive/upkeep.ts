@@ -28,17 +28,25 @@ export class Upkeep {
   spare: number | undefined;
   /** Whether a base is due for which there is no room. The log must not grow meanwhile. */
   hasYielded = false;
-  /** What keeps the newest base and its log from being read, until another base has replaced them. */
-  damage: string | undefined;
   readonly #ports: ArchiverPorts;
   readonly #history: History;
   /** Name of the last base that was read back. */
   #verified: string | undefined;
   #wasTooLarge = false;
+  /** What is wrong with a file that was read, until another base has replaced it. */
+  #badFile: string | undefined;
+  /** Files that had too few shards in the last round. Once may only mean that busy disks answered late. */
+  #missed: ReadonlySet<string> = new Set();
+  #lacksFiles = false;
 
   constructor(ports: ArchiverPorts, history: History) {
     this.#ports = ports;
     this.#history = history;
+  }
+
+  /** What keeps the newest base and its log from being read. */
+  get damage(): string | undefined {
+    return this.#lacksFiles ? 'too many disks with its files are away' : this.#badFile;
   }
 
   /** Does one round. It may run while the log is copied. */
@@ -61,9 +69,11 @@ export class Upkeep {
     const first = base && files.find(({ name }) => name === partName(base, 0));
     const isDue =
       first?.data !== data || first.parity !== parity || this.damage !== undefined || isBaseDue(catalog);
+    const hadYielded = this.hasYielded;
     // A small base takes less room than the log that it replaces.
     this.hasYielded = isDue && isScarce && (this.#wasTooLarge || baseBytes(catalog) > partBytes);
-    if (isDue && !this.hasYielded) await this.#takeBase(signal);
+    // After a pause, the log goes first, because it may have to begin a new chain.
+    if (isDue && !this.hasYielded && !hadYielded) await this.#takeBase(signal);
   }
 
   async #tidy(
@@ -75,11 +85,13 @@ export class Upkeep {
     }: { readonly base: Base; readonly isScarce: boolean; readonly signal: AbortSignal },
   ): Promise<void> {
     const { archiver, store, files } = this.#history;
-    const { lost, spare } = await store.protection();
+    const { lost: missed, spare } = await store.protection();
+    const lost = missed.filter((name) => this.#missed.has(name));
+    this.#missed = new Set(missed);
     this.spare = spare;
     const older = new Set(filesBefore(catalog, base));
-    if (lost.some((name) => !older.has(name))) this.damage = 'too many disks with its files are away';
-    if (this.damage !== undefined) return;
+    this.#lacksFiles = lost.some((name) => !older.has(name));
+    if (this.#badFile !== undefined || missed.some((name) => !older.has(name))) return;
     // Both this clock and the leader's must have passed the window.
     const nowMs = Math.min(this.#ports.clock.nowMs(), archiver.covered?.untilMs ?? 0);
     const cutoffMs = isScarce || lost.length > 0 ? Infinity : nowMs - (await this.#ports.windowMs());
@@ -107,7 +119,7 @@ export class Upkeep {
       await work();
     } catch (error) {
       if (!(error instanceof ArchiveDamagedError)) throw error;
-      this.damage = error.message;
+      this.#badFile = error.message;
       this.#ports.logger.warn({ err: error }, 'the archive on the disks is damaged; taking a new base');
     }
   }
@@ -120,6 +132,7 @@ export class Upkeep {
       throw new ArchiveUnavailableError('the disks have no room for a copy of the metadata');
     });
     this.#wasTooLarge = false;
-    this.damage = undefined;
+    this.#badFile = undefined;
+    this.#lacksFiles = false;
   }
 }
