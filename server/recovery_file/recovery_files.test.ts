@@ -169,7 +169,7 @@ test.each([
 test("a changed administrator's secret stops opening the files, also if the clock went back", async () => {
   const key = await (await start()).newKey('root');
   const before = await open(adminSecret);
-  const { newKey } = await start({ secret: 'password', nowMs: 1 });
+  const { newKey } = await start({ secret: 'too-short', nowMs: 1 });
   await expect(open(adminSecret)).rejects.toThrow('only the recovery key');
   expect((await open(key)).file.generation).toBeGreaterThan(before.file.generation);
   await expect(newKey('root')).rejects.toThrow('could guess');
