@@ -20,6 +20,8 @@ interface WorkerOptions extends ArchiverPorts {
   /** Text that only this process has, and again after a restart, when it then needn't wait for its own lease. */
   readonly place: string;
   readonly isAlone: boolean;
+  /** False with PostgreSQL. Then the worker only removes an archive from before the metadata was moved there. */
+  readonly hasLog: boolean;
 }
 
 /** The archive falls behind by about this much when its gateway dies. */
@@ -71,8 +73,8 @@ export class ArchiveWorker {
   }
 
   async #turn(run: LeasedRun): Promise<void> {
-    const { state, settings, logger, isAlone } = this.#options;
-    const isOn = (): boolean => settings.current.archive.disks;
+    const { state, settings, logger, isAlone, hasLog } = this.#options;
+    const isOn = (): boolean => hasLog && settings.current.archive.disks;
     this.#pauseMs = pausesMs.standby;
     try {
       if (!isOn()) return await this.#remove(run.signal);
@@ -106,6 +108,7 @@ export class ArchiveWorker {
   }
 
   async #isTurnedOff(): Promise<boolean> {
+    if (!this.#options.hasLog) return true;
     return (
       decodeValues(await this.#options.state.get(valuesRow.table, valuesRow.key))['archive.disks'] === false
     );

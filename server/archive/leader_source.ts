@@ -1,7 +1,8 @@
 import { buffer } from 'node:stream/consumers';
 import { setTimeout as delay } from 'node:timers/promises';
 import { abortable } from '../../base/async/waiting.ts';
-import { messageOf } from '../../base/text/error_causes.ts';
+import { hasCode } from '../../base/system_errors.ts';
+import { causesOf, messageOf } from '../../base/text/error_causes.ts';
 import { jsonFields } from '../../base/text/json_fields.ts';
 import { ArchiveUnavailableError } from '../../s3db/backup/archive/archive_store.ts';
 import type { ArchiveSource } from '../../s3db/backup/archive/archiver.ts';
@@ -110,10 +111,16 @@ export class LeaderSource implements ArchiveSource {
       yield* await local(await feed);
       return;
     }
-    const leader = (this.#leader ??= await this.#findLeader(signal));
-    const { status, pieces } = await leader.download({ method, path, headers: {} }, signal);
-    if (status !== 200) throw refusal(status, await buffer(pieces));
-    yield* pieces;
+    for (;;) {
+      const leader = (this.#leader ??= await this.#findLeader(signal));
+      const answer = await leader.download({ method, path, headers: {} }, signal).catch(unlessBusy);
+      if (answer?.status === 200) return yield* answer.pieces;
+      const error = answer && refusal(answer.status, await buffer(answer.pieces));
+      // A replica that no longer leads answers 503.
+      if (error !== undefined && answer?.status !== 503) throw error;
+      this.#leader = undefined;
+      await delay(electionPollMs, undefined, { signal });
+    }
   }
 
   /** Asks all replicas at once, so that those that are down delay nothing. */
@@ -122,9 +129,12 @@ export class LeaderSource implements ArchiveSource {
     const ended = new AbortController();
     const asking = AbortSignal.any([signal, ended.signal]);
     const onceLeading = async (endpoint: ClientEndpoint): Promise<ClientEndpoint> => {
-      const { status, body } = await endpoint.send({ method: 'GET', path: '/status', headers: {} }, asking);
-      if (status !== 200) throw refusal(status, Buffer.from(body));
-      if (jsonFields(Buffer.from(body))?.['role'] === 'leader') return endpoint;
+      const answer = await endpoint
+        .send({ method: 'GET', path: '/status', headers: {} }, asking)
+        .catch(unlessBusy);
+      const body = Buffer.from(answer?.body ?? []);
+      if (answer !== undefined && answer.status !== 200) throw refusal(answer.status, body);
+      if (jsonFields(body)?.['role'] === 'leader') return endpoint;
       // An election may be under way.
       await delay(electionPollMs, undefined, { signal: asking });
       return onceLeading(endpoint);
@@ -147,6 +157,12 @@ export class LeaderSource implements ArchiveSource {
     this.#endpoints.set(name, endpoint);
     return endpoint;
   }
+}
+
+/** Throws the error again, unless a replica only took too long to accept the connection. */
+function unlessBusy(error: unknown): undefined {
+  if (!causesOf(error).some((cause) => hasCode(cause, 'UND_ERR_CONNECT_TIMEOUT'))) throw error;
+  return undefined;
 }
 
 function refusal(status: number, body: Buffer): Error {

@@ -11,6 +11,7 @@ import { secret } from '../../backend/distributed/testing/archive_cluster.ts';
 import { openCluster } from '../../backend/distributed/testing/cluster.ts';
 import { MemoryNode } from '../../backend/distributed/testing/memory_node.ts';
 import { BackendError } from '../../backend/errors.ts';
+import * as hold from '../../backend/state/archive_hold.ts';
 import { diskArchiveRow, type DiskArchiveReport } from '../../backend/state/archive_rows.ts';
 import { quietLogger as logger } from '../../base/testing/quiet_logger.ts';
 import { systemClock } from '../../base/time/clock.ts';
@@ -208,6 +209,16 @@ describe('work and space', () => {
   });
 });
 
+test('the hold is answered only once a base and its log exist', async () => {
+  await session.copy();
+  const confirm = vi.fn(async () => undefined);
+  vi.spyOn(hold, 'beforeCopy').mockResolvedValue(confirm);
+  await session.copy();
+  expect(confirm).not.toHaveBeenCalled();
+  await rounds();
+  expect(confirm).toHaveBeenCalled();
+});
+
 describe('histories', () => {
   test('a crash between the shards of a segment and its row ends nothing', async () => {
     const { history } = await rounds();
@@ -260,9 +271,16 @@ describe('histories', () => {
 });
 
 describe('the worker', () => {
-  function start(disks: boolean): ArchiveWorker {
+  function start(disks: boolean, hasLog = true): ArchiveWorker {
     const settings = new Settings({ archive: { disks } } as Config);
-    const worker = new ArchiveWorker({ ...ports, settings, holder: 'test', place: 'here', isAlone: true });
+    const worker = new ArchiveWorker({
+      ...ports,
+      settings,
+      holder: 'test',
+      place: 'here',
+      isAlone: true,
+      hasLog,
+    });
     worker.start();
     return worker;
   }
@@ -274,6 +292,13 @@ describe('the worker', () => {
     await put('last');
     await worker.close();
     expect(await restored()).toBe('last');
+  });
+
+  test('ends the hold after the metadata has moved to PostgreSQL', async () => {
+    await rounds();
+    const worker = start(true, false);
+    await expect.poll(() => diskArchiveRow.read(ports.state), { timeout: 30_000 }).toBeUndefined();
+    await worker.close();
   });
 
   test.each([

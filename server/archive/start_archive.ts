@@ -29,14 +29,14 @@ const stallMs = 1500;
 /** Time that a stop waits for the last changes to be copied. */
 const closeMs = 5000;
 
-/** Runs the job `archive` until the process ends. PostgreSQL has no log that it could read. */
+/** Runs the job `archive` until the process ends. */
 export function startArchive(context: ProcessContext, parts: Parts): void {
   const { config, settings, roles, identity, logger, shutdown } = context;
   const { data, state, nodes, database, databases, jobs, holder } = parts;
   const { endpoints } = database;
-  if (endpoints === undefined) return;
+  const hasLog = endpoints !== undefined;
   const source = new LeaderSource({
-    endpoints: async () => endpoints(),
+    endpoints: async () => endpoints?.() ?? [],
     localFeed: (timeoutMs) =>
       [...databases.current.values()]
         .find(({ server }) => server.leads && server.healthy)
@@ -49,6 +49,7 @@ export function startArchive(context: ProcessContext, parts: Parts): void {
     source,
     settings,
     holder,
+    hasLog,
     disks: new DiskArchive({ ...ports, data, secret: identity.secret, randomBytes }),
     clusterId: identity.clusterId,
     // Gateways without disks may be containers that are all alike.
@@ -62,7 +63,7 @@ export function startArchive(context: ProcessContext, parts: Parts): void {
     isSpaceScarce: () => isShardSpaceScarce(nodes(), data.code.data + data.code.parity),
     requireFormat: formatGate(state, context.clock),
   });
-  jobs.add(worker.job);
+  if (hasLog) jobs.add(worker.job);
   worker.start();
   shutdown.add('archive on the disks', async () => {
     const late = (): void => logger.warn({}, 'stopping before the archive on the disks has the last changes');
