@@ -14,6 +14,10 @@ type Change = (values: ConfigValues) => Promise<void>;
 
 /** Title and meaning of each key. One that isn't here is shown with the server's short description. */
 const meanings: Readonly<Record<string, readonly [string, string]>> = {
+  'archive.disks': [
+    'Archive on the disks',
+    'Keeps a copy of the metadata on the data disks, for the loss of all its replicas. Turning it off deletes that copy.',
+  ],
   'cache.size': [
     'Size of the cache',
     'Memory in each gateway for objects that are read often, such as 512MiB. 0 turns it off.',

@@ -23,6 +23,7 @@ const purposes: Readonly<Record<string, readonly [string, string]>> = {
   ],
   gc: ['Garbage collection', 'Frees the space of deleted and replaced objects.'],
   'heal-scan': ['Search for missing shards', 'Checks that the nodes have all the shards of each object.'],
+  archive: ['Archive', 'Copies each change of the metadata to the data disks.'],
   'key-rotation': ['Key rotation', 'Moves encrypted objects to a new master key.'],
   lifecycle: ['Lifecycle rules', 'Deletes and moves objects as the lifecycle rules of buckets say.'],
   migration: ['Moving in', 'Copies buckets from another store, and verifies them.'],

@@ -324,6 +324,17 @@ tests:
           exp_samples: [{ labels: '{alertname="S3dLifecycleBehind"}', value: 1 }],
         }
 
+  - name: the archive on the disks stands still
+    interval: 1m
+    input_series:
+      - series: 's3d_archive_current{job="s3d", instance="a", archive="disks"}'
+        values: 0+0x10
+    promql_expr_test:
+      - { expr: *firing, eval_time: 4m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 5m
+        exp_samples: [{ labels: '{alertname="S3dArchiveBehind"}', value: 1 }]
+
   - name: replication stands still
     interval: 1m
     input_series:

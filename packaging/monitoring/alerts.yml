@@ -204,6 +204,14 @@ groups:
           summary: The lifecycle rules of {{ $value }} buckets have not been executed completely for a day.
           action: Search the gateways' logs for "lifecycle", which names the bucket and the error.
 
+      - alert: S3dArchiveBehind
+        expr: min by (job) (s3d_archive_current{archive="disks"}) == 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The archive on the disks lacks the latest changes of the metadata.
+          action: Run "s3d admin health" for the reason, and make backups until it is current.
+
       - alert: S3dReplicationBehind
         expr: max by (job, bucket, remote) (s3d_replication_oldest_age_seconds) > 900
         for: 5m
