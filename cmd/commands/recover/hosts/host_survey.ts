@@ -77,7 +77,10 @@ export function chooserOf(surveys: readonly HostSurvey[]): HostSurvey {
 }
 
 /** Returns the replicas that not all configs have, and the slots that their own hosts no longer have. */
-export function membersOf(surveys: readonly HostSurvey[]): Pick<ReplicaList, 'replicas' | 'left'> {
+export function membersOf(
+  surveys: readonly HostSurvey[],
+  keeps: readonly ReplicaSurvey[],
+): Pick<ReplicaList, 'replicas' | 'left'> {
   const own = surveys.flatMap(({ configured, name }) => ownMembers(configured, name));
   const has = (all: readonly DbAddress[], { id, host }: DbAddress): boolean =>
     all.some((one) => one.id === id && one.host === host);
@@ -85,6 +88,19 @@ export function membersOf(surveys: readonly HostSurvey[]): Pick<ReplicaList, 're
   if (twin !== undefined) {
     throw new UsageError(
       `recover: ${twin.host} and another host both claim database ${twin.id}; correct its [[db]] in their configs`,
+    );
+  }
+  const homeless = keeps.find(
+    ({ slot, replicaId }) =>
+      !surveys.some(
+        ({ name, replicas }) =>
+          replicas.some((one) => one.replicaId === replicaId) &&
+          own.some(({ id, host }) => id === slot && host === name),
+      ),
+  );
+  if (homeless !== undefined) {
+    throw new UsageError(
+      `${homeless.directory} holds database ${homeless.slot}, which the config doesn't put on that host; correct its [[db]], or give -secret-file to get back the list of added replicas`,
     );
   }
   const given = surveys
@@ -96,9 +112,9 @@ export function membersOf(surveys: readonly HostSurvey[]): Pick<ReplicaList, 're
       .map((replica) => ({
         ...replica,
         readReplica: replica.readReplica === true,
-        voter: false,
+        voter: keeps.some(({ slot }) => slot === replica.id),
         announced: true,
-        incarnation: null,
+        incarnation: keeps.find(({ slot }) => slot === replica.id)?.replicaId ?? null,
       })),
     left: [...new Set(given.map(({ id }) => id))].filter((id) => !own.some((one) => one.id === id)),
   };

@@ -21,10 +21,10 @@ type Checked = Pick<Draft, 'counts' | 'unreadable' | 'lines' | 'warnings'>;
 export async function recoverTogether(call: Call, meeting: Meeting, company: Company): Promise<number> {
   const { output } = call;
   const { host, surveys, nodes } = company;
-  const members = membersOf(surveys);
   const made = chooserOf(surveys).name === host.name ? await decide(call, company) : undefined;
   const decision = await fromOne(meeting.share(made?.decision, 'to choose the newest state'));
   const { builder, database, former, keeps } = decision;
+  const members = membersOf(surveys, keeps);
   const isNew = keeps.length === 0;
   const layout = planLayout(host, keeps);
   const choice = builder === host.name ? (made?.choice ?? choiceOf(decision)) : undefined;
