@@ -126,7 +126,7 @@ crash-mutants: $(WASM) ## the same with every known bug, each of which must be f
 	node tests/crash/run.ts --mutants $(addprefix --only ,$(ONLY))
 
 ##@ Cause real faults
-.PHONY: campaign campaign-db campaign-cluster kill-node power-cuts
+.PHONY: campaign campaign-db campaign-cluster campaign-losses kill-node power-cuts
 
 campaign: campaign-db campaign-cluster ## real processes under faults, everything checked: make campaign CAMPAIGN_MINUTES=60
 
@@ -135,6 +135,9 @@ campaign-db: $(WASM) ## the database's part of it: kill, pause, partitions, lost
 
 campaign-cluster: $(WASM) ## the whole cluster's part: S3 through all gateways, nodes lost, added and removed; everything whole after. CAMPAIGN_OPTIONS='--layout 1x4', 3x4 or zones: hosts with real disks
 	node tests/campaign/cluster.ts --minutes $(CAMPAIGN_MINUTES) $(addprefix --seed ,$(SEED)) $(CAMPAIGN_OPTIONS)
+
+campaign-losses: $(WASM) ## lost replicas, disks and system disks, then s3d recover (needs root). CAMPAIGN_OPTIONS='--layout 1x4', 1x12 or 3x2
+	node tests/campaign/losses.ts --minutes $(CAMPAIGN_MINUTES) $(addprefix --seed ,$(SEED)) $(CAMPAIGN_OPTIONS)
 
 kill-node: $(WASM) ## kill -9 a shard node under load, a thousand times (half an hour; not part of CI)
 	node tests/campaign/kill_node.ts
