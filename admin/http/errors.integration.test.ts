@@ -39,6 +39,7 @@ const requests: Readonly<Record<string, { readonly query?: string; readonly json
   'PUT /buckets/{bucket}/quota': { json: { max_bytes: 1 } },
   'GET /buckets/{bucket}/inspect': { query: '?key=k' },
   'POST /buckets/{bucket}/uploads/clean': { json: { older_than_s: 60 } },
+  'PUT /code': { json: { data: 4, parity: 2 } },
   'PUT /config': { json: { 'repair.rate': '20MiB/s' } },
   'PUT /connections/{kind}/{name}': { json: {} },
   'POST /remotes': {

@@ -275,8 +275,12 @@ describe('recoding', () => {
     for (const key of 'abcde') await put(store.engine, key, content);
     await store.set('4+2');
     const { job } = store.code().recoder;
-    vi.spyOn(job, 'atOnce').mockReturnValue(2);
+    const scan = store.state.scan.bind(store.state);
+    const shortPages = vi
+      .spyOn(store.state, 'scan')
+      .mockImplementation((page) => scan({ ...page, limit: 2 }));
     await store.recode(2);
+    shortPages.mockRestore();
     job.setPaused(true);
     expect(await store.turns()).toMatchObject({ state: 'paused', versions: 2, checked: 2 });
     await store.restart();

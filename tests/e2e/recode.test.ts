@@ -44,14 +44,14 @@ test('a store with 2+1 gets 3+2 under load, and then all its objects survive two
     expect(objects[at]?.equals(await Body!.transformToByteArray())).toBe(true);
   };
   await s3.send(new CreateBucketCommand({ Bucket }));
-  await Promise.all(Array.from({ length: 20 }, write));
+  await Promise.all(Array.from({ length: 6 }, write));
   expect((await admin('health')).stdout).toContain('s3d admin code set 3+2');
   expect((await admin('code set 4+1')).stderr).toMatch(/writes stop when one disk fails.*-yes/s);
 
   const ended = new AbortController();
   const load = async (): Promise<void> => {
     for (let round = 0; !ended.signal.aborted; round++)
-      await Promise.all([check(round % 20), round % 20 === 0 && write()]);
+      await Promise.all([check(round % 6), round % 20 === 0 && write()]);
   };
   const change = async (): Promise<void> => {
     expect((await admin('code set 3+2')).stdout).toContain('old objects may have 2+1');

@@ -5,7 +5,7 @@ import { ContentMissingError } from '../../data_store.ts';
 import type { EngineContext } from '../../engine/context.ts';
 import { keyOfOrdered, uploadIdOfKey } from '../../engine/rows/row_keys.ts';
 import { decodeUpload } from '../../engine/rows/upload_rows.ts';
-import { decodeVersion } from '../../engine/rows/version_row.ts';
+import { decodeVersion, type VersionRow } from '../../engine/rows/version_row.ts';
 import { NoSpaceToMoveError } from '../../engine/tiers/move_space.ts';
 import type { Mover } from '../../engine/tiers/mover.ts';
 import { readContent, WeakCopyError } from '../../engine/tiers/piece_copy.ts';
@@ -56,6 +56,16 @@ export class RecodeSteps {
     this.#options = options;
   }
 
+  /** Returns whether a version is known to need no recoding. */
+  async isFine({ value }: Row): Promise<boolean> {
+    try {
+      return !(await this.#isOld(decodeVersion(value)));
+    } catch {
+      // `handle` reads the rows again, and reports the error with the object's name.
+      return false;
+    }
+  }
+
   /** Recodes a version, or checks an upload. Never rejects, so that one object doesn't hold up the others. */
   async handle(table: RecodePass['table'], row: Row): Promise<Outcome> {
     const { job, signal } = this.#options.run;
@@ -101,8 +111,9 @@ export class RecodeSteps {
 
   async #version(name: ObjectName, { value }: Row): Promise<Outcome> {
     const { mover, obstacle, run } = this.#options;
-    const { versionId, contentId, storageClass, sizeBytes, deleteMarker } = decodeVersion(value);
-    if (deleteMarker === true || !(await this.#isOld({ contentId, storageClass }))) return { is: 'fine' };
+    const row = decodeVersion(value);
+    const { versionId, contentId, storageClass, sizeBytes } = row;
+    if (!(await this.#isOld(row))) return { is: 'fine' };
     this.#copyingBytes += sizeBytes;
     try {
       const why = await obstacle(this.#copyingBytes);
@@ -127,7 +138,8 @@ export class RecodeSteps {
     }
   }
 
-  async #isOld(content: { readonly contentId: Uint8Array; readonly storageClass: string }): Promise<boolean> {
+  async #isOld(content: Pick<VersionRow, 'contentId' | 'storageClass' | 'deleteMarker'>): Promise<boolean> {
+    if (content.deleteMarker === true) return false;
     // These classes have codes of their own.
     if (this.#context.storageClasses.has(content.storageClass)) return false;
     return this.#hasCode(content.contentId, (code) => !isSameCode(code, this.#options.codes.current));

@@ -6,7 +6,7 @@ import type { EngineContext } from '../../engine/context.ts';
 import { EngineJob, mayWork } from '../../engine/engine_job.ts';
 import { movesAtOnce } from '../../engine/tiers/mover.ts';
 import type { LeasedRun } from '../../jobs/lease.ts';
-import { isAbsenceCertain } from '../../state/state_rows.ts';
+import { isAbsenceCertain, type Row } from '../../state/state_rows.ts';
 import { isFenced } from '../epochs.ts';
 import { finishRecoding } from '../members/code_changes.ts';
 import type { MemberRegistry } from '../members/member_registry.ts';
@@ -14,7 +14,9 @@ import type { StoreCodes } from '../members/members.ts';
 import { recodeRow, type RecodePass, type RecodeRow } from './recode_row.ts';
 import { RecodeSteps, type Outcome, type StepOptions } from './recode_steps.ts';
 
+/** These two don't shrink beside clients, or a pass would never catch up with one that appends keys. */
 const rowsPerPage = 256;
+const readsAtOnce = 32;
 /** No row of a page begins after this time, so that the progress is stored often enough. */
 const pageMs = 5000;
 /** After a page, the job pauses for as long as the page took, up to this time. */
@@ -50,7 +52,12 @@ export class Recoder extends EngineJob {
       key: 'recode-lease',
       leaseMs: 30_000,
       name: 'the recoder',
-      job: new Job({ name: 'recode', scope: 'store', unit: 'versions', makeDue: () => (this.#rest = undefined) }),
+      job: new Job({
+        name: 'recode',
+        scope: 'store',
+        unit: 'versions',
+        makeDue: () => (this.#rest = undefined),
+      }),
       turn: (run) => this.#turn(run),
       // Without a request, no gateway needs the lease.
       takesLeaseItself: true,
@@ -88,7 +95,11 @@ export class Recoder extends EngineJob {
     const rest = this.#rest;
     if (rest === undefined || monotonicMs() >= rest.untilMs || Buffer.compare(rest.row, from.bytes) !== 0) {
       this.#rest = undefined;
-      const steps = new RecodeSteps(this.#context, { ...this.#options, codes, run: { ...run, job: this.job } });
+      const steps = new RecodeSteps(this.#context, {
+        ...this.#options,
+        codes,
+        run: { ...run, job: this.job },
+      });
       const to = await this.#advance(from.row, { steps, run });
       // If another gateway came first, the next turn goes on from its progress.
       if (Buffer.compare(recodeRow.encode(to), from.bytes) !== 0)
@@ -107,22 +118,35 @@ export class Recoder extends EngineJob {
       return this.#resting({ ...row, waiting }, fenceMs);
     }
     // Uploads come first: one that is completed before they are read is among the versions afterwards.
-    return this.#page(row, { isFenced: fenced, table: 'multipart', checked: 0, hasFound: false, left: 0 }, turn);
+    return this.#page(
+      row,
+      { isFenced: fenced, table: 'multipart', checked: 0, hasFound: false, left: 0 },
+      turn,
+    );
   }
 
   async #page(before: RecodeRow, begun: RecodePass, { steps, run }: Turn): Promise<RecodeRow> {
     const { state, monotonicMs } = this.#context;
     const { table, after: startAfter = beforeBuckets } = begun;
-    const limit = this.job.atOnce(rowsPerPage);
-    const { items, next } = await state.scan({ table, prefix: new Uint8Array(0), startAfter, limit });
+    const prefix = new Uint8Array(0);
+    const { items, next } = await state.scan({ table, prefix, startAfter, limit: rowsPerPage });
+    const fine = new Set<Row>();
     let endMs = monotonicMs() + pageMs;
-    const outcomes: Outcome[] = await mapConcurrently(items, () => this.job.atOnce(movesAtOnce), async (item) => {
-      if (monotonicMs() > endMs) return { is: 'later' } as const;
-      const outcome = await steps.handle(table, item);
-      if (outcome.is === 'later') endMs = -Infinity;
-      if (outcome.is === 'recoded') this.job.did(1);
-      return outcome;
+    await mapConcurrently(table === 'versions' ? items : [], readsAtOnce, async (item) => {
+      if (monotonicMs() <= endMs && (await steps.isFine(item))) fine.add(item);
     });
+    endMs = monotonicMs() + pageMs;
+    const outcomes: Outcome[] = await mapConcurrently(
+      items,
+      () => this.job.atOnce(movesAtOnce),
+      async (item) => {
+        if (monotonicMs() > endMs) return { is: 'later' } as const;
+        const outcome = await steps.handle(table, item);
+        if (outcome.is === 'later') endMs = -Infinity;
+        if (outcome.is === 'recoded') this.job.did(1);
+        return outcome;
+      },
+    );
     const stop = outcomes.findIndex(({ is }) => is === 'later');
     const handled = stop < 0 ? outcomes : outcomes.slice(0, stop);
     const row = withOutcomes(before, outcomes);
@@ -144,7 +168,8 @@ export class Recoder extends EngineJob {
     const { left } = pass;
     const row = { ...before, pass: undefined, left, problem: left === 0 ? undefined : before.problem };
     if (left > 0) {
-      if (left !== before.left) logger.warn({ left, example: row.problem }, 'some objects could not be recoded; will retry');
+      if (left !== before.left)
+        logger.warn({ left, example: row.problem }, 'some objects could not be recoded; will retry');
       return this.#resting(row, Math.min(waitMs + restMs.perRow * pass.checked, restMs.most));
     }
     if (pass.hasFound || !pass.isFenced) return row;
@@ -165,7 +190,8 @@ function withOutcomes(row: RecodeRow, outcomes: readonly Outcome[]): RecodeRow {
   let { versions, bytes, problem } = row;
   let waiting: string | undefined;
   for (const outcome of outcomes) {
-    if (outcome.is === 'left') problem = outcome.why ?? problem ?? 'the disks could not take their copies a moment ago';
+    if (outcome.is === 'left')
+      problem = outcome.why ?? problem ?? 'the disks could not take their copies a moment ago';
     if (outcome.is === 'later') waiting ??= outcome.why;
     if (outcome.is !== 'recoded') continue;
     versions += 1;
