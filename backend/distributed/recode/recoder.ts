@@ -140,6 +140,7 @@ export class Recoder extends EngineJob {
       items,
       () => this.job.atOnce(movesAtOnce),
       async (item) => {
+        if (fine.has(item)) return { is: 'fine' } as const;
         if (monotonicMs() > endMs) return { is: 'later' } as const;
         const outcome = await steps.handle(table, item);
         if (outcome.is === 'later') endMs = -Infinity;
