@@ -2,7 +2,6 @@ import { expect, onTestFinished, test } from 'vitest';
 import { MemoryState } from '../../backend/testing/memory_state.ts';
 import { quietLogger } from '../../base/testing/quiet_logger.ts';
 import { loadConfig } from '../config/load.ts';
-import { formatOfKey } from '../config/runtime_keys.ts';
 import { Settings } from '../config/settings.ts';
 import { readGcDelayMs } from '../config/stored_values.ts';
 import { encodeReport } from '../history/rows.ts';
@@ -58,8 +57,6 @@ test('the delay of garbage collection can be set, and is known before the settin
 });
 
 test('a key that older processes would ignore changes only when they are upgraded', async () => {
-  Reflect.set(formatOfKey, 'gc.ratio', 7);
-  onTestFinished(() => void Reflect.deleteProperty(formatOfKey, 'gc.ratio'));
   const { stored, state } = await open();
   const report = (format: number) => {
     const gateway = { name: 'a:1', adminUrl: '', servesS3: true, jobs: [], eventTargets: [] };
@@ -67,10 +64,12 @@ test('a key that older processes would ignore changes only when they are upgrade
     return state.set('state', key, value);
   };
   await report(6);
-  await stored.change({ 'gc.delay': '2d' });
-  await expect(stored.change({ 'gc.ratio': 0.2 })).rejects.toThrow('An older version runs on a:1');
+  await stored.change({ 'gc.delay': '2d', 'metadata.move_replicas': false });
+  await expect(stored.change({ 'metadata.move_replicas': true })).rejects.toThrow(
+    'An older version runs on a:1',
+  );
   await report(7);
-  await stored.change({ 'gc.ratio': 0.2 });
+  await stored.change({ 'metadata.move_replicas': true });
 });
 
 test('a key of a later version is ignored and kept', async () => {

@@ -93,7 +93,9 @@ export class StoredSettings implements ConfigControl {
 
   async change(changes: ConfigValues): Promise<void> {
     refusing(() => this.#check(changes));
-    for (const key of Object.keys(changes)) await this.#requireFormat?.(formatOfKey[key] ?? 0);
+    // Turning a feature off needs nothing of older processes.
+    for (const [key, value] of Object.entries(changes))
+      if (value !== false) await this.#requireFormat?.(formatOfKey[key] ?? 0);
     await this.update((values) => ({ ...values, ...changes }));
   }
 
