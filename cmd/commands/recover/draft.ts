@@ -5,6 +5,7 @@ import { builtInKey } from '../../../backend/content/encryption/built_in_key.ts'
 import { KeyringError } from '../../../backend/content/encryption/errors.ts';
 import { readKeyring } from '../../../backend/content/encryption/key_source.ts';
 import { Keyring } from '../../../backend/content/encryption/keyring.ts';
+import { diskArchiveRow } from '../../../backend/state/archive_rows.ts';
 import { backupRows, recordBackup } from '../../../backend/state/backup_rows.ts';
 import { makeDirectory } from '../../../base/files/durable_directories.ts';
 import { counted } from '../../../base/text/counted.ts';
@@ -54,6 +55,7 @@ export async function buildDraft(call: Call, options: DraftOptions): Promise<Dra
   try {
     call.output.progress('loading the metadata');
     await load(state, choice.source);
+    await resetArchiveReport(state);
     const { keyring, warnings } = await openKeyring(host);
     const unreadable: Unreadable[] = [];
     let rows = 0;
@@ -73,6 +75,9 @@ export async function buildDraft(call: Call, options: DraftOptions): Promise<Dra
       },
     });
     warnings.push(...(await judgeBackup(state, { choice, counts })));
+    // A majority goes on without the draft's corrections.
+    if (choice.keeps.length > 0 && counts.moved > 0)
+      warnings.push('some objects can be read only when repair has found their shards on other disks');
     const saveUnreadable = async (): Promise<string | null> => {
       if (counts.unreadable === 0) return null;
       const file = join(host.config.base_path, `unreadable-${Date.now()}.jsonl`);
@@ -123,6 +128,13 @@ async function load(state: StateMachine, source: Source): Promise<void> {
   const { items } = await state.scan({ table: 'state', prefix: backupRows.key, limit: 100 });
   const keys = items.map(({ key }) => key);
   await writeOffline(state, recordBackup({ createdMs: Date.parse(logTime ?? created), index }, keys));
+}
+
+/** The report is about the old database. With it, `health` would call the new one archived before it is. */
+async function resetArchiveReport(state: StateMachine): Promise<void> {
+  const report = await diskArchiveRow.read(state);
+  if (report === undefined) return;
+  await writeOffline(state, [diskArchiveRow.put({ ...report, state: 'starting', index: 0, untilMs: 0 })]);
 }
 
 async function openKeyring({ config, secret }: Host): Promise<{ keyring: Keyring; warnings: string[] }> {
