@@ -189,7 +189,7 @@ clean: ## everything that was made, but not data/
 
 ##@ Benchmarks
 .PHONY: bench bench-content bench-policy bench-replication bench-strangers bench-storage bench-faults bench-background
-.PHONY: bench-garbage bench-million bench-scale bench-migrate bench-idle bench-soak bench-cgroups bench-memory
+.PHONY: bench-garbage bench-million bench-recover bench-scale bench-migrate bench-idle bench-soak bench-cgroups bench-memory
 .PHONY: bench-s3db bench-peers bench-starts bench-threads bench-replicas bench-sources bench-keys
 
 bench: $(WASM) ## throughput, latency and memory, beside this machine's limits; BESIDE=../other-checkout MINUTES=10: beside that one
@@ -229,6 +229,9 @@ bench-garbage: $(WASM) ## how many deleted objects a second are removed, also wi
 
 bench-million: $(WASM) ## background jobs beside a million objects: CPU time while idle, a slow node, repair after a lost node
 	node tests/bench/million.ts
+
+bench-recover: $(WASM) ## time of s3d recover with 100,000 and a million objects, from a backup and from the archive
+	node tests/bench/recover.ts
 
 bench-scale: $(WASM) ## rows read and CPU time of each background job and of a start, at OBJECTS=1e5,1e6; ONLY=rebuild selects
 	node tests/bench/scale.ts --objects $(if $(OBJECTS),$(OBJECTS),1e5,1e6) --only '$(ONLY)' $(SCALE_OPTIONS)
