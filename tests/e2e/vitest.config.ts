@@ -20,6 +20,7 @@ const faultTests = [
   'first_cluster',
   'membership',
   'postgres/faults',
+  'recover',
   'replica_moves',
   'three_machines',
 ].map((name) => `tests/e2e/${name}.test.ts`);

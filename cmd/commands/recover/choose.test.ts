@@ -1,0 +1,83 @@
+import { expect, test } from 'vitest';
+import { choose, type Findings } from './choose.ts';
+import type { ArchiveSurvey } from './survey_archive.ts';
+import type { ReplicaSurvey } from './survey_replicas.ts';
+
+const hour = 3_600_000;
+const copy = {
+  clusterId: 'A',
+  lastIndex: 100,
+  lastTerm: 2,
+  timeMs: hour,
+  former: [],
+  lineages: ['L'],
+  isRestored: false,
+};
+const replica = (slot: number, fields: Partial<ReplicaSurvey> = {}) =>
+  ({ ...copy, slot, replicaId: `${slot}`, voterIds: ['1', '2', '3'], voters: 3, ...fields }) as ReplicaSurvey;
+const archive = (fields: Partial<ArchiveSurvey> = {}) =>
+  ({ ...copy, files: { store: { location: 'there' } }, ...fields }) as ArchiveSurvey;
+const chosen = (findings: Partial<Findings>) =>
+  choose({
+    replicas: [],
+    archives: [],
+    replaced: [],
+    wantsPast: false,
+    marks: [{ lineage: 'L', point: 1n }],
+    ...findings,
+  });
+
+test.each([
+  ['replica', { lastIndex: 101 }],
+  ['archive', { lastIndex: 99 }],
+  ['archive', { lastIndex: 150, lastTerm: 1 }],
+])('the %s wins if the replica has %o', (kind, fields) => {
+  expect(chosen({ replicas: [replica(1, fields)], archives: [archive()] })).toMatchObject({
+    source: { kind },
+    keeps: [],
+  });
+});
+
+test('only distinct voters in their places make a majority', () => {
+  expect(chosen({ replicas: [replica(1), replica(2, { lastIndex: 5 })] }).keeps).toHaveLength(2);
+  for (const other of [replica(1), replica(2, { replicaId: 'retired' }), replica(2, { isSetAside: true })])
+    expect(chosen({ replicas: [replica(1), other] }).keeps).toEqual([]);
+  const ahead = replica(3, { isSetAside: true, lastIndex: 200 });
+  expect(chosen({ replicas: [replica(1), replica(2), ahead] }).keeps).toEqual([]);
+});
+
+test('a database that was started empty never wins', () => {
+  const replicas = [1, 2, 3].map((slot) =>
+    replica(slot, { clusterId: 'E', lineages: ['other'], timeMs: 2 * hour }),
+  );
+  expect(chosen({ replicas, archives: [archive({ lineages: [] })] })).toMatchObject({
+    source: { kind: 'archive' },
+    warnings: [expect.stringContaining('-database E')],
+  });
+  expect(() => chosen({ replicas })).toThrow('started empty');
+});
+
+test('a recovered database wins over a later majority of the one that it replaced', () => {
+  const archives = [
+    archive({ clusterId: 'B', former: ['A'], timeMs: 0, lineages: ['older'], isRestored: true }),
+  ];
+  const replicas = [replica(1), replica(2)];
+  expect(chosen({ replicas, archives }).source.kind).toBe('archive');
+  expect(chosen({ replicas, archives, database: 'A' })).toMatchObject({
+    source: { kind: 'replica' },
+    keeps: [],
+  });
+});
+
+test('entries that a start from an older copy has abandoned lose to later ones', () => {
+  const later = { lastIndex: 50, timeMs: 2 * hour };
+  const warnings = [expect.stringContaining('has more entries')];
+  expect(chosen({ archives: [archive(), archive(later)] })).toMatchObject({
+    source: { archive: later },
+    warnings,
+  });
+  expect(chosen({ archives: [archive()], replicas: [replica(1, later)] })).toMatchObject({
+    source: { replica: later },
+    warnings,
+  });
+});

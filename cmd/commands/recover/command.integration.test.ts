@@ -1,0 +1,295 @@
+import { randomBytes } from 'node:crypto';
+import {
+  cpSync,
+  existsSync,
+  globSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+  chownSync,
+} from 'node:fs';
+import type * as Files from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, afterEach, beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
+import { isArchiveId } from '../../../backend/distributed/archive_ids.ts';
+import { diskArchiveRow } from '../../../backend/state/archive_rows.ts';
+import { auditHaltedKey } from '../../../backend/state/lineage.ts';
+import { NodeFileSystem } from '../../../base/files/node_file_system.ts';
+import { withReplica } from '../../../s3db/backup/recover.ts';
+import { loadConfig } from '../../../server/config/load.ts';
+import { ShardStore } from '../../../shards/store/shard_store.ts';
+import { readStamp, replaceStamp } from '../../../shards/store/stamp.ts';
+import { InitStore } from '../../../tests/harness/init_store.ts';
+import { s3dOutput } from '../../../tests/harness/run_s3d.ts';
+import { runCommand } from '../run.ts';
+
+/** Each step of a recovery ends with a rename or a link. After the crash, nothing is cleaned up either. */
+const crash = vi.hoisted(() => ({ stepsLeft: Infinity }));
+vi.mock('node:fs/promises', async (original) => {
+  const files = await original<typeof Files>();
+  const step =
+    (run: (from: string, to: string) => Promise<void>) =>
+    (from: string, to: string): Promise<void> =>
+      !/recovering\/|shards\/(?:log|index)|certs\/127/.test(to) && --crash.stepsLeft < 0
+        ? Promise.reject(new Error('crash'))
+        : run(from, to);
+  const rm: typeof files.rm = async (...args) => (crash.stepsLeft < 0 ? undefined : files.rm(...args));
+  return { ...files, rename: step(files.rename), link: step(files.link), rm };
+});
+
+const root = mkdtempSync(join(tmpdir(), 's3d-recover-'));
+const store = new InitStore({ directory: join(root, 'now'), logDirectory: root }, { hosts: 1, disks: 4 });
+const host = store.hosts[0]!;
+const keyFile = join(root, 'now/recovery-key');
+/** Returns a path of the host. The letters a to e stand for disks, of which the first three have a replica. */
+const at = (path: string): string =>
+  join(
+    host.folder,
+    '..',
+    path.replace(/^[a-e]\b/, (name) => `disk-${' abcde'.indexOf(name)}`),
+  );
+const disks = (names: string): string[] => ['-disks', names.split('').map(at).join()];
+const remove = (...paths: string[]): void => paths.forEach((path) => rmSync(at(path), { recursive: true }));
+const config = at('system/config/server.toml');
+const backup = join(root, 'backup');
+const content = randomBytes(50_000);
+const all = ['early', 'inline', 'late', 'parts'];
+const earlier = ['deleted', 'early', 'inline', 'parts'];
+let moment: string;
+
+async function run(...flags: string[]): Promise<Record<string, unknown>> {
+  let [stdout, notes] = ['', ''];
+  const code = await runCommand(['recover', '-json', '-config', config, ...flags], {
+    env: {},
+    stdout: { write: (text) => (stdout += text) },
+    stderr: { write: (text) => (notes += text) },
+  });
+  return { code, notes, ...(JSON.parse(stdout) as object) };
+}
+const recover = (...flags: string[]) => run('-yes', ...flags);
+const withKey = (...flags: string[]) => recover('-secret-file', keyFile, ...flags);
+const saying = (text: string): unknown => expect.stringContaining(text);
+
+/** Returns the keys in the database that a start would use, which must be the only one, with deletion halted. */
+async function recoveredKeys(): Promise<string[]> {
+  const founders = (await loadConfig(config)).db.filter(({ path }) => existsSync(join(path, 'log')));
+  expect(founders).toHaveLength(1);
+  return withReplica(founders[0]!.path, founders[0]!.id, async ({ state }) => {
+    expect(await state.get('state', auditHaltedKey)).toBeDefined();
+    expect(await diskArchiveRow.read(state)).toMatchObject({ state: 'starting' });
+    const prefix = Buffer.from('arn:aws:s3:::data/');
+    const { items } = await state.scan({ table: 'objects', prefix, limit: 100 });
+    return items.map(({ key }) => Buffer.from(key).toString('utf8', prefix.length));
+  });
+}
+
+async function withNodes(names: string, use: (nodes: ShardStore[]) => Promise<void>): Promise<void> {
+  const open = async (directory: string) =>
+    ShardStore.open({ directory, stamp: (await readStamp(new NodeFileSystem(), directory))! });
+  const nodes = await Promise.all(names.split('').map((name) => open(at(`${name}/shards`))));
+  await use(nodes).finally(() => Promise.all(nodes.map((node) => node.close())));
+}
+
+const shardsOf = async (node: ShardStore) =>
+  (await node.scan({ limit: 1000 })).filter(({ contentId }) => !isArchiveId(contentId));
+
+const deleteShards = (names: string) =>
+  withNodes(names, async (nodes) => {
+    for (const node of nodes) for (const shard of await shardsOf(node)) await node.delete(shard);
+  });
+
+function reset(): void {
+  rmSync(join(root, 'now'), { recursive: true });
+  cpSync(join(root, 'saved'), join(root, 'now'), { recursive: true });
+}
+
+beforeAll(async () => {
+  await store.init();
+  const isArchived = async () =>
+    (await store.caller(host, 'admin').call({ method: 'GET', path: '/health' })).body.includes('"current"');
+  const send = async (method: 'PUT' | 'POST' | 'DELETE', path: string, body = Buffer.alloc(0)) => {
+    const answer = await store.caller(host).call({ method, path: `/data${path}`, body });
+    expect(answer.status).toBeLessThan(300);
+    return answer;
+  };
+  await store.start();
+  await vi.waitUntil(isArchived, { timeout: 60_000, interval: 200 });
+  await send('PUT', '');
+  await send('PUT', '/early', content);
+  await send('PUT', '/deleted', content);
+  await send('PUT', '/inline', Buffer.from('small'));
+  const upload = /<UploadId>([^<]*)/.exec((await send('POST', '/parts?uploads')).body.toString())![1]!;
+  const { headers } = await send('PUT', `/parts?partNumber=1&uploadId=${upload}`, content);
+  const part = `<Part><PartNumber>1</PartNumber><ETag>${String(headers['etag'])}</ETag></Part>`;
+  await send(
+    'POST',
+    `/parts?uploadId=${upload}`,
+    Buffer.from(`<CompleteMultipartUpload>${part}</CompleteMultipartUpload>`),
+  );
+  moment = new Date().toISOString();
+  await s3dOutput(['admin', 'db', 'backup', backup], { cwd: host.folder });
+  await store.process(host.name)!.kill('SIGTERM');
+  cpSync(join(root, 'now'), join(root, 'stale'), { recursive: true });
+  await store.start();
+  await vi.waitUntil(isArchived, { timeout: 60_000, interval: 200 });
+  await send('PUT', '/late', content);
+  await send('DELETE', '/deleted');
+  await store.process(host.name)!.kill('SIGTERM');
+  cpSync(join(root, 'now'), join(root, 'saved'), { recursive: true });
+}, 300_000);
+beforeEach(reset);
+afterEach(() => store.close());
+afterAll(async () => {
+  await store.close();
+  rmSync(root, { recursive: true });
+});
+
+test('a majority goes on as it is, and the missing replica gets another disk', async () => {
+  remove('a', 'system');
+  const identity = readFileSync(at('b/db/identity.json'));
+  expect(await withKey(...disks('bcd'))).toMatchObject({ source: 'majority', set_aside: [], warnings: [] });
+  expect(readFileSync(at('b/db/identity.json'))).toEqual(identity);
+  expect((await loadConfig(config)).db.map(({ path }) => path)).toEqual(['d/db', 'b/db', 'c/db'].map(at));
+  expect(await recover()).toMatchObject({ source: 'majority', set_aside: [], written: [] });
+});
+
+test('stale replicas lose to the archive, even as a majority', async () => {
+  remove('a/db', 'b/db', 'c/db');
+  for (const db of ['a/db', 'b/db']) cpSync(at(db).replace('/now/', '/stale/'), at(db), { recursive: true });
+  expect(await recover()).toMatchObject({ source: 'archive', versions: 4, warnings: [] });
+  expect(await recoveredKeys()).toEqual(all);
+  expect(globSync(at('*/db.before-*/log'))).toHaveLength(2);
+});
+
+test('two disks at other mount points, whose shards have moved, serve at once', async () => {
+  await withNodes('cd', async (nodes) => {
+    for (const [from, shards] of (await Promise.all(nodes.map(shardsOf))).entries()) {
+      for (const shard of shards) {
+        await nodes[1 - from]!.put(shard, shard, (await nodes[from]!.get(shard)).body);
+        await nodes[from]!.delete(shard);
+      }
+    }
+  });
+  writeFileSync(keyFile, (await loadConfig(config)).auth[0]!.secret_access_key);
+  remove('a', 'b', 'system');
+  renameSync(at('c'), at('e'));
+  renameSync(at('d'), at('a'));
+  expect(await withKey(...disks('ea'), '-base-path', at('elsewhere'))).toMatchObject({
+    source: 'replica',
+    unreadable: { count: 0 },
+    missing_disks: [at('c'), at('b')],
+    warnings: [saying('may hold a newer state')],
+  });
+  await store.start();
+  for (const key of ['early', 'late', 'parts'])
+    expect(
+      (await store.caller(host).call({ method: 'GET', path: `/data/${key}` })).body.equals(content),
+    ).toBe(true);
+  expect(await recover()).toMatchObject({ error: 'refused', message: saying('stop s3d') });
+}, 120_000);
+
+test.each([
+  ['backup', () => ['-backup', backup]],
+  ['archive', () => ['-to', moment]],
+])('a restore from the %s gives up the later state until the operator asks for it', async (source, flags) => {
+  const { database } = await recover();
+  expect(await recover(...flags())).toMatchObject({ source, unreadable: { count: 0 } });
+  expect(await recover()).toMatchObject({ source: 'majority' });
+  expect(await recoveredKeys()).toEqual(earlier);
+  remove('a/db', 'b/db', 'c/db');
+  expect(await recover()).toMatchObject({ message: saying('an earlier recovery has replaced') });
+  expect(await recover('-database', String(database))).toMatchObject({ source: 'replica' });
+  expect(await recoveredKeys()).toEqual(all);
+});
+
+test('it can be repeated after a crash at each step, with one replica as the only source', async () => {
+  onTestFinished(() => void (crash.stepsLeft = Infinity));
+  let steps = 0;
+  for (let isDone = false; !isDone; steps++) {
+    reset();
+    remove('a', 'b', 'd', 'system');
+    crash.stepsLeft = steps;
+    isDone = (await withKey(...disks('c')))['code'] === 0;
+    crash.stepsLeft = Infinity;
+    expect(await withKey(...disks('c')), `step ${steps}`).toMatchObject({ code: 0 });
+    expect(await recoveredKeys()).toEqual(all);
+    expect(globSync(at('**/*s3d-recovering'))).toEqual([]);
+  }
+  expect(steps).toBeGreaterThan(8);
+}, 120_000);
+
+test('it names the versions that lack shards, also in their parts', async () => {
+  await deleteShards('abc');
+  const first = ['early', 'late', 'parts'].map((key) => ({
+    bucket: 'data',
+    key,
+    reason: saying('1 of the 2'),
+  }));
+  expect(await recover()).toMatchObject({ unreadable: { count: 3, first } });
+  expect(readFileSync(globSync(at('system/data/unreadable-*'))[0]!, 'utf8').match(/\n/g)).toHaveLength(3);
+});
+
+test('with -read-shards, it names those whose shards are damaged', async () => {
+  await withNodes('abc', async (nodes) => {
+    for (const [i, node] of nodes.entries()) {
+      const pieces: Uint8Array[] = [];
+      for (const other of await shardsOf(node))
+        pieces.push(...(await Array.fromAsync((await node.get(other)).body)));
+      for (const file of globSync(at(`${'abc'[i]}/shards/log/*.*`))) {
+        const bytes = readFileSync(file);
+        for (const piece of pieces) if (bytes.includes(Buffer.from(piece))) bytes[bytes.indexOf(piece)]! ^= 1;
+        writeFileSync(file, bytes);
+      }
+    }
+  });
+  expect(await recover('-read-shards')).toMatchObject({ unreadable: { count: 3 } });
+});
+
+test('without agreement, nothing is left behind', async () => {
+  remove('system', 'a/db', 'b/db');
+  expect(await run(...disks('abcd'), '-secret-file', keyFile)).toMatchObject({
+    message: saying('add -yes'),
+    notes: saying('will have the state of'),
+  });
+  expect(existsSync(at('system'))).toBe(false);
+  expect(readdirSync(at('c'))).toEqual(['db', 'shards']);
+  expect(globSync(at('**/*s3d-recovering'))).toEqual([]);
+});
+
+test('it refuses a disk of another store, named or not, and a copy of a disk', async () => {
+  cpSync(at('d'), at('e'), { recursive: true });
+  expect(await recover(...disks('e'))).toMatchObject({ message: saying('both hold shard node 3') });
+  await replaceStamp(new NodeFileSystem(), {
+    directory: at('d/shards'),
+    stamp: { clusterId: '0'.repeat(16), nodeId: 3 },
+  });
+  for (const names of ['abcd', 'abc'])
+    expect(await recover(...disks(names))).toMatchObject({ message: saying('another store') });
+});
+
+test('it refuses a backup that neither the marks nor the shards confirm', async () => {
+  await deleteShards('abcd');
+  await withNodes('abcd', async (nodes) => {
+    for (const node of nodes)
+      await node.mark({ from: await node.mark(), to: { lineage: '1'.repeat(32), point: 1n } });
+  });
+  expect(await recover('-backup', backup)).toMatchObject({ message: saying('a backup of another store') });
+});
+
+test('it refuses a time that no archive has, a wrong secret, and disks without a recovery file', async () => {
+  expect(await recover('-to', '2001-01-01T00:00Z')).toMatchObject({ message: saying('can be restored: ') });
+  remove('system');
+  writeFileSync(keyFile, 'wrong');
+  expect(await withKey(...disks('ab'))).toMatchObject({ message: saying("doesn't open these disks") });
+  remove('a/shards/recovery.sealed');
+  expect(await withKey(...disks('a'))).toMatchObject({ message: saying('no recovery file') });
+});
+
+test.skipIf(process.getuid?.() !== 0)("root doesn't write into the folders of another user", async () => {
+  chownSync(at('a/shards'), 1234, 1234);
+  expect(await recover()).toMatchObject({ message: saying('run this as the user of s3d') });
+});
