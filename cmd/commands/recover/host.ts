@@ -8,6 +8,7 @@ import { hasSeeds } from '../../../server/config/discovery.ts';
 import { withEmbeddedDatabase } from '../../../server/config/embedded_database.ts';
 import { parseFlags } from '../../../server/config/flags.ts';
 import { isLocalAddress } from '../../../server/config/roles.ts';
+import { diskFolder } from '../../../server/disks/directories.ts';
 import { UsageError } from '../../../server/errors.ts';
 import type { RecoveryFile } from '../../../server/recovery_file/sealed_file.ts';
 import type { ShardStorage } from '../../../shards/shard_storage.ts';
@@ -98,15 +99,10 @@ function placesOf(config: Config, name: string | undefined): Place[] {
     ...[...nodes, ...ownMembers(config.db, name)].map(({ path }) => beside(path, basename(path))),
     // A replica may have moved to a node's disk since the recovery file was written.
     ...nodes.map(({ path }): Place => ({
-      path: diskOf(path),
+      path: diskFolder(path),
       includes: (folder) => /^db(?:-\d)?(?:\.before-|$)/.test(folder),
     })),
   ];
-}
-
-/** Returns the folder that stands for the disk of a shard node, in which a replica may be put. */
-export function diskOf(nodePath: string): string {
-  return basename(nodePath) === 'shards' ? dirname(nodePath) : nodePath;
 }
 
 function hostName(

@@ -2,9 +2,10 @@ import { existsSync, realpathSync, statSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { entryOf, type DiskEntry } from '../../../server/config/disks_file.ts';
 import type { DbConfig } from '../../../server/config/roles.ts';
+import { diskFolder } from '../../../server/disks/directories.ts';
 import { isInside } from '../setup/init/lists.ts';
 import { asideInfix } from './find_disks.ts';
-import { diskOf, ownMembers, type Host } from './host.ts';
+import { ownMembers, type Host } from './host.ts';
 import type { ReplicaSurvey } from './survey_replicas.ts';
 
 /** Where the shard nodes and replicas of a host will be. */
@@ -38,7 +39,7 @@ export function planLayout(host: Site, keeps: readonly ReplicaSurvey[]): Layout 
   const kept = keptReplicas(host, { dbs, keeps });
   const dbPaths = placeReplicas(host, { dbs, kept });
   const lostNodes = placeMissing(host, { members: nodes, present: nodePaths });
-  const spare = [...lostNodes.values()].map((path) => join(diskOf(path), 'db'));
+  const spare = [...lostNodes.values()].map((path) => join(diskFolder(path), 'db'));
   const lostDbs = placeMissing(host, { members: dbs, present: dbPaths, spare });
   const members = [
     ...nodes.map((member) => ({ role: 'node' as const, member, present: nodePaths, lost: lostNodes })),
@@ -95,7 +96,7 @@ function placeReplicas(
 ): Paths {
   const { found, config } = host;
   const paths: Paths = new Map(kept);
-  const disks = found.nodes.map(({ path }) => diskOf(path));
+  const disks = found.nodes.map(({ path }) => diskFolder(path));
   const isFree = (path: string): boolean =>
     ![...paths.values()].some(
       (other) => other === path || (disks.includes(dirname(path)) && dirname(other) === dirname(path)),
@@ -129,9 +130,9 @@ function placeReplicas(
 function hasDisk(host: Site, path: string): boolean {
   const { found, config } = host;
   const disk = dirname(path);
-  const nodeDisks = found.nodes.map((node) => diskOf(node.path));
+  const nodeDisks = found.nodes.map((node) => diskFolder(node.path));
   if (nodeDisks.includes(disk)) return true;
-  if (hasFailed(host, path) || config.nodes.some((node) => real(host, diskOf(node.path)) === disk))
+  if (hasFailed(host, path) || config.nodes.some((node) => real(host, diskFolder(node.path)) === disk))
     return false;
   if (isInside(path, real(host, config.base_path))) return true;
   return [path, disk].some((one) => existsSync(one) && isMountPoint(one));

@@ -2,11 +2,11 @@ import { resolve } from 'node:path';
 import { counted } from '../../../base/text/counted.ts';
 import { s3dCommand } from '../../../server/config/command_line.ts';
 import { defaultConfigFile } from '../../../server/config/flags.ts';
-import { nameOf } from '../../../server/disks/directories.ts';
+import { diskFolder, nameOf } from '../../../server/disks/directories.ts';
 import { exitCodes } from '../../../server/errors.ts';
 import type { Call } from '../../cli/call.ts';
 import { isInside } from '../setup/init/lists.ts';
-import { diskOf, ownMembers, type Host } from './host.ts';
+import { ownMembers, type Host } from './host.ts';
 import { givenBasePath } from './host_files.ts';
 import type { Layout } from './layout.ts';
 
@@ -67,7 +67,7 @@ export function declined({ output }: Call): number {
 }
 
 function missingDisks({ missing }: Layout): string[] {
-  const disks = missing.map(({ role, path }) => (role === 'node' ? diskOf(path) : path));
+  const disks = missing.map(({ role, path }) => (role === 'node' ? diskFolder(path) : path));
   return disks.filter((disk) => !disks.some((other) => other !== disk && isInside(disk, other)));
 }
 
