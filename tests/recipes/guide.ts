@@ -226,7 +226,7 @@ const disk: Recipe = {
 const backup: Recipe = {
   name: 'backup',
   page: 'docs/operate/backup.md',
-  headings: ['Backing up the metadata', 'Restoring a backup'],
+  headings: ['Backing up the metadata', 'Restoring a backup', 'Recovering from the disks'],
   needs: {},
   version,
   async run(terminal) {
@@ -236,17 +236,17 @@ const backup: Recipe = {
     assert.equal(await request(terminal, 'kept/later', put(content)), '200');
     await assert.rejects(terminal.shell('s3d admin db restore metadata.backup'), { output: /not empty/ });
     await stopStore();
-    await terminal.next();
-    const stopDatabases = await terminal.serve(
-      await terminal.take(),
-      'test $(grep -c "^s3d ready" .server-1.log) = 3',
-    );
-    await terminal.next();
-    await stopDatabases();
-    await terminal.serve(await terminal.take(), serves(8743));
+    // Nobody can be asked here.
+    await terminal.shell(`${(await terminal.take()).trim()} -yes`);
+    const stopRestored = await terminal.serve('s3d', serves(8743));
     assert.equal(await request(terminal, 'kept/a'), `200 ${content}`);
     assert.match(await request(terminal, 'kept/later'), /^404/);
     await terminal.next();
+    await terminal.until(`(s3d admin health -json || true) | grep '"current"'`);
+    await stopRestored();
+    await terminal.shell('rm -r config data mnt/a mnt/b');
+    const recover = `echo "$AWS_SECRET_ACCESS_KEY" | ${(await terminal.take()).trim()} -yes`;
+    assert.match(await terminal.shell(recover), /Checked 1 object version: none lacks/);
   },
 };
 
