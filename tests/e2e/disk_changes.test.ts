@@ -47,7 +47,9 @@ test.skipIf(!canMountDisks)(
         args: ['-config', file],
         logFile: join(folder, 'log'),
       });
-      onTestFinished(async () => void (await started.kill('SIGKILL')));
+      onTestFinished(async () => {
+        await started.kill('SIGKILL');
+      });
       return started;
     };
     const server = await start();

@@ -71,8 +71,9 @@ async function setUp(...argv: string[]) {
     ...{ state, disks, own, registry },
     nodes: vi.fn<RemoverParts['nodes']>(async () => []),
     vacate: vi.fn<RemoverParts['vacate']>(async () => undefined),
-    removeNode: async (id: number) =>
-      void (await registry.change((set) => emptyMember(set, { id, remove: true, shards: 3 }))),
+    removeNode: async (id: number) => {
+      await registry.change((set) => emptyMember(set, { id, remove: true, shards: 3 }));
+    },
   };
   const control = startDiskControl(context, parts);
   const path = join(config.base_path, 'new');
@@ -223,20 +224,19 @@ test('activating the node cancels its removal', async () => {
   expect([own.current.has(3), (await control.diskChanges()).removals]).toEqual([true, []]);
 });
 
-test('a removal that would do harm is refused', async () => {
-  const { add, remover, config, path, nodes, control, stateOf } = await setUp('-node', '0');
-  const codeOf = (disk: string) =>
-    remover()
-      .begin(disk)
-      .catch((error: unknown) => (error as { code: string }).code);
-  expect(await codeOf(path)).toBe('unknown_disk');
-  expect(await codeOf(config.nodes[0]!.path)).toBe('last_disk');
-  await add();
-  expect(await codeOf(config.base_path)).toBe('several_disks');
-  expect(await codeOf(join(config.base_path, 'shards'))).toBe('other_process');
+test.each([
+  ['unknown_disk', 'nothing'],
+  ['last_disk', 'shards/node-0'],
+  ['several_disks', '.'],
+  ['other_process', 'shards'],
+  ['no_room', 'new'],
+])('a removal is refused with %s', async (code, name) => {
+  const { add, remover, config, nodes, control, registry } = await setUp('-node', '0');
+  if (code !== 'last_disk') await add();
   nodes.mockResolvedValue(
     [0, 1, 2, 3].map((id) => ({ id, membership: 'active', usedBytes: 10, freeBytes: 3 }) as NodeView),
   );
-  expect(await codeOf(path)).toBe('no_room');
-  expect([stateOf(0), stateOf(3), (await control.diskChanges()).removals]).toEqual(['active', 'active', []]);
+  const before = registry.current;
+  await expect(remover().begin(join(config.base_path, name))).rejects.toMatchObject({ code });
+  expect([registry.current, (await control.diskChanges()).removals]).toEqual([before, []]);
 });
