@@ -81,7 +81,10 @@ function currentDatabases(
   config: Config,
   { tables = [], replicas }: { readonly tables: unknown; readonly replicas: readonly DbAddress[] },
 ): object {
-  const correct = config.db.filter((db) => !isOutdated(db, replicas)).map(({ id }) => id);
+  // The file has no table for a replica that was added while s3d ran.
+  const correct = config.db
+    .filter((db) => db.beside === undefined && !isOutdated(db, replicas))
+    .map(({ id }) => id);
   if (!hasSeeds(config) && correct.length === config.db.length && correct.length === replicas.length)
     return {};
   const seeds = replicas.length > 0 ? replicas : config.discovery.seeds;
