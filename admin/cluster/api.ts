@@ -202,8 +202,22 @@ const metadataArchive = named('MetadataArchive', {
 });
 export type MetadataArchive = Json<typeof metadataArchive>;
 
+const disksMayFail = named('DisksMayFail', {
+  without_stop: z.int().describe('With all objects readable.'),
+  without_write_stop: z.int().describe('With writes going on too. -1 if they fail now.'),
+  without_loss: z.int().describe('With all but the changes of the last seconds left for `s3d recover`.'),
+  text: text.describe('The same in a line.'),
+});
+export type DisksMayFail = Json<typeof disksMayFail>;
+const diskFailures = {
+  disks_may_fail: disksMayFail
+    .optional()
+    .describe('Further disks that may fail at once. Absent unless it is known.'),
+};
+
 const findingList = named('FindingList', {
   ...judgement,
+  ...diskFailures,
   findings: z.array(finding).describe('The gravest first. The store is healthy if all are notes.'),
   whole: z
     .boolean()
@@ -473,6 +487,7 @@ const healthDetails = named('Health', {
     .enum(['none', 'incomplete', 'complete', 'unknown'])
     .optional()
     .describe("Whether the disks have a sealed copy of the config and the store's secret."),
+  ...diskFailures,
   archives: z.array(metadataArchive).optional(),
   suggestions: z
     .array(suggestion)

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { diskToleranceLines } from './disk_tolerance.ts';
+import { disksMayFail, diskToleranceLines } from './disk_tolerance.ts';
 
 test.each([
   ['their own disks', [1, 2, 3, 4], [1, 2, 3], 1, ['1 disk', '1 disk']],
@@ -25,4 +25,31 @@ test.each([
   const lines = diskToleranceLines(health, directories);
   expect(lines.flatMap((line) => line.match(/\w+ disks?/g))).toEqual(expected);
   expect(lines.join().includes('nodes share one file system')).toBe(new Set(ofNodes).size < ofNodes.length);
+});
+
+const replicas = (...lags: number[]): object[] => lags.map((lag, id) => ({ id, up: true, lag_entries: lag }));
+const archived = { archives: [{ kind: 'disks', state: 'current' }] };
+
+test.each([
+  [{}, /1 without a stop, 2 without a loss.*archive on the disks, 4 could/],
+  [archived, /1 without a stop, 4 without a loss.*needs the config and cluster.secret.$/],
+  [{ ...archived, recovery_files: 'complete' }, /4 without a loss.*last seconds.$/],
+  [{ archives: [{ kind: 'disks', state: 'behind' }] }, /2 without a loss/],
+  [{ archives: [{ kind: 'external', state: 'current' }] }, /2 without a loss/],
+  [{ replication: replicas(0, 0, 50_000) }, /1 without a loss/],
+  [{ ...archived, unknown: ['the archive'] }, /unknown/],
+  [{ ...archived, repair: { comparing: ['node 1'] } }, /unknown/],
+])('twelve disks with 8+4 and %j', (change, line) => {
+  const ids = Array.from({ length: 12 }, (_, id) => id);
+  const figures = { nodes: 4, hosts: 0, databases: 1 };
+  const health: object = {
+    nodes: ids.map((id) => ({ id, state: 'up' })),
+    replication: replicas(0, 0, 0),
+    protection: { may_fail: figures, may_fail_for_writes: { ...figures, nodes: 3 } },
+    ...change,
+  };
+  const directories = ids.flatMap((id) =>
+    (['node', 'db'] as const).map((role) => ({ role, id, host: 'a', path: '', device: id })),
+  );
+  expect(disksMayFail(health, directories)?.text ?? 'unknown').toMatch(line);
 });

@@ -1,5 +1,5 @@
 import { counted } from '../../base/text/counted.ts';
-import type { Health, MayFailAnswer } from './api.ts';
+import type { DisksMayFail, Health, MayFailAnswer } from './api.ts';
 import type { DirectoryView } from './cluster_view.ts';
 import { tolerable } from './protection.ts';
 
@@ -9,6 +9,8 @@ type Members = Pick<Health, 'protection' | 'nodes' | 'replication'>;
 interface DiskTolerance {
   readonly reads: number;
   readonly writes: number;
+  /** With enough shards of each object left. */
+  readonly content: number;
   /** Clause that explains low numbers, with its semicolon; empty if there is none. */
   readonly reason: string;
 }
@@ -21,6 +23,50 @@ export function diskToleranceLines(health: Members, directories: readonly Direct
   return [
     `${disks(found.reads)} may fail now with all objects readable, and ${disks(found.writes)} with writes going on${found.reason}`,
   ];
+}
+
+/** Entries by which a replica may be behind and still have all but the last seconds. */
+const maxLagEntries = 1000;
+
+/** Returns how many disks may fail without a stop, and how many without a loss. Undefined unless that is known. */
+export function disksMayFail(
+  health: Omit<Health, 'status'>,
+  directories: readonly DirectoryView[],
+): DisksMayFail | undefined {
+  const { unknown, obstacles, repair } = health;
+  const isKnown =
+    unknown === undefined && obstacles === undefined && repair !== null && repair?.comparing === undefined;
+  const found = isKnown ? diskTolerance(health, directories) : undefined;
+  if (found === undefined) return undefined;
+  const { reads, writes, content } = found;
+  const loss = Math.max(reads, Math.min(content, metadataTolerance(health, directories)));
+  const ofWrites = writes < reads ? ` (${Math.max(writes, 0)} for writes)` : '';
+  const needs = health.recovery_files === 'complete' ? '' : ', and needs the config and cluster.secret';
+  const text = [
+    `Disks that may fail now: ${reads} without a stop${ofWrites}, ${loss} without a loss.`,
+    ...(loss > reads ? [`After a stop, s3d recover brings back all but the last seconds${needs}.`] : []),
+    ...(loss < content ? [`With a current archive on the disks, ${content} could fail without a loss.`] : []),
+  ].join(' ');
+  return { without_stop: reads, without_write_stop: writes, without_loss: loss, text };
+}
+
+/** Returns how many disks may fail with a recent copy of the metadata left. */
+function metadataTolerance(
+  { protection, archives = [], replication = [] }: Omit<Health, 'status'>,
+  directories: readonly DirectoryView[],
+): number {
+  // The files of the archive are content, so the figure for the content counts those that lack shards.
+  const isArchived = archives.some(({ kind, state }) => kind === 'disks' && state === 'current');
+  if (isArchived || protection?.may_fail.databases === undefined) return Infinity;
+  const current = replication.filter(
+    ({ up, role, lag_entries: lag }) => up && role !== 'learner' && lag !== null && lag <= maxLagEntries,
+  );
+  return (
+    (usersPerDisk(
+      current,
+      directories.filter(({ role }) => role === 'db'),
+    )?.length ?? 0) - 1
+  );
 }
 
 /** Returns how many disks may fail. Undefined unless the disk of each node and replica that is up is known. */
@@ -47,7 +93,13 @@ export function diskTolerance(
   // Folders of one file system look like separate disks in the config.
   const [most = 0] = ofNodes;
   const reason = most > 1 ? `; ${most} nodes share one file system, and fail together` : '';
-  return { reads: disks(protection.may_fail), writes: disks(protection.may_fail_for_writes), reason };
+  const content = disks({ ...protection.may_fail, databases: undefined });
+  return {
+    content,
+    reads: disks(protection.may_fail),
+    writes: disks(protection.may_fail_for_writes),
+    reason,
+  };
 }
 
 /** Returns how many of the nodes or replicas each disk has, the most first. Undefined if the disk of one is unknown. */

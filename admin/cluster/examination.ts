@@ -5,7 +5,7 @@ import { archiveLine } from './archive_lines.ts';
 import { diskNameOf } from './capacity.ts';
 import type { ClusterView, DatabaseView, DirectoryView } from './cluster_view.ts';
 import { describeDisk, describeFailedDisk, describeNode, describeRepair } from './descriptions.ts';
-import { diskToleranceLines } from './disk_tolerance.ts';
+import { disksMayFail, diskToleranceLines } from './disk_tolerance.ts';
 import { bySeverity, findingsOf, isWhole } from './findings.ts';
 import { describeProtection, protectionLines } from './protection.ts';
 import { describeSets } from './ring_view.ts';
@@ -96,7 +96,12 @@ export async function examine(view: ClusterView): Promise<Examination> {
     suggestions: suggestions.length === 0 ? undefined : suggestions,
     unknown: unknown.size === 0 ? undefined : [...unknown].sort(),
   };
-  const health = { ...found, verdict: verdictOf(findingsOf(found)), summary: summaryOf(found, directories) };
+  const health = {
+    ...found,
+    verdict: verdictOf(findingsOf(found)),
+    summary: summaryOf(found, directories),
+    disks_may_fail: disksMayFail(found, directories),
+  };
   return { health, directories };
 }
 
@@ -106,6 +111,7 @@ export async function describeFindings(view: ClusterView): Promise<FindingList> 
   return {
     verdict: health.verdict,
     summary: health.summary,
+    disks_may_fail: health.disks_may_fail,
     findings: findingsOf(health).sort(bySeverity),
     whole: health.status === 'ok' && isWhole(health),
     archives: health.archives?.map(archiveLine),

@@ -36,6 +36,7 @@ export function Overview({ session }: PageProps): VNode {
   const [replaced, setReplaced] = useState<FailedDisk>();
   const saving = useAction();
   const archives = findings.value?.archives ?? [];
+  const disksMayFail = findings.value?.disks_may_fail;
   const mayFail = findings.value?.may_fail ?? [];
   return (
     <>
@@ -52,6 +53,7 @@ export function Overview({ session }: PageProps): VNode {
       </Heading>
       <Alert message={saving.error} />
       <Verdict loaded={findings} onReplace={setReplaced} />
+      {disksMayFail !== undefined && <p class="card">{disksMayFail.text}</p>}
       {archives.length > 0 && (
         <section class="card" aria-label="Archive of the metadata">
           {archives.map((line) => (

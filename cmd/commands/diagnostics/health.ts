@@ -45,9 +45,12 @@ export async function health(call: Call): Promise<number> {
   const [worst] = answers.map(({ answer }) => answer).sort(worstFirst);
   const summary = worst && (worst.summary ?? summaryOf(worst));
   const archives = worst?.archives;
-  call.output.result({ healthy, verdict, summary, gateways: names, findings, protection, archives }, [
+  const disks = worst?.disks_may_fail;
+  const json = { healthy, verdict, summary, gateways: names, findings, protection, archives };
+  call.output.result({ ...json, disks_may_fail: disks }, [
     // The filesystem backend has no disks to count.
     ...(summary === undefined || worst?.nodes?.length === 0 ? [] : [summary]),
+    ...(disks === undefined ? [] : [disks.text]),
     ...(archives ?? []).map(archiveLine),
     ...findings.flatMap((finding) => findingText(finding, gateways.length)),
     ...(healthy ? [`ok: nothing is wrong, as seen from ${names.join(', ')}`] : []),
