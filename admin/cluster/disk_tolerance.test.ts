@@ -28,14 +28,16 @@ test.each([
 });
 
 const replicas = (...lags: number[]): object[] => lags.map((lag, id) => ({ id, up: true, lag_entries: lag }));
-const archived = { archives: [{ kind: 'disks', state: 'current' }] };
+const archived = { archives: [{ kind: 'disks', state: 'current', spare: 4 }] };
 
 test.each([
   [{}, /1 without a stop, 2 without a loss.*archive on the disks, 4 could/],
   [archived, /1 without a stop, 4 without a loss.*needs the config and cluster.secret.$/],
   [{ ...archived, recovery_files: 'complete' }, /4 without a loss.*last seconds.$/],
-  [{ archives: [{ kind: 'disks', state: 'behind' }] }, /2 without a loss/],
-  [{ archives: [{ kind: 'external', state: 'current' }] }, /2 without a loss/],
+  [{ archives: [{ kind: 'disks', state: 'behind', spare: 4 }] }, /2 without a loss/],
+  [{ archives: [{ kind: 'external', state: 'current', spare: 4 }] }, /2 without a loss/],
+  [{ archives: [{ kind: 'disks', state: 'current', spare: 3 }] }, /3 without a loss/],
+  [{ archives: [{ kind: 'disks', state: 'current' }] }, /2 without a loss/],
   [{ replication: replicas(0, 0, 50_000) }, /1 without a loss/],
   [{ ...archived, unknown: ['the archive'] }, /unknown/],
   [{ ...archived, repair: { comparing: ['node 1'] } }, /unknown/],

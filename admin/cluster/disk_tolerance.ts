@@ -45,27 +45,32 @@ export function disksMayFail(
   const text = [
     `Disks that may fail now: ${reads} without a stop${ofWrites}, ${loss} without a loss.`,
     ...(loss > reads ? [`After a stop, s3d recover brings back all but the last seconds${needs}.`] : []),
-    ...(loss < content ? [`With a current archive on the disks, ${content} could fail without a loss.`] : []),
+    ...(loss < content
+      ? [`With a whole and current archive on the disks, ${content} could fail without a loss.`]
+      : []),
   ].join(' ');
   return { without_stop: reads, without_write_stop: writes, without_loss: loss, text };
 }
 
 /** Returns how many disks may fail with a recent copy of the metadata left. */
 function metadataTolerance(
-  { protection, archives = [], replication = [] }: Omit<Health, 'status'>,
+  { protection, archives = [], nodes = [], replication = [] }: Omit<Health, 'status'>,
   directories: readonly DirectoryView[],
 ): number {
-  // The files of the archive are content, so the figure for the content counts those that lack shards.
-  const isArchived = archives.some(({ kind, state }) => kind === 'disks' && state === 'current');
-  if (isArchived || protection?.may_fail.databases === undefined) return Infinity;
+  if (protection?.may_fail.databases === undefined) return Infinity;
+  const disksOf = (role: DirectoryView['role'], users: readonly { readonly id: number }[]): number[] =>
+    usersPerDisk(
+      users,
+      directories.filter((one) => one.role === role),
+    ) ?? [];
+  const archive = archives.find(({ kind, state }) => kind === 'disks' && state === 'current');
+  const working = nodes.filter(({ state }) => state === 'up');
   const current = replication.filter(
     ({ up, role, lag_entries: lag }) => up && role !== 'learner' && lag !== null && lag <= maxLagEntries,
   );
-  return (
-    (usersPerDisk(
-      current,
-      directories.filter(({ role }) => role === 'db'),
-    )?.length ?? 0) - 1
+  return Math.max(
+    tolerable(disksOf('node', working), archive?.spare ?? -1),
+    disksOf('db', current).length - 1,
   );
 }
 
