@@ -99,7 +99,8 @@ test.each([
   ['-disks @a,@b', 'reads and writes stop'],
   ['-disks @a,@b -db-disks @a,@b,@c', 'Reads go on with any 1 disk lost, but writes stop'],
   ['-disks @a,@b,@c -code 2+1', 'but writes stop'],
-  ['-disks @a,@b,@c -db-disks @d', '/d: if that disk is lost, all buckets and objects are lost'],
+  ['-disks @a,@b,@c -db-disks @d', '/d: if that disk fails, the store stops'],
+  ['-disks @a,@b,@c,@d', '1 without a stop, 2 without a loss'],
   ['-disks @a,@b,@c,@d,@e,@f,@g -databases 5', 'any 2 disks lost, writes with any 2 disks'],
 ])('%s says what can be lost', async (args, sentence) => {
   expect((await init(args)).stdout).toContain(sentence);

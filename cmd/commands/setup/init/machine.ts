@@ -146,6 +146,7 @@ function report(call: Call, machine: Machine, recoveryKey: string): void {
       disks_for_reads: tolerance.disksForReads,
       disks_for_writes: tolerance.disksForWrites,
       disks: tolerance.disks,
+      disks_without_loss: code.parity,
     },
     warnings,
     start,

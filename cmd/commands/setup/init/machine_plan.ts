@@ -14,6 +14,8 @@ export interface MachinePlan {
 }
 
 const maxReplicas = 5;
+/** Replicas on a machine with five disks or more. Five must cost writes less than a fifth (`make bench-replicas`). */
+const replicasOnManyDisks = 3;
 
 /** Returns the code for a number of disks. From three disks on, it is that of as many hosts with one disk each. */
 export function machineCode(disks: readonly LocalDisk[]): Code {
@@ -34,7 +36,7 @@ export function parseMachineCode(text: string, disks: readonly LocalDisk[]): Cod
 }
 
 /**
- * Returns the disks for the database replicas: the first three, or as many as `-databases` says. Of two disks, each gets
+ * Returns the disks for the database replicas: the first ones, as many as `-databases` says. Of two disks, each gets
  * one. That keeps the store running no better than a single replica, but the metadata survives either disk.
  * @throws UsageError
  */
@@ -43,7 +45,7 @@ export function defaultDbDisks(disks: readonly LocalDisk[], databases: string | 
     throw refusal(
       `-databases: ${databases} databases need ${databases} disks, but -disks has ${disks.length}`,
     );
-  return disks.slice(0, Number(databases ?? 3));
+  return disks.slice(0, Number(databases ?? (disks.length >= maxReplicas ? replicasOnManyDisks : 3)));
 }
 
 /**
@@ -90,18 +92,29 @@ export function machineTolerance({ disks, dbDisks, code }: MachinePlan): Machine
 /** Returns sentences that say what happens when disks fail. */
 export function failureLines(plan: MachinePlan): string[] {
   const { code, dbDisks } = plan;
-  const { disksForReads, disksForWrites, disks } = machineTolerance(plan);
-  const [firstDb] = dbDisks;
   if (code.parity === 0)
     return ['Each object is on one disk only: if that disk is lost, all objects are lost.'];
+  const { disksForReads } = machineTolerance(plan);
+  const canMove = disksForReads > 0 && allDisks(plan).length > dbDisks.length;
+  return [
+    `Disks that may fail at once: ${disksForReads} without a stop, ${code.parity} without a loss.`,
+    ...stopLines(plan),
+    ...(code.parity > disksForReads
+      ? ['After a stop, s3d recover brings back all but the last seconds.']
+      : []),
+    ...(canMove
+      ? ["If a database's disk stays dead for a minute, another disk takes the database over."]
+      : []),
+  ];
+}
+
+function stopLines(plan: MachinePlan): string[] {
+  const { disksForReads, disksForWrites, disks } = machineTolerance(plan);
   if (disks === 0)
-    return [
-      `The metadata is only on ${firstDb?.path}: if that disk is lost, all buckets and objects are lost.`,
-    ];
+    return [`The only database is on ${plan.dbDisks[0]?.path}: if that disk fails, the store stops.`];
   if (disksForReads === 0) {
     return [
-      'If one of the two disks with a database fails, reads and writes stop. If it is lost for good, the other has all',
-      "metadata, and 's3d admin db recover' makes it usable. With three disks for the databases (-db-disks), reads go on.",
+      'If one of the two disks with a database fails, reads and writes stop. With three (-db-disks), reads go on.',
     ];
   }
   return [
@@ -109,10 +122,5 @@ export function failureLines(plan: MachinePlan): string[] {
       (disksForWrites === 0
         ? 'but writes stop until it is replaced.'
         : `writes with any ${counted(disksForWrites, 'disk')}.`),
-    ...(code.parity > disksForReads
-      ? [
-          `The shards survive the loss of ${code.parity} disks, but the store stops if ${Math.ceil(dbDisks.length / 2)} of the ${dbDisks.length} disks with a database fail.`,
-        ]
-      : []),
   ];
 }
