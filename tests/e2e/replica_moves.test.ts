@@ -58,7 +58,9 @@ test.skipIf(!canMountDisks)(
     const folder = await mkdtemp(join(tmpdir(), 's3d-moves-'));
     onTestFinished(() => rm(folder, { recursive: true }));
     const disks = await Promise.all(Array.from({ length: 12 }, (_, at) => Disk.mount(join(folder, `${at}`))));
-    onTestFinished(async () => void (await Promise.all(disks.map((disk) => disk.close()))));
+    onTestFinished(async () => {
+      await Promise.all(disks.map((disk) => disk.close()));
+    });
     const [file, port] = [join(folder, 's3d.toml'), await freePortBlock()];
     const s3d = (...args: string[]): Promise<string> => s3dOutput([...args, '-config', file]);
     const paths = disks.map(({ path }) => path).join();
@@ -77,7 +79,9 @@ test.skipIf(!canMountDisks)(
     const start = (): Promise<ServerProcess> =>
       ServerProcess.start({ name: 's3d', args: ['-config', file], logFile: join(folder, 'log') });
     let server = await start();
-    onTestFinished(async () => void (await server.kill('SIGKILL')));
+    onTestFinished(async () => {
+      await server.kill('SIGKILL');
+    });
     const ca = await readFile(join(folder, 'data/certs/ca.pem'));
     const { access_key_id: accessKeyId, secret_access_key: secretAccessKey } = (await loadConfig(file))
       .auth[0]!;

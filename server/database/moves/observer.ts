@@ -95,7 +95,9 @@ export class Observer {
       });
     const isStalled =
       record.move !== undefined && (successorOf({ record, replicas })?.state ?? 'down') === 'down';
-    const known = [...list.replicas, ...leader.peers].map(({ id }) => id);
+    const known = [...list.replicas, ...leader.peers]
+      .map(({ id }) => id)
+      .filter((id) => typeof id === 'number');
     return {
       ...{ record, stored, leader, statuses, list, layout, replicas },
       freeSlot: Math.max(...known, ...list.left, ...record.retired, ...configured) + 1,
