@@ -77,7 +77,10 @@ export class ArchiveWorker {
     const isOn = (): boolean => hasLog && settings.current.archive.disks;
     this.#pauseMs = pausesMs.standby;
     try {
-      if (!isOn()) return await this.#remove(run.signal);
+      if (!isOn()) {
+        await this.#remove(run.signal);
+        return;
+      }
       // This process may not have heard yet that the archive was turned off.
       if (!(await run.keep()) || (await this.#isTurnedOff())) return;
       const session = new Session(this.#options, this.#histories, await diskArchiveRow.read(state));

@@ -42,7 +42,9 @@ async function start(isOn: boolean): Promise<Store> {
   cleanup.defer(() => config.remove());
   const args = ['-backend', 'distributed', '-config', config.file];
   const server = await ServerProcess.start({ name, args, logFile: join(config.directory, 'server.log') });
-  cleanup.defer(async () => void (await server.kill('SIGTERM')));
+  cleanup.defer(async () => {
+    await server.kill('SIGTERM');
+  });
   const caFile = join(config.basePath, 'certs', 'ca.pem');
   const target = { urls: [server.url], ca: await readFile(caFile) };
   await drive(target, {
