@@ -51,7 +51,7 @@ describe('a majority of the old cluster that returns after a recovery', { timeou
     const old = await Promise.all([2, 3].map((id) => cluster.startServer(id)));
     await old[0]!.ready(30_000);
     const [unaware, gateway] = [cluster.laneClient(), cluster.laneClient(undefined, undefined, recovered.id)];
-    onTestFinished(async () => void (await Promise.all([unaware.close(), gateway.close()])));
+    for (const client of [unaware, gateway]) onTestFinished(() => client.close());
     await unaware.batch({ conditions: [], operations: [{ type: 'put', table: 't', key, value: key }] });
     await expect(gateway.get('t', key, { deadlineMs: 500 })).rejects.toThrow(UnavailableError);
 

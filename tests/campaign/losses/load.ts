@@ -46,7 +46,10 @@ export class Load {
   start(): void {
     this.#isRunning = true;
     const repeat = async (step: () => Promise<unknown>): Promise<void> => {
-      for (; this.#isRunning; await sleep(restMs)) await step();
+      while (this.#isRunning) {
+        await step();
+        await sleep(restMs);
+      }
     };
     const write = (): Promise<unknown> => this.#write().catch(() => this.counts.failedWrites++);
     this.#running = Promise.all([

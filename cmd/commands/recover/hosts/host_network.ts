@@ -69,7 +69,9 @@ export async function openNetwork(call: Call, host: ClusterHost): Promise<HostNe
         );
       }
     },
-    close: async () => void (await Promise.all(servers.map((server) => server.close()))),
+    close: async () => {
+      await Promise.all(servers.map((server) => server.close()));
+    },
   };
 }
 

@@ -10,7 +10,7 @@ interface MeetingOptions {
   readonly links: HostLinks;
   /** Hosts that the operator has given up. */
   readonly without: readonly string[];
-  /** Time limit for the others to arrive, and later for the silence of one. */
+  /** Time limit for the others to arrive. */
   readonly waitMs: number;
   readonly version: string;
   readonly note: (line: string) => void;
@@ -35,6 +35,7 @@ interface Answer {
 const pollMs = 100;
 /** A wait that is shorter than this isn't worth a line. */
 const quietMs = 2000;
+const silenceMs = 60_000;
 const lingerMs = 10_000;
 
 /**
@@ -132,11 +133,11 @@ export class Meeting {
     const pending = (): string[] => this.hosts.filter((host) => !values.has(host));
     this.#uninformed = new Set(pending());
     const tell = this.#teller();
-    for (let heardMs = performance.now(); ; await sleep(pollMs)) {
+    for (let heardMs = performance.now(); ;) {
       const contacts = await this.#askAll(pending(), step);
       if (contacts.every(([, { kind }]) => kind === 'answered')) heardMs = performance.now();
       for (const [host, contact] of contacts) {
-        if (contact.kind === 'silent' && performance.now() < heardMs + waitMs) continue;
+        if (contact.kind === 'silent' && performance.now() < heardMs + Math.min(waitMs, silenceMs)) continue;
         if (contact.kind !== 'answered' || contact.answer.run !== this.#runs.get(host))
           throw ended(`'s3d recover' was interrupted on ${host}; run it on all hosts again`);
         const { shared, failure } = contact.answer;
@@ -150,6 +151,7 @@ export class Meeting {
           ? `no answer from ${silent.join(', ')}`
           : `waiting for ${pending().join(', ')} ${doing}`,
       );
+      await sleep(pollMs);
     }
   }
 
