@@ -42,7 +42,8 @@ export interface EngineContext {
   readonly migration: { source?: MigrationSource | undefined };
   /**
    * Resolves if every process of the store can read this format version. 3 has foreign versions, remote content,
-   * replication and transitions; 5 has what guards them against each other; 6 has blocked encryption types.
+   * replication and transitions; 5 has what guards them against each other; 6 has blocked encryption types;
+   * 7 has the archive on the disks, and disks, replicas and codes that change at run time.
    * Call it before the first such row or setting is written.
    * @throws BackendError ServiceUnavailable
    */

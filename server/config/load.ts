@@ -19,8 +19,6 @@ import { movePorts } from './port_shift.ts';
 
 /** Settings that flags can override. */
 export interface Overrides {
-  /** Text of the config, if the caller has read it. */
-  readonly text?: string;
   readonly host?: string | undefined;
   readonly bind?: string | undefined;
   readonly port?: number | undefined;
@@ -30,7 +28,7 @@ export interface Overrides {
   readonly nodeHost?: string | undefined;
   readonly dbOnly?: boolean;
   readonly dbNode?: number;
-  /** Stand in for a config file and a disks file that a recovery has not written yet. */
+  /** Stand in for the config file and the disks file, if the caller has read them or has yet to write them. */
   readonly text?: string | undefined;
   readonly diskEntries?: readonly DiskEntry[] | undefined;
 }

@@ -1,3 +1,4 @@
+import type { GlobalState } from '../../backend/state/global_state.ts';
 import type { Database } from '../../s3db/database.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
 import type { InService } from '../disks/in_service.ts';
@@ -19,9 +20,11 @@ export function keepReplicaFiles(
     if (replica === undefined) throw new UnavailableError('the replica is out of service');
     return replica.database;
   };
-  const state: Pick<Database, 'get' | 'batch'> = {
+  const state: Pick<GlobalState, 'get' | 'batch'> = {
     get: (...args) => own().get(...args),
-    batch: (...args) => own().batch(...args),
+    batch: async (...args) => {
+      await own().batch(...args);
+    },
   };
   return new RecoveryFileKeeper(context, { ...sources, state }).start(context.shutdown);
 }

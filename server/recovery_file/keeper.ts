@@ -135,10 +135,10 @@ export class RecoveryFileKeeper {
     const { state } = this.#sources;
     const file = recipientsFile(config);
     const onFile = <T>(call: () => Promise<T>): Promise<T | undefined> =>
-      this.#onDisk(file, call).catch(
-        (error: unknown) =>
-          void this.#warnOnce(error, `${file} can't be used; the copy in the metadata counts`),
-      );
+      this.#onDisk(file, call).catch((error: unknown) => {
+        this.#warnOnce(error, `${file} can't be used; the copy in the metadata counts`);
+        return undefined;
+      });
     const text = await onFile(() => readIfPresent(file));
     const own = parseRecipients(text ?? '', identity);
     const row = recipientsRow(identity);

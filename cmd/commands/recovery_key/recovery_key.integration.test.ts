@@ -35,7 +35,9 @@ test(
     await mkdir(at('backups'));
     await appendFile(at('s3d.toml'), '[backup]\npath = "../backups" # edited\n');
     const server = await ServerProcess.start({ name: 's3d', args: config, logFile: at('log') });
-    onTestFinished(async () => void (await server.kill('SIGTERM')));
+    onTestFinished(async () => {
+      await server.kill('SIGTERM');
+    });
 
     await vi.waitFor(
       async () => expect(await s3d('admin recovery-key status')).toMatchObject({ code: 0 }),
