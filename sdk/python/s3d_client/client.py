@@ -685,6 +685,47 @@ class Client(Transport):
             fields={"role": role, "id": id, "system_disk": system_disk},
         )
 
+    def list_disk_changes(self) -> models.DiskChangeList:
+        """Returns the disks that may be added, and those that are being removed."""
+        return self._json("GET", "/disks/changes")
+
+    def add_disk(
+        self,
+        node: int,
+        path: str,
+        *,
+        system_disk: bool | None = None,
+        port: int | None = None,
+        weight: float | None = None,
+        set: int | None = None,
+    ) -> models.DiskChange:
+        """Adds a disk to a running process. Its path must have been offered on its host.
+
+        :param node: ID of any shard node of the disk's process.
+        :param path: Absolute path at which the disk is mounted.
+        :param system_disk: Accepts a path on the system disk, or on the disk of another node.
+        """
+        return self._json(
+            "POST",
+            "/disks/add",
+            fields={
+                "node": node,
+                "path": path,
+                "system_disk": system_disk,
+                "port": port,
+                "weight": weight,
+                "set": set,
+            },
+        )
+
+    def remove_disk(self, node: int, path: str) -> models.DiskChange:
+        """Moves the shards and the database replica off a disk, and then closes it.
+
+        :param node: ID of any shard node of the disk's process.
+        :param path: Absolute path at which the disk is mounted.
+        """
+        return self._json("POST", "/disks/remove", fields={"node": node, "path": path})
+
     def drain_node(self, id: int) -> models.Outcome:
         """Moves all shards off a node."""
         return self._json("POST", "/nodes/{id}/drain", path={"id": id})
@@ -825,6 +866,27 @@ class Client(Transport):
         """Has a job look for work now, wherever it runs. Fails with JobPaused if it is paused."""
         return self._json("POST", "/jobs/{name}/run", path={"name": name})
 
+    def get_recovery_status(self) -> models.RecoveryStatus:
+        """Says what opens the recovery files, and which disks lack one."""
+        return self._json("GET", "/recovery-key")
+
+    def create_recovery_key(
+        self,
+        *,
+        replace: bool | None = None,
+        administrators: list[str] | None = None,
+    ) -> models.NewRecoveryKey:
+        """Makes a recovery key, for which all hosts then seal their recovery files.
+
+        :param replace: Needed if the store has a key, which then stops working.
+        :param administrators: Access keys in `[[auth]]` whose secrets shall open the files too. Default: none.
+        """
+        return self._json(
+            "POST",
+            "/recovery-key",
+            fields={"replace": replace, "administrators": administrators},
+        )
+
     def list_usage(self) -> models.UsageList:
         """Returns about how much each bucket holds."""
         return self._json("GET", "/usage")
@@ -889,6 +951,33 @@ class Client(Transport):
             path={"bucket": bucket},
             fields={"older_than_s": older_than_s, "prefix": prefix, "marker": marker, "dry_run": dry_run},
         )
+
+    def get_code(self) -> models.CodeStatus:
+        """Returns the erasure code for new objects, and how far old ones are recoded."""
+        return self._json("GET", "/code")
+
+    def set_code(
+        self,
+        data: int,
+        parity: int,
+        *,
+        less_protection: bool | None = None,
+        dry_run: bool | None = None,
+    ) -> models.CodeChange:
+        """Sets the erasure code for new objects. Fails with unfit_code or less_protection.
+
+        :param less_protection: Accepts a code that protects less than the current one.
+        :param dry_run: Only checks the code.
+        """
+        return self._json(
+            "PUT",
+            "/code",
+            fields={"data": data, "parity": parity, "less_protection": less_protection, "dry_run": dry_run},
+        )
+
+    def recode_objects(self) -> models.Outcome:
+        """Begins to give old objects the code of new ones, in the background."""
+        return self._json("POST", "/code/recode")
 
     def list_remotes(self) -> models.RemoteList:
         """Lists the remotes, without their secrets."""

@@ -223,6 +223,23 @@ Cluster = TypedDict("Cluster", {
     "ring": NotRequired["Ring"],
 })
 
+CodeChange = TypedDict("CodeChange", {
+    # Ways in which the code protects less than the one before.
+    "losses": list[str],
+})
+
+CodeStatus = TypedDict("CodeStatus", {
+    "code": "ErasureCode",
+    # file: the code is that of [rs] in this gateway's config.
+    "source": Literal["file", "runtime"],
+    # Codes that were replaced at run time, and that objects may still have.
+    "former": "list[ErasureCode]",
+    # A better code that the disks allow.
+    "suggested": "ErasureCode | None",
+    # Null unless recoding was asked for since the code was set.
+    "recode": "RecodeStatus | None",
+})
+
 Config = TypedDict("Config", {
     "settings": "dict[str, Setting]",
 })
@@ -316,10 +333,39 @@ Disk = TypedDict("Disk", {
     "size_bytes": NotRequired[int],
 })
 
+DiskChange = TypedDict("DiskChange", {
+    "host": str,
+    "path": str,
+    # ID of the disk's shard node. Absent if it has only a database replica.
+    "node": NotRequired[int],
+    # Port of an added node, if other processes must reach it.
+    "port": NotRequired[int],
+    "warnings": list[str],
+})
+
+DiskChangeList = TypedDict("DiskChangeList", {
+    # Unused paths of [disks] offered, each with a node of the process that may add it.
+    "offers": "list[DiskOffer]",
+    # Disks that are being emptied, and are still open.
+    "removals": "list[DiskRemoval]",
+})
+
 DiskList = TypedDict("DiskList", {
     # Lacks those of earlier versions, of processes that run only a database, and, without the metadata, of other processes.
     "directories": "list[DataDirectory]",
     "capacity": "Capacity",
+})
+
+DiskOffer = TypedDict("DiskOffer", {
+    "node": int,
+    "host": str,
+    "path": str,
+})
+
+DiskRemoval = TypedDict("DiskRemoval", {
+    "host": str,
+    "path": str,
+    "obstacle": NotRequired[str],
 })
 
 DiskReplacement = TypedDict("DiskReplacement", {
@@ -330,6 +376,17 @@ DiskReplacement = TypedDict("DiskReplacement", {
     # Directories that have a mark already.
     "unchanged": list[str],
     "warnings": list[str],
+})
+
+DisksMayFail = TypedDict("DisksMayFail", {
+    # With all objects readable.
+    "without_stop": int,
+    # With writes going on too. -1 if they fail now.
+    "without_write_stop": int,
+    # With all but the changes of the last seconds left for `s3d recover`.
+    "without_loss": int,
+    # The same in a line.
+    "text": str,
 })
 
 ErasureCode = TypedDict("ErasureCode", {
@@ -399,12 +456,16 @@ FindingList = TypedDict("FindingList", {
     "verdict": NotRequired[Literal["good", "bad", "unknown"]],
     # One line: the disks that are online, what works, and what may fail.
     "summary": NotRequired[str],
+    # Further disks that may fail at once. Absent unless it is known.
+    "disks_may_fail": NotRequired["DisksMayFail"],
     # The gravest first. The store is healthy if all are notes.
     "findings": "list[Finding]",
     # Whether all disks, nodes and replicas serve, and all shards are verified to exist.
     "whole": bool,
     # Failures that are tolerated now, one line each. The first counts disks, that is file systems, if all are known.
     "may_fail": list[str],
+    # How far each archive of the metadata is behind, one line each.
+    "archives": NotRequired[list[str]],
 })
 
 FirstSteps = TypedDict("FirstSteps", {
@@ -495,6 +556,13 @@ Health = TypedDict("Health", {
     "protection": NotRequired["Protection | None"],
     # Weaknesses of the layout, and harmless mistakes in policies.
     "notes": NotRequired[list[str]],
+    # Whether the disks have a sealed copy of the config and the store's secret.
+    "recovery_files": NotRequired[Literal["none", "incomplete", "complete", "unknown"]],
+    # Further disks that may fail at once. Absent unless it is known.
+    "disks_may_fail": NotRequired["DisksMayFail"],
+    "archives": NotRequired["list[MetadataArchive]"],
+    # What would make the store safer. They never change the verdict.
+    "suggestions": NotRequired["list[Suggestion]"],
     # What could not be read, one line each. Its fields are empty or null.
     "unknown": NotRequired[list[str]],
     # unknown: nothing is known to be wrong, but not everything could be checked.
@@ -604,6 +672,13 @@ KeyUses = TypedDict("KeyUses", {
     "uses": "list[KeyUse]",
 })
 
+LackingRecoveryFile = TypedDict("LackingRecoveryFile", {
+    "role": Literal["node", "db"],
+    "id": int,
+    "host": str,
+    "reason": str,
+})
+
 LeavingNode = TypedDict("LeavingNode", {
     "node": int,
     "why": str,
@@ -696,6 +771,20 @@ MayFail = TypedDict("MayFail", {
     "zones": NotRequired[int],
     # Absent with PostgreSQL.
     "databases": NotRequired[int],
+})
+
+MetadataArchive = TypedDict("MetadataArchive", {
+    "kind": Literal["disks", "external"],
+    # waiting: it may not begin yet. starting: its first copy is under way. yielded: space is scarce.
+    "state": Literal["waiting", "starting", "current", "behind", "failing", "yielded"],
+    # Changes of this many seconds may be missing. Null if it has none yet.
+    "lag_s": float | None,
+    # Why it waits, or what keeps failing.
+    "reason": NotRequired[str],
+    # Its size on the disks, without parity.
+    "bytes": NotRequired[int],
+    # Number of disks that its weakest file can still lose.
+    "spare": NotRequired[int],
 })
 
 Migration = TypedDict("Migration", {
@@ -822,6 +911,11 @@ NewKey = TypedDict("NewKey", {
     "secret_access_key": str,
     # Warnings about input that was accepted, but is probably a mistake.
     "warnings": NotRequired[list[str]],
+})
+
+NewRecoveryKey = TypedDict("NewRecoveryKey", {
+    # It is stored nowhere.
+    "recovery_key": str,
 })
 
 NodeList = TypedDict("NodeList", {
@@ -1086,6 +1180,29 @@ Rebalance = TypedDict("Rebalance", {
 
 RecentLog = TypedDict("RecentLog", {
     "entries": list[dict[str, Any]],
+})
+
+RecodeStatus = TypedDict("RecodeStatus", {
+    "state": Literal["running", "waiting", "paused", "done"],
+    # Versions that were recoded so far.
+    "versions": int,
+    # Size of those versions.
+    "bytes": int,
+    # Versions and uploads that the running pass has read.
+    "checked": int,
+    # Versions and uploads that could not be recoded yet.
+    "left": int,
+    # What the job waits for, or why one of those was left.
+    "problem": str | None,
+})
+
+RecoveryStatus = TypedDict("RecoveryStatus", {
+    # When the recovery key was made. Null if the store has none.
+    "created": str | None,
+    # Access keys whose secrets also open the files of this gateway's host.
+    "administrators": list[str],
+    # Disks that are not known to have a current recovery file.
+    "lacking": "list[LackingRecoveryFile]",
 })
 
 Remote = TypedDict("Remote", {
@@ -1388,6 +1505,11 @@ StoredAmount = TypedDict("StoredAmount", {
 StoredObject = TypedDict("StoredObject", {
     "etag": str,
     "size": int,
+})
+
+Suggestion = TypedDict("Suggestion", {
+    "problem": str,
+    "remedy": str,
 })
 
 Tier = TypedDict("Tier", {

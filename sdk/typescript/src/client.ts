@@ -224,6 +224,23 @@ export interface Cluster {
   ring?: Ring | undefined;
 }
 
+export interface CodeChange {
+  /** Ways in which the code protects less than the one before. */
+  losses: string[];
+}
+
+export interface CodeStatus {
+  code: ErasureCode;
+  /** file: the code is that of [rs] in this gateway's config. */
+  source: 'file' | 'runtime';
+  /** Codes that were replaced at run time, and that objects may still have. */
+  former: ErasureCode[];
+  /** A better code that the disks allow. */
+  suggested: ErasureCode | null;
+  /** Null unless recoding was asked for since the code was set. */
+  recode: RecodeStatus | null;
+}
+
 export interface Config {
   settings: Record<string, Setting>;
 }
@@ -317,10 +334,39 @@ export interface Disk {
   size_bytes?: number | undefined;
 }
 
+export interface DiskChange {
+  host: string;
+  path: string;
+  /** ID of the disk's shard node. Absent if it has only a database replica. */
+  node?: number | undefined;
+  /** Port of an added node, if other processes must reach it. */
+  port?: number | undefined;
+  warnings: string[];
+}
+
+export interface DiskChangeList {
+  /** Unused paths of [disks] offered, each with a node of the process that may add it. */
+  offers: DiskOffer[];
+  /** Disks that are being emptied, and are still open. */
+  removals: DiskRemoval[];
+}
+
 export interface DiskList {
   /** Lacks those of earlier versions, of processes that run only a database, and, without the metadata, of other processes. */
   directories: DataDirectory[];
   capacity: Capacity;
+}
+
+export interface DiskOffer {
+  node: number;
+  host: string;
+  path: string;
+}
+
+export interface DiskRemoval {
+  host: string;
+  path: string;
+  obstacle?: string | undefined;
 }
 
 export interface DiskReplacement {
@@ -331,6 +377,17 @@ export interface DiskReplacement {
   /** Directories that have a mark already. */
   unchanged: string[];
   warnings: string[];
+}
+
+export interface DisksMayFail {
+  /** With all objects readable. */
+  without_stop: number;
+  /** With writes going on too. -1 if they fail now. */
+  without_write_stop: number;
+  /** With all but the changes of the last seconds left for `s3d recover`. */
+  without_loss: number;
+  /** The same in a line. */
+  text: string;
 }
 
 export interface ErasureCode {
@@ -400,12 +457,16 @@ export interface FindingList {
   verdict?: 'good' | 'bad' | 'unknown' | undefined;
   /** One line: the disks that are online, what works, and what may fail. */
   summary?: string | undefined;
+  /** Further disks that may fail at once. Absent unless it is known. */
+  disks_may_fail?: DisksMayFail | undefined;
   /** The gravest first. The store is healthy if all are notes. */
   findings: Finding[];
   /** Whether all disks, nodes and replicas serve, and all shards are verified to exist. */
   whole: boolean;
   /** Failures that are tolerated now, one line each. The first counts disks, that is file systems, if all are known. */
   may_fail: string[];
+  /** How far each archive of the metadata is behind, one line each. */
+  archives?: string[] | undefined;
 }
 
 export interface FirstSteps {
@@ -496,6 +557,13 @@ export interface Health {
   protection?: Protection | null | undefined;
   /** Weaknesses of the layout, and harmless mistakes in policies. */
   notes?: string[] | undefined;
+  /** Whether the disks have a sealed copy of the config and the store's secret. */
+  recovery_files?: 'none' | 'incomplete' | 'complete' | 'unknown' | undefined;
+  /** Further disks that may fail at once. Absent unless it is known. */
+  disks_may_fail?: DisksMayFail | undefined;
+  archives?: MetadataArchive[] | undefined;
+  /** What would make the store safer. They never change the verdict. */
+  suggestions?: Suggestion[] | undefined;
   /** What could not be read, one line each. Its fields are empty or null. */
   unknown?: string[] | undefined;
   /** unknown: nothing is known to be wrong, but not everything could be checked. */
@@ -605,6 +673,13 @@ export interface KeyUses {
   uses: KeyUse[];
 }
 
+export interface LackingRecoveryFile {
+  role: 'node' | 'db';
+  id: number;
+  host: string;
+  reason: string;
+}
+
 export interface LeavingNode {
   node: number;
   why: string;
@@ -697,6 +772,20 @@ export interface MayFail {
   zones?: number | undefined;
   /** Absent with PostgreSQL. */
   databases?: number | undefined;
+}
+
+export interface MetadataArchive {
+  kind: 'disks' | 'external';
+  /** waiting: it may not begin yet. starting: its first copy is under way. yielded: space is scarce. */
+  state: 'waiting' | 'starting' | 'current' | 'behind' | 'failing' | 'yielded';
+  /** Changes of this many seconds may be missing. Null if it has none yet. */
+  lag_s: number | null;
+  /** Why it waits, or what keeps failing. */
+  reason?: string | undefined;
+  /** Its size on the disks, without parity. */
+  bytes?: number | undefined;
+  /** Number of disks that its weakest file can still lose. */
+  spare?: number | undefined;
 }
 
 export interface Migration {
@@ -823,6 +912,11 @@ export interface NewKey {
   secret_access_key: string;
   /** Warnings about input that was accepted, but is probably a mistake. */
   warnings?: string[] | undefined;
+}
+
+export interface NewRecoveryKey {
+  /** It is stored nowhere. */
+  recovery_key: string;
 }
 
 export interface NodeList {
@@ -1087,6 +1181,29 @@ export interface Rebalance {
 
 export interface RecentLog {
   entries: Record<string, unknown>[];
+}
+
+export interface RecodeStatus {
+  state: 'running' | 'waiting' | 'paused' | 'done';
+  /** Versions that were recoded so far. */
+  versions: number;
+  /** Size of those versions. */
+  bytes: number;
+  /** Versions and uploads that the running pass has read. */
+  checked: number;
+  /** Versions and uploads that could not be recoded yet. */
+  left: number;
+  /** What the job waits for, or why one of those was left. */
+  problem: string | null;
+}
+
+export interface RecoveryStatus {
+  /** When the recovery key was made. Null if the store has none. */
+  created: string | null;
+  /** Access keys whose secrets also open the files of this gateway's host. */
+  administrators: string[];
+  /** Disks that are not known to have a current recovery file. */
+  lacking: LackingRecoveryFile[];
 }
 
 export interface Remote {
@@ -1389,6 +1506,11 @@ export interface StoredAmount {
 export interface StoredObject {
   etag: string;
   size: number;
+}
+
+export interface Suggestion {
+  problem: string;
+  remedy: string;
 }
 
 export interface Tier {
@@ -2488,6 +2610,59 @@ export class Client {
     });
   }
 
+  /** Returns the disks that may be added, and those that are being removed. */
+  listDiskChanges(options?: CallOptions): Promise<DiskChangeList> {
+    return this.#transport.json({ method: 'GET', route: '/disks/changes', options });
+  }
+
+  /** Adds a disk to a running process. Its path must have been offered on its host. */
+  addDisk(
+    request: {
+      /** ID of any shard node of the disk's process. */
+      node: number;
+      /** Absolute path at which the disk is mounted. */
+      path: string;
+      /** Accepts a path on the system disk, or on the disk of another node. */
+      system_disk?: boolean | undefined;
+      port?: number | undefined;
+      weight?: number | undefined;
+      set?: number | undefined;
+    },
+    options?: CallOptions,
+  ): Promise<DiskChange> {
+    return this.#transport.json({
+      method: 'POST',
+      route: '/disks/add',
+      fields: {
+        node: request.node,
+        path: request.path,
+        system_disk: request.system_disk,
+        port: request.port,
+        weight: request.weight,
+        set: request.set,
+      },
+      options,
+    });
+  }
+
+  /** Moves the shards and the database replica off a disk, and then closes it. */
+  removeDisk(
+    request: {
+      /** ID of any shard node of the disk's process. */
+      node: number;
+      /** Absolute path at which the disk is mounted. */
+      path: string;
+    },
+    options?: CallOptions,
+  ): Promise<DiskChange> {
+    return this.#transport.json({
+      method: 'POST',
+      route: '/disks/remove',
+      fields: { node: request.node, path: request.path },
+      options,
+    });
+  }
+
   /** Moves all shards off a node. */
   drainNode(request: { id: number }, options?: CallOptions): Promise<Outcome> {
     return this.#transport.json({
@@ -2705,6 +2880,29 @@ export class Client {
     });
   }
 
+  /** Says what opens the recovery files, and which disks lack one. */
+  getRecoveryStatus(options?: CallOptions): Promise<RecoveryStatus> {
+    return this.#transport.json({ method: 'GET', route: '/recovery-key', options });
+  }
+
+  /** Makes a recovery key, for which all hosts then seal their recovery files. */
+  createRecoveryKey(
+    request: {
+      /** Needed if the store has a key, which then stops working. */
+      replace?: boolean | undefined;
+      /** Access keys in `[[auth]]` whose secrets shall open the files too. Default: none. */
+      administrators?: string[] | undefined;
+    } = {},
+    options?: CallOptions,
+  ): Promise<NewRecoveryKey> {
+    return this.#transport.json({
+      method: 'POST',
+      route: '/recovery-key',
+      fields: { replace: request.replace, administrators: request.administrators },
+      options,
+    });
+  }
+
   /** Returns about how much each bucket holds. */
   listUsage(options?: CallOptions): Promise<UsageList> {
     return this.#transport.json({ method: 'GET', route: '/usage', options });
@@ -2783,6 +2981,41 @@ export class Client {
       },
       options,
     });
+  }
+
+  /** Returns the erasure code for new objects, and how far old ones are recoded. */
+  getCode(options?: CallOptions): Promise<CodeStatus> {
+    return this.#transport.json({ method: 'GET', route: '/code', options });
+  }
+
+  /** Sets the erasure code for new objects. Fails with unfit_code or less_protection. */
+  setCode(
+    request: {
+      data: number;
+      parity: number;
+      /** Accepts a code that protects less than the current one. */
+      less_protection?: boolean | undefined;
+      /** Only checks the code. */
+      dry_run?: boolean | undefined;
+    },
+    options?: CallOptions,
+  ): Promise<CodeChange> {
+    return this.#transport.json({
+      method: 'PUT',
+      route: '/code',
+      fields: {
+        data: request.data,
+        parity: request.parity,
+        less_protection: request.less_protection,
+        dry_run: request.dry_run,
+      },
+      options,
+    });
+  }
+
+  /** Begins to give old objects the code of new ones, in the background. */
+  recodeObjects(options?: CallOptions): Promise<Outcome> {
+    return this.#transport.json({ method: 'POST', route: '/code/recode', options });
   }
 
   /** Lists the remotes, without their secrets. */
