@@ -2,7 +2,8 @@ import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { beforeAll, describe, expect, it, vi } from 'vitest';
+import { beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { s3dOutput } from '../harness/run_s3d.ts';
 import { unpack } from './archive.ts';
 import { nameOf, noise, text, unfinishedParts, Writer } from './contents.ts';
 import { quotaPath, type CleanStore, type Digest, type ExpectedStore, type KilledStore } from './expected.ts';
@@ -27,10 +28,14 @@ class OpenedStore<T extends ExpectedStore> {
     this.#running = running;
   }
 
-  static async open<T extends ExpectedStore>(archive: string): Promise<OpenedStore<T>> {
+  static async open<T extends ExpectedStore>(
+    archive: string,
+    prepare?: (directory: string) => Promise<void>,
+  ): Promise<OpenedStore<T>> {
     const directory = join(await mkdtemp(join(tmpdir(), 's3d-compatibility-')), 'store');
     try {
       await unpack(join(archives, archive), directory);
+      await prepare?.(directory);
       const expected = JSON.parse(await readFile(join(directory, 'expected.json'), 'utf8')) as T;
       const running = await RunningStore.start({ directory, backend: expected.backend });
       return new OpenedStore(directory, expected, running);
@@ -59,9 +64,9 @@ class OpenedStore<T extends ExpectedStore> {
 }
 
 describe.each(await readdir(archives))('a store of format version %s', (version) => {
-  // Version 4 changed only the filesystem backend.
+  // Version 4 changed only the filesystem backend, and version 7 only the distributed one.
   const hasCluster = version !== '4';
-  describe.each(hasCluster ? ['filesystem', 'distributed'] : ['filesystem'])(
+  describe.each([...(version === '7' ? [] : ['filesystem']), ...(hasCluster ? ['distributed'] : [])])(
     'with the %s backend',
     (name) => {
       let store: OpenedStore<CleanStore>;
@@ -199,5 +204,21 @@ describe.each(await readdir(archives))('a store of format version %s', (version)
       await store.restart();
       expect(contentsOf(await observe(store.running))).toEqual(contents);
     });
+  });
+
+  if (Number(version) < 7) return;
+  it('is recovered whole from the archive on its disks', async () => {
+    const store = await OpenedStore.open<CleanStore>(
+      join(version, 'distributed.tar.zst'),
+      async (directory) => {
+        const data = join(directory, 'data');
+        await rm(join(data, 'db'), { recursive: true });
+        await s3dOutput(['recover', '-yes', '-config', join(directory, 's3d.toml'), '-base-path', data]);
+      },
+    );
+    onTestFinished(() => store.close());
+    await store.running.admin('PATCH', '/remotes/self', ownRemote(store.running));
+    expect(contentsOf(await observe(store.running))).toEqual(contentsOf(store.expected.seen));
+    expect(await store.running.admin('GET', '/users')).toMatchObject(store.expected.users as object);
   });
 });

@@ -274,6 +274,7 @@ function configText(backend: Backend, { sealed }: { readonly sealed: boolean }):
   else {
     lines.push(
       '[rs]\ndata = 1\nparity = 1',
+      '[archive]\ndisks = true',
       '[[db]]\nid = 1\nhost = "127.0.0.1"\nport = 11021\nraft_port = 11031\npath = "db/"',
       'access_key_id = "compatibility-db"\nsecret_access_key = "made-for-the-compatibility-test"',
       ...[0, 1].map(
