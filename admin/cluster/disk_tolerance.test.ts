@@ -38,6 +38,10 @@ test.each([
   [{ archives: [{ kind: 'external', state: 'current', spare: 4 }] }, /2 without a loss/],
   [{ archives: [{ kind: 'disks', state: 'current', spare: 3 }] }, /3 without a loss/],
   [{ archives: [{ kind: 'disks', state: 'current' }] }, /2 without a loss/],
+  [
+    { protection: { may_fail: { nodes: 4, hosts: 0 }, may_fail_for_writes: { nodes: 3, hosts: 0 } } },
+    /4 without a stop \(3 for writes\), 4 without a loss. This leaves out PostgreSQL/,
+  ],
   [{ replication: replicas(0, 0, 50_000) }, /1 without a loss/],
   [{ ...archived, unknown: ['the archive'] }, /unknown/],
   [{ ...archived, repair: { comparing: ['node 1'] } }, /unknown/],

@@ -48,6 +48,9 @@ export function disksMayFail(
     ...(loss < content
       ? [`With a whole and current archive on the disks, ${content} could fail without a loss.`]
       : []),
+    ...(health.protection?.may_fail.databases === undefined
+      ? ["This leaves out PostgreSQL's disks, which have the metadata."]
+      : []),
   ].join(' ');
   return { without_stop: reads, without_write_stop: writes, without_loss: loss, text };
 }
