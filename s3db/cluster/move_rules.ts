@@ -55,7 +55,7 @@ export interface MoveView {
   readonly replicas: readonly SeenReplica[];
   /** A slot that no replica has or had. */
   readonly freeSlot: number;
-  /** Time for which the new replica of the recorded move has not answered. */
+  /** Time for which the new replica of the recorded move has not answered, or should have had the log. */
   readonly stalledMs: number;
   readonly policy: {
     readonly movesDead: boolean;

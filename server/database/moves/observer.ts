@@ -95,13 +95,14 @@ export class Observer {
       });
     const isStalled =
       record.move !== undefined && (successorOf({ record, replicas })?.state ?? 'down') === 'down';
+    const overdueMs = record.move === undefined ? 0 : lastedMs(`fill ${record.serial}`) - fillMs(leader);
     const known = [...list.replicas, ...leader.peers]
       .map(({ id }) => id)
       .filter((id) => typeof id === 'number');
     return {
       ...{ record, stored, leader, statuses, list, layout, replicas },
       freeSlot: Math.max(...known, ...list.left, ...record.retired, ...configured) + 1,
-      stalledMs: isStalled ? lastedMs(`move ${record.serial}`) : 0,
+      stalledMs: Math.max(overdueMs, isStalled ? lastedMs(`move ${record.serial}`) : 0),
       policy: policyOf(sources.settings()),
     };
   }
@@ -117,6 +118,11 @@ export class Observer {
       return nowMs - sinceMs;
     };
   }
+}
+
+/** Returns the time that a new replica gets to catch up: ten minutes, and a second for each megabyte. */
+function fillMs({ disk }: StatusInfo): number {
+  return 600_000 + (disk.state_bytes ?? Infinity) / 1000;
 }
 
 function policyOf({ metadata, repair }: Pick<Config, 'metadata' | 'repair'>): MoveView['policy'] {

@@ -46,6 +46,11 @@ export class ReplicaHost {
     return isEmbedded === true ? `${file} has no [[db]]; add one for the present database first` : undefined;
   }
 
+  /** Returns whether a flag names the replica. The process couldn't start again if it were released. */
+  isPinned(slot: number): boolean {
+    return this.#context.flags.dbNode === slot;
+  }
+
   hasNode(id: number): boolean {
     return this.#context.roles.nodes.some((node) => node.id === id);
   }

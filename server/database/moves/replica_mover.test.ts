@@ -10,7 +10,15 @@ import { ReplicaMover, type MoverOptions } from './replica_mover.ts';
 /** One machine with four disks. Replica N is on disk N, and the first one leads. */
 function machine(change: Partial<MoverOptions> = {}) {
   const state = new MemoryState();
-  const world = { nowMs: 0, slots: [1, 2, 3], leader: 1, dead: [] as number[], others: [] as object[] };
+  const world = {
+    nowMs: 0,
+    slots: [1, 2, 3],
+    leader: 1,
+    dead: [] as number[],
+    others: [] as object[],
+    lag: 0,
+    left: [] as number[],
+  };
   const done: string[] = [];
   const note = async (line: string): Promise<void> => void done.push(line);
   const leader = (): object => ({
@@ -21,11 +29,11 @@ function machine(change: Partial<MoverOptions> = {}) {
       disk: { state_bytes: 100, reserve_bytes: 1000 },
     },
     replica_list: {
-      ...{ cluster: 'ours', left: [] },
+      ...{ cluster: 'ours', left: world.left },
       replicas: world.slots.map((id) => ({ id, host: 'a', voter: true, incarnation: `${id}` })),
     },
     peers: world.slots.map((id) => ({
-      ...{ id, last_contact_ms: 0, progress: 'replicate', lag_entries: 0 },
+      ...{ id, last_contact_ms: 0, progress: 'replicate', lag_entries: id === 4 ? world.lag : 0 },
       connection: world.dead.includes(id) ? 'down' : 'up',
     })),
   });
@@ -47,6 +55,7 @@ function machine(change: Partial<MoverOptions> = {}) {
     logger: { debug: vi.fn(), info: vi.fn(), warn: vi.fn(), error: vi.fn() },
     host: {
       obstacle: undefined,
+      isPinned: (slot) => slot === 2,
       hasNode: () => true,
       runs: ({ slot }) => done.includes(`start ${slot}`),
       nodesWithRoom: async () => [4],
@@ -140,4 +149,23 @@ test('the record that a restore brings back removes no replica', async () => {
   await moveRow.write(state, { cluster: 'former', serial: 1, retired: [2], leaving: [] });
   await turns(0);
   expect(done).toEqual([]);
+});
+
+test('a new replica that answers but never catches up is given up too', async () => {
+  const { state, world, mover, turns } = machine();
+  await mover.vacate(1);
+  await turns(0, 0);
+  Object.assign(world, { slots: [1, 2, 3, 4], lag: 50_000 });
+  await turns(0, 600);
+  expect((await moveRow.read(state))?.retired).toEqual([]);
+  await turns(61);
+  expect((await moveRow.read(state))?.retired).toEqual([4]);
+});
+
+test('a replica that -db-node names is not stopped, and the operator learns why', async () => {
+  const { state, world, done, mover, turns } = machine();
+  Object.assign(world, { slots: [1, 3, 4], left: [2] });
+  await moveRow.write(state, { cluster: 'ours', serial: 1, retired: [2], leaving: [] });
+  await turns(0);
+  expect([done, await mover.vacate(2)]).toEqual([[], expect.stringContaining('without -db-node')]);
 });

@@ -80,6 +80,8 @@ export class ReplicaMover {
   async vacate(slot: number, { dryRun = false } = {}): Promise<string | undefined> {
     const view = await this.#observer.look();
     const { move, retired, leaving } = view.record;
+    if (view.list.left.includes(slot) && this.#options.host.isPinned(slot))
+      return `database ${slot} has left the cluster; start this process again without -db-node`;
     if (move?.from === slot || retired.includes(slot)) return undefined;
     if (view.list.left.includes(slot)) {
       if (!dryRun) await this.#options.host.release(slot);
@@ -116,7 +118,7 @@ export class ReplicaMover {
     const { host, slots, post } = this.#options;
     const { record, leader, list } = view;
     for (const slot of slots().own.filter((one) => record.retired.includes(one))) {
-      if (listedReplica(list, slot) === undefined) await host.release(slot);
+      if (listedReplica(list, slot) === undefined && !host.isPinned(slot)) await host.release(slot);
     }
     const slot = nextRemoval(view);
     if (slot === undefined) return;
@@ -163,7 +165,11 @@ export class ReplicaMover {
     if (!(await this.#write(view, { ...ended.record, move: undefined }))) return;
     const name = `database ${move.slot} at ${move.path} on ${move.host}`;
     if (ended.isDone) logger.info({ ...move }, `${name} has all metadata now`);
-    else logger.error({ ...move }, `${name} is given up: it does not answer; check its disk and its ports`);
+    else
+      logger.error(
+        { ...move },
+        `${name} is given up: it does not answer or catch up; check its disk and its ports`,
+      );
   }
 
   async #start(move: PlannedMove, view: Observation): Promise<void> {
