@@ -1,10 +1,5 @@
+import { archivePrefix } from '../../s3db/backup/archive/archive_store.ts';
 import type { ContentId } from '../data_store.ts';
-
-/**
- * Start of the content IDs of the archive's files. Other IDs are hashes of random bytes. The zeros put the archive first
- * in every scan, repair and rebalancing.
- */
-export const archivePrefix: Uint8Array = Buffer.from('\0\0\0\0s3da');
 
 /** Samples of the objects begin after this ID, because they rely on IDs that are evenly distributed. */
 export const lastArchiveId: ContentId = Buffer.concat([archivePrefix, Buffer.alloc(24, 0xff)]);

@@ -102,6 +102,7 @@ describe('backup and restore over REST', { timeout: 60_000 }, () => {
     expect((await lead('/v1/restore/begin', { id }))[1]).toContain('the database is not empty');
     // Rows that gateways write into any database must not prevent a restore, and must be deleted by it.
     const own = Array.from({ length: 1500 }, (_, i) => ({ ...put(`lease ${i}`, 'x'), table: 'state' }));
+    own.push(put('\0\0\0\0s3da: a file of the archive', 'x'));
     await client.batch({
       conditions: [],
       operations: [...own, ...rows.map(({ table, key }) => ({ type: 'delete' as const, table, key }))],

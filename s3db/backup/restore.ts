@@ -1,3 +1,4 @@
+import { archivePrefix } from './archive/archive_store.ts';
 import { withTimeout } from '../../base/async/waiting.ts';
 import { createHash } from 'node:crypto';
 import { markRestore, type RestoreMark } from '../state/cluster_rows.ts';
@@ -10,8 +11,11 @@ import { mintRequestId } from '../request_id.ts';
 import { checkWritable } from '../tables/reserved_tables.ts';
 import type { StateMachine } from '../state/state_machine.ts';
 
-/** Table with the rows that gateways write for their own use. */
-const gatewaysTable = 'state';
+/** The rows that gateways write for their own use. */
+const gatewaysRows = [
+  { table: 'state', prefix: new Uint8Array(0) },
+  { table: 'objects', prefix: archivePrefix },
+];
 /** Maximum number of rows to delete in one batch. */
 const rowsPerBatch = 1000;
 
@@ -21,8 +25,8 @@ const rowsPerBatch = 1000;
  * and a part that is sent twice is applied once. The mark is removed only when the digest of the contents matches that
  * of the backup. Only the leader can restore a backup.
  *
- * Gateways write rows of their own (members, leases, reports) into any database they find, all in table `state`. So a
- * database with rows only in that table counts as empty, and the restore replaces them.
+ * Gateways write rows of their own (members, leases, reports, the files of the archive) into any database they find. So a
+ * database with only such rows counts as empty, and the restore replaces them.
  */
 export class Restore {
   readonly #replica: Replica;
@@ -134,7 +138,8 @@ export class Restore {
     try {
       for await (const [key] of rows.rows()) {
         const table = asBuffer(key).toString('latin1', 0, key.indexOf(0));
-        if (table === gatewaysTable) continue;
+        const name = asBuffer(key).subarray(table.length + 1);
+        if (gatewaysRows.some((own) => own.table === table && name.indexOf(own.prefix) === 0)) continue;
         throw new InvalidRequestError(
           `the database is not empty (table ${table} has rows): a backup is restored into a new cluster, before clients store anything in it`,
         );
@@ -149,17 +154,15 @@ export class Restore {
    * the batch fails, so that no restored row is deleted.
    */
   async #clear(id: string, deadlineMs: number): Promise<void> {
-    for (;;) {
-      const { items } = await this.#state.scan({
-        table: gatewaysTable,
-        prefix: new Uint8Array(0),
-        limit: rowsPerBatch,
-      });
-      if (items.length === 0) return;
-      const { conditions, operations } = markRestore({ id, parts: 0 }, { id, parts: 0 });
-      const removals = items.map(({ key }) => ({ type: 'delete' as const, table: gatewaysTable, key }));
-      await this.#write({ conditions, operations: [...operations, ...removals] }, deadlineMs);
-      await this.#replica.readBarrier(Math.max(1, deadlineMs - performance.now()));
+    for (const { table, prefix } of gatewaysRows) {
+      for (;;) {
+        const { items } = await this.#state.scan({ table, prefix, limit: rowsPerBatch });
+        if (items.length === 0) break;
+        const { conditions, operations } = markRestore({ id, parts: 0 }, { id, parts: 0 });
+        const removals = items.map(({ key }) => ({ type: 'delete' as const, table, key }));
+        await this.#write({ conditions, operations: [...operations, ...removals] }, deadlineMs);
+        await this.#replica.readBarrier(Math.max(1, deadlineMs - performance.now()));
+      }
     }
   }
 

@@ -1,9 +1,10 @@
+import { archivePrefix } from '../../../s3db/backup/archive/archive_store.ts';
 import type { Operation } from '../../../s3db/database.ts';
 import type { ContentId, Locator, WrittenContent } from '../../data_store.ts';
 import { decodeContent, encodeContent } from '../../engine/rows/content_row.ts';
 import type { GlobalState } from '../../state/global_state.ts';
 import { deleteRow, scanPages } from '../../state/state_rows.ts';
-import { archivePrefix, isArchiveId } from '../archive_ids.ts';
+import { isArchiveId } from '../archive_ids.ts';
 import { decodeLocator, type ContentLayout } from '../locator.ts';
 import { queueKeysOf } from '../transfer/repair_rows.ts';
 

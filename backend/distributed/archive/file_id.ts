@@ -1,6 +1,6 @@
+import { archivePrefix } from '../../../s3db/backup/archive/archive_store.ts';
 import { hash } from 'node:crypto';
 import type { ContentId } from '../../data_store.ts';
-import { archivePrefix } from '../archive_ids.ts';
 import type { CodeShape } from '../erasure/codec.ts';
 
 /** What the content ID of a file says about it. FORMAT.md describes the encoding. */

@@ -2,12 +2,12 @@ import { mapConcurrently } from '../../../base/async/concurrently.ts';
 import { byteString } from '../../../base/bytes/byte_string.ts';
 import { foregroundClock, type Clock } from '../../../base/time/clock.ts';
 import {
+  archivePrefix,
   ArchiveDamagedError,
   ArchiveRefusedError,
   ArchiveUnavailableError,
   type ArchiveStore,
 } from '../../../s3db/backup/archive/archive_store.ts';
-import { archivePrefix } from '../archive_ids.ts';
 import { CodecFactory } from '../erasure/codec_factory.ts';
 import {
   countDistinct,

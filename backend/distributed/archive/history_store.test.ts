@@ -1,8 +1,11 @@
 import { expect, it, vi } from 'vitest';
-import { ArchiveRefusedError, ArchiveUnavailableError } from '../../../s3db/backup/archive/archive_store.ts';
+import {
+  archivePrefix,
+  ArchiveRefusedError,
+  ArchiveUnavailableError,
+} from '../../../s3db/backup/archive/archive_store.ts';
 import { isEssential } from '../../../s3db/database.ts';
 import { UnknownOutcomeError } from '../../../s3db/errors.ts';
-import { archivePrefix } from '../archive_ids.ts';
 import { epochPrefix } from '../epochs.ts';
 import { rebalanceRow } from '../rebalance/rebalance_row.ts';
 import { sampleRepairs } from '../repair/repair_sample.ts';

@@ -1,9 +1,9 @@
+import { archivePrefix } from '../../../s3db/backup/archive/archive_store.ts';
 import { byteString } from '../../../base/bytes/byte_string.ts';
 import { essential } from '../../../s3db/database.ts';
 import { diskArchiveRow } from '../../state/archive_rows.ts';
 import { auditReportRow } from '../../state/audit_report.ts';
 import { Lineage } from '../../state/lineage.ts';
-import { archivePrefix } from '../archive_ids.ts';
 import { EpochWatch } from '../audit/epoch_watch.ts';
 import { NodeLineage } from '../audit/node_lineage.ts';
 import { removeOrphans, type Orphan } from '../audit/orphan_removal.ts';

@@ -1,10 +1,10 @@
+import { archivePrefix } from '../../../s3db/backup/archive/archive_store.ts';
 import type { Job } from '../../../base/async/job.ts';
 import { mapConcurrently } from '../../../base/async/concurrently.ts';
 import { PassPace } from '../../../base/async/pass_pace.ts';
 import type { ShardStat } from '../../../shards/shard_storage.ts';
 import { isSuspicious } from '../../state/audit_report.ts';
 import type { LeasedRun } from '../../jobs/lease.ts';
-import { archivePrefix } from '../archive_ids.ts';
 import { decodeLocator, type ContentLayout } from '../locator.ts';
 import type { ShardNode } from '../ports.ts';
 import { contentIdBefore } from '../shard_order.ts';

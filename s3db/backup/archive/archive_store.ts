@@ -26,3 +26,9 @@ export class ArchiveRefusedError extends Error {
 export class ArchiveDamagedError extends ArchiveRefusedError {
   override readonly name = 'ArchiveDamagedError';
 }
+
+/**
+ * Start of the content IDs of an archive's files on the shard nodes. Other IDs are hashes of random bytes. The zeros put
+ * the archive first in every scan, repair and rebalancing.
+ */
+export const archivePrefix: Uint8Array = Buffer.from('\0\0\0\0s3da');
