@@ -20,7 +20,16 @@ test.skipIf(!canMountDisks)(
     const folder = await mkdtemp(join(tmpdir(), 's3d-disk-changes-'));
     const file = join(folder, 's3d.toml');
     const disks = await Promise.all(['a', 'b', 'c', 'd', 'e'].map((name) => Disk.mount(join(folder, name))));
-    onTestFinished(async () => {
+    onTestFinished(async ({ task }) => {
+      if (task.result?.state === 'fail') {
+        const lines = (await unlessMissing(readFile(join(folder, 'log'), 'utf8')))?.split('\n') ?? [];
+        process.stderr.write(
+          lines
+            .filter((line) => !/"status":200|"peer"/.test(line))
+            .slice(-100)
+            .join('\n'),
+        );
+      }
       await Promise.all(disks.map((disk) => disk.close()));
       await rm(folder, { recursive: true });
     });

@@ -15,6 +15,7 @@ import { inputsOfTest } from './subjects.ts';
  */
 const faultTests = [
   'discovery',
+  'disk_changes',
   'disks',
   'failures',
   'first_cluster',

@@ -1,8 +1,9 @@
-import { resolve } from 'node:path';
+import { basename, dirname, resolve } from 'node:path';
 import type { DiskChange } from '../../../admin/cluster/api.ts';
 import { shellQuote } from '../../../base/text/shell_quote.ts';
 import type { Config } from '../../../server/config/config.ts';
-import { readDiskEntries } from '../../../server/config/disks_file.ts';
+import { disksFilePath, readDiskEntries } from '../../../server/config/disks_file.ts';
+import { otherFilesOn } from '../../../server/disks/changes/other_files.ts';
 import { directoriesOf, type DataDirectory } from '../../../server/disks/directories.ts';
 import { isOn } from '../../../server/disks/mark_disk.ts';
 import { UsageError } from '../../../server/errors.ts';
@@ -23,15 +24,9 @@ export async function removeDisk(call: Call): Promise<number | undefined> {
   const host = thisHost(config.nodes, { config, host: call.text('node-host'), what: 'nodes' });
   const disk = { host, path };
   const [user] = usersOf(disk, config);
-  if (user === undefined) {
-    if (!(await readDiskEntries(config)).some((entry) => entry.host === host && isOn(path, entry))) {
-      const paths = usersOf({ host, path: '' }, config).map((one) => one.path);
-      throw new UsageError(
-        `s3d on ${host} has nothing at or below ${path}; its paths are: ${paths.slice(0, 20).join(', ')}`,
-      );
-    }
-  } else {
-    const client = await AdminClient.open(call);
+  const client = await AdminClient.open(call);
+  if (user === undefined) await requireRemoved(disk, { config, client });
+  else {
     const node =
       user.role === 'node'
         ? user.id
@@ -51,11 +46,50 @@ export async function removeDisk(call: Call): Promise<number | undefined> {
       );
     }
   }
-  call.output.result({ ...disk, status: 'removed' }, [
-    `s3d no longer uses ${path}, so you can unmount it`,
-    'its files were not erased; wipe the disk before you give it away',
-  ]);
+  const whole = /^(?:shards|db)$/.test(basename(path)) ? dirname(path) : path;
+  const kept = [
+    ...usersOf({ host, path: whole }, config).flatMap((one) => (isOn(path, one) ? [] : one.path)),
+    ...(await otherFilesOn(whole, config)),
+  ];
+  call.output.result(
+    { ...disk, status: 'removed', kept },
+    kept.length > 0
+      ? `${path} has no shard node or replica any more, but keep the disk: s3d still needs ${kept.join(', ')}`
+      : [
+          `s3d no longer uses ${path}, so you can unmount it`,
+          'its files were not erased; wipe the disk before you give it away',
+        ],
+  );
   return undefined;
+}
+
+/** Checks that an earlier removal has let the disk go, and that no restore has brought its node back since. */
+async function requireRemoved(
+  { host, path }: Disk,
+  { config, client }: { readonly config: Config; readonly client: AdminClient },
+): Promise<void> {
+  const entries = (await readDiskEntries(config)).filter((entry) => entry.host === host && isOn(path, entry));
+  if (entries.length === 0) {
+    const paths = usersOf({ host, path: '' }, config).map((one) => one.path);
+    throw new UsageError(
+      `s3d on ${host} has nothing at or below ${path}; its paths are: ${paths.slice(0, 20).join(', ')}`,
+    );
+  }
+  const { nodes, repair } = await client.call('GET /nodes');
+  if (repair === null)
+    throw new UsageError(
+      `can't tell whether the store needs ${path}: the metadata database does not answer`,
+      { kind: 'unavailable' },
+    );
+  const back = nodes.find(
+    ({ id, membership }) =>
+      membership !== 'removed' && entries.some((one) => one.role === 'node' && one.id === id),
+  );
+  if (back === undefined) return;
+  throw new UsageError(
+    `keep ${path}: node ${back.id} is a member again, as after a restore, so objects may need its shards; delete "state" from its entry in ${disksFilePath(config)}, restart s3d, and remove the disk again`,
+    { kind: 'refused' },
+  );
 }
 
 function usersOf({ host, path }: Disk, config: Config): DataDirectory[] {

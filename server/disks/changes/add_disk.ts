@@ -20,7 +20,7 @@ import { UsageError } from '../../errors.ts';
 import type { ProcessContext } from '../../process/context.ts';
 import { isTaken } from '../../process/listener_failure.ts';
 import type { NearbyNode } from '../../shard_host/own_node.ts';
-import { directoriesOf } from '../directories.ts';
+import { directoriesOf, nameOf } from '../directories.ts';
 import { hangMs } from '../disk_watch.ts';
 import { isSame } from '../failed_disk_rows.ts';
 import type { Nearby } from '../in_service.ts';
@@ -87,6 +87,11 @@ export class DiskAdder {
     const { path: disk, allowsSystemDisk } = order;
     const { host = config.host, bind } = roles.nodes[0] ?? {};
     const here = directoriesOf({ nodes: config.nodes, dbs: config.db }).filter((one) => one.host === host);
+    const user = here.find(({ path }) => isNodeOf(disk, path));
+    if (user !== undefined)
+      throw new UsageError(
+        `${disk} is the disk of ${nameOf(user)}; 's3d disk replace' takes a new disk in its place`,
+      );
     const { stamp, warnings } = await this.#onDisk(disk, async () => {
       const others = here.filter((one) => !disks.failed.some((failed) => isSame(failed, one)));
       const probes = await Promise.all(others.map((one) => probe(one, { write: false })));

@@ -240,3 +240,19 @@ test.each([
   await expect(remover().begin(join(config.base_path, name))).rejects.toMatchObject({ code });
   expect([registry.current, (await control.diskChanges()).removals]).toEqual([before, []]);
 });
+
+test('a disk with the encryption keys is not removed, also if a link leads to them', async () => {
+  const { add, remover, config, path } = await setUp();
+  await add();
+  config.encryption.key_file = join(config.base_path, 'keys');
+  await writeFile(join(path, 'keys'), '');
+  await symlink(join(path, 'keys'), config.encryption.key_file);
+  await expect(remover().begin(path)).rejects.toMatchObject({ code: 'other_files' });
+});
+
+test("the mount point of another process's dead node is not marked", async () => {
+  const { add, config, path } = await setUp('-node', '0');
+  config.nodes[1]!.path = join(path, 'shards');
+  await expect(add()).rejects.toThrow('disk replace');
+  expect(await readdir(path)).toEqual([]);
+});

@@ -15,6 +15,7 @@ import { directoriesOf, nameOf, type DataDirectory } from '../directories.ts';
 import { isSame } from '../failed_disk_rows.ts';
 import { isOn } from '../mark_disk.ts';
 import type { OwnDisks } from '../own_disks.ts';
+import { otherFilesOn } from './other_files.ts';
 
 /** The removals that are under way. `nodes` are those of the disk's process, by which it finds the row after a restart. */
 export const removalRows = defineRow({
@@ -51,6 +52,11 @@ export class DiskRemover {
     const { roles } = this.#context;
     const { state, registry, removeNode, vacate } = this.#parts;
     const [first, ...more] = this.#requireOneDisk(path);
+    const kept = await otherFilesOn(path, this.#context.config);
+    if (kept.length > 0) {
+      const message = `${path} also has ${kept.join(', ')}, which the store needs; move that to another disk first, or remove only ${first.path} and keep the disk`;
+      throw new ControlRefusedError('other_files', message);
+    }
     const node = first.role === 'node' ? first.id : undefined;
     const members = await registry.change((set) => set);
     if (!roles.nodes.some(({ id }) => id !== node && !isLeaving(stateOf(members, id)))) {
