@@ -113,6 +113,15 @@ test('backups elsewhere count for nothing here', async () => {
   expect(await days()).toBe('1,2');
 });
 
+test.each([
+  ['mount its disk', async () => folderPlace(join(folder, 'mistyped'))],
+  ['no such remote', () => Promise.reject(new Error('no such remote'))],
+])('a new place is tried without waiting for the interval (%s)', async (message, other) => {
+  await after(dayMs);
+  await expect(after(300_000, { place: other })).rejects.toThrow(message);
+  expect(await warnings()).toEqual([expect.stringContaining('has failed')]);
+});
+
 test("a backup in another host's folder is left to that host", async () => {
   await after(dayMs);
   await after(dayMs, { keep: 1, host: 'b', place: async () => ({ ...place, remove: async () => false }) });

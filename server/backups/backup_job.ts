@@ -67,7 +67,7 @@ export class BackupJob {
       // An idle store writes nothing for the lease.
       takesLeaseItself: true,
       turn: async (leased) => {
-        if (await this.#isDue())
+        if (await this.#isDue(leased))
           await leasedRound(this.job, leased, (run) => abortable(run.signal, () => this.#attempt(run)));
       },
       pauseMs: pollMs,
@@ -75,14 +75,24 @@ export class BackupJob {
     });
   }
 
-  async #isDue(): Promise<boolean> {
+  async #isDue({ signal }: LeasedRun): Promise<boolean> {
     const { intervalMs, nowMs } = this.#options;
     const schedule = await this.#read();
     // The metadata may be from a time at which the clock was ahead.
     const since = (timeMs: number): number => Math.abs(nowMs() - timeMs);
     if (this.#askedMs > schedule.triedMs) return true;
-    const isLacking = schedule.triedMs !== lastBackupMs(schedule);
+    const isLacking =
+      schedule.triedMs !== lastBackupMs(schedule) || !(await this.#isPlaceProven(schedule, signal));
     return since(schedule.triedMs) >= (isLacking ? Math.min(retryMs, intervalMs) : intervalMs);
+  }
+
+  /** The config may name another place than at the last backup, and a mistake in it must show soon. */
+  #isPlaceProven({ backups }: Schedule, signal: AbortSignal): Promise<boolean> {
+    return this.#options.place(signal).then(
+      ({ location }) => backups.some((one) => one.isVerified && one.location === location),
+      // The attempt that follows reports the error.
+      () => false,
+    );
   }
 
   async #attempt(run: LeasedRun): Promise<void> {
@@ -91,7 +101,7 @@ export class BackupJob {
       this.#askedMs = 0;
       return;
     }
-    if (!(await this.#isDue())) return;
+    if (!(await this.#isDue(run))) return;
     const startedMs = this.#options.nowMs();
     this.#askedMs = 0;
     await this.#change(() => ({ triedMs: startedMs }));
