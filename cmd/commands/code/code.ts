@@ -38,6 +38,9 @@ export async function setCode(call: Call): Promise<void> {
 /** `s3d admin code recode`. */
 export async function recode(call: Call): Promise<number> {
   const answer = await (await AdminClient.open(call)).call('POST /code/recode');
+  call.output.warn(
+    "once the old copies are freed, earlier backups of the metadata can't bring recoded objects back; make a new backup when recoding is done",
+  );
   if (call.has('wait')) return showCode(call);
   call.output.result(answer, "old objects are being recoded; 's3d admin code status' shows the progress");
   return exitCodes.ok;
@@ -49,7 +52,9 @@ function waitForRecode(call: Call, client: AdminClient): Promise<number | undefi
     read: async () => {
       const { recode: job } = await client.call('GET /code');
       if (job === null)
-        throw new UsageError("nothing is being recoded; 's3d admin code recode' begins that", { kind: 'refused' });
+        throw new UsageError("nothing is being recoded; 's3d admin code recode' begins that", {
+          kind: 'refused',
+        });
       if (job.state === 'paused')
         throw new UsageError("recoding waits for 's3d admin jobs resume recode'", { kind: 'refused' });
       return { stage: job.state === 'done' ? 'done' : 'running', text: progressText(job) };
@@ -63,11 +68,20 @@ function statusLines({ code, source, former, suggested, recode: job }: CodeStatu
     `new objects get the code ${codeText(code)}${source === 'file' ? ', by [rs] in the config' : ''}`,
     ...(former.length === 0 ? [] : [`old objects may have ${former.map(codeText).join(' or ')}${step}`]),
     ...(job === null ? [] : [progressText(job)]),
-    ...(suggested === null ? [] : [`the disks allow a better code: 's3d admin code set ${codeText(suggested)}'`]),
+    ...(suggested === null
+      ? []
+      : [`the disks allow a better code: 's3d admin code set ${codeText(suggested)}'`]),
   ];
 }
 
-function progressText({ state, versions, bytes, checked, left, problem }: NonNullable<CodeStatus['recode']>): string {
+function progressText({
+  state,
+  versions,
+  bytes,
+  checked,
+  left,
+  problem,
+}: NonNullable<CodeStatus['recode']>): string {
   return [
     `recoding is ${state}: ${counted(versions, 'version')} with ${readableBytes(bytes)} rewritten`,
     ...(checked === 0 ? [] : [`${checked} checked in this pass`]),

@@ -24,7 +24,8 @@ export const codeCommands: readonly Command[] = [
   {
     name: 'admin code recode',
     summary: 'give old objects the code of new ones, in the background',
-    details: "'s3d admin jobs pause recode' pauses it.",
+    details:
+      "Make a backup afterwards: earlier ones name the old copies, which are freed. 's3d admin jobs pause recode' pauses it.",
     flags: { wait },
     shared: accessFlags,
     load: () => import('./code.ts').then(({ recode }) => recode),
