@@ -1,6 +1,6 @@
 /**
  * Tests a store of `s3d init` under losses that Raft alone doesn't survive:
- * `node tests/campaign/losses.ts --minutes N [--layout 1x4|1x12|3x2] [--seed S] [--only FAULTS]`.
+ * `node tests/campaign/losses.ts --minutes N [--layout 1x4|1x12|3x2] [--seed S] [--only FAULTS] [--faults COUNT]`.
  *
  * The disks are real file systems, so it needs root. The first violation ends it. Logs are kept under artifacts/campaign/.
  */
@@ -11,9 +11,10 @@ import { parseArgs } from 'node:util';
 import { z } from 'zod';
 import { canMountDisks, Disk } from '../harness/disks.ts';
 import { InitStore } from '../harness/init_store.ts';
-import { s3dOutput } from '../harness/run_s3d.ts';
+import useBundle from '../runner/bundle_setup.ts';
 import { Random } from '../sim/random.ts';
 import { eventually } from './cluster/faults/scene.ts';
+import { succeed } from './cluster/s3_calls.ts';
 import { chosen } from './fault.ts';
 import { describeFaults, FaultPlan } from './fault_plan.ts';
 import { lossFaults, verify, type Bay } from './losses/faults.ts';
@@ -34,6 +35,7 @@ const { values, tokens } = parseArgs({
     minutes: { type: 'string', default: '4' },
     seed: { type: 'string' },
     layout: { type: 'string' },
+    faults: { type: 'string' },
     only: { type: 'string' },
     artifacts: { type: 'string', default: 'artifacts/campaign' },
   },
@@ -45,6 +47,7 @@ const seed = readSeed(values.seed);
 const random = new Random(seed);
 const names = z.enum(['1x4', '1x12', '3x2']);
 const name = names.default(random.pick(names.options)).parse(values.layout);
+const mostFaults = z.coerce.number().int().positive().optional().parse(values.faults) ?? Infinity;
 const options = tokens.filter((token) => token.kind === 'option');
 const repetition = commandToRepeat({ target: 'campaign-losses', minutes: values.minutes, seed, options });
 const logDirectory = join(
@@ -54,6 +57,10 @@ const logDirectory = join(
 log(`layout ${name}, logs in ${logDirectory}; to repeat this campaign: ${repetition}`);
 // The exit ends the servers and unmounts the disks.
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(1));
+
+// Every fault starts the program several times, and the bundle starts much faster than the sources.
+const removeBundle = await useBundle();
+process.once('exit', () => removeBundle?.());
 
 await mkdir(logDirectory, { recursive: true });
 const directory = await mkdtemp(join(tmpdir(), 's3d-campaign-'));
@@ -87,12 +94,13 @@ async function campaign(): Promise<void> {
   await store.init();
   await store.start();
   await whole();
-  await s3dOutput(['admin', 'config', 'set', 'metadata.move_after=5s'], {
-    cwd: random.pick(store.hosts).folder,
-  });
+  const body = Buffer.from(JSON.stringify({ 'metadata.move_after': '5s' }));
+  await succeed(store.caller(random.pick(store.hosts), 'admin'), { method: 'PUT', path: '/config', body });
   await load.setUp();
   const endMs = performance.now() + Number(values.minutes) * 60_000;
-  for (let fault = plan.next(); fault !== undefined && performance.now() < endMs; fault = plan.next()) {
+  for (let done = 0; done < mostFaults && performance.now() < endMs; done++) {
+    const fault = plan.next();
+    if (fault === undefined) break;
     log(`--- ${fault.name}`);
     load.start();
     await plan.inject(fault);

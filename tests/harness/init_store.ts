@@ -15,6 +15,11 @@ export interface InitHost {
   readonly disks: readonly string[];
 }
 
+export interface UserKey {
+  readonly accessKeyId: string;
+  readonly secretAccessKey: string;
+}
+
 interface Places {
   readonly directory: string;
   readonly logDirectory: string;
@@ -86,11 +91,13 @@ export class InitStore extends BaseCluster {
     await mkdir(folder);
   }
 
-  caller({ name }: InitHost, listener: 's3' | 'admin' = 's3'): S3Caller {
+  /** @param user signs in place of the administrator */
+  caller({ name }: InitHost, listener: 's3' | 'admin' = 's3', user?: UserKey): S3Caller {
     const port = this.#port + (listener === 's3' ? 0 : 1000);
-    const key = `${name}:${port}`;
+    const key = `${name}:${port}:${user?.accessKeyId}`;
     const caller =
-      this.#callers.get(key) ?? new S3Caller({ host: name, port, region: 'us-east-1', ...this.#access });
+      this.#callers.get(key) ??
+      new S3Caller({ host: name, port, region: 'us-east-1', ...this.#access, ...user });
     this.#callers.set(key, caller);
     return caller;
   }

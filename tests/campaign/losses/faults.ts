@@ -1,3 +1,4 @@
+import { deepStrictEqual } from 'node:assert';
 import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -26,6 +27,11 @@ export interface LossScene {
   readonly log: (line: string) => void;
 }
 
+interface PowerCut {
+  readonly atMs: number;
+  readonly settings: string;
+}
+
 /** A recovery may undo what was acknowledged in this time before the loss. */
 const promiseMs = 5000;
 
@@ -48,11 +54,14 @@ export async function verify({ load }: LossScene, loss?: Loss): Promise<void> {
 }
 
 async function loseReplicas(scene: LossScene): Promise<void> {
-  const atMs = await cutPower(scene);
-  for (const parent of scene.store.hosts.flatMap(({ folder, disks }) => [folder, ...disks])) {
-    for (const folder of await replicaFolders(parent)) await rm(folder, { recursive: true });
-  }
-  await recover(scene, atMs);
+  const voters = votersOf(await healthOf(scene.store));
+  const cut = await cutPower(scene);
+  const parents = scene.store.hosts.flatMap(({ folder, disks }) => [folder, ...disks]);
+  const folders = (await Promise.all(parents.map(replicaFolders))).flat();
+  if (folders.length < voters)
+    throw new Error(`${voters} replicas, but only these folders: ${folders.join(', ')}`);
+  for (const folder of folders) await rm(folder, { recursive: true });
+  await recover(scene, cut);
 }
 
 async function loseDisks(scene: LossScene): Promise<void> {
@@ -60,20 +69,20 @@ async function loseDisks(scene: LossScene): Promise<void> {
   // A host without any disk has nothing to recover from.
   const spared = store.hosts.map((host) => random.pick(bays.filter((bay) => bay.host === host)));
   const lost = random.shuffled(bays.filter((bay) => !spared.includes(bay))).slice(0, code.parity);
-  const atMs = await cutPower(scene);
+  const cut = await cutPower(scene);
   log(`lost: ${lost.map(({ disk }) => disk.path).join(', ')}`);
   for (const { disk } of lost) await disk.vanish();
   for (const host of store.hosts) await store.loseSystemDisk(host);
-  await recover(scene, atMs);
+  await recover(scene, cut);
   await bringBack(scene, lost);
 }
 
 async function loseHost(scene: LossScene): Promise<void> {
   const { store, random } = scene;
   const away = random.pick(store.hosts);
-  const atMs = await cutPower(scene);
+  const cut = await cutPower(scene);
   for (const host of store.hosts) if (host !== away) await store.loseSystemDisk(host);
-  await recover(scene, atMs, away);
+  await recover(scene, cut, away);
   await store.start([away]);
 }
 
@@ -107,30 +116,43 @@ async function dieInTurn(scene: LossScene): Promise<void> {
   await bringBack(scene, dead);
 }
 
-/** Cuts the power of all hosts when the load has run for longer than a recovery may undo. Returns the time. */
-async function cutPower({ store, bays, load, random }: LossScene): Promise<number> {
-  await sleep(promiseMs + random.between(3000, 10_000));
+/** Cuts the power of all hosts under load, as soon as the promise covers one more change of every kind. */
+async function cutPower({ store, bays, load, random }: LossScene): Promise<PowerCut> {
+  await sleep(random.between(1000, 5000));
+  await load.storeEachKind();
+  const body = Buffer.from(JSON.stringify({ 'scrub.rate': `${10 + random.below(990)}MiB/s` }));
+  const answer = await succeed(store.caller(random.pick(store.hosts), 'admin'), {
+    method: 'PUT',
+    path: '/config',
+    body,
+  });
+  await sleep(promiseMs);
   const atMs = performance.now();
   await Promise.all([load.stop(), store.killAll()]);
   for (const { disk } of bays) await disk.cutPower();
-  return atMs;
+  return { atMs, settings: answer.body.toString() };
 }
 
-async function recover(scene: LossScene, lostAtMs: number, away?: InitHost): Promise<void> {
+async function recover(scene: LossScene, cut: PowerCut, away?: InitHost): Promise<void> {
   const { store, random, log } = scene;
   const hosts = store.hosts.filter((host) => host !== away);
   const without = away === undefined ? [] : ['-without', away.name];
   const runs = await Promise.all(hosts.map((host) => store.recover(host, '-yes', ...without)));
   const printed = runs.map(({ stdout, stderr }) => stdout + stderr).join('\n');
   log(printed);
-  if (runs.some(({ code }) => code > 1)) throw new Error('s3d recover has failed');
+  if (runs.some(({ code }) => code !== 0)) throw new Error('s3d recover has failed');
   await store.start(hosts);
   await eventually(scene, 'every gateway is ready', async () => {
     for (const host of hosts)
       await succeed(store.caller(host, 'admin'), { method: 'GET', path: '/health/ready' });
     return undefined;
   });
-  await verify(scene, { safeUntilMs: lostAtMs - promiseMs, printed });
+  await verify(scene, { safeUntilMs: cut.atMs - promiseMs, printed });
+  const settings = await succeed(store.caller(random.pick(hosts), 'admin'), {
+    method: 'GET',
+    path: '/config',
+  });
+  deepStrictEqual(JSON.parse(settings.body.toString()), JSON.parse(cut.settings));
   // Otherwise the next loss comes while deletion is still halted.
   if (random.chance(0.5))
     await succeed(store.caller(random.pick(hosts), 'admin'), { method: 'POST', path: '/audit/resume' });

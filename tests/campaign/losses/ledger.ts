@@ -1,7 +1,7 @@
 /** Something that was stored once and is deleted at most once: an object, a version, a user or a setting. */
 export interface Fact {
   readonly name: string;
-  /** Returns `there`, `absent`, `unreadable`, or what is wrong. */
+  /** Returns `there`, `absent`, `older` (the version before it), `unreadable`, or what is wrong. */
   readonly look: () => Promise<string>;
   readonly remove: () => Promise<unknown>;
   /** Time of the acknowledgement. */
@@ -28,6 +28,6 @@ export function objectionTo(
       ? ['absent']
       : storedMs <= safeUntilMs
         ? ['there', ...(deletedMs === undefined ? [] : ['absent'])]
-        : ['there', 'absent', ...(printed.includes(name) ? ['unreadable'] : [])];
+        : ['there', 'absent', 'older', ...(printed.includes(name) ? ['unreadable'] : [])];
   return allowed.includes(found) ? undefined : `${name} is ${found}, but must be ${allowed.join(' or ')}`;
 }

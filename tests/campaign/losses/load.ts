@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { InitStore } from '../../harness/init_store.ts';
+import type { NewKeyAnswer } from '../../../admin/users/api.ts';
+import type { InitStore, UserKey } from '../../harness/init_store.ts';
 import type { S3Answer, S3Caller } from '../../harness/s3_caller.ts';
 import type { Random } from '../../sim/random.ts';
 import { contentOf } from '../cluster/content.ts';
@@ -87,7 +88,12 @@ export class Load {
       (name: string) =>
         this.#object('versioned', `key-${this.#random.below(10)}`, contentOf(name, sizeBytes)),
     ]);
-    return [(name) => this.#user(name), (name) => this.#setting(name), ...objects];
+    return [
+      (name) => this.#user(name),
+      (name) => this.#setting(name),
+      (name) => this.#newest(name),
+      ...objects,
+    ];
   }
 
   async #write(): Promise<void> {
@@ -136,12 +142,34 @@ export class Load {
     };
   }
 
+  /** The newer of two versions. It is read without its ID, and deleted by a marker. */
+  async #newest(name: string): Promise<Made> {
+    const path = `/versioned/${name}`;
+    const body = contentOf(name, 20_000);
+    for (const version of [Buffer.from('older'), body])
+      await succeed(this.#caller(), { method: 'PUT', path, body: version });
+    const judge = (found: Buffer): string =>
+      found.equals(body) ? 'there' : found.toString() === 'older' ? 'older' : 'wrong';
+    return {
+      name,
+      look: () => this.#look('s3', path, judge),
+      remove: () => succeed(this.#caller(), { method: 'DELETE', path }),
+    };
+  }
+
   async #user(name: string): Promise<Made> {
     const body = Buffer.from(JSON.stringify({ name, account_id: '123456789012' }));
-    await succeed(this.#caller('admin'), { method: 'POST', path: '/users', body });
+    const answer = await succeed(this.#caller('admin'), { method: 'POST', path: '/users', body });
+    const made = JSON.parse(answer.body.toString()) as NewKeyAnswer;
+    const key = { accessKeyId: made.access_key_id, secretAccessKey: made.secret_access_key };
     return {
       name: `user ${name}`,
-      look: () => this.#look('admin', '/users', (found) => (found.includes(name) ? 'there' : 'absent')),
+      look: async () => {
+        const listed = await this.#look('admin', '/users', (found) =>
+          found.includes(name) ? 'there' : 'absent',
+        );
+        return listed === 'there' ? this.#look('s3', '/', () => 'there', key) : listed;
+      },
       remove: () => succeed(this.#caller('admin'), { method: 'DELETE', path: `/users/${name}` }),
     };
   }
@@ -161,10 +189,15 @@ export class Load {
     };
   }
 
-  async #look(listener: 's3' | 'admin', path: string, judge: (body: Buffer) => string): Promise<string> {
+  async #look(
+    listener: 's3' | 'admin',
+    path: string,
+    judge: (body: Buffer) => string,
+    user?: UserKey,
+  ): Promise<string> {
     let answer: S3Answer;
     try {
-      answer = await this.#caller(listener).call({ method: 'GET', path });
+      answer = await this.#caller(listener, user).call({ method: 'GET', path });
     } catch {
       return 'unreadable';
     }
@@ -172,11 +205,12 @@ export class Load {
     return answer.status === 404 ? 'absent' : 'unreadable';
   }
 
-  #caller(listener?: 's3' | 'admin'): S3Caller {
+  #caller(listener?: 's3' | 'admin', user?: UserKey): S3Caller {
     const store = this.#store;
     return store.caller(
       this.#random.pick(store.hosts.filter(({ name }) => store.process(name)?.running)),
       listener,
+      user,
     );
   }
 }
