@@ -4,6 +4,7 @@ import { isContentKey } from '../../../backend/distributed/content_index.ts';
 import { decodeLocator, encodeLocator, type ContentLayout } from '../../../backend/distributed/locator.ts';
 import { decodeMembers, membersKey } from '../../../backend/distributed/members/members.ts';
 import { shardLength } from '../../../backend/distributed/stripes.ts';
+import { filledPartitions, repairRows } from '../../../backend/distributed/transfer/repair_rows.ts';
 import { retiredKey } from '../../../backend/distributed/transfer/retired_rows.ts';
 import { decodeContent, encodeContent, type ContentRow } from '../../../backend/engine/rows/content_row.ts';
 import { keyOfOrdered } from '../../../backend/engine/rows/row_keys.ts';
@@ -39,7 +40,7 @@ export interface ContentCounts {
 interface CheckOptions {
   readonly nodes: readonly SurvivingNode[];
   readonly keyring: Pick<Keyring, 'has'>;
-  /** Whether shards are read. Otherwise, a node's index is believed. */
+  /** Whether all shards are read. Otherwise, a node's index is believed unless the shard waits for repair. */
   readonly readsShards: boolean;
   readonly onUnreadable: (versions: readonly Unreadable[]) => Promise<void>;
   readonly onProgress: (rows: number) => void;
@@ -100,6 +101,7 @@ async function markLost(
 ): Promise<boolean> {
   const { counts, keyring } = options;
   const cursor = new ShardCursor(await withoutRemoved(state, options.nodes));
+  const levels = [...(await filledPartitions(state)).keys()];
   let hasLoss = false;
   for await (const items of pagesOf(state, 'objects')) {
     const operations: Operation[] = [];
@@ -107,7 +109,8 @@ async function markLost(
       operations.push({ type: 'put', table: lostTable, key, value: Buffer.from(reason) });
       hasLoss = true;
     };
-    for (const { key, value } of items) {
+    const queued = await queuedShards(state, { items, levels });
+    for (const [at, { key, value }] of items.entries()) {
       if (!isContentKey(key) || isArchiveId(key)) continue;
       const row = decodeContent(value);
       const under = row.sealed?.key?.under;
@@ -119,7 +122,9 @@ async function markLost(
       const listed = (await cursor.shardsOf(key)).filter(
         ({ stat }) => stat.sizeBytes === shardLength(content),
       );
-      const shards = options.readsShards ? await intactShards(listed) : listed;
+      // A node still lists a shard that was found damaged.
+      const isInDoubt = listed.some(({ stat }) => queued[at]?.includes(stat.index));
+      const shards = options.readsShards || isInDoubt ? await intactShards(listed) : listed;
       counts.sharded++;
       if (listed.length > 0) counts.found++;
       const distinct = new Set(shards.map(({ stat }) => stat.index)).size;
@@ -135,6 +140,23 @@ async function markLost(
     options.onProgress(items.length);
   }
   return hasLoss;
+}
+
+/** Returns for each row the shards that wait in these levels of the repair queue. */
+async function queuedShards(
+  state: StateMachine,
+  { items, levels }: Pick<ScanPage, 'items'> & { readonly levels: readonly number[] },
+): Promise<number[][]> {
+  const queued = items.map((): number[] => []);
+  for (const level of levels) {
+    const prefix = repairRows.at(Buffer.of(level)).key;
+    const values = await state.getMany(
+      items.map(({ key }) => ({ table: 'state', key: Buffer.concat([prefix, key]) })),
+    );
+    for (const [at, value] of values.entries())
+      if (value !== undefined) queued[at]?.push(...repairRows.decode(value).missing);
+  }
+  return queued;
 }
 
 /** Returns the operations that make the row name the first shard that was found of each index. */

@@ -5,6 +5,7 @@ import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { decodeLocator, encodeLocator } from '../../../backend/distributed/locator.ts';
+import { repairRows } from '../../../backend/distributed/transfer/repair_rows.ts';
 import { retireOperation } from '../../../backend/distributed/transfer/retired_rows.ts';
 import { decodeContent, encodeContent, type ContentRow } from '../../../backend/engine/rows/content_row.ts';
 import { versionKey } from '../../../backend/engine/rows/row_keys.ts';
@@ -17,6 +18,7 @@ import { writeSegment } from '../../../s3db/backup/archive/segments.ts';
 import { writeOffline } from '../../../s3db/backup/offline_state.ts';
 import { StateMachine } from '../../../s3db/state/state_machine.ts';
 import { encodeSnapshot } from '../../../s3db/state/state_snapshot.ts';
+import { ShardDamagedError } from '../../../shards/errors.ts';
 import type { ShardStorage } from '../../../shards/shard_storage.ts';
 import { alice } from '../../../tests/contract/requests.ts';
 import { checkContent, type Unreadable } from './check_content.ts';
@@ -102,9 +104,10 @@ async function check(fields: Partial<ContentRow>): Promise<Unreadable[]> {
   ]);
   const scan: ShardStorage['scan'] = async ({ startAfter }) =>
     startAfter ? [] : [{ ...size, index: 0, epoch: 1n }];
+  const get: ShardStorage['get'] = (shard) => Promise.reject(new ShardDamagedError(shard, 'wrong checksum'));
   const named: Unreadable[] = [];
   await checkContent(state, {
-    nodes: [{ id: 3, storage: { scan } as ShardStorage }],
+    nodes: [{ id: 3, storage: { scan, get } as ShardStorage }],
     keyring: { has: () => false },
     readsShards: false,
     onUnreadable: async (versions) => void named.push(...versions),
@@ -121,6 +124,13 @@ test('the old copy of a moved shard is used, and no longer waits for deletion', 
     3, 2,
   ]);
   expect(await state.get('state', retired.key)).toBeUndefined();
+});
+
+test('a shard that waits for repair counts only if it can be read', async () => {
+  await writeOffline(state, [
+    repairRows.at(Buffer.of(0), contentId).put({ locator: contentId, missing: [0] }),
+  ]);
+  expect(await check({})).toMatchObject([{ reason: '0 of the 1 shards that it needs were found' }]);
 });
 
 test('a version whose encryption key is missing is named', async () => {
