@@ -81,3 +81,17 @@ test('entries that a start from an older copy has abandoned lose to later ones',
     warnings,
   });
 });
+
+test('a replica that fell behind loses to its archive, although its clock was ahead', () => {
+  const replicas = [replica(1, { lastIndex: 50, timeMs: 1000 * hour, history: 'H' })];
+  expect(chosen({ replicas, archives: [archive({ history: 'H' })] }).source.kind).toBe('archive');
+  expect(chosen({ replicas, archives: [archive({ history: 'other' })] }).source.kind).toBe('replica');
+});
+
+test('an external archive that a restore has ended is taken only on request', () => {
+  const archives = [archive({ endMs: hour, restoredMs: 2 * hour })];
+  expect(() => chosen({ archives })).toThrow('-database A');
+  expect(chosen({ archives, database: 'A' }).source.kind).toBe('archive');
+  expect(chosen({ archives: [...archives, archive({ endMs: 3 * hour })] }).source.kind).toBe('archive');
+  expect(chosen({ archives, replicas: [replica(1), replica(2)] }).keeps).toHaveLength(2);
+});

@@ -49,7 +49,7 @@ export function choose(findings: Findings): Newest {
     // in an archive may be older than the marks, but only this store can have written it.
     isKnown: marks.length === 0 || own.some((copy) => copy.isRestored || hasServed(copy, marks)),
     isArchived: findings.archives.some(({ clusterId }) => clusterId === id),
-    isReplaced: replaced.has(id),
+    isReplaced: replaced.has(id) || wasRestoredFrom(own),
   }));
   const [chosen] = databases
     .filter(({ id, isKnown, isArchived }) =>
@@ -80,6 +80,16 @@ export function choose(findings: Findings): Newest {
   return { ...newest, keeps, warnings: [...passedOver, ...abandonedArchives(findings, newest.source)] };
 }
 
+/**
+ * Returns whether `s3d admin db restore` has ended a database, which only its external archive records. If the database
+ * has a replica or later writes, that may have been a trial on other machines.
+ */
+function wasRestoredFrom(copies: readonly (ReplicaSurvey | ArchiveSurvey)[]): boolean {
+  const archives = copies.filter((copy) => 'files' in copy);
+  const endMs = Math.max(...archives.map((archive) => archive.endMs));
+  return archives.length === copies.length && archives.some(({ restoredMs }) => restoredMs > endMs);
+}
+
 function newestCopy(findings: Findings, id: string): Omit<Newest, 'warnings'> | undefined {
   const replicas = findings.replicas.filter(({ clusterId, lastIndex }) => clusterId === id && lastIndex > 0);
   const replica = mostAdvanced(replicas);
@@ -88,13 +98,25 @@ function newestCopy(findings: Findings, id: string): Omit<Newest, 'warnings'> | 
   const [archive] = findings.archives
     .filter(({ clusterId }) => clusterId === id)
     .sort((a, b) => b.timeMs - a.timeMs);
-  // The archive has only committed entries. A log that is at least as up to date by Raft's rule has all of them.
-  if (
-    archive !== undefined &&
-    (replica === undefined || (isFurther(archive, replica) && archive.timeMs + slackMs > replica.timeMs))
-  )
+  const keeps = replica === undefined ? [] : majorityWith(replica, replicas);
+  if (archive !== undefined && (replica === undefined || hasMore(archive, { replica, keeps })))
     return { source: { kind: 'archive', archive }, keeps: [] };
-  if (replica === undefined) return undefined;
+  return replica && { source: { kind: 'replica', replica }, keeps };
+}
+
+function hasMore(
+  archive: ArchiveSurvey,
+  { replica, keeps }: Pick<Newest, 'keeps'> & { readonly replica: ReplicaSurvey },
+): boolean {
+  // The archive has only committed entries. A log that is at least as up to date by Raft's rule has all of them.
+  if (!isFurther(archive, replica)) return false;
+  // Such a replica has only fallen behind. If its time is later, a clock was wrong.
+  if (keeps.length === 0 && replica.history !== undefined && replica.history === archive.history) return true;
+  return archive.timeMs + slackMs > replica.timeMs;
+}
+
+/** Returns the voters if they are a majority that has all entries of the replica, and otherwise none. */
+function majorityWith(replica: ReplicaSurvey, replicas: readonly ReplicaSurvey[]): ReplicaSurvey[] {
   const voters = replicas.filter(
     ({ isSetAside, replicaId }) => !isSetAside && replica.voterIds.includes(replicaId),
   );
@@ -102,7 +124,7 @@ function newestCopy(findings: Findings, id: string): Omit<Newest, 'warnings'> | 
     (same) => mostAdvanced(same) ?? [],
   );
   const goesOn = distinct.length > replica.voters / 2 && distinct.some((voter) => !isFurther(replica, voter));
-  return { source: { kind: 'replica', replica }, keeps: goesOn ? distinct : [] };
+  return goesOn ? distinct : [];
 }
 
 function abandonedArchives({ archives }: Findings, source: FoundSource): string[] {

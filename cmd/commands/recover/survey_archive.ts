@@ -21,6 +21,8 @@ export interface ArchiveSurvey extends Origin, LogEnd {
   readonly timeMs: number;
   /** Time that the archive's last file reaches. It is later than the newest state if files before it are lost. */
   readonly endMs: number;
+  /** Time of the last restore from it; 0 if none is recorded. */
+  readonly restoredMs: number;
   readonly isExternal: boolean;
   readonly files: ArchiveFiles;
   readonly plan: RestorePlan;
@@ -44,7 +46,8 @@ const filesAtOnce = 4;
 export async function surveyArchive(store: ArchiveStore, options: SurveyOptions): Promise<ArchiveSurvey> {
   const files = new ArchiveFiles(store, options.storeId);
   const names = new Set(await store.list());
-  const endMs = catalogOf([...names]).segments.at(-1)?.untilMs ?? 0;
+  const { segments, restoredMs } = catalogOf([...names]);
+  const endMs = segments.at(-1)?.untilMs ?? 0;
   const unlessDamaged = async <T>(name: string, reading: Promise<T>): Promise<T | undefined> => {
     try {
       return await reading;
@@ -79,6 +82,7 @@ export async function surveyArchive(store: ArchiveStore, options: SurveyOptions)
       clusterId: files.database,
       timeMs: plan.timeMs,
       endMs,
+      restoredMs,
       isExternal,
       files,
       plan,
