@@ -102,6 +102,13 @@ const deleteShards = (names: string) =>
     for (const node of nodes) for (const shard of await shardsOf(node)) await node.delete(shard);
   });
 
+/** A running store does this every few seconds while it writes. */
+const advanceMark = (ms: bigint) =>
+  withNodes('a', async ([node]) => {
+    const from = (await node!.mark())!;
+    await node!.mark({ from, to: { ...from, point: from.point + (ms << 22n) } });
+  });
+
 function reset(): void {
   rmSync(join(root, 'now'), { recursive: true });
   cpSync(join(root, 'saved'), join(root, 'now'), { recursive: true });
@@ -163,6 +170,30 @@ test('stale replicas lose to the archive, even as a majority', async () => {
   expect(await recover()).toMatchObject({ source: 'archive', versions: 4, warnings: [] });
   expect(await recoveredKeys()).toEqual(all);
   expect(globSync(at('*/db.before-*/log'))).toHaveLength(2);
+});
+
+test('after a start with stale replicas, it names the archive that has the lost writes', async () => {
+  remove('a/db', 'b/db', 'c/db');
+  for (const db of ['a/db', 'b/db', 'c/db'])
+    cpSync(at(db).replace('/now/', '/stale/'), at(db), { recursive: true });
+  await advanceMark(1n);
+  // The second start gives them a higher term than the archive has.
+  for (let start = 0; start < 2; start++) {
+    await store.start();
+    await store.caller(host).call({ method: 'DELETE', path: '/data/inline' });
+    await store.process(host.name)!.kill('SIGTERM');
+  }
+  const { warnings } = await recover();
+  expect(warnings).toEqual([saying('an older copy of the database')]);
+  expect(await recover('-to', String(warnings).split('add -to ')[1]!)).toMatchObject({ warnings: [] });
+  expect(await recoveredKeys()).toEqual(all);
+}, 120_000);
+
+test('it warns of an archive that ended long before the disks were last written', async () => {
+  remove('a/db', 'b/db', 'c/db');
+  await advanceMark(3_600_000n);
+  for (const flags of [[], ['-to', 'latest']])
+    expect(await run(...flags)).toMatchObject({ notes: saying('warning: this state is outdated') });
 });
 
 test('two disks at other mount points, whose shards have moved, serve at once', async () => {

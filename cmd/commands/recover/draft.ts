@@ -18,7 +18,8 @@ import type { Call } from '../../cli/call.ts';
 import { checkContent, type ContentCounts, type Unreadable } from './check_content.ts';
 import { workSuffix } from './find_disks.ts';
 import type { Host, SurvivingNode } from './host.ts';
-import { hasServed, originOf, originRows } from './origin.ts';
+import { warningsOfMarks } from './marks.ts';
+import { hasServed, originOf, originRows, readMarks } from './origin.ts';
 import type { Choice, Source } from './source.ts';
 
 /** The chosen metadata in a temporary folder, checked against the shards. */
@@ -74,7 +75,9 @@ export async function buildDraft(call: Call, options: DraftOptions): Promise<Dra
         );
       },
     });
-    warnings.push(...(await judgeBackup(state, { choice, counts })));
+    const [origin, marks] = [originOf(await state.getMany(originRows)), await readMarks(nodes)];
+    warnings.push(...warningsOfMarks(origin, marks, choice));
+    if (marks.length > 0 && !hasServed(origin, marks)) warnings.push(...judgeBackup(choice.source, counts));
     // A majority goes on without the draft's corrections.
     if (choice.keeps.length > 0 && counts.moved > 0)
       warnings.push('some objects can be read only when repair has found their shards on other disks');
@@ -154,15 +157,11 @@ async function openKeyring({ config, secret }: Host): Promise<{ keyring: Keyring
 }
 
 /**
- * A backup doesn't name its store, so only its lineage and its shards can tell.
- * @throws UsageError if both speak against it
+ * A backup doesn't name its store, so if the disks don't know its lineage, only its shards can tell.
+ * @throws UsageError if they speak against it
  */
-async function judgeBackup(
-  state: StateMachine,
-  { choice: { source, marks }, counts }: { readonly choice: Choice; readonly counts: ContentCounts },
-): Promise<string[]> {
-  if (source.kind !== 'backup' || counts.found > 0 || marks.length === 0) return [];
-  if (hasServed(originOf(await state.getMany(originRows)), marks)) return [];
+function judgeBackup(source: Source, counts: ContentCounts): string[] {
+  if (source.kind !== 'backup' || counts.found > 0) return [];
   if (counts.sharded === 0)
     return [`nothing on the disks confirms that ${source.file} is a backup of this store`];
   throw new UsageError(

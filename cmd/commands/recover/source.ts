@@ -6,13 +6,13 @@ import { timeText } from '../../../s3db/backup/archive/catalog.ts';
 import type { RestoreRequest } from '../../../s3db/backup/archive/restore_plan.ts';
 import { isClusterId } from '../../../s3db/replica/replica_identity.ts';
 import { UsageError } from '../../../server/errors.ts';
-import type { LineageMark } from '../../../shards/shard_storage.ts';
 import type { Call } from '../../cli/call.ts';
 import { requestOf } from '../database/archive/restore.ts';
 import { openStore } from '../database/archive/target.ts';
 import { readBackup, type CheckedBackup } from '../database/backup.ts';
 import { choose, type FoundSource } from './choose.ts';
 import type { Host, SurvivingNode } from './host.ts';
+import { readMarks } from './origin.ts';
 import { readReplaced } from './replaced.ts';
 import { surveyArchive, type ArchiveSurvey } from './survey_archive.ts';
 import type { ReplicaSurvey } from './survey_replicas.ts';
@@ -29,7 +29,8 @@ export interface Choice {
   readonly keeps: readonly ReplicaSurvey[];
   /** IDs of all databases that were seen, but for the one that goes on. */
   readonly former: readonly string[];
-  readonly marks: readonly LineageMark[];
+  /** The ends of all archives. Undefined if the operator has named a state of the past. */
+  readonly archives: readonly Pick<ArchiveSurvey, 'history' | 'timeMs'>[] | undefined;
   /** What was found and chosen, for the operator. */
   readonly lines: readonly string[];
   readonly warnings: readonly string[];
@@ -71,9 +72,7 @@ export async function findSource(call: Call, survivors: Survivors): Promise<Choi
       kind: 'not_found',
     });
   for (const problem of archives.problems) call.output.warn(problem);
-  const marks = (await Promise.all(nodes.map(({ storage }) => storage.mark()))).filter(
-    (mark) => mark !== undefined,
-  );
+  const marks = await readMarks(nodes);
   const copies = [...replicas, ...archives.newest];
   const replaced = [
     ...(survivors.replaced ?? []),
@@ -102,12 +101,15 @@ export async function findSource(call: Call, survivors: Survivors): Promise<Choi
     ...marks.map(({ point }) => pointTimeMs(point)),
     ...copies.map((copy) => copy.timeMs),
   );
-  const isCutShort = keeps.length === 0 && !isRestore(call) && archives.endMs > timeMs + tornMs;
+  const wantsNewest = backup === undefined && request.to === 'latest';
+  const isCutShort = keeps.length === 0 && wantsNewest && archives.endMs > timeMs + tornMs;
   return {
     source,
     timeMs,
     keeps,
-    marks,
+    archives: wantsNewest
+      ? archives.newest.map((one) => ({ history: one.history, timeMs: one.timeMs }))
+      : undefined,
     former: [...new Set(seen.filter(isClusterId))].filter((id) => id !== keeps[0]?.clusterId),
     lines: [
       ...copies.map(
@@ -115,7 +117,7 @@ export async function findSource(call: Call, survivors: Survivors): Promise<Choi
           `Found ${nameOf(copy)}: up to ${timeText(copy.timeMs)} (entry ${copy.lastIndex} of database ${copy.clusterId}).`,
       ),
       ...(keeps.length > 0
-        ? ['A majority of the replicas has survived, so the database goes on with all its writes.']
+        ? ['A majority of the replicas has survived, so the database goes on as it is.']
         : [
             `The store will have the state of ${timeText(timeMs)}, from ${name}.`,
             `Any later change is undone, also to users and keys.${usedMs > timeMs ? ` The store ran until at least ${timeText(usedMs)}.` : ''}`,
