@@ -99,7 +99,7 @@ async function fromOne<T>(shared: Promise<(T | undefined)[]>): Promise<T> {
 function choiceOf({ replica, ...decision }: Decision): Choice {
   if (replica === undefined)
     throw new Error('only a replica is built by another host than the one that chose it');
-  return { ...decision, source: { kind: 'replica', replica }, marks: [] };
+  return { ...decision, source: { kind: 'replica', replica } };
 }
 
 /** @throws UsageError if the metadata has a host that nobody has waited for */
