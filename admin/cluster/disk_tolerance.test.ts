@@ -43,6 +43,7 @@ test.each([
     /4 without a stop \(3 for writes\), 4 without a loss. This leaves out PostgreSQL/,
   ],
   [{ replication: replicas(0, 0, 50_000) }, /1 without a loss/],
+  [{ replication: [...replicas(0, 0), { id: 2, up: false }] }, /unknown/],
   [{ ...archived, unknown: ['the archive'] }, /unknown/],
   [{ ...archived, repair: { comparing: ['node 1'] } }, /unknown/],
 ])('twelve disks with 8+4 and %j', (change, line) => {

@@ -36,7 +36,7 @@ export function disksMayFail(
   const { unknown, obstacles, repair } = health;
   const isKnown =
     unknown === undefined && obstacles === undefined && repair !== null && repair?.comparing === undefined;
-  const found = isKnown ? diskTolerance(health, directories) : undefined;
+  const found = isKnown && hasSpareReplicas(health) ? diskTolerance(health, directories) : undefined;
   if (found === undefined) return undefined;
   const { reads, writes, content } = found;
   const loss = Math.max(reads, Math.min(content, metadataTolerance(health, directories)));
@@ -53,6 +53,12 @@ export function disksMayFail(
       : []),
   ].join(' ');
   return { without_stop: reads, without_write_stop: writes, without_loss: loss, text };
+}
+
+/** The protection comes from another reading than the replicas, and may count some that don't answer now. */
+function hasSpareReplicas({ protection, replication = [] }: Members): boolean {
+  const spare = protection?.may_fail.databases ?? 0;
+  return spare <= 0 || replication.filter(({ up, role }) => up && role !== 'learner').length > 2 * spare;
 }
 
 /** Returns how many disks may fail with a recent copy of the metadata left. */
