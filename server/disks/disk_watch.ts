@@ -6,7 +6,7 @@ import type { Probed } from './probe.ts';
 interface DiskWatchOptions {
   readonly probe: (options: { readonly write: boolean }) => Promise<Probed>;
   /** Whether a probe that hangs is waited for, however long it takes. */
-  readonly isPatient: boolean;
+  readonly isPatient: () => boolean;
   readonly clock: Clock;
   /** Clock by which a probe hangs. */
   readonly hangClock: Clock;
@@ -42,7 +42,7 @@ export class DiskWatch {
   async look(options: { readonly write: boolean; readonly signal: AbortSignal }): Promise<Probed> {
     const { isPatient, hangClock: clock } = this.#options;
     // Count ticks, which unlike a clock don't pass while the process is suspended.
-    for (let ticks = 0; isPatient || ticks < hangMs / tickMs; ticks++) {
+    for (let ticks = 0; isPatient() || ticks < hangMs / tickMs; ticks++) {
       this.#start(options.write);
       await sleep(tickMs, { clock, signal: this.#answered.signal });
       options.signal.throwIfAborted();

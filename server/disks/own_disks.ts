@@ -140,15 +140,18 @@ export class OwnDisks {
     const supervise = (directory: DataDirectory, { isLate }: { readonly isLate: boolean }): Supervised => {
       const member = membersOf(context.roles)[role].find(({ id }) => id === directory.id);
       if (member === undefined) throw new Error(`${nameOf(directory)} does not belong to this process`);
-      const isEssential =
-        !isLate && (this.#directories.length === 1 || isOnlyReplica(directory, context.config));
+      const isAlone = (): boolean =>
+        this.#directories.length === 1 || isOnlyReplica(directory, context.config);
+      const wasAlone = !isLate && isAlone();
+      // Disks and replicas that are added later make this one dispensable.
+      const isEssential = (): boolean => wasAlone && isAlone();
       const supervisor: Supervisor<Part> = new Supervisor({
         directory,
         isEssential,
         isLate,
         open: async (session) => {
           if (supervisor.error !== undefined) await this.beforeReopening();
-          return open(diskContext(context, { session, isEssential }), member);
+          return open(diskContext(context, { session, isEssential: isEssential() }), member);
         },
         enter: (part) => parts.enter(member.id, part),
         onChange: () => this.#changed(fatal),
@@ -156,7 +159,7 @@ export class OwnDisks {
         logger: context.logger,
       });
       this.#supervisors.set(directory, supervisor);
-      return { isEssential, started: supervisor.start() };
+      return { isEssential: wasAlone, started: supervisor.start() };
     };
     this.#running.set(role, { parts, supervise });
     // Directories that come later are closed beside those of the start, after all that uses them.
@@ -293,7 +296,7 @@ export function diskContext(
 }
 
 /** Returns whether the directory has the only copy of the metadata, without which nothing can be served. */
-export function isOnlyReplica({ role, id }: DataDirectory, config: Config): boolean {
+export function isOnlyReplica({ role, id }: Pick<DataDirectory, 'role' | 'id'>, config: Config): boolean {
   return (
     role === 'db' && !hasSeeds(config) && config.db.every((db) => db.id === id || db.read_replica === true)
   );

@@ -26,7 +26,7 @@ function rig(options: { requiresMark?: boolean; isEssential?: boolean; found?: P
   const fatal = vi.fn();
   const supervisor = new Supervisor({
     directory: { role: 'node', id: 3, host: 'a', path: '/mnt/d', requiresMark },
-    isEssential,
+    isEssential: () => isEssential,
     open,
     enter: () => {
       disk.serving++;

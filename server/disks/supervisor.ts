@@ -28,7 +28,7 @@ export interface SupervisorOptions<Part> {
   /** Opens the directory's shard node or replica. */
   readonly open: (session: Session) => Promise<Part>;
   /** Whether the process is of no use without this directory. A failure then ends it, and a hang is waited out. */
-  readonly isEssential: boolean;
+  readonly isEssential: () => boolean;
   /** Whether the process serves already. A first opening that fails, such as for a port in use, is then tried again. */
   readonly isLate?: boolean;
   /** Called with the part when it enters service. Returns the function that is called when it leaves. */
@@ -184,7 +184,7 @@ export class Supervisor<Part> {
   /** @throws the error, if the process can't do without the directory */
   #takeOut(error: Error): void {
     const { directory, isEssential, logger } = this.#options;
-    if (isEssential && !isMendedByReopening(error)) throw error;
+    if (isEssential() && !isMendedByReopening(error)) throw error;
     const problem = problemOf(error);
     if (problem.state !== this.#problem?.state) {
       const message = `${nameOf(directory)} is out of service; it is used again when its disk works`;

@@ -4,6 +4,7 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import type { NodeView } from '../../../admin/cluster/cluster_view.ts';
+import { finishRecoding, withCode } from '../../../backend/distributed/members/code_changes.ts';
 import { MemberRegistry } from '../../../backend/distributed/members/member_registry.ts';
 import {
   activateMember,
@@ -15,6 +16,7 @@ import {
 import { MemoryState } from '../../../backend/testing/memory_state.ts';
 import { quietLogger as logger } from '../../../base/testing/quiet_logger.ts';
 import { systemClock } from '../../../base/time/clock.ts';
+import { RetiredError } from '../../../s3db/cluster/bootstrap.ts';
 import { writeTestConfig } from '../../../tests/harness/test_config.ts';
 import { hostsOf } from '../../certificates/hosts.ts';
 import { entryOf, readDiskEntries } from '../../config/disks_file.ts';
@@ -28,7 +30,7 @@ import { Shutdown } from '../../process/shutdown.ts';
 import type { NearbyNode } from '../../shard_host/own_node.ts';
 import { nodeDirectoryIds } from '../directories.ts';
 import * as marks from '../marks.ts';
-import { OwnDisks } from '../own_disks.ts';
+import { OwnDisks, type DiskContext } from '../own_disks.ts';
 import { startDiskControl } from './disk_control.ts';
 import { offerDisk } from './offers.ts';
 import { DiskRemover, type RemoverParts } from './remove_disk.ts';
@@ -213,6 +215,30 @@ test('a disk is kept until its replica has left', async () => {
   await moveTo(`${path}-db`);
   await remover().goOn();
   expect(own.ids).toEqual([0, 1, 2]);
+});
+
+test('the only replica of the start no longer ends the process once there is another', async () => {
+  const { disks, context, config, path } = await setUp();
+  const [first] = config.db;
+  const second = { ...first!, id: 2, port: 1, raft_port: 2, beside: 0, path: join(path, 'db') };
+  for (const db of [first!, second]) await marks.markReplica(db, { mayFound: false });
+  const open = async (session: DiskContext) => session;
+  const replicas = await disks.run(context, { role: 'db', members: config.db, open });
+  await disks.place(context, [entryOf(config, 'db', second)]);
+  const outcome = Promise.withResolvers<unknown>();
+  vi.mocked(context.fatal).mockImplementation(outcome.resolve);
+  const session = replicas.current.get(1)!;
+  session.signal.addEventListener('abort', () => outcome.resolve('closed alone'));
+  session.fatal(new RetiredError('it has moved'));
+  expect(await outcome.promise).toBe('closed alone');
+});
+
+test('a removal says that it may wait for the old copies of a wider code', async () => {
+  const { add, remover, path, registry, config } = await setUp();
+  await add();
+  await registry.change((set) => withCode(set, { code: config.rs, configured: { data: 2, parity: 2 } }));
+  await registry.change((set) => finishRecoding(set, set.version));
+  expect((await remover().begin(path)).warnings).toEqual([expect.stringMatching(/2\+2.*next backup/)]);
 });
 
 test('activating the node cancels its removal', async () => {

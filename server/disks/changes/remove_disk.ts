@@ -2,6 +2,7 @@ import { dirname, resolve } from 'node:path';
 import type { DiskChange } from '../../../admin/cluster/api.ts';
 import type { NodeView } from '../../../admin/cluster/cluster_view.ts';
 import { ControlRefusedError } from '../../../admin/http/refused_error.ts';
+import { codeText, shardCount } from '../../../backend/distributed/erasure/codec.ts';
 import type { MemberRegistry } from '../../../backend/distributed/members/member_registry.ts';
 import type { MemberSet, MemberState } from '../../../backend/distributed/members/members.ts';
 import { arrayOf, integer, optional, text } from '../../../backend/state/fields.ts';
@@ -76,6 +77,7 @@ export class DiskRemover {
     const warnings = directoriesOf(roles)
       .filter((one) => one.role === 'db' && !isOn(path, one) && dirname(resolve(one.path)) === dirname(path))
       .map((one) => `${nameOf(one)} stays in ${one.path}; if that is the same disk, remove it too`);
+    if (node !== undefined) warnings.push(...oldCopyWarnings(members, node));
     return { host: first.host, path, node, warnings };
   }
 
@@ -151,6 +153,17 @@ function stateOf({ members }: MemberSet, id: number): MemberState | undefined {
 
 function isLeaving(state: MemberState | undefined): boolean {
   return state === 'removing' || state === 'removed';
+}
+
+/** The old copies of a recode need a disk for each of their shards until they are freed. */
+function oldCopyWarnings({ members, codes }: MemberSet, node: number): string[] {
+  const { length } = members.filter(({ id, state }) => id !== node && state === 'active');
+  return (codes?.recoded ?? [])
+    .filter((code) => shardCount(code) > length)
+    .map(
+      (code) =>
+        `if old copies with the code ${codeText(code)} are left, this waits until they are freed: after [gc] delay and the next backup`,
+    );
 }
 
 /** Refuses a removal that is known to fill the other disks, which would stop writes and never end. */
