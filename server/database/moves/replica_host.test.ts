@@ -60,3 +60,19 @@ test('a replica that serves again at the last moment stays', async () => {
   await host.start(move, clusterId);
   expect(place).not.toHaveBeenCalled();
 });
+
+test.each([
+  [[1], false, true],
+  [[1], true, false],
+  [[1, 2, 3], false, false],
+])(
+  'with the replicas %j in its config, and the whole store %s, a process refuses: %s',
+  (ids, isWholeStore, refuses) => {
+    const config = { db: ids.map((id) => ({ id })), discovery: { seeds: [] } };
+    const host = new ReplicaHost(
+      { config, roles: { isWholeStore } } as unknown as ProcessContext,
+      {} as never,
+    );
+    expect(host.obstacle !== undefined).toBe(refuses);
+  },
+);

@@ -13,7 +13,7 @@ import { anchorOf, type DbConfig, type NodeConfig } from '../../config/roles.ts'
 import { diskFolder, type DataDirectory } from '../../disks/directories.ts';
 import { isSame } from '../../disks/failed_disk_rows.ts';
 import { markReplica } from '../../disks/marks.ts';
-import type { OwnDisks } from '../../disks/own_disks.ts';
+import { isOnlyReplica, type OwnDisks } from '../../disks/own_disks.ts';
 import { noMark, probe } from '../../disks/probe.ts';
 import type { ProcessContext } from '../../process/context.ts';
 import { folderOf } from './layout.ts';
@@ -42,8 +42,13 @@ export class ReplicaHost {
 
   /** Reason why this process can take no replica. */
   get obstacle(): string | undefined {
-    const { embeds_database: isEmbedded, file } = this.#context.config;
-    return isEmbedded === true ? `${file} has no [[db]]; add one for the present database first` : undefined;
+    const { config, roles } = this.#context;
+    if (config.embeds_database === true)
+      return `${config.file} has no [[db]]; add one for the present database first`;
+    // That replica's process would not learn of those on other hosts, and could not start once its own has left.
+    if (!roles.isWholeStore && config.db.some(({ id }) => isOnlyReplica({ role: 'db', id }, config)))
+      return `${config.file} names only one replica; add [discovery] with seeds and the database's key to the config of each host, and restart s3d there`;
+    return undefined;
   }
 
   /** Returns whether a flag names the replica. The process couldn't start again if it were released. */
