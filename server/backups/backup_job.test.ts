@@ -175,6 +175,13 @@ test('a restored store deletes no backup until deletion is resumed', async () =>
   expect(await days()).toBe('4');
 });
 
+test('a restored store does not go on reporting a failure from before its backup', async () => {
+  await expect(after(dayMs, { source: cutShort })).rejects.toThrow('gone');
+  await state.set('state', auditHaltedKey, Buffer.from('restored'));
+  await after(1000);
+  expect([await days(), await warnings()]).toEqual(['1', []]);
+});
+
 test('a remote gets a backup in parts, and keeps neither old versions nor unfinished uploads', async () => {
   const remotes = new TestRemotes({ far: await openHarness() });
   const where = { remote: 'far', bucket: 'backups', prefix: 'site/', signal: new AbortController().signal };

@@ -44,6 +44,7 @@ export class BackupJob {
   readonly #options: BackupJobOptions;
   /** Time at which an operator asked for a backup. */
   #askedMs = 0;
+  #hasTried = false;
 
   constructor(options: BackupJobOptions) {
     const { state, holder, logger, nowMs } = options;
@@ -76,11 +77,13 @@ export class BackupJob {
   }
 
   async #isDue({ signal }: LeasedRun): Promise<boolean> {
-    const { intervalMs, nowMs } = this.#options;
+    const { state, intervalMs, nowMs } = this.#options;
     const schedule = await this.#read();
     // The metadata may be from a time at which the clock was ahead.
     const since = (timeMs: number): number => Math.abs(nowMs() - timeMs);
     if (this.#askedMs > schedule.triedMs) return true;
+    // A backup that succeeded still holds the failure of the attempt before it, which a restore brings back.
+    if (schedule.hasFailed && !this.#hasTried && (await state.exists('state', auditHaltedKey))) return true;
     const isLacking =
       schedule.triedMs !== lastBackupMs(schedule) || !(await this.#isPlaceProven(schedule, signal));
     return since(schedule.triedMs) >= (isLacking ? Math.min(retryMs, intervalMs) : intervalMs);
@@ -104,6 +107,7 @@ export class BackupJob {
     if (!(await this.#isDue(run))) return;
     const startedMs = this.#options.nowMs();
     this.#askedMs = 0;
+    this.#hasTried = true;
     await this.#change(() => ({ triedMs: startedMs }));
     try {
       const place = await this.#options.place(run.signal);

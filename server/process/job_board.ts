@@ -200,7 +200,8 @@ export class JobBoard implements JobControl {
     const names = new Set([...jobs.map((job) => job.name), ...this.#links.keys()]);
     if (!names.has(name)) {
       const all = [...names].sort().join(', ');
-      throw new ControlRefusedError('NoSuchJob', `there is no job '${name}'; the jobs are ${all}`);
+      const hint = name === 'backup' ? ' until s3d is started with [backup] in its config' : '';
+      throw new ControlRefusedError('NoSuchJob', `there is no job '${name}'${hint}; the jobs are ${all}`);
     }
     const { neverPauses } = jobs.find((job) => job.name === name) ?? {};
     if (order === 'pause' && neverPauses !== undefined)
