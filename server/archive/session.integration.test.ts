@@ -170,6 +170,27 @@ describe('work and space', () => {
     expect(await restored()).toBe('late');
   });
 
+  test.each(['segment', 'base'])('whole files outlast a new %s that a disk has refused', async (kind) => {
+    world.windowMs = 0;
+    await rounds();
+    await put('whole');
+    await session.copy();
+    nodes[3]!.onPut = { kind: 'fail', afterBytes: 0 };
+    for (let at = 0; at < 18; at++) {
+      await put('weak');
+      await session.copy();
+    }
+    if (kind === 'base') await fill(17, 1);
+    await rounds(3);
+    expect((await names('.log')).length).toBeLessThan(12);
+    expect(await restored()).toBe('whole');
+    if (kind === 'segment') return;
+    nodes[3]!.onPut = undefined;
+    await fill(17, 1);
+    await rounds(3);
+    expect(await names('.base')).toHaveLength(1);
+  });
+
   test('it yields when a large base is due on scarce disks, and goes on by itself', async () => {
     await put('before');
     world.isScarce = true;

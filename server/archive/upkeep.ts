@@ -4,6 +4,7 @@ import {
   baseBytes,
   filesBefore,
   isBaseDue,
+  strongerFiles,
   surplusFiles,
   type SizedCatalog,
 } from '../../s3db/backup/archive/budget.ts';
@@ -14,10 +15,14 @@ import {
   partName,
   segmentName,
   type Base,
+  type Segment,
 } from '../../s3db/backup/archive/catalog.ts';
 import { groupsToMerge, mergeSegments } from '../../s3db/backup/archive/merge.ts';
 import type { History } from './histories.ts';
 import type { ArchiverPorts } from './ports.ts';
+
+/** Number of segments beyond which they are merged even if the result lacks more shards. */
+const maxUnmerged = 1000;
 
 /** Keeps a history small and usable: takes its bases, merges its segments, and deletes what it no longer needs. */
 export class Upkeep {
@@ -85,7 +90,7 @@ export class Upkeep {
     }: { readonly base: Base; readonly isScarce: boolean; readonly signal: AbortSignal },
   ): Promise<void> {
     const { archiver, store, files } = this.#history;
-    const { lost: missed, spare } = await store.protection();
+    const { lost: missed, spare, lacking } = await store.protection();
     const lost = missed.filter((name) => this.#missed.has(name));
     this.#missed = new Set(missed);
     this.spare = spare;
@@ -95,13 +100,14 @@ export class Upkeep {
     // Both this clock and the leader's must have passed the window.
     const nowMs = Math.min(this.#ports.clock.nowMs(), archiver.covered?.untilMs ?? 0);
     const cutoffMs = isScarce || lost.length > 0 ? Infinity : nowMs - (await this.#ports.windowMs());
-    const surplus = surplusFiles(catalog, { cutoffMs, nowMs });
+    const kept = new Set(strongerFiles(catalog, lacking));
+    const surplus = surplusFiles(catalog, { cutoffMs, nowMs }).filter((name) => !kept.has(name));
     // Segments before the base are left alone, because they go soon.
     const recent = catalog.segments.filter((one) => !older.has(segmentName(one)));
     await this.#notingDamage(async () => {
       if (surplus.length > 0) await this.#verify(base, signal);
       for (const name of surplus) if (!signal.aborted) await store.delete(name);
-      for (const group of groupsToMerge(recent, catalog.sizes))
+      for (const group of groupsToMerge(mergeable(recent, lacking), catalog.sizes))
         if (!signal.aborted) await mergeSegments(files, group);
     });
   }
@@ -135,4 +141,12 @@ export class Upkeep {
     this.#badFile = undefined;
     this.#lacksFiles = false;
   }
+}
+
+/** A merged segment will probably lack as many shards as the newest one, so those that lack fewer stay as they are. */
+function mergeable(segments: readonly Segment[], lacking: ReadonlyMap<string, number>): readonly Segment[] {
+  const newest = segments.at(-1);
+  if (newest === undefined || segments.length > maxUnmerged) return segments;
+  const lacks = (segment: Segment): number => lacking.get(segmentName(segment)) ?? 0;
+  return segments.filter((segment) => lacks(segment) >= lacks(newest));
 }

@@ -12,6 +12,8 @@ export interface Protection {
   readonly isWhole: boolean;
   /** Names of the files that have too few shards on the nodes that answer. */
   readonly lost: readonly string[];
+  /** Number of shards that each file lacks, by its name. */
+  readonly lacking: ReadonlyMap<string, number>;
   /** Space of all files, with their parity. */
   readonly storedBytes: number;
 }
@@ -39,6 +41,7 @@ export async function protectionOf(ports: RepairPorts, prefix: Uint8Array): Prom
       files.length === 0 ? undefined : judged.reduce((least, { spare }) => Math.min(least, spare), Infinity),
     isWhole: judged.every(({ spare, parity }) => spare === parity),
     lost: judged.filter(({ spare }) => spare < 0).map(({ name }) => name),
+    lacking: new Map(judged.map(({ name, parity, spare }) => [name, parity - spare])),
     storedBytes: files.reduce((sum, file) => sum + shardLength(file) * file.placement.length, 0),
   };
 }

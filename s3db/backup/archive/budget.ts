@@ -60,6 +60,37 @@ export function surplusFiles(
   return [...new Set([...names, ...unfinished])];
 }
 
+/**
+ * Returns the files of the last base that lacks fewer shards than the newest, with the start of its log. While a disk is
+ * full or slow, they may be all that survives the loss of M others.
+ */
+export function strongerFiles(catalog: SizedCatalog, lacking: ReadonlyMap<string, number>): string[] {
+  const filesOf = (base: Base): string[] => [
+    baseName(base),
+    ...partNames(catalog, (part) => compare(part, base) === 0),
+  ];
+  const usable = catalog.periods.flatMap(({ bases }) => bases);
+  const most = Math.max(
+    0,
+    ...usable
+      .slice(-1)
+      .flatMap(filesOf)
+      .map((name) => lacking.get(name) ?? 0),
+  );
+  const isStronger = (name: string): boolean => (lacking.get(name) ?? Infinity) < most;
+  const base = usable.findLast((one) => filesOf(one).every(isStronger));
+  if (base === undefined) return [];
+  const names = filesOf(base);
+  const before = new Set(filesBefore(catalog, base));
+  let leftBytes = 2 * Math.max(bytesOf(catalog, names), leastBaseBytes);
+  for (const name of catalog.segments.map(segmentName).filter((one) => !before.has(one))) {
+    if (!isStronger(name) || leftBytes <= 0) break;
+    names.push(name);
+    leftBytes -= bytesOf(catalog, [name]);
+  }
+  return names;
+}
+
 /** Returns the files that only times before a base need. */
 export function filesBefore(catalog: Catalog, base: Base): string[] {
   const isOlder = (other: Base): boolean => compare(other, base) < 0;
