@@ -229,7 +229,7 @@ test.each([
 ])('a restore from the %s gives up the later state until the operator asks for it', async (source, flags) => {
   const { database } = await recover();
   expect(await recover(...flags())).toMatchObject({ source, unreadable: { count: 0 } });
-  expect(await recover()).toMatchObject({ source: 'majority' });
+  expect(await recover()).toMatchObject({ source: 'majority', notes: saying('of an earlier recovery') });
   expect(await recoveredKeys()).toEqual(earlier);
   remove('a/db', 'b/db', 'c/db');
   expect(await recover()).toMatchObject({ message: saying('an earlier recovery has replaced') });
@@ -278,6 +278,12 @@ test('with -read-shards, it names those whose shards are damaged', async () => {
     }
   });
   expect(await recover('-read-shards')).toMatchObject({ unreadable: { count: 3 } });
+});
+
+test('it says which times can be restored, and that an archive lacks a disk', async () => {
+  expect(await run()).toMatchObject({ notes: saying('can be restored: ') });
+  remove('a', 'b', 'c');
+  expect(await run()).toMatchObject({ notes: saying('need 2 disks, but only 1 of those') });
 });
 
 test('without agreement, nothing is left behind', async () => {

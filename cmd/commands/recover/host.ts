@@ -66,7 +66,9 @@ export async function openHost(call: Call): Promise<Host> {
   if (name === undefined && nodes.length === 0) throw nothingOn(found);
   await requireUsable(found, { config, name });
   for (const { path, reason } of found.failed) warn(`${path} is left out: ${reason}`);
-  for (const disk of disks) if (!(await hasAny(disk, found))) warn(`${disk} has nothing of this store`);
+  for (const disk of disks)
+    if (!(await hasAny(disk, found)))
+      warn(`${disk} has nothing of this store; check that its disk is mounted`);
   return { ...files, config, name, ...(await openNodes(call, found)) };
 }
 

@@ -49,6 +49,8 @@ interface FoundArchives {
   readonly newest: ArchiveSurvey[];
   readonly requested: ArchiveSurvey[];
   readonly problems: Set<string>;
+  /** Why archives lack the requested moment. That is of interest only if all do. */
+  readonly misses: string[];
   /** Latest time that a file reaches, whether it can be used or not. */
   endMs: number;
 }
@@ -68,9 +70,12 @@ export async function findSource(call: Call, survivors: Survivors): Promise<Choi
   const request: RestoreRequest = call.has('to') ? requestOf(call) : { to: 'latest' };
   const archives = await surveyArchives(call, { ...survivors, request });
   if (call.has('to') && archives.requested.length === 0)
-    throw new UsageError(['-to: no archive has that moment', ...archives.problems].join('\n'), {
-      kind: 'not_found',
-    });
+    throw new UsageError(
+      ['-to: no archive has that moment', ...archives.misses, ...archives.problems].join('\n'),
+      {
+        kind: 'not_found',
+      },
+    );
   for (const problem of archives.problems) call.output.warn(problem);
   const marks = await readMarks(nodes);
   const copies = [...replicas, ...archives.newest];
@@ -112,12 +117,16 @@ export async function findSource(call: Call, survivors: Survivors): Promise<Choi
       : undefined,
     former: [...new Set(seen.filter(isClusterId))].filter((id) => id !== keeps[0]?.clusterId),
     lines: [
-      ...copies.map(
-        (copy) =>
-          `Found ${nameOf(copy)}: up to ${timeText(copy.timeMs)} (entry ${copy.lastIndex} of database ${copy.clusterId}).`,
-      ),
+      ...copies.flatMap((copy) => [
+        `Found ${nameOf(copy)}: up to ${timeText(copy.timeMs)} (entry ${copy.lastIndex} of database ${copy.clusterId}).`,
+        ...('periods' in copy ? copy.periods.map((line) => `  ${line}`) : []),
+      ]),
       ...(keeps.length > 0
-        ? ['A majority of the replicas has survived, so the database goes on as it is.']
+        ? [
+            keeps.every(({ isRestored }) => isRestored)
+              ? "The database of an earlier recovery is in place, and goes on as it is. It frees no space until you run 's3d admin audit resume'."
+              : 'A majority of the replicas has survived, so the database goes on as it is.',
+          ]
         : [
             `The store will have the state of ${timeText(timeMs)}, from ${name}.`,
             `Any later change is undone, also to users and keys.${usedMs > timeMs ? ` The store ran until at least ${timeText(usedMs)}.` : ''}`,
@@ -154,16 +163,21 @@ async function surveyArchives(
   { host, nodes, request }: Survivors & { readonly request: RestoreRequest },
 ): Promise<FoundArchives> {
   call.output.progress('reading the archives');
-  const found: FoundArchives = { newest: [], requested: [], problems: new Set(), endMs: 0 };
+  const found: FoundArchives = { newest: [], requested: [], problems: new Set(), misses: [], endMs: 0 };
   const warn = (text: string): void => void found.problems.add(text);
   const survey = async (store: ArchiveStore, isExternal: boolean): Promise<void> => {
     const options = { storeId: host.clusterId, isExternal, warn };
     const newest = await surveyArchive(store, { ...options, request: { to: 'latest' } });
     found.newest.push(newest);
     if (newest.endMs > newest.timeMs) found.endMs = Math.max(found.endMs, newest.endMs);
-    found.requested.push(
-      request.to === 'latest' ? newest : await surveyArchive(store, { ...options, request }),
-    );
+    try {
+      found.requested.push(
+        request.to === 'latest' ? newest : await surveyArchive(store, { ...options, request }),
+      );
+    } catch (error) {
+      if (!(error instanceof ArchiveRefusedError) || (isExternal && call.has('archive'))) throw error;
+      found.misses.push(`${nameOf(newest)}: ${error.message}`);
+    }
   };
   const { histories, silent } = await findArchives({ nodes, secret: host.secret });
   if (silent[0] !== undefined) {
@@ -179,7 +193,12 @@ async function surveyArchives(
     } catch (error) {
       if (!(error instanceof ArchiveRefusedError)) throw error;
       found.endMs = Math.max(found.endMs, newestMs);
-      warn(`${store.location}, written until ${timeText(newestMs)}, can't be used: ${error.message}`);
+      const short = unreadable.findLast(({ shards, needed }) => shards < needed);
+      const reason =
+        short === undefined
+          ? error.message
+          : `its files need ${short.needed} disks, but only ${short.shards} of those that were found had them; check that all disks are mounted`;
+      warn(`${store.location}, written until ${timeText(newestMs)}, can't be used: ${reason}`);
     }
   }
   if (!call.has('archive') && (call.has('backup') || host.config.archive.target === undefined)) return found;

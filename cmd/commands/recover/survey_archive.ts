@@ -2,7 +2,13 @@ import { slicesOf } from '../../../base/async/in_slices.ts';
 import { ArchiveFiles } from '../../../s3db/backup/archive/archive_files.ts';
 import { ArchiveDamagedError, type ArchiveStore } from '../../../s3db/backup/archive/archive_store.ts';
 import { readBase } from '../../../s3db/backup/archive/bases.ts';
-import { baseName, catalogOf, segmentName, type Base } from '../../../s3db/backup/archive/catalog.ts';
+import {
+  baseName,
+  catalogOf,
+  describePeriods,
+  segmentName,
+  type Base,
+} from '../../../s3db/backup/archive/catalog.ts';
 import {
   planRecovery,
   type RestorePlan,
@@ -23,6 +29,8 @@ export interface ArchiveSurvey extends Origin, LogEnd {
   readonly endMs: number;
   /** Time of the last restore from it; 0 if none is recorded. */
   readonly restoredMs: number;
+  /** The times that can be restored, for the operator. */
+  readonly periods: readonly string[];
   readonly isExternal: boolean;
   readonly files: ArchiveFiles;
   readonly plan: RestorePlan;
@@ -60,7 +68,8 @@ export async function surveyArchive(store: ArchiveStore, options: SurveyOptions)
   };
   // Each further round has fewer files.
   for (;;) {
-    const plan = planRecovery(catalogOf([...names]), options.request);
+    const catalog = catalogOf([...names]);
+    const plan = planRecovery(catalog, options.request);
     const heads: (SegmentHead | undefined)[] = [];
     for (const some of slicesOf(plan.segments, filesAtOnce)) {
       const read = await Promise.all(
@@ -83,6 +92,7 @@ export async function surveyArchive(store: ArchiveStore, options: SurveyOptions)
       timeMs: plan.timeMs,
       endMs,
       restoredMs,
+      periods: describePeriods(catalog),
       isExternal,
       files,
       plan,
