@@ -30,6 +30,8 @@ interface Answer {
   /** Absent until the host has reached the step. */
   readonly shared: { readonly value: unknown } | undefined;
   readonly failure: string | undefined;
+  /** Whether it needs nothing more from the others. */
+  readonly isLeaving: boolean;
 }
 
 const pollMs = 100;
@@ -48,9 +50,10 @@ export class Meeting {
   readonly #shared: { readonly value: unknown }[] = [];
   /** Runs by host, with this one. Empty until all have arrived. */
   #runs = new Map<string, string>();
-  /** Hosts that haven't fetched this one's last value or its failure. */
+  /** Hosts that may lack this one's last value or its failure. An answer is lost if the listener closes right after it. */
   #uninformed = new Set<string>();
   #failure: string | undefined;
+  #isLeaving = false;
 
   constructor(options: MeetingOptions) {
     this.#options = options;
@@ -59,10 +62,15 @@ export class Meeting {
   get handlers(): Handlers {
     return answering(({ from, endpoints, step }: Question): Answer => {
       this.#options.links.learn(endpoints);
-      if (step !== undefined && (this.#failure !== undefined || step === this.#shared.length - 1))
-        this.#uninformed.delete(from);
+      if (step !== undefined && this.#failure !== undefined) this.#uninformed.delete(from);
       const shared = step === undefined ? undefined : this.#shared[step];
-      return { run: this.#run, endpoints: this.#news(step), shared, failure: this.#failure };
+      return {
+        run: this.#run,
+        endpoints: this.#news(step),
+        shared,
+        failure: this.#failure,
+        isLeaving: this.#isLeaving,
+      };
     });
   }
 
@@ -159,13 +167,13 @@ export class Meeting {
   async leave(failure?: string): Promise<void> {
     const { self, waitMs } = this.#options;
     this.#failure ??= failure;
+    this.#isLeaving = true;
     if (failure !== undefined) this.#uninformed = new Set(this.hosts.filter((host) => host !== self));
     const untilMs = performance.now() + Math.min(lingerMs, waitMs);
     while (this.#uninformed.size > 0 && performance.now() < untilMs) {
       await sleep(pollMs);
       for (const [host, contact] of await this.#askAll([...this.#uninformed])) {
-        if (contact.kind !== 'answered' || contact.answer.failure !== undefined)
-          this.#uninformed.delete(host);
+        if (contact.kind !== 'answered' || contact.answer.isLeaving) this.#uninformed.delete(host);
       }
     }
   }
