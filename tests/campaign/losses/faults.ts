@@ -66,9 +66,11 @@ async function loseReplicas(scene: LossScene): Promise<void> {
 
 async function loseDisks(scene: LossScene): Promise<void> {
   const { store, bays, code, random, log } = scene;
+  // Among twelve disks, chance alone would hardly ever hit all replicas.
+  const order = random.chance(0.75) ? await replicasFirst(random.shuffled(bays)) : random.shuffled(bays);
   // A host without any disk has nothing to recover from.
-  const spared = store.hosts.map((host) => random.pick(bays.filter((bay) => bay.host === host)));
-  const lost = random.shuffled(bays.filter((bay) => !spared.includes(bay))).slice(0, code.parity);
+  const spared = store.hosts.map((host) => order.findLast((bay) => bay.host === host));
+  const lost = order.filter((bay) => !spared.includes(bay)).slice(0, code.parity);
   const cut = await cutPower(scene);
   log(`lost: ${lost.map(({ disk }) => disk.path).join(', ')}`);
   for (const { disk } of lost) await disk.vanish();
@@ -93,11 +95,13 @@ async function dieInTurn(scene: LossScene): Promise<void> {
   load.failedReads.length = 0;
   while (dead.length < code.parity) {
     const left = random.shuffled(bays.filter((bay) => !dead.includes(bay)));
-    const folders = await Promise.all(left.map(({ disk }) => replicaFolders(disk.path)));
-    const bay = left.find((_, at) => folders[at]?.length !== 0) ?? random.pick(left);
+    const [bay] = (await replicasFirst(left)) as [Bay];
     log(`${bay.disk.path} dies`);
     await bay.disk[random.pick(['vanish', 'fail'] as const)]();
     dead.push(bay);
+    const canWrite = bays.length - dead.length > code.data;
+    // Writes must not have to wait for the move.
+    if (canWrite) await load.storeEachKind();
     await eventually(scene, 'the replica has moved, if a disk is free', async () => {
       const health = await healthOf(store);
       const failed = (role: string): number =>
@@ -107,7 +111,7 @@ async function dieInTurn(scene: LossScene): Promise<void> {
         failed('node') === dead.length && failed('db') === voters - possible && votersOf(health) === possible;
       return isDone ? undefined : JSON.stringify([health.replication, health.failed_disks]);
     });
-    if (bays.length - dead.length > code.data) await load.storeEachKind();
+    if (canWrite) await load.storeEachKind();
   }
   await load.stop();
   if (load.failedReads.length > 0)
@@ -167,6 +171,11 @@ async function bringBack({ store, random, log }: LossScene, bays: readonly Bay[]
     const which = store.isCluster ? ['-node-host', host.name] : [];
     if (!returns) await s3dOutput(['disk', 'replace', disk.path, ...which], { cwd: host.folder });
   }
+}
+
+async function replicasFirst(bays: readonly Bay[]): Promise<Bay[]> {
+  const folders = await Promise.all(bays.map(({ disk }) => replicaFolders(disk.path)));
+  return [...new Set([...bays.filter((_, at) => folders[at]?.length !== 0), ...bays])];
 }
 
 async function replicaFolders(parent: string): Promise<string[]> {
