@@ -6,7 +6,9 @@ export const erasureCode = named('ErasureCode', { data: z.int(), parity: z.int()
 const status = named('CodeStatus', {
   code: erasureCode,
   source: z.enum(['file', 'runtime']).describe("file: the code is that of [rs] in this gateway's config."),
-  former: z.array(erasureCode).describe('Codes that were replaced at run time, and that objects may still have.'),
+  former: z
+    .array(erasureCode)
+    .describe('Codes that were replaced at run time, and that objects may still have.'),
   suggested: erasureCode.nullable().describe('A better code that the disks allow.'),
   recode: named('RecodeStatus', {
     state: z.enum(['running', 'waiting', 'paused', 'done']),
@@ -34,7 +36,10 @@ export const code = {
     body: z.strictObject({
       data: wholeNumber(1, 255),
       parity: wholeNumber(0, 255),
-      less_protection: z.boolean().optional().describe('Accepts a code that protects less than the current one.'),
+      less_protection: z
+        .boolean()
+        .optional()
+        .describe('Accepts a code that protects less than the current one.'),
       dry_run: z.boolean().optional().describe('Only checks the code.'),
     }),
     answer: named('CodeChange', {

@@ -15,7 +15,6 @@ import { named, outcome, text, time, wholeNumber, type Json, type Routes } from 
 
 const storeDisk = named('StoreDisk', disk.shape);
 
-
 const storeInfo = named('StoreInfo', {
   version: text.describe('Version of the gateway that answers, like uptime_s.'),
   uptime_s: z.int(),

@@ -205,8 +205,9 @@ async function start(
   }
   const database = [...databases.current.values()][0]?.local;
   if (database === undefined) throw new Error('no database was chosen');
-  const { keepReplicaFiles } = await import('../../server/database/replica_recovery_files.ts');
-  await keepReplicaFiles(context, { ...parts, databases });
+  await import('../../server/database/replica_recovery_files.ts').then(({ keepReplicaFiles }) =>
+    keepReplicaFiles(context, { ...parts, databases }),
+  );
   const url = `https://${formatAddress(database)}`;
   const count = database.status().replica_list?.replicas.length ?? config.db.length;
   return { url, lines: [`database ${url}, one of ${count}`] };

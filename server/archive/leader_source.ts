@@ -114,7 +114,10 @@ export class LeaderSource implements ArchiveSource {
     for (;;) {
       const leader = (this.#leader ??= await this.#findLeader(signal));
       const answer = await leader.download({ method, path, headers: {} }, signal).catch(unlessBusy);
-      if (answer?.status === 200) return yield* answer.pieces;
+      if (answer?.status === 200) {
+        yield* answer.pieces;
+        return;
+      }
       const error = answer && refusal(answer.status, await buffer(answer.pieces));
       // A replica that no longer leads answers 503.
       if (error !== undefined && answer?.status !== 503) throw error;

@@ -22,9 +22,9 @@ import { clockObstacles, SkewWatch } from '../shard_host/clock_skew.ts';
 import type { Config } from '../config/config.ts';
 import { publishFailedDisks } from '../disks/failed_disk_rows.ts';
 import { publishDirectories, viewDirectories } from '../disks/directory_rows.ts';
-import { startDiskControl } from '../disks/changes/disk_control.ts';
+import { startDiskControl } from '../cluster/disk_changes/disk_control.ts';
 import { nodeDirectoryIds } from '../disks/directories.ts';
-import { listedOffers } from '../disks/changes/offers.ts';
+import { listedOffers } from '../cluster/disk_changes/offers.ts';
 import type { InService, Nearby } from '../disks/in_service.ts';
 import type { OwnDisks } from '../disks/own_disks.ts';
 import type { ProcessContext } from '../process/context.ts';
@@ -34,7 +34,7 @@ import { RecoveryFileKeeper } from '../recovery_file/keeper.ts';
 import { backupSource } from '../database/backup_source.ts';
 import { connectDatabase, type ConnectedDatabase } from '../database/databases.ts';
 import type { NearbyReplica, OwnReplica } from '../database/hosted_replica.ts';
-import { startMoves } from '../database/moves/start_moves.ts';
+import { startMoves } from '../cluster/replica_moves/start_moves.ts';
 import { StoppingDatabase } from '../database/stopping_database.ts';
 import { clusterControl } from '../cluster/cluster_control.ts';
 import { clusterMaintenance } from '../cluster/cluster_maintenance.ts';
@@ -156,10 +156,10 @@ export async function openDistributed(
   membership.registry = registry;
   const code = new StoreCode({ config, engine, registry, nodes: () => nodes.members, space: garbage });
   const storedSettings = await StoredSettings.open(context, state);
-  if (context.mainThread === undefined)
+  if (context.mainThread === undefined) {
     startRepair(context, { data, state, nodes, registry, holder, onJob: jobs.add });
-  if (context.mainThread === undefined)
     startArchive(context, { data, state, nodes: () => nodes.members, database, databases, jobs, holder });
+  }
   return { backend, engine, features, nodes, own, database, state, registry, storedSettings, code, jobs };
 }
 

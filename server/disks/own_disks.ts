@@ -18,7 +18,7 @@ import { patientForegroundClock } from '../../base/time/patient_clock.ts';
 import { WorkLoop } from '../../base/async/work_loop.ts';
 import { checkConsistency } from '../config/consistency.ts';
 import { readDiskEntries, withDiskEntries, type DiskEntry } from '../config/disks_file.ts';
-import { layoutOf, useLayout } from './layout.ts';
+import { layoutOf, useLayout } from '../process/layout.ts';
 import { saveDiskEntries } from './save_entries.ts';
 
 /** Context of a shard node or replica. Its `shutdown` and `fatal` concern only the node or replica. */

@@ -10,7 +10,7 @@ import { bucketKey } from '../../backend/engine/rows/row_keys.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
 import { NodeFileSystem } from '../../base/files/node_file_system.ts';
 import { readBackup } from '../../cmd/commands/database/backup.ts';
-import { loadBackup, writeOffline } from '../../s3db/backup/offline_state.ts';
+import { loadBackup, writeOffline } from '../../s3db/cluster/offline_state.ts';
 import { encodeBackup } from '../../s3db/state/backup_file.ts';
 import { StateMachine } from '../../s3db/state/state_machine.ts';
 import { maxBatchShards } from '../../shards/shard_storage.ts';
@@ -20,6 +20,7 @@ import { InitStore, type InitHost } from '../harness/init_store.ts';
 import { s3dOutput } from '../harness/run_s3d.ts';
 import { BulkNode } from './million/bulk_node.ts';
 import { BulkObjects } from './million/bulk_objects.ts';
+import { print } from './print.ts';
 
 /**
  * `make bench-recover`: measures the whole command `s3d recover` on four disks with 2+2: from a backup, and from the
@@ -52,7 +53,7 @@ async function measure(store: InitStore, objects: number): Promise<void> {
       versions: objects,
       unreadable: { count: 0 },
     });
-    console.log(
+    print(
       `${objects} objects from the ${source}: ${(tookMs / 1000).toFixed(1)} s, ${Math.round((tookMs * 1000) / objects)} µs each`,
     );
     await store.start();
@@ -70,7 +71,8 @@ async function measure(store: InitStore, objects: number): Promise<void> {
   await addRows(backup, await writeShards(host, objects));
   const restoredMs = Date.now();
   await recover('backup', '-backup', backup);
-  for (; ; await sleep(1000)) {
+  for (;;) {
+    await sleep(1000);
     const { body } = await store.caller(host, 'admin').call({ method: 'GET', path: '/health' });
     if ((JSON.parse(body.toString()) as Health).archives?.[0]?.state === 'current') break;
     assert(Date.now() - restoredMs < archivedWithinS * 1000, 'the archive has not become current');

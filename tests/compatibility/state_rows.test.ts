@@ -65,7 +65,7 @@ import { quietLogger as logger } from '../../base/testing/quiet_logger.ts';
 import type { Operation } from '../../s3db/database.ts';
 import * as locks from '../../s3db/locks/lock_rows.ts';
 import { publishDirectories, viewDirectories } from '../../server/disks/directory_rows.ts';
-import { removalRows } from '../../server/disks/changes/remove_disk.ts';
+import { removalRows } from '../../server/cluster/disk_changes/remove_disk.ts';
 import { DiskOrders } from '../../server/disks/disk_orders.ts';
 import { publishFailedDisks, readFailedDisks } from '../../server/disks/failed_disk_rows.ts';
 import type { OwnDisks } from '../../server/disks/own_disks.ts';

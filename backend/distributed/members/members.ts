@@ -95,12 +95,7 @@ const maxMembers = 1000;
 export class MemberChangeError extends Error {
   override readonly name = 'MemberChangeError';
   readonly code:
-    | 'unknown_member'
-    | 'unknown_set'
-    | 'member_exists'
-    | 'too_few_members'
-    | 'invalid_member'
-    | 'wrong_state';
+    'unknown_member' | 'unknown_set' | 'member_exists' | 'too_few_members' | 'invalid_member' | 'wrong_state';
 
   constructor(code: MemberChangeError['code'], message: string) {
     super(message);

@@ -337,7 +337,12 @@ export class Rebalancer {
     }
     const ahead = row.ahead && { ...row.ahead, transfers: undefined };
     // Only the last lap shows that a member is empty, so uploads that have ended by now need no further pass.
-    return { ...row, ahead, lap: this.#newLap(row.lap.next), fenced: await isFenced(this.#options.state, goal.version) };
+    return {
+      ...row,
+      ahead,
+      lap: this.#newLap(row.lap.next),
+      fenced: await isFenced(this.#options.state, goal.version),
+    };
   }
 
   async #finish(row: RebalanceRow, { isStopped }: Work): Promise<RebalanceOutcome> {

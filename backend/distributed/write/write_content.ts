@@ -154,7 +154,7 @@ async function* cutIntoStripes(
 
 /** @throws UnavailableError */
 export function acquireForWrite(epochs: Pick<Epochs, 'acquire'>): Promise<EpochUse> {
- return epochs.acquire().catch((cause: unknown) => {
+  return epochs.acquire().catch((cause: unknown) => {
     // Nothing of this write is stored yet, so it can simply be tried again, even if the epoch row was written.
     throw new UnavailableError('could not start an epoch for this write', { cause });
   });

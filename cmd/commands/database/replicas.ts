@@ -1,7 +1,7 @@
 import { formatAddress, parseAddress } from '../../../base/http/address.ts';
 import type { Call } from '../../cli/call.ts';
 import type { Config } from '../../../server/config/config.ts';
-import { moveRow, rowOfCluster } from '../../../server/database/moves/move_row.ts';
+import { moveRow, rowOfCluster } from '../../../server/cluster/replica_moves/move_row.ts';
 import { UsageError } from '../../../server/errors.ts';
 import { DatabaseRefusedError, post, type DatabaseAdmin } from './client.ts';
 import { s3dbConfig, withReplicas } from './open.ts';

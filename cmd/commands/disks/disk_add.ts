@@ -2,7 +2,7 @@ import { lchown, mkdir, readdir, rmdir, stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { hasCode, unlessMissing } from '../../../base/system_errors.ts';
 import type { Config } from '../../../server/config/config.ts';
-import { offerDisk } from '../../../server/disks/changes/offers.ts';
+import { offerDisk } from '../../../server/cluster/disk_changes/offers.ts';
 import { UsageError } from '../../../server/errors.ts';
 import type { Call } from '../../cli/call.ts';
 import { AdminClient } from '../client/admin_client.ts';

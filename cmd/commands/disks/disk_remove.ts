@@ -3,7 +3,7 @@ import type { DiskChange } from '../../../admin/cluster/api.ts';
 import { shellQuote } from '../../../base/text/shell_quote.ts';
 import type { Config } from '../../../server/config/config.ts';
 import { disksFilePath, readDiskEntries } from '../../../server/config/disks_file.ts';
-import { otherFilesOn } from '../../../server/disks/changes/other_files.ts';
+import { otherFilesOn } from '../../../server/cluster/disk_changes/other_files.ts';
 import { directoriesOf, type DataDirectory } from '../../../server/disks/directories.ts';
 import { isOn } from '../../../server/disks/mark_disk.ts';
 import { UsageError } from '../../../server/errors.ts';

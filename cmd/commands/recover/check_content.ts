@@ -11,7 +11,7 @@ import { keyOfOrdered } from '../../../backend/engine/rows/row_keys.ts';
 import { decodeVersion } from '../../../backend/engine/rows/version_row.ts';
 import { deleteRow } from '../../../backend/state/state_rows.ts';
 import { given } from '../../../base/given.ts';
-import { writeOffline } from '../../../s3db/backup/offline_state.ts';
+import { writeOffline } from '../../../s3db/cluster/offline_state.ts';
 import type { Operation, ScanPage } from '../../../s3db/database.ts';
 import { asBuffer } from '../../../s3db/key_bytes.ts';
 import type { StateMachine } from '../../../s3db/state/state_machine.ts';

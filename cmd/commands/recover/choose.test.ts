@@ -16,7 +16,7 @@ const copy = {
 const replica = (slot: number, fields: Partial<ReplicaSurvey> = {}) =>
   ({ ...copy, slot, replicaId: `${slot}`, voterIds: ['1', '2', '3'], voters: 3, ...fields }) as ReplicaSurvey;
 const archive = (fields: Partial<ArchiveSurvey> = {}) =>
-  ({ ...copy, files: { store: { location: 'there' } }, ...fields }) as ArchiveSurvey;
+  ({ ...copy, files: { store: { location: 'there' } }, ...fields }) as unknown as ArchiveSurvey;
 const chosen = (findings: Partial<Findings>) =>
   choose({
     replicas: [],

@@ -10,7 +10,7 @@ import { backupRows, recordBackup } from '../../../backend/state/backup_rows.ts'
 import { makeDirectory } from '../../../base/files/durable_directories.ts';
 import { counted } from '../../../base/text/counted.ts';
 import { replayInto } from '../../../s3db/backup/archive/replay.ts';
-import { loadBackup, loadReplica, writeOffline } from '../../../s3db/backup/offline_state.ts';
+import { loadBackup, loadReplica, writeOffline } from '../../../s3db/cluster/offline_state.ts';
 import { StateMachine } from '../../../s3db/state/state_machine.ts';
 import { UsageError } from '../../../server/errors.ts';
 import { keySource } from '../../../server/gateway/encryption.ts';

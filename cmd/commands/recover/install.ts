@@ -5,7 +5,7 @@ import { syncDirectory } from '../../../base/files/durable_files.ts';
 import type { DirectoryLock } from '../../../base/files/file_system.ts';
 import { isThere } from '../../../base/files/is_there.ts';
 import { NodeFileSystem } from '../../../base/files/node_file_system.ts';
-import { foundReplica } from '../../../s3db/backup/offline_state.ts';
+import { foundReplica } from '../../../s3db/cluster/offline_state.ts';
 import type { ReplicaList } from '../../../s3db/cluster/replica_list.ts';
 import { mintIdentity, saveIdentity } from '../../../s3db/replica/replica_identity.ts';
 import { readDiskEntries } from '../../../server/config/disks_file.ts';

@@ -15,7 +15,7 @@ import { baseName, partName, segmentName } from '../../../s3db/backup/archive/ca
 import { DirectoryStore } from '../../../s3db/backup/archive/directory_store.ts';
 import { replayInto } from '../../../s3db/backup/archive/replay.ts';
 import { writeSegment } from '../../../s3db/backup/archive/segments.ts';
-import { writeOffline } from '../../../s3db/backup/offline_state.ts';
+import { writeOffline } from '../../../s3db/cluster/offline_state.ts';
 import { StateMachine } from '../../../s3db/state/state_machine.ts';
 import { encodeSnapshot } from '../../../s3db/state/state_snapshot.ts';
 import { ShardDamagedError } from '../../../shards/errors.ts';

@@ -52,7 +52,8 @@ export async function planRestore(store: ArchiveStore, request: RestoreRequest):
  */
 export function planRecovery(catalog: Catalog, request: RestoreRequest): RestorePlan {
   const period = catalog.periods.at(-1);
-  if (period === undefined) throw new ArchiveRefusedError('it has no complete snapshot that the log continues');
+  if (period === undefined)
+    throw new ArchiveRefusedError('it has no complete snapshot that the log continues');
   if (request.to !== 'latest') return planIn(choosePeriod(catalog, request), request.to);
   const { timeMs, base } = planIn(period, period.untilMs);
   const segments = period.segments.filter(({ after, last }) => last > Math.max(after, base.index));

@@ -19,7 +19,7 @@ import type { ClusterIdentity } from '../../certificates/cluster_identity.ts';
 import type { Identity } from '../../certificates/identity.ts';
 import type { CertificateCopy } from '../../certificates/public_certificate.ts';
 import type { Load } from './demand.ts';
-import type { Layout } from '../../disks/layout.ts';
+import type { Layout } from '../layout.ts';
 
 export interface SharedByThreads {
   /** Number of changes to identities, in memory that all threads share. */

@@ -15,7 +15,7 @@ import { Reloads } from '../reloads.ts';
 import { Shutdown } from '../shutdown.ts';
 import { openTracer } from '../tracing/open_tracer.ts';
 import type { MainOffer, ThreadOffer, ThreadStart } from './offers.ts';
-import { useLayout } from '../../disks/layout.ts';
+import { useLayout } from '../layout.ts';
 
 /** Time limit for all parts when the process stops. */
 const closeMs = 25_000;

@@ -2,7 +2,7 @@ import { MessageChannel, Worker } from 'node:worker_threads';
 import { sharedEnvironment } from '../../../base/files/temp_folder.ts';
 import { Calls, type Functions } from '../../../base/threads/calls.ts';
 import { withTimeout } from '../../../base/async/waiting.ts';
-import { layoutOf } from '../../disks/layout.ts';
+import { layoutOf } from '../layout.ts';
 import { UsageError } from '../../errors.ts';
 import { sharedReading } from '../../metrics/reading.ts';
 import type { Family } from '../../metrics/registry.ts';

@@ -97,7 +97,9 @@ test(
       expect(result).toMatchObject({ source: 'majority', database });
 
     for (const id of ids) {
-      const list = await new ReplicaListFile(join(baseOf(id), 'db-replicas.json'), expect.fail).load();
+      const list = await new ReplicaListFile(join(baseOf(id), 'db-replicas.json'), (text) =>
+        expect.fail(text),
+      ).load();
       await cluster.startServer(id, {
         host: hostOf(id),
         directory: replicaOf(id),

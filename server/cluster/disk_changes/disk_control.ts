@@ -5,10 +5,10 @@ import { MemberChangeError } from '../../../backend/distributed/members/members.
 import { WorkLoop } from '../../../base/async/work_loop.ts';
 import { formatGate } from '../../history/format_gate.ts';
 import type { ProcessContext } from '../../process/context.ts';
-import { readDirectories } from '../directory_rows.ts';
-import { DiskOrders, type ChangeOrder } from '../disk_orders.ts';
-import type { OwnDisks } from '../own_disks.ts';
-import { ownDiskReplacer, refusalOf } from '../replace_own_disk.ts';
+import { readDirectories } from '../../disks/directory_rows.ts';
+import { DiskOrders, type ChangeOrder } from '../../disks/disk_orders.ts';
+import type { OwnDisks } from '../../disks/own_disks.ts';
+import { ownDiskReplacer, refusalOf } from '../../disks/replace_own_disk.ts';
 import { DiskAdder, isNodeOf, type AdderParts } from './add_disk.ts';
 import { DiskRemover, removalRows, type RemoverParts } from './remove_disk.ts';
 

@@ -8,7 +8,7 @@ import type { OwnDisks } from '../../disks/own_disks.ts';
 import { formatGate } from '../../history/format_gate.ts';
 import type { ProcessContext } from '../../process/context.ts';
 import { domainNodes } from '../../status/tolerance.ts';
-import type { ConnectedDatabase } from '../databases.ts';
+import type { ConnectedDatabase } from '../../database/databases.ts';
 import { ReplicaHost } from './replica_host.ts';
 import { ReplicaMover, type MoverOptions } from './replica_mover.ts';
 

@@ -1,7 +1,6 @@
 import type { Config } from '../config/config.ts';
 import type { Roles } from '../config/roles.ts';
-import type { ThreadContext } from '../process/thread_context.ts';
-import { directoriesOf } from './directories.ts';
+import type { ThreadContext } from './thread_context.ts';
 
 /** The part of the config that the disks file changes, and the roles that follow from it. */
 export interface Layout {
@@ -26,7 +25,8 @@ export function useLayout(
   { config, roles, meters }: HasLayout & Pick<ThreadContext, 'meters'>,
   layout: Layout,
 ): void {
-  const names = (of: Roles): Set<string> => new Set(directoriesOf(of).map(({ role, id }) => `${role}-${id}`));
+  const names = ({ nodes, dbs }: Roles): Set<string> =>
+    new Set([...nodes.map(({ id }) => `node-${id}`), ...dbs.map(({ id }) => `db-${id}`)]);
   for (const name of names(roles).difference(names(layout.roles))) meters?.disks.forgetSpace(name);
   Object.assign(config, layout.members);
   Object.assign(roles, layout.roles);

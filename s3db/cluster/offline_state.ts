@@ -1,7 +1,7 @@
 import { slicesOf } from '../../base/async/in_slices.ts';
 import { makeDirectory } from '../../base/files/durable_directories.ts';
-import { announcement } from '../cluster/announced_replicas.ts';
-import { replicaListRow, type ReplicaList } from '../cluster/replica_list.ts';
+import { announcement } from './announced_replicas.ts';
+import { replicaListRow, type ReplicaList } from './replica_list.ts';
 import type { Operation } from '../database.ts';
 import { asBuffer } from '../key_bytes.ts';
 import type { SnapshotMeta } from '../raft/types.ts';
@@ -13,8 +13,8 @@ import type { StateMachine } from '../state/state_machine.ts';
 import { encodeSnapshot, type SnapshotRow } from '../state/state_snapshot.ts';
 import { sealValue, tablePrefix } from '../tables/level_tables.ts';
 import { encodeBatch } from '../wire/command.ts';
-import { withReplica } from './recover.ts';
-import { haltedBy } from './restore.ts';
+import { withReplica } from '../backup/recover.ts';
+import { haltedBy } from '../backup/restore.ts';
 
 /*
  * Fills and changes a state that belongs to no replica, and makes a replica of it. No database runs meanwhile. Each step

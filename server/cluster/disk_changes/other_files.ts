@@ -3,7 +3,7 @@ import { resolve } from 'node:path';
 import { withTimeout } from '../../../base/async/waiting.ts';
 import { isUrl } from '../../config/archive.ts';
 import type { Config } from '../../config/config.ts';
-import { isOn } from '../mark_disk.ts';
+import { isOn } from '../../disks/mark_disk.ts';
 
 const linkMs = 2000;
 

@@ -12,10 +12,10 @@ import { readableBytes } from '../../../base/text/byte_sizes.ts';
 import { essential } from '../../../s3db/database.ts';
 import { entryOf } from '../../config/disks_file.ts';
 import type { ProcessContext } from '../../process/context.ts';
-import { directoriesOf, nameOf, type DataDirectory } from '../directories.ts';
-import { isSame } from '../failed_disk_rows.ts';
-import { isOn } from '../mark_disk.ts';
-import type { OwnDisks } from '../own_disks.ts';
+import { directoriesOf, nameOf, type DataDirectory } from '../../disks/directories.ts';
+import { isSame } from '../../disks/failed_disk_rows.ts';
+import { isOn } from '../../disks/mark_disk.ts';
+import type { OwnDisks } from '../../disks/own_disks.ts';
 import { otherFilesOn } from './other_files.ts';
 
 /** The removals that are under way. `nodes` are those of the disk's process, by which it finds the row after a restart. */

@@ -6,9 +6,9 @@ import { identityFile } from '../../../s3db/replica/replica_identity.ts';
 import type { Stamp } from '../../../shards/errors.ts';
 import { readStamp, STAMP_FILES } from '../../../shards/store/stamp.ts';
 import { UsageError } from '../../errors.ts';
-import { nameOf, type DataDirectory } from '../directories.ts';
-import { NotMountedError } from '../mark_disk.ts';
-import { isOnSystemDisk } from '../marks.ts';
+import { nameOf, type DataDirectory } from '../../disks/directories.ts';
+import { NotMountedError } from '../../disks/mark_disk.ts';
+import { isOnSystemDisk } from '../../disks/marks.ts';
 
 interface Surroundings {
   /** Directories of this host that work. One that has failed may hang, or lead to the system disk. */
