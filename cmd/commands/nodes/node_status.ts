@@ -122,7 +122,9 @@ function rebalancing({
     return [`objects are moved: ${rebalance.objects_moved} done, the others are being counted`];
   }
   const ending =
-    rebalance.objects_left === 0 && rebalance.waiting === 0 ? '; waiting for uploads under way to end' : '';
+    rebalance.objects_left === 0 && rebalance.waiting === 0
+      ? '; waiting for uploads under way to end, which after a crash takes up to [gc] epoch'
+      : '';
   return [
     `objects are moved: ${rebalance.objects_moved} done, about ${rebalance.objects_left} left (${readableBytes(rebalance.bytes_left)}, ${rebalance.eta_s} s)${waiting}${ending}`,
     ...(objects > 0 ? [] : reasons.map((reason) => `  ${reason}`)),

@@ -16,6 +16,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { isArchiveId } from '../../../backend/distributed/archive_ids.ts';
+import { epochPrefix } from '../../../backend/distributed/epochs.ts';
 import { diskArchiveRow } from '../../../backend/state/archive_rows.ts';
 import { auditHaltedKey } from '../../../backend/state/lineage.ts';
 import { NodeFileSystem } from '../../../base/files/node_file_system.ts';
@@ -81,6 +82,7 @@ async function recoveredKeys(): Promise<string[]> {
   return withReplica(founders[0]!.path, founders[0]!.id, async ({ state }) => {
     expect(await state.get('state', auditHaltedKey)).toBeDefined();
     expect(await diskArchiveRow.read(state)).toMatchObject({ state: 'starting' });
+    expect((await state.scan({ table: 'state', prefix: epochPrefix, limit: 1 })).items).toEqual([]);
     const prefix = Buffer.from('arn:aws:s3:::data/');
     const { items } = await state.scan({ table: 'objects', prefix, limit: 100 });
     return items.map(({ key }) => Buffer.from(key).toString('utf8', prefix.length));

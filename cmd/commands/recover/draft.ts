@@ -5,8 +5,10 @@ import { builtInKey } from '../../../backend/content/encryption/built_in_key.ts'
 import { KeyringError } from '../../../backend/content/encryption/errors.ts';
 import { readKeyring } from '../../../backend/content/encryption/key_source.ts';
 import { Keyring } from '../../../backend/content/encryption/keyring.ts';
+import { epochPrefix } from '../../../backend/distributed/epochs.ts';
 import { diskArchiveRow } from '../../../backend/state/archive_rows.ts';
 import { backupRows, recordBackup } from '../../../backend/state/backup_rows.ts';
+import { deleteRow, scanPages } from '../../../backend/state/state_rows.ts';
 import { makeDirectory } from '../../../base/files/durable_directories.ts';
 import { counted } from '../../../base/text/counted.ts';
 import { replayInto } from '../../../s3db/backup/archive/replay.ts';
@@ -57,6 +59,7 @@ export async function buildDraft(call: Call, options: DraftOptions): Promise<Dra
     call.output.progress('loading the metadata');
     await load(state, choice.source);
     await resetArchiveReport(state);
+    await endEpochs(state);
     const { keyring, warnings } = await openKeyring(host);
     const unreadable: Unreadable[] = [];
     let rows = 0;
@@ -138,6 +141,17 @@ async function resetArchiveReport(state: StateMachine): Promise<void> {
   const report = await diskArchiveRow.read(state);
   if (report === undefined) return;
   await writeOffline(state, [diskArchiveRow.put({ ...report, state: 'starting', index: 0, untilMs: 0 })]);
+}
+
+/** No upload outlives a recovery. Until their epochs had expired, no disk could be removed. */
+async function endEpochs(state: StateMachine): Promise<void> {
+  for await (const { items } of scanPages(state, { table: 'state', prefix: epochPrefix, limit: 1000 })) {
+    if (items.length > 0)
+      await writeOffline(
+        state,
+        items.map(({ key }) => deleteRow(key)),
+      );
+  }
 }
 
 async function openKeyring({ config, secret }: Host): Promise<{ keyring: Keyring; warnings: string[] }> {
