@@ -14,7 +14,7 @@ import {
 /** Summaries of the first words that are no commands by themselves. */
 const groups: ReadonlyMap<string, string> = new Map([
   ['admin', 'look after a running store: nodes, buckets, users, the database, locks'],
-  ['disk', 'put an empty disk into service in the place of a failed one'],
+  ['disk', 'add, remove or replace a disk while the store runs'],
   ['wal', "look into a shard node's directory while the node is down"],
   ['completion', 'print the completion script for bash, zsh or fish'],
 ]);
