@@ -2,9 +2,11 @@ import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { beforeAll, expect, test } from 'vitest';
+import { succeed } from '../campaign/cluster/s3_calls.ts';
 import { Load } from '../campaign/losses/load.ts';
 import { healthOf, unreadiness, votersOf } from '../campaign/losses/store_checks.ts';
 import { InitStore, type InitHost } from '../harness/init_store.ts';
+import { s3dOutput } from '../harness/run_s3d.ts';
 import { Random } from '../sim/random.ts';
 
 let store: InitStore;
@@ -81,4 +83,17 @@ test('one host goes on alone, and the others come in later', async () => {
   await store.start([a, b]);
   await expectEverything(3);
   expect(await readdir(join(b.folder, 'db/node-2/damaged-000001'))).toContain('log');
+});
+
+test('a backup on one host takes all three back to its state', async () => {
+  await s3dOutput(['admin', 'db', 'backup', 'metadata.backup'], { cwd: b.folder });
+  await succeed(store.caller(a), { method: 'PUT', path: '/plain/later' });
+  await store.killAll();
+  const results = await Promise.all([recover([a, c]), recover([b], '-backup', 'metadata.backup')]);
+  for (const result of results.flat())
+    expect(result).toMatchObject({ source: 'backup', built_on: b.name, unreadable: { count: 0 } });
+  await store.start();
+  await expectEverything(3);
+  for (const host of store.hosts)
+    expect((await store.caller(host).call({ method: 'GET', path: '/plain/later' })).status).toBe(404);
 });
