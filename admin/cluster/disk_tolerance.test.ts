@@ -8,6 +8,7 @@ test.each([
   ['one disk for all', [1, 1, 1, 1], [1, 1, 1], 1, ['no disk', 'no disk']],
   ['no replica to spare', [1, 2, 3, 4], [1, 2], 0, ['no disk', 'no disk']],
   ['PostgreSQL', [1, 2, 3, 4], [undefined], undefined, ['2 disks', '1 disk']],
+  ['a spare replica that does not answer', [1, 2, 3, 4], [1, 2], 1, []],
   ['a disk that is unknown', [1, 2, 3, undefined], [1, 2, 3], 1, []],
 ])('counts the disks that may fail with %s', (_, ofNodes, ofReplicas, databases, expected) => {
   const health: object = {

@@ -18,7 +18,7 @@ interface DiskTolerance {
 /** Returns the line that says how many disks may fail, if that is known. */
 export function diskToleranceLines(health: Members, directories: readonly DirectoryView[]): string[] {
   const found = diskTolerance(health, directories);
-  if (found === undefined) return [];
+  if (found === undefined || !hasSpareReplicas(health)) return [];
   const disks = (count: number): string => (count > 0 ? counted(count, 'disk') : 'no disk');
   return [
     `${disks(found.reads)} may fail now with all objects readable, and ${disks(found.writes)} with writes going on${found.reason}`,
@@ -56,7 +56,7 @@ export function disksMayFail(
 }
 
 /** The protection comes from another reading than the replicas, and may count some that don't answer now. */
-function hasSpareReplicas({ protection, replication = [] }: Members): boolean {
+export function hasSpareReplicas({ protection, replication = [] }: Members): boolean {
   const spare = protection?.may_fail.databases ?? 0;
   return spare <= 0 || replication.filter(({ up, role }) => up && role !== 'learner').length > 2 * spare;
 }

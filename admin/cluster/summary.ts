@@ -1,7 +1,7 @@
 import { counted } from '../../base/text/counted.ts';
 import type { Health, MayFailAnswer } from './api.ts';
 import type { DirectoryView } from './cluster_view.ts';
-import { diskTolerance } from './disk_tolerance.ts';
+import { diskTolerance, hasSpareReplicas } from './disk_tolerance.ts';
 import { holdsShards } from './failed_disks.ts';
 
 /** Returns a line such as "3 of 4 disks online. Reads and writes work. No further disk may fail." */
@@ -58,6 +58,7 @@ function tolerance(
   if (reads.nodes <= 0 || reads.databases === 0 || disks?.reads === 0)
     return [`No ${further}disk may fail${disks?.reason ?? ''}.`];
   if (unknown !== undefined || repair === null || repair?.comparing !== undefined) return notKnown;
+  if (health.replication !== undefined && !hasSpareReplicas(health)) return notKnown;
   // Without the disks of all members, it is unknown which of them fail together.
   const alternatives = (figures: MayFailAnswer, diskCount: number | undefined): string => {
     const { nodes: node, databases: database, hosts: host, racks: rack, zones: zone } = figures;
