@@ -190,7 +190,7 @@ clean: ## everything that was made, but not data/
 ##@ Benchmarks
 .PHONY: bench bench-content bench-policy bench-replication bench-strangers bench-storage bench-faults bench-background
 .PHONY: bench-garbage bench-million bench-recover bench-scale bench-migrate bench-idle bench-soak bench-cgroups bench-memory
-.PHONY: bench-s3db bench-peers bench-starts bench-threads bench-replicas bench-sources bench-keys
+.PHONY: bench-s3db bench-peers bench-starts bench-threads bench-archive bench-replicas bench-sources bench-keys
 
 bench: $(WASM) ## throughput, latency and memory, beside this machine's limits; BESIDE=../other-checkout MINUTES=10: beside that one
 ifdef BESIDE
@@ -270,6 +270,9 @@ bench-starts: $(WASM) ## idle memory with 64 cores (target: 400 MiB), and a star
 
 bench-threads: $(WASM) ## four gateways beside one: the busiest thread's share (target: 22%) and the CPU time of a request (1.15 times)
 	node tests/bench/threads.ts $(ROUND_OPTIONS)
+
+bench-archive: $(WASM) ## small PUTs and an idle store with and without the archive on the disks (target: 0.9 times the rate)
+	node tests/bench/archive.ts
 
 bench-replicas: $(WASM) ## five database replicas beside three: the rate of writes (target: 0.8 times)
 	node tests/bench/replicas.ts $(ROUND_OPTIONS)
