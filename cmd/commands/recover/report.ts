@@ -1,5 +1,6 @@
 import { resolve } from 'node:path';
 import { counted } from '../../../base/text/counted.ts';
+import { shellQuote } from '../../../base/text/shell_quote.ts';
 import { s3dCommand } from '../../../server/config/command_line.ts';
 import { defaultConfigFile } from '../../../server/config/flags.ts';
 import { diskFolder, nameOf } from '../../../server/disks/directories.ts';
@@ -43,7 +44,7 @@ export function nextSteps(call: Call, { host, layout }: Planned): string[] {
     ...(disk === undefined
       ? []
       : [
-          `Then mount an empty disk at ${disk}, and run 's3d disk replace ${disk}'.${another === undefined ? '' : ' Do the same for each missing disk.'}`,
+          `Then mount an empty disk at ${disk}, and run '${replaceCommand(call, host, disk)}'.${another === undefined ? '' : ' Do the same for each missing disk.'}`,
         ]),
   ];
 }
@@ -71,13 +72,25 @@ function missingDisks({ missing }: Layout): string[] {
   return disks.filter((disk) => !disks.some((other) => other !== disk && isInside(disk, other)));
 }
 
-function startCommand(call: Call, { config, name, sealed, missingFiles }: Host): string {
+function replaceCommand(call: Call, host: Host, disk: string): string {
+  const shared = ['-config', '-base-path', '-node-host'];
+  const flags = startFlags(call, host).filter(
+    (word, at, all) => shared.includes(word) || shared.includes(all[at - 1] ?? ''),
+  );
+  return `s3d disk replace ${[disk, ...flags].map(shellQuote).join(' ')}`;
+}
+
+function startCommand(call: Call, host: Host): string {
+  return s3dCommand(...startFlags(call, host));
+}
+
+function startFlags(call: Call, { config, name, sealed, missingFiles }: Host): string[] {
   const flags = sealed?.flags ?? (name === undefined ? [] : ['-node-host', name]);
   const isInConfig = missingFiles.some(({ path }) => path === resolve(config.file));
   const needsBasePath = !isInConfig && (givenBasePath(call) !== undefined || flags.includes('-base-path'));
-  return s3dCommand(
+  return [
     ...(resolve(config.file) === resolve(defaultConfigFile) ? [] : ['-config', config.file]),
     ...(needsBasePath ? ['-base-path', config.base_path] : []),
     ...flags.filter((word, at) => word !== '-base-path' && flags[at - 1] !== '-base-path'),
-  );
+  ];
 }

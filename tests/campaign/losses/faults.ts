@@ -168,7 +168,7 @@ async function bringBack({ store, random, log }: LossScene, bays: readonly Bay[]
     const returns = random.chance(0.5);
     log(`${disk.path} ${returns ? 'returns' : 'is replaced'}`);
     await (returns ? disk.restore() : disk.replace());
-    const which = store.isCluster ? ['-node-host', host.name] : [];
+    const which = store.isCluster ? ['-config', 'cluster.toml', '-node-host', host.name] : [];
     if (!returns) await s3dOutput(['disk', 'replace', disk.path, ...which], { cwd: host.folder });
   }
 }
