@@ -19,12 +19,12 @@ function sized(files: readonly File[]): SizedCatalog {
   return { ...catalogOf([...sizes.keys()]), sizes };
 }
 
-test('a base is due when the log has its size', () => {
-  expect([99, 100].map((mib) => isBaseDue(sized([...base(0), log(0, mib)])))).toEqual([false, true]);
+test('a base is due when the log has three times its size', () => {
+  expect([299, 300].map((mib) => isBaseDue(sized([...base(0), log(0, mib)])))).toEqual([false, true]);
 });
 
 test('the oldest times of the window go when the archive is too large', () => {
-  const files = [0, 10, 20, 30].flatMap((index) => [...base(index), log(index)]);
+  const files = [0, 10, 20, 30].flatMap((index) => [...base(index), log(index, 300)]);
   expect(surplusFiles(sized(files), { cutoffMs: 0, nowMs: 50 })).toEqual(
     files.slice(0, 3).map(([name]) => name),
   );

@@ -6,10 +6,12 @@ export interface SizedCatalog extends Catalog {
   readonly sizes: ReadonlyMap<string, number>;
 }
 
-/** A smaller base counts as this large, so that a small store doesn't write one after the other. */
-const leastBaseBytes = 16 * 1024 * 1024;
-/** Older times are kept only while the archive is at most this many times as large as a base. */
-const maxBases = 6;
+/** A base costs more than a log of its size, and in a growing store it saves no space. So the log may be this much larger. */
+const logPerBase = 3;
+/** The log may always grow this far, so that a small store doesn't write one base after the other. */
+const leastLogBytes = 16 * 1024 * 1024;
+/** Older times are kept only while the archive is at most this many times as large as the log of one base. */
+const maxLogs = 4;
 /** Age at which nobody is expected to complete a base any more. */
 const abandonedMs = 86_400_000;
 
@@ -24,13 +26,13 @@ export function baseBytes(catalog: SizedCatalog): number {
       );
 }
 
-/** Returns whether the log since the newest base is as large as that base, so a new one at most doubles the work. */
+/** Returns whether the log since the newest base has reached its limit. */
 export function isBaseDue(catalog: SizedCatalog): boolean {
   const { chain = 0, index = 0 } = catalog.bases.at(-1) ?? {};
   const log = catalog.segments.filter(
     (one) => one.chain > chain || (one.chain === chain && one.after >= index),
   );
-  return bytesOf(catalog, log.map(segmentName)) >= Math.max(baseBytes(catalog), leastBaseBytes);
+  return bytesOf(catalog, log.map(segmentName)) >= logLimitBytes(baseBytes(catalog));
 }
 
 /**
@@ -43,8 +45,7 @@ export function surplusFiles(
   time: { readonly cutoffMs: number; readonly nowMs: number },
 ): string[] {
   const usable = catalog.periods.flatMap(({ bases }) => bases);
-  const excess =
-    bytesOf(catalog, [...catalog.sizes.keys()]) - maxBases * Math.max(baseBytes(catalog), leastBaseBytes);
+  const excess = bytesOf(catalog, [...catalog.sizes.keys()]) - maxLogs * logLimitBytes(baseBytes(catalog));
   let names: string[] = [];
   for (const [at, base] of usable.entries()) {
     if (at > 0 && base.timeMs > time.cutoffMs && bytesOf(catalog, names) >= excess) break;
@@ -82,7 +83,7 @@ export function strongerFiles(catalog: SizedCatalog, lacking: ReadonlyMap<string
   if (base === undefined) return [];
   const names = filesOf(base);
   const before = new Set(filesBefore(catalog, base));
-  let leftBytes = 2 * Math.max(bytesOf(catalog, names), leastBaseBytes);
+  let leftBytes = 2 * logLimitBytes(bytesOf(catalog, names));
   for (const name of catalog.segments.map(segmentName).filter((one) => !before.has(one))) {
     if (!isStronger(name) || leftBytes <= 0) break;
     names.push(name);
@@ -103,6 +104,10 @@ export function filesBefore(catalog: Catalog, base: Base): string[] {
     ...partNames(catalog, isOlder),
     ...segments.map(segmentName),
   ];
+}
+
+function logLimitBytes(ofBaseBytes: number): number {
+  return Math.max(logPerBase * ofBaseBytes, leastLogBytes);
 }
 
 function compare(a: Base, b: Base): number {

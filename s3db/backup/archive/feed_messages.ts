@@ -45,6 +45,11 @@ export function readJson(input: ByteReader): unknown {
   return JSON.parse(asBuffer(input.bytes()).toString());
 }
 
+/** Returns a writer with room for these entries and a head, so that megabytes aren't copied again while it grows. */
+export function writerFor(entries: readonly Entry[]): ByteWriter {
+  return new ByteWriter(entries.reduce((sum, { data }) => sum + data.length + 32, 1024));
+}
+
 export function writeEntry(out: ByteWriter, entry: Entry): void {
   writeEntryHead(out, entry);
   out.bytes(entry.data);
@@ -55,7 +60,7 @@ export function readEntry(input: ByteReader): Entry {
 }
 
 export function encodeLogPage({ entries, ...head }: LogPage): Uint8Array {
-  const out = new ByteWriter();
+  const out = writerFor(entries);
   writeJson(out, head);
   for (const entry of entries) writeEntry(out, entry);
   return out.finish();

@@ -1,5 +1,5 @@
 import assert from 'node:assert';
-import { ByteReader, ByteWriter } from '../../../base/bytes/byte_codec.ts';
+import { ByteReader } from '../../../base/bytes/byte_codec.ts';
 import type { Entry } from '../../raft/types.ts';
 import { clockOffsetIn } from '../../time/clock_marks.ts';
 import { commandForms } from '../../wire/command.ts';
@@ -11,6 +11,7 @@ import {
   readJson,
   writeEntry,
   writeJson,
+  writerFor,
   type EntryCheck,
   type LogPage,
   type LogPosition,
@@ -96,7 +97,7 @@ export function joinSegments(first: SegmentContents, second: SegmentContents): S
 }
 
 export async function writeSegment(files: ArchiveFiles, { head, entries }: SegmentContents): Promise<void> {
-  const out = new ByteWriter();
+  const out = writerFor(entries);
   writeJson(out, head);
   for (const entry of entries) {
     out.u48(entry.timeMs);
