@@ -1,4 +1,4 @@
-/** `make bench-replicas`: what five database replicas cost writes beside three, on six disks of one machine. */
+/** `make bench-replicas`: what five database replicas cost writes beside three, on five disks of one machine. */
 import { parseArgs } from 'node:util';
 import { rateRows, tableHead } from './peers/comparison.ts';
 import { roundFlags, roundOptions } from './peers/options.ts';
@@ -9,7 +9,7 @@ import { startS3d } from './peers/s3d.ts';
 const least = 0.8;
 
 function turnWith(replicas: number): Turn {
-  const flags = ['-disks', 'disk{1...6}', '-databases', `${replicas}`];
+  const flags = ['-disks', 'disk{1...5}', '-databases', `${replicas}`];
   return { name: `${replicas} replicas`, start: () => startS3d('disks', { flags }) };
 }
 
