@@ -14,8 +14,8 @@ export interface MachinePlan {
 }
 
 const maxReplicas = 5;
-/** Replicas on a machine with five disks or more. Five must cost writes less than a fifth (`make bench-replicas`). */
-const replicasOnManyDisks = 3;
+/** Five replicas in one process cost small writes a third of their rate (`make bench-replicas`). */
+const defaultReplicas = 3;
 
 /** Returns the code for a number of disks. From three disks on, it is that of as many hosts with one disk each. */
 export function machineCode(disks: readonly LocalDisk[]): Code {
@@ -45,7 +45,7 @@ export function defaultDbDisks(disks: readonly LocalDisk[], databases: string | 
     throw refusal(
       `-databases: ${databases} databases need ${databases} disks, but -disks has ${disks.length}`,
     );
-  return disks.slice(0, Number(databases ?? (disks.length >= maxReplicas ? replicasOnManyDisks : 3)));
+  return disks.slice(0, Number(databases ?? defaultReplicas));
 }
 
 /**
