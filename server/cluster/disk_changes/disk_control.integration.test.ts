@@ -13,6 +13,7 @@ import {
   finishEmptying,
   seedMembers,
 } from '../../../backend/distributed/members/members.ts';
+import { auditHaltedKey } from '../../../backend/state/lineage.ts';
 import { MemoryState } from '../../../backend/testing/memory_state.ts';
 import { quietLogger as logger } from '../../../base/testing/quiet_logger.ts';
 import { systemClock } from '../../../base/time/clock.ts';
@@ -86,6 +87,7 @@ async function setUp(...argv: string[]) {
     add: (more: object = {}) => control.addDisk({ node: 0, path, allowsSystemDisk: false, ...more }),
     /** Each call stands for another start of the process. */
     remover: () => new DiskRemover(context, parts),
+    state,
     stateOf: (id: number) => registry.current.members.find((member) => member.id === id)?.state,
     emptied: (id: number) => registry.change((set) => finishEmptying(set, [id])),
   };
@@ -274,6 +276,14 @@ test('a disk with the encryption keys is not removed, also if a link leads to th
   await writeFile(join(path, 'keys'), '');
   await symlink(join(path, 'keys'), config.encryption.key_file);
   await expect(remover().begin(path)).rejects.toMatchObject({ code: 'other_files' });
+});
+
+test('no disk is removed while deletion is halted', async () => {
+  const { add, remover, state, stateOf, path } = await setUp();
+  const { node } = await add();
+  await state.set('state', auditHaltedKey, Buffer.from('restored'));
+  await expect(remover().begin(path)).rejects.toMatchObject({ code: 'audit_halted' });
+  expect(stateOf(node!)).toBe('active');
 });
 
 test("the mount point of another process's dead node is not marked", async () => {

@@ -7,6 +7,7 @@ import type { MemberRegistry } from '../../../backend/distributed/members/member
 import type { MemberSet, MemberState } from '../../../backend/distributed/members/members.ts';
 import { arrayOf, integer, optional, text } from '../../../backend/state/fields.ts';
 import type { GlobalState } from '../../../backend/state/global_state.ts';
+import { auditHaltedKey } from '../../../backend/state/lineage.ts';
 import { defineRow, type ValueOf } from '../../../backend/state/row.ts';
 import { readableBytes } from '../../../base/text/byte_sizes.ts';
 import { essential } from '../../../s3db/database.ts';
@@ -57,6 +58,10 @@ export class DiskRemover {
     if (kept.length > 0) {
       const message = `${path} also has ${kept.join(', ')}, which the store needs; move that to another disk first, or remove only ${first.path} and keep the disk`;
       throw new ControlRefusedError('other_files', message);
+    }
+    if (await state.exists('state', auditHaltedKey)) {
+      const message = `deletion is halted, so ${path} may have objects that this metadata doesn't know; check your objects and run 's3d admin audit resume' first`;
+      throw new ControlRefusedError('audit_halted', message);
     }
     const node = first.role === 'node' ? first.id : undefined;
     const members = await registry.change((set) => set);
