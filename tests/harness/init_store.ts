@@ -83,6 +83,8 @@ export class InitStore extends BaseCluster {
   recover({ folder, disks }: InitHost, ...flags: readonly string[]): Promise<Finished> {
     return runS3d(['recover', '-disks', disks.join(), '-secret-file', this.#keyFile, ...flags], {
       cwd: folder,
+      // A benchmark recovers a million objects.
+      limitMs: 1_800_000,
     });
   }
 

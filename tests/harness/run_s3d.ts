@@ -14,14 +14,22 @@ export interface Finished {
  * Runs `s3d` to its end.
  * @throws Error if a signal ended it, or if it doesn't end
  */
-export async function runS3d(args: readonly string[], launcher: Launcher = {}): Promise<Finished> {
+export async function runS3d(
+  args: readonly string[],
+  { limitMs = endMs, ...launcher }: Launcher & { readonly limitMs?: number } = {},
+): Promise<Finished> {
   const { file, words, options } = commandLine(args, launcher);
   return new Promise((resolve, reject) => {
-    execFile(file, words, { ...options, timeout: endMs, killSignal: 'SIGKILL' }, (error, stdout, stderr) => {
-      if (error === null) resolve({ code: 0, stdout, stderr });
-      else if (typeof error.code === 'number') resolve({ code: error.code, stdout, stderr });
-      else reject(new Error(`s3d ${args.join(' ')} did not end by itself`, { cause: error }));
-    });
+    execFile(
+      file,
+      words,
+      { ...options, timeout: limitMs, killSignal: 'SIGKILL' },
+      (error, stdout, stderr) => {
+        if (error === null) resolve({ code: 0, stdout, stderr });
+        else if (typeof error.code === 'number') resolve({ code: error.code, stdout, stderr });
+        else reject(new Error(`s3d ${args.join(' ')} did not end by itself`, { cause: error }));
+      },
+    );
   });
 }
 
