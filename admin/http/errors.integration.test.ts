@@ -40,6 +40,7 @@ const requests: Readonly<Record<string, { readonly query?: string; readonly json
   'GET /buckets/{bucket}/inspect': { query: '?key=k' },
   'POST /buckets/{bucket}/uploads/clean': { json: { older_than_s: 60 } },
   'PUT /code': { json: { data: 4, parity: 2 } },
+  'POST /recovery-key': { json: {} },
   'PUT /config': { json: { 'repair.rate': '20MiB/s' } },
   'PUT /connections/{kind}/{name}': { json: {} },
   'POST /remotes': {
