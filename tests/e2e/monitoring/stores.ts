@@ -19,7 +19,8 @@ type Defer = (undo: () => unknown) => void;
 
 /** Starts three processes with only a database, and three with a shard node and a gateway. */
 export async function startCluster(defer: Defer): Promise<WatchedStore & { readonly cluster: Cluster }> {
-  const config = await configure({ nodes: 3, databases: 3 }, defer);
+  const extra = '[archive]\ndisks = true\n[backup]\npath = "."';
+  const config = await configure({ nodes: 3, databases: 3, extra }, defer);
   await writeToken(config);
   const cluster = await Cluster.start(config.file);
   defer(() => cluster.stop('SIGKILL'));
@@ -58,7 +59,7 @@ async function configure(options: TestConfigOptions, defer: Defer): Promise<Test
     ...options,
     // With this code, writes go on while one of the three nodes is down, and repair has no node to go to.
     rs: { data: 1, parity: 2 },
-    extra: '[admin]\nmetrics_token_file = "metrics.token"\n[logging]\ninterval = "100ms"',
+    extra: `[admin]\nmetrics_token_file = "metrics.token"\n[logging]\ninterval = "100ms"\n${options.extra ?? ''}`,
   });
   defer(() => config.remove());
   return config;
