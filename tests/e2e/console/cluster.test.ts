@@ -229,7 +229,12 @@ test.skipIf(!canMountDisks)(
   'a real disk of another host is replaced, and one is added (needs root)',
   async () => {
     const hosts = ['127.0.0.1', '127.0.0.2', '127.0.0.3'] as const;
-    const config = await writeTestConfig({ nodes: 5, databases: 3, extra: '[gc]\nepoch = "8s"' });
+    // A shard goes back to a node only when its old copy there is deleted, so the delay must be short.
+    const config = await writeTestConfig({
+      nodes: 5,
+      databases: 3,
+      extra: '[gc]\nepoch = "8s"\ndelay = "2s"',
+    });
     onTestFinished(() => config.remove());
     const { directory, file } = config;
     const [disk, other] = await Promise.all([
