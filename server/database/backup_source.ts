@@ -1,4 +1,5 @@
 import { text } from 'node:stream/consumers';
+import { messageOf } from '../../base/text/error_causes.ts';
 import { ClientEndpoint } from '../../s3db/client/client_endpoint.ts';
 import type { DbAddress } from '../../s3db/cluster/db_address.ts';
 import { postgresLogin, usesPostgres } from '../config/postgres.ts';
@@ -68,7 +69,7 @@ async function* fromReplica(
       return;
     } catch (error) {
       if (hasBegun || signal.aborted) throw error;
-      refusals.push(`database ${replica.id}: ${error instanceof Error ? error.message : String(error)}`);
+      refusals.push(`database ${replica.id}: ${messageOf(error)}`);
     } finally {
       clearTimeout(timer);
       await endpoint.close();

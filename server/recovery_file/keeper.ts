@@ -1,3 +1,4 @@
+import { messageOf } from '../../base/text/error_causes.ts';
 import { decodeMembers, membersKey } from '../../backend/distributed/members/members.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
 import { abortable, withTimeout } from '../../base/async/waiting.ts';
@@ -172,8 +173,4 @@ export class RecoveryFileKeeper {
     if (messageOf(error) !== this.#lastWarning) this.#context.logger.warn({ err: error }, message);
     this.#lastWarning = messageOf(error);
   }
-}
-
-function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

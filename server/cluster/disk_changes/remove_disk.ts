@@ -1,4 +1,5 @@
 import { dirname, resolve } from 'node:path';
+import { messageOf } from '../../../base/text/error_causes.ts';
 import type { DiskChange } from '../../../admin/cluster/api.ts';
 import type { NodeView } from '../../../admin/cluster/cluster_view.ts';
 import { ControlRefusedError } from '../../../admin/http/refused_error.ts';
@@ -93,7 +94,7 @@ export class DiskRemover {
     for (const { row } of own) {
       const { isOver, obstacle } = await this.#step(row).catch((error: unknown) => ({
         isOver: false,
-        obstacle: error instanceof Error ? error.message : String(error),
+        obstacle: messageOf(error),
       }));
       if (!isOver && obstacle === row.obstacle) continue;
       if (obstacle !== undefined)
