@@ -48,7 +48,7 @@ const commitMs = 2 * 60_000;
 export const longestHoldMs = { usual: 3_600_000, scarce: 30_000 };
 
 interface Archived {
-  /** Of the rows that were read before the call, the archive has those made before this time of the store. */
+  /** Cutoff in the store's time. A row that the caller has read is archived if it is older than this. */
   readonly beforeMs: number;
   /** Time for which the archive has answered no request. 0 if it has all that was asked for. */
   readonly stuckMs: number;

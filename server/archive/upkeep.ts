@@ -38,7 +38,7 @@ export class Upkeep {
   /** Name of the last base that was read back. */
   #verified: string | undefined;
   #wasTooLarge = false;
-  /** What is wrong with a file that was read, until another base has replaced it. */
+  /** Error message of a damaged file. A new base clears it. */
   #badFile: string | undefined;
   /** Files that had too few shards in the last round. Once may only mean that busy disks answered late. */
   #missed: ReadonlySet<string> = new Set();

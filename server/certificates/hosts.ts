@@ -56,7 +56,7 @@ export function hostsOf(config: HostsConfig, machineNames = namesOfThisMachine):
   const hosts = new Set([config.host, ...[...config.nodes, ...config.db].map(({ host }) => host)]);
   return Array.from(hosts, (host) => ({
     host,
-    // What was added at run time presents the name of a node of the config, even after that node was removed.
+    // Added nodes and replicas use the certificate name of a configured node, even after that node was removed.
     nodes: [...config.nodes, ...config.db.filter(({ beside }) => beside !== undefined)]
       .filter((one) => one.host === host)
       .map(({ id, beside }) => beside ?? id),

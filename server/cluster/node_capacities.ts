@@ -11,7 +11,7 @@ const pollMs = 2000;
 const measureMs = 2000;
 
 interface CapacityOptions {
-  /** Nodes of this process. It is read anew at each poll. */
+  /** Nodes of this process. Each poll reads the property again, because disks can be added. */
   readonly own: readonly Pick<NodeConfig, 'id' | 'path' | 'weight'>[];
   readonly nodes: Membership;
   readonly registry: MemberRegistry;

@@ -47,7 +47,7 @@ interface RunningRole {
 /** Shard nodes or replicas to run. */
 interface Members<Role extends keyof MemberOf, Part> {
   readonly role: Role;
-  /** Those to start with. Later ones come from the disks file. */
+  /** The nodes or replicas to open at the start. Later ones come from the disks file. */
   readonly members: readonly MemberOf[Role][];
   readonly open: (context: DiskContext, member: MemberOf[Role]) => Promise<Part>;
 }

@@ -27,7 +27,7 @@ export const contentsSchema = z.object({
   members: z.array(z.object({ id: z.int(), host: z.string(), port: z.int() })),
 });
 
-/** What a host needs, beside its disks, to start again. */
+/** The sealed part of a recovery file: a host's config, secrets and flags. */
 export type RecoveryContents = z.output<typeof contentsSchema>;
 
 /** A process, as far as its recovery files describe it. */

@@ -81,7 +81,7 @@ export async function readHistory(reader: FileReader, files: readonly FileShards
     return [];
   });
   const readable = labelled.flat();
-  // Of several files with one name, the last one counts.
+  // If a name was written more than once, the newest file is used.
   const byName = new Map(readable.map((file) => [file.name, file]));
   const refuse = (): Promise<never> =>
     Promise.reject(new ArchiveRefusedError(`only a running store can change ${archiveLocation}`));

@@ -24,7 +24,7 @@ export interface SurvivingNode {
   readonly storage: Pick<ShardStorage, 'scan' | 'get' | 'mark'>;
 }
 
-/** What is left of a store on this host. */
+/** The surviving disks and files of this host. */
 export interface Host extends HostFiles {
   /** Which host of a cluster this is. Undefined if it has the whole store. */
   readonly name: string | undefined;

@@ -4,7 +4,7 @@ import { decodeReplicaList, replicaListRow } from '../../../s3db/cluster/replica
 import type { LineageMark } from '../../../shards/shard_storage.ts';
 import type { SurvivingNode } from './host.ts';
 
-/** What a copy of the metadata says about where it comes from. */
+/** The ancestry that a copy of the metadata records. */
 export interface Origin {
   /** IDs of the databases that this one has replaced in a recovery. */
   readonly former: readonly string[];

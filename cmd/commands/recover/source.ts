@@ -31,7 +31,7 @@ export interface Choice {
   readonly former: readonly string[];
   /** The ends of all archives. Undefined if the operator has named a state of the past. */
   readonly archives: readonly Pick<ArchiveSurvey, 'history' | 'timeMs'>[] | undefined;
-  /** What was found and chosen, for the operator. */
+  /** Output for the operator, which lists the copies and names the chosen one. */
   readonly lines: readonly string[];
   readonly warnings: readonly string[];
 }

@@ -8,7 +8,7 @@ import type { FoundReplica } from './find_disks.ts';
 import { refuseUnlessLost, type Host } from './host.ts';
 import { originOf, originRows, type Origin } from './origin.ts';
 
-/** What a stopped replica holds. It is plain JSON, so that it can be sent to another host. */
+/** Summary of a stopped replica. It is plain JSON, so that it can be sent to another host. */
 export interface ReplicaSurvey extends Survivor, Origin {
   readonly isSetAside: boolean;
   readonly replicaId: string;

@@ -10,7 +10,7 @@ import { readReplaced } from '../replaced.ts';
 import { surveyReplicas, type ReplicaSurvey } from '../survey_replicas.ts';
 import type { ClusterHost } from './host_network.ts';
 
-/** What a host tells the others about itself. */
+/** The report that each host sends to the others during a recovery. */
 export interface HostSurvey {
   readonly name: string;
   readonly nodes: readonly number[];
