@@ -1,4 +1,4 @@
-import { hash } from 'node:crypto';
+import { subtle } from 'node:crypto';
 import { ByteReader, ByteWriter } from '../../../base/bytes/byte_codec.ts';
 import { bytesEqual } from '../../key_bytes.ts';
 import { ArchiveDamagedError, ArchiveRefusedError, type ArchiveStore } from './archive_store.ts';
@@ -51,8 +51,10 @@ export class ArchiveFiles {
     out.u8(format);
     writeJson(out, { name, cluster: this.#cluster, database: this.database } satisfies FileHead);
     out.raw(payload);
-    const body = out.finish();
-    await this.store.put(name, Buffer.concat([body, hash('sha256', body, 'buffer')]));
+    out.raw(new Uint8Array(digestBytes));
+    const bytes = out.finish();
+    bytes.set(await digestOf(bytes.subarray(0, -digestBytes)), bytes.length - digestBytes);
+    await this.store.put(name, bytes);
   }
 
   /**
@@ -64,7 +66,7 @@ export class ArchiveFiles {
     const bytes = await this.store.get(name);
     if (bytes === undefined) throw new ArchiveDamagedError(`${path} is missing`);
     const body = bytes.subarray(0, -digestBytes);
-    if (!bytesEqual(hash('sha256', body, 'buffer'), bytes.subarray(-digestBytes))) {
+    if (!bytesEqual(await digestOf(body), bytes.subarray(-digestBytes))) {
       throw new ArchiveDamagedError(`${path} is damaged: its checksum does not match`);
     }
     const input = new ByteReader(body);
@@ -90,4 +92,9 @@ export class ArchiveFiles {
       );
     }
   }
+}
+
+/** A file has megabytes, so it is hashed in the thread pool while this thread serves clients. */
+async function digestOf(body: Uint8Array): Promise<Uint8Array> {
+  return new Uint8Array(await subtle.digest('SHA-256', body as Uint8Array<ArrayBuffer>));
 }

@@ -1,4 +1,3 @@
-import { buffer } from 'node:stream/consumers';
 import type { Operation } from '../../database.ts';
 import type { Entry } from '../../raft/types.ts';
 import { commandForms } from '../../wire/command.ts';
@@ -195,7 +194,7 @@ export class Archiver {
 
   async #page(tail: SegmentHead): Promise<LogPage> {
     const { files, source } = this.#options;
-    const page = decodeLogPage(await buffer(source.page(tail.last)));
+    const page = decodeLogPage(Buffer.concat(await Array.fromAsync(source.page(tail.last))));
     files.checkDatabase(page.database);
     if (hasDiverged(tail, page)) {
       throw new ArchiveRefusedError(

@@ -71,15 +71,17 @@ async function writeParts(
 }
 
 async function* joinFrames(frames: AsyncIterable<Frame>): AsyncGenerator<Uint8Array> {
-  let out = new ByteWriter();
+  const held: Uint8Array[] = [];
+  let heldBytes = 0;
   for await (const { bytes } of frames) {
-    if (out.lengthBytes >= partBytes) {
-      yield out.finish();
-      out = new ByteWriter(partBytes);
+    if (heldBytes >= partBytes) {
+      yield Buffer.concat(held.splice(0));
+      heldBytes = 0;
     }
-    out.raw(bytes);
+    held.push(bytes);
+    heldBytes += bytes.length;
   }
-  yield out.finish();
+  yield Buffer.concat(held);
 }
 
 function incomplete(what: string): Error {
