@@ -1,7 +1,7 @@
 import type { Job } from '../../base/async/job.ts';
 import { backoffMs } from '../../base/async/backoff.ts';
 import { WorkLoop } from '../../base/async/work_loop.ts';
-import type { LeasedRun } from '../jobs/lease.ts';
+import type { LeasedRun, LeaseOptions } from '../jobs/lease.ts';
 import { LeasedLoop, leasedRound } from '../jobs/leased_loop.ts';
 import type { Rebalancer } from './rebalance/rebalancer.ts';
 import { RepairQueue, type RepairProgress, type RepairQueueOptions } from './repair/repair_queue.ts';
@@ -10,7 +10,7 @@ import type { RepairScanner } from './repair/repair_scanner.ts';
 import type { Spreader } from './rebalance/spreader.ts';
 import { stateKey } from '../state/keys.ts';
 
-export interface RepairWorkerOptions extends RepairQueueOptions {
+export interface RepairWorkerOptions extends RepairQueueOptions, Pick<LeaseOptions, 'isAlone'> {
   /** Regularly searches for missing shards that nobody has noticed. */
   readonly scanner?: RepairScanner;
   /** Rebuilds the shards of lost nodes elsewhere, and moves content to the right nodes. */
@@ -84,6 +84,7 @@ export class RepairWorker {
       key: stateKey('repair-lease'),
       leaseMs: options.leaseMs ?? 30_000,
       holder: options.holder,
+      isAlone: options.isAlone,
       clock: options.clock,
       logger: options.logger,
       randomBytes: options.randomBytes,

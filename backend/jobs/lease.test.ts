@@ -12,12 +12,12 @@ function setUp(): { readonly state: MemoryState; readonly clock: ManualClock; re
   const state = new MemoryState();
   const clock = new ManualClock();
   const logger = { info: () => undefined };
-  const make = (holder: string): Lease =>
-    new Lease({ state, clock, key, leaseMs, holder, logger, randomBytes });
+  const make = (holder: string, isAlone = false): Lease =>
+    new Lease({ state, clock, key, leaseMs, holder, isAlone, logger, randomBytes });
   return { state, clock, make };
 }
 
-type MakeLease = (holder: string) => Lease;
+type MakeLease = (holder: string, isAlone?: boolean) => Lease;
 
 describe('Lease', () => {
   it('has one holder, and passes on when that one renews it no more', async () => {
@@ -33,6 +33,27 @@ describe('Lease', () => {
     expect(await a.keep()).toBe(false);
     await b.release();
     expect(await a.keep()).toBe(true);
+  });
+
+  it('writes no renewal while its holder is alone', async () => {
+    const { state, clock, make } = setUp();
+    const lease = make('a', true);
+    await lease.keep();
+    const row = await state.get('state', key);
+    await clock.advance(10 * leaseMs);
+    expect(await lease.keep()).toBe(true);
+    expect(await state.get('state', key)).toEqual(row);
+  });
+
+  it('settles on one holder if two were thought to be alone', async () => {
+    const { clock, make } = setUp();
+    const [a, b] = [make('a', true), make('b', true)];
+    const rounds = [];
+    for (let round = 0; round < 20; round++) {
+      rounds.push([await a.keep(), await b.keep()].join());
+      await clock.advance(leaseMs / 2);
+    }
+    expect(new Set(rounds.slice(10))).toEqual(new Set(['true,false']));
   });
 
   it('stays with a holder whose loops renew it at the same time', async () => {

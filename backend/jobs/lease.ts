@@ -15,6 +15,11 @@ export interface LeaseOptions {
   readonly leaseMs: number;
   /** Name of this process, shown to operators. */
   readonly holder: string;
+  /**
+   * Whether no other process is expected. Renewals then only read the row, so an idle store doesn't write for them. If
+   * another process comes after all, it takes the lease, and renewals are written from then on.
+   */
+  readonly isAlone?: boolean | undefined;
   /** Default: the system clock. */
   readonly clock?: Pick<Clock, 'monotonicMs'>;
   readonly logger: Pick<Logger, 'info'>;
@@ -43,6 +48,7 @@ export class Lease {
   /** Running attempt to take or renew the lease. Callers share it, because of two at the same time one would fail. */
   #acquiring: Promise<boolean> | undefined;
   #seen: { readonly value: Uint8Array; readonly sinceMs: number } | undefined;
+  #isAlone: boolean;
   #wantsHelp = false;
   /** Whether the row asked for help when this process last wrote it. */
   #hasAsked = false;
@@ -50,6 +56,7 @@ export class Lease {
   constructor(options: LeaseOptions) {
     this.#options = options;
     this.#clock = options.clock ?? systemClock;
+    this.#isAlone = options.isAlone ?? false;
     this.#holder = `${options.holder} ${Buffer.from(options.randomBytes(8)).toString('hex')}`;
   }
 
@@ -90,6 +97,13 @@ export class Lease {
     const { state, key } = this.#options;
     const found = await state.get('state', key);
     const nowMs = this.#clock.monotonicMs();
+    if (this.#isAlone && this.#mine !== undefined) {
+      this.#isAlone = found !== undefined && Buffer.compare(found, this.#mine) === 0;
+      if (this.#isAlone && this.#hasAsked === this.#wantsHelp) {
+        this.#renewedMs = nowMs;
+        return true;
+      }
+    }
     if (found !== undefined && !this.#isFree(found, nowMs)) {
       this.#mine = undefined;
       return false;

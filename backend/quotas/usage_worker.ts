@@ -1,7 +1,7 @@
 import { Job } from '../../base/async/job.ts';
 import { essential } from '../../s3db/database.ts';
 import type { EnginePorts, EngineWorker } from '../engine/engine.ts';
-import type { LeasedRun } from '../jobs/lease.ts';
+import type { LeasedRun, LeaseOptions } from '../jobs/lease.ts';
 import { LeasedLoop } from '../jobs/leased_loop.ts';
 import { deleteRow, putRow, scanPages, tryBatch, unchanged, type Row } from '../state/state_rows.ts';
 import {
@@ -19,7 +19,7 @@ import { stateKey } from '../state/keys.ts';
 
 const rowsPerPage = 2000;
 
-interface UsageWorkerOptions extends EnginePorts {
+interface UsageWorkerOptions extends EnginePorts, Pick<LeaseOptions, 'isAlone'> {
   /** Name of this process in the lease row. */
   readonly holder: string;
   /** Time between two passes in milliseconds. */
@@ -52,6 +52,7 @@ export class UsageWorker implements EngineWorker {
       key: stateKey('engine:usage:lease'),
       leaseMs,
       holder: options.holder,
+      isAlone: options.isAlone,
       logger: options.logger,
       randomBytes: (count) => options.randomBytes(count),
     });

@@ -42,7 +42,7 @@ export class ArchiveWorker {
   #pauseMs = pausesMs.standby;
 
   constructor(options: WorkerOptions) {
-    const { state, holder, place, logger, settings } = options;
+    const { state, holder, isAlone, place, logger, settings } = options;
     this.#options = options;
     this.#histories = new Histories(options);
     this.#loop = new LeasedLoop({
@@ -58,6 +58,7 @@ export class ArchiveWorker {
       leaseMs,
       state,
       holder,
+      isAlone,
       logger,
     });
     settings.onChange(() => this.#loop.wake());

@@ -16,8 +16,6 @@ interface RunOptions extends LeasedRun {
 /** Time from the start of one read of the log to that of the next. */
 const intervalMs = 1000;
 const tickMs = 250;
-/** A gateway that is alone spares the disks most renewals. If another one comes after all, that one takes the lease. */
-const aloneRenewalMs = 10_000;
 /** Time for which a step must fail before it is reported. An election takes less. */
 const patienceMs = 10_000;
 /** Time for which copying must fail before another gateway gets a chance, which may reach more disks. */
@@ -82,7 +80,7 @@ export async function runSession(session: Session, options: RunOptions): Promise
     maxBackoffMs: tickMs,
     step: async () => {
       if (!(await options.keep())) ended.abort();
-      return isAlone ? aloneRenewalMs : tickMs;
+      return tickMs;
     },
   };
   await runTasks([copy, maintain, report, renew].map(watched), {

@@ -157,7 +157,15 @@ export async function openDistributed(
   const code = new StoreCode({ config, engine, registry, nodes: () => nodes.members, space: garbage });
   const storedSettings = await StoredSettings.open(context, state);
   if (context.mainThread === undefined) {
-    startRepair(context, { data, state, nodes, registry, holder, onJob: jobs.add });
+    startRepair(context, {
+      data,
+      state,
+      nodes,
+      registry,
+      holder,
+      isAlone: roles.isWholeStore,
+      onJob: jobs.add,
+    });
     startArchive(context, { data, state, nodes: () => nodes.members, database, databases, jobs, holder });
   }
   return { backend, engine, features, nodes, own, database, state, registry, storedSettings, code, jobs };

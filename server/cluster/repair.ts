@@ -48,6 +48,8 @@ interface KeptParts {
   readonly nodes: Pick<LiveNodes, 'members'>;
   readonly registry: Pick<MemberRegistry, 'current' | 'change'>;
   readonly holder: string;
+  /** Whether the store has no other gateway as a rule. */
+  readonly isAlone?: boolean;
   /** Called with each job before it starts. */
   readonly onJob?: (job: Job) => void;
 }
@@ -60,7 +62,7 @@ interface KeptParts {
 export function startRepair(context: RepairContext, parts: KeptParts): void {
   const { settings, shutdown, logger } = context;
   const config = settings.current;
-  const { data, state, nodes, registry, holder, onJob } = parts;
+  const { data, state, nodes, registry, holder, isAlone, onJob } = parts;
   const contents = new EngineContentIndex(state);
   const clock = systemClock;
   const timing = defaultTiming;
@@ -110,6 +112,7 @@ export function startRepair(context: RepairContext, parts: KeptParts): void {
     spreader,
     randomBytes,
     holder,
+    isAlone,
     onJob,
   });
   shutdown.add('repair worker', () => worker.close());
@@ -137,6 +140,7 @@ export function startRepair(context: RepairContext, parts: KeptParts): void {
     lineage,
     randomBytes,
     holder,
+    isAlone,
     onJob,
     intervalMs: Math.max(1000, Math.min(longestAuditIntervalMs, config.gc.delay / 2, config.gc.epoch / 8)),
   });

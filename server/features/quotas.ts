@@ -10,7 +10,8 @@ import type { Feature } from './feature.ts';
 export const quotas: Feature<UsageWorker> = {
   observer: (ports, { context: { threads, mainThread } }) =>
     new QuotaObserver({ ...ports, randomBytes, threads: (threads ?? mainThread)?.gateways }).observe,
-  worker: (engine, { holder }) => new UsageWorker({ ...engine, holder }),
+  worker: (engine, { context, holder }) =>
+    new UsageWorker({ ...engine, holder, isAlone: context.roles.isWholeStore }),
   metrics: ({ registry, usages }) => {
     // Without the database, these metrics are missing, but not all the others.
     const known = sharedReading(usages, { keepMs: ({ length }) => keepMsOfRows(length) });

@@ -2,7 +2,7 @@ import type { Job } from '../../../base/async/job.ts';
 import type { Logger } from '../../../base/logger.ts';
 import type { Clock } from '../../../base/time/clock.ts';
 import type { GlobalState } from '../../state/global_state.ts';
-import type { LeasedRun } from '../../jobs/lease.ts';
+import type { LeasedRun, LeaseOptions } from '../../jobs/lease.ts';
 import { LeasedLoop, leasedRound } from '../../jobs/leased_loop.ts';
 import type { NodeLineage } from './node_lineage.ts';
 import type { OrphanAudit } from './orphan_audit.ts';
@@ -10,7 +10,7 @@ import type { RemovalQueue } from './removal_queue.ts';
 import type { RetiredSweep } from './retired_sweep.ts';
 import { stateKey } from '../../state/keys.ts';
 
-export interface AuditWorkerOptions {
+export interface AuditWorkerOptions extends Pick<LeaseOptions, 'isAlone'> {
   readonly audit: Pick<OrphanAudit, 'auditIfDue' | 'job'>;
   readonly sweep: Pick<RetiredSweep, 'sweep' | 'job'>;
   readonly removals: Pick<RemovalQueue, 'drain' | 'job'>;
