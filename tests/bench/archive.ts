@@ -1,5 +1,5 @@
 /**
- * `node tests/bench/archive.ts [--rounds N] [--seconds S] [--idle S]`: compares two stores on four disks, with and without
+ * `node tests/bench/archive.ts [--rounds N] [--seconds S] [--idle S] [--sizes B,B]`: compares two stores on four disks, with and without
  * the archive on the disks. They take turns at small PUTs, so that they share the noise of the machine. Then both are left
  * idle, and their writes are counted. Target: the archive costs at most a tenth of the rate.
  */
@@ -17,8 +17,10 @@ import { cpuSeconds } from './process_cpu.ts';
 
 const { values } = parseArgs({
   options: {
-    rounds: { type: 'string', default: '6' },
-    seconds: { type: 'string', default: '10' },
+    rounds: { type: 'string', default: '30' },
+    seconds: { type: 'string', default: '3' },
+    // The first two are inline, so their bytes go through the archive.
+    sizes: { type: 'string', default: '100,4096,16384' },
     idle: { type: 'string', default: '330' },
   },
 });
@@ -65,46 +67,68 @@ async function writtenBytes({ pid }: Store): Promise<number> {
   return Number(/^write_bytes: (\d+)/m.exec(await readFile(`/proc/${pid}/io`, 'utf8'))?.[1]);
 }
 
+/** Resolves with the rate of one turn, and its number of requests. */
+async function turn(
+  store: Store,
+  bodyBytes: number,
+  name: string,
+): Promise<{ rate: number; requests: number }> {
+  const { requests, failed, seconds } = await drive(store.target, {
+    method: 'PUT',
+    path: (i) => `/bench/${bodyBytes}/${name}/${i}`,
+    bodyBytes,
+    inFlight: 32,
+    durationMs: 1000 * Number(values.seconds),
+    maxRequests: Infinity,
+  });
+  if (failed > 0) throw new Error(`${failed} of ${requests} requests failed`);
+  return { rate: requests / seconds, requests };
+}
+
+function mean(numbers: readonly number[]): number {
+  return numbers.reduce((sum, one) => sum + one, 0) / numbers.length;
+}
+
+function standardError(numbers: readonly number[]): number {
+  const middle = mean(numbers);
+  return Math.sqrt(mean(numbers.map((one) => (one - middle) ** 2)) / (numbers.length - 1));
+}
+
 const stores = [await start(false), await start(true)];
-// The first two sizes are inline, so their bytes go through the archive.
-for (const bodyBytes of [100, 4096, 16_384]) {
+for (const bodyBytes of values.sizes.split(',').map(Number)) {
+  for (const store of stores) await turn(store, bodyBytes, 'warm-up');
   const sums = await Promise.all(
     stores.map(async (store) => ({
       store,
       requests: 0,
-      seconds: 0,
+      rates: [] as number[],
       lag: 0,
       cpu: await cpuSeconds([store.pid]),
     })),
   );
   for (let round = 0; round < Number(values.rounds); round++) {
     for (const sum of round % 2 === 0 ? sums : sums.toReversed()) {
-      const { requests, failed, seconds } = await drive(sum.store.target, {
-        method: 'PUT',
-        path: (i) => `/bench/${bodyBytes}/${round}/${i}`,
-        bodyBytes,
-        inFlight: 32,
-        durationMs: 1000 * Number(values.seconds),
-        maxRequests: Infinity,
-      });
-      if (failed > 0) throw new Error(`${failed} of ${requests} requests failed`);
+      const { requests, rate } = await turn(sum.store, bodyBytes, String(round));
       sum.requests += requests;
-      sum.seconds += seconds;
+      sum.rates.push(rate);
       sum.lag = Math.max(sum.lag, await sum.store.lagSeconds());
     }
   }
-  for (const { store, requests, seconds, cpu } of sums) {
+  for (const { store, requests, rates, cpu } of sums) {
     // This includes what a store catches up on during the other one's turn.
     const cpuMs = (1000 * ((await cpuSeconds([store.pid])) - cpu)) / requests;
     print(
-      `PUT ${bodyBytes} B x 32, ${store.name}: ${(requests / seconds).toFixed(0)} a second, ${cpuMs.toFixed(3)} ms of CPU each`,
+      `PUT ${bodyBytes} B x 32, ${store.name}: ${mean(rates).toFixed(0)} a second, ${cpuMs.toFixed(3)} ms of CPU each`,
     );
   }
-  const [without = NaN, archived = NaN] = sums.map(({ requests, seconds }) => requests / seconds);
+  const [without = [], archived = []] = sums.map(({ rates }) => rates);
+  const share = mean(archived) / mean(without);
+  const error =
+    standardError(archived.map((rate, at) => rate - share * (without[at] ?? NaN))) / mean(without);
   print(
-    `  ${((100 * archived) / without).toFixed(1)}% of the rate; at most ${sums[1]?.lag} s behind at the end of a turn`,
+    `  ${share.toFixed(3)} times the rate (standard error ${error.toFixed(3)}); at most ${sums[1]?.lag} s behind at the end of a turn`,
   );
-  if (archived < targetShare * without) process.exitCode = 1;
+  if (share < targetShare) process.exitCode = 1;
 }
 
 await sleep(settleMs);
