@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import type { FailedDiskView } from '../../admin/cluster/cluster_view.ts';
 import { isolateDisks } from '../../base/level/threads/disk_threads.ts';
-import { withTimeout } from '../../base/async/waiting.ts';
+import { abortable, withTimeout } from '../../base/async/waiting.ts';
 import type { Config } from '../config/config.ts';
 import { hasSeeds } from '../config/discovery.ts';
 import { chooseRoles, type DbConfig, type NodeConfig, type Roles } from '../config/roles.ts';
@@ -56,6 +56,8 @@ interface Members<Role extends keyof MemberOf, Part> {
 const markMs = 3000;
 /** Interval at which the disks file is read, because another process may share it. */
 const followMs = 2000;
+/** Longest wait for shard nodes that reads need. A rebuild can take hours, and only a started process can report on it. */
+const neededNodesMs = 300_000;
 const sharedLibrary =
   'LevelDB could not be loaded once for each disk, so a disk that hangs can stall the writes of others; set TMPDIR to a folder from which programs may be run';
 
@@ -123,7 +125,7 @@ export class OwnDisks {
 
   /**
    * Opens the shard nodes or the replicas in parallel, and keeps them in service. Resolves when each one serves or has
-   * failed. If the process has something else to serve, one that takes long is opened in the background.
+   * failed. If the process can serve without it, one that takes long is opened in the background.
    * @throws the error of one that the process can't do without
    */
   async run<Role extends keyof MemberOf, Part>(
@@ -175,7 +177,8 @@ export class OwnDisks {
     });
     const all = Promise.all(starts.map(({ started }) => started));
     const essential = Promise.all(starts.filter((one) => one.isEssential).map(({ started }) => started));
-    await Promise.race([failure.promise, essential.then(() => this.#waitFor(all))]);
+    const needed = essential.then(() => (role === 'node' ? this.#untilReadable(context) : undefined));
+    await Promise.race([failure.promise, needed.then(() => this.#waitFor(all))]);
     const errors = this.#directories.map((one) => this.#supervisors.get(one)?.error);
     if (errors[0] !== undefined && !errors.includes(undefined)) throw errors[0];
     fatal = context.fatal;
@@ -249,6 +252,27 @@ export class OwnDisks {
       );
     }
     this.#supervisors.delete(directory);
+  }
+
+  /** Waits while reads would fail for nodes that are being opened. A disk that hangs soon stops being one of those. */
+  async #untilReadable({ config, roles, shutdown }: ProcessContext): Promise<void> {
+    const parity = Math.min(...[config.rs, ...config.storage_classes].map((code) => code.parity));
+    const canGoOn = (): boolean => {
+      const absent = this.failed.filter(({ role }) => role === 'node');
+      const opening = absent.filter(({ state }) => state === 'opening').length;
+      // The other hosts of a cluster may be starting too, so one host can't count on the whole parity.
+      return roles.isWholeStore ? opening === 0 || absent.length <= parity : opening <= 1;
+    };
+    if (canGoOn()) return;
+    const readable = new Promise<void>((resolve) => {
+      this.onChange(() => {
+        if (canGoOn()) resolve();
+      });
+    });
+    await withTimeout(
+      abortable(shutdown.drained, () => readable),
+      { ms: neededNodesMs, late: () => undefined },
+    );
   }
 
   /** Waits for the openings: as long as nothing is in service, and then for a limited time. */

@@ -19,7 +19,7 @@ export interface Session {
   readonly signal: AbortSignal;
   /** Reports that the directory's node or replica can't continue. */
   readonly fail: (error: Error) => void;
-  /** Tells operators how far a long opening has come. The start of the process then no longer waits for it. */
+  /** Tells operators how far a long opening has come. The start of the process then waits for it only if reads need it. */
   readonly reportOpening: (progress: string) => void;
 }
 
