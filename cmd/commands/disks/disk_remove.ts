@@ -3,7 +3,7 @@ import type { DiskChange } from '../../../admin/cluster/api.ts';
 import { shellQuote } from '../../../base/text/shell_quote.ts';
 import type { Config } from '../../../server/config/config.ts';
 import { disksFilePath, readDiskEntries } from '../../../server/config/disks_file.ts';
-import { otherFilesOn } from '../../../server/cluster/disk_changes/other_files.ts';
+import { otherFilesOn, uncheckedText } from '../../../server/cluster/disk_changes/other_files.ts';
 import { directoriesOf, type DataDirectory } from '../../../server/disks/directories.ts';
 import { isOn } from '../../../server/disks/mark_disk.ts';
 import { UsageError } from '../../../server/errors.ts';
@@ -47,14 +47,17 @@ export async function removeDisk(call: Call): Promise<number | undefined> {
     }
   }
   const whole = /^(?:shards|db)$/.test(basename(path)) ? dirname(path) : path;
-  const kept = [
+  const { found, unchecked } = await otherFilesOn(whole, config);
+  const needed = [
     ...usersOf({ host, path: whole }, config).flatMap((one) => (isOn(path, one) ? [] : one.path)),
-    ...(await otherFilesOn(whole, config)),
+    ...found,
   ];
+  const kept = [...needed, ...unchecked];
+  const reason = needed.length > 0 ? `s3d still needs ${needed.join(', ')}` : uncheckedText(unchecked);
   call.output.result(
     { ...disk, status: 'removed', kept },
     kept.length > 0
-      ? `${path} has no shard node or replica any more, but keep the disk: s3d still needs ${kept.join(', ')}`
+      ? `${path} has no shard node or replica any more, but keep the disk: ${reason}`
       : [
           `s3d no longer uses ${path}, so you can unmount it`,
           'its files were not erased; wipe the disk before you give it away',

@@ -18,7 +18,7 @@ import { directoriesOf, nameOf, type DataDirectory } from '../../disks/directori
 import { isSame } from '../../disks/failed_disk_rows.ts';
 import { isOn } from '../../disks/mark_disk.ts';
 import type { OwnDisks } from '../../disks/own_disks.ts';
-import { otherFilesOn } from './other_files.ts';
+import { otherFilesOn, uncheckedText } from './other_files.ts';
 
 /** The removals that are under way. `nodes` are those of the disk's process, by which it finds the row after a restart. */
 export const removalRows = defineRow({
@@ -55,7 +55,7 @@ export class DiskRemover {
     const { roles } = this.#context;
     const { state, registry, removeNode, vacate } = this.#parts;
     const [first, ...more] = this.#requireOneDisk(path);
-    const kept = await otherFilesOn(path, this.#context.config);
+    const { found: kept, unchecked } = await otherFilesOn(path, this.#context.config);
     if (kept.length > 0) {
       const message = `${path} also has ${kept.join(', ')}, which the store needs; move that to another disk first, or remove only ${first.path} and keep the disk`;
       throw new ControlRefusedError('other_files', message);
@@ -83,6 +83,8 @@ export class DiskRemover {
     const warnings = directoriesOf(roles)
       .filter((one) => one.role === 'db' && !isOn(path, one) && dirname(resolve(one.path)) === dirname(path))
       .map((one) => `${nameOf(one)} stays in ${one.path}; if that is the same disk, remove it too`);
+    // A disk that is dead or hangs must be removable, and the removal erases nothing.
+    if (unchecked.length > 0) warnings.push(`keep the disk afterwards: ${uncheckedText(unchecked)}`);
     if (node !== undefined) warnings.push(...oldCopyWarnings(members, node));
     return { host: first.host, path, node, warnings };
   }
