@@ -1,5 +1,7 @@
 import { durationText } from '../../base/text/durations.ts';
+import { UsageError } from '../errors.ts';
 import type { Config } from './config.ts';
+import { usesPostgres } from './postgres.ts';
 
 const byteUnits = [
   ['GiB', 1024 ** 3],
@@ -44,6 +46,21 @@ export const formatOfKey: Readonly<Record<string, number>> = {
   'metadata.move_replicas': 7,
   'metadata.replicas': 7,
 };
+
+const keysForReplicas = ['archive.disks', 'metadata.move_replicas', 'metadata.replicas'];
+
+/**
+ * Refuses to turn on a protection that this store can't have. Only changes are checked: a file or a stored value with
+ * such a setting must still start.
+ */
+export function requireEffect(config: Config, [key, value]: readonly [string, unknown]): void {
+  if (!keysForReplicas.includes(key) || value === false || value === 0) return;
+  if (config.backend !== 'filesystem' && !usesPostgres(config)) return;
+  const store = usesPostgres(config) ? 'PostgreSQL' : 'the filesystem backend';
+  throw new UsageError(
+    `${key}: has no effect with ${store}, where s3d runs no database replicas; back up the metadata instead`,
+  );
+}
 
 /** Writes a size with the largest unit that needs no rounding. */
 function withUnit(bytes: number): string {

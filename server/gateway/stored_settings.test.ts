@@ -10,9 +10,9 @@ import { StoredSettings } from './stored_settings.ts';
 
 const config = await loadConfig('cluster.toml');
 
-async function open(state = new MemoryState()) {
+async function open(state = new MemoryState(), fromFile = config) {
   const context = {
-    settings: new Settings(config),
+    settings: new Settings(fromFile),
     identity: { secret: Buffer.alloc(32) },
     logger: quietLogger,
     shutdown: new Shutdown(quietLogger),
@@ -107,3 +107,27 @@ test.each([
   await expect(changing).rejects.toThrow(reason);
   expect(await stored.show()).toEqual(before);
 });
+
+test.each<[string, typeof config]>([
+  ['the filesystem backend', { ...config, backend: 'filesystem' }],
+  [
+    'PostgreSQL',
+    {
+      ...config,
+      db: [],
+      metadata: { ...config.metadata, engine: 'postgres', url: 'postgres://u@localhost/d' },
+    },
+  ],
+])(
+  'with %s, what needs replicas is not turned on, but a stored value stops nothing',
+  async (name, fromFile) => {
+    const values = { 'archive.disks': true, 'metadata.replicas': 3, 'metadata.move_replicas': true };
+    const state = new MemoryState();
+    await state.set('state', Buffer.from('runtime-config'), Buffer.from(JSON.stringify(values)));
+    const { stored } = await open(state, fromFile);
+    await stored.change({ 'gc.ratio': 0.2 });
+    await stored.change({ 'archive.disks': false, 'metadata.replicas': 0, 'metadata.move_replicas': null });
+    for (const [key, value] of Object.entries(values))
+      await expect(stored.change({ [key]: value })).rejects.toThrow(`${key}: has no effect with ${name}`);
+  },
+);

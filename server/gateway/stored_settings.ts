@@ -11,7 +11,7 @@ import { essential } from '../../s3db/database.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
 import { windowWarnings } from '../config/archive.ts';
 import { describeRuntimeKeys } from '../config/runtime_descriptions.ts';
-import { formatOfKey, runtimeKeys } from '../config/runtime_keys.ts';
+import { formatOfKey, requireEffect, runtimeKeys } from '../config/runtime_keys.ts';
 import { requireRuntimeKey, withValue, type Settings } from '../config/settings.ts';
 import { decodeValues, valuesRow as row, withValues } from '../config/stored_values.ts';
 import { UsageError } from '../errors.ts';
@@ -131,9 +131,9 @@ export class StoredSettings implements ConfigControl {
 
   #check(changes: ConfigValues): void {
     Object.keys(changes).forEach(requireRuntimeKey);
-    Object.entries(changes)
-      .filter(([, value]) => value !== null)
-      .reduce(withValue, this.#settings.current);
+    const values = Object.entries(changes).filter(([, value]) => value !== null);
+    for (const entry of values) requireEffect(this.#settings.current, entry);
+    values.reduce(withValue, this.#settings.current);
   }
 
   async #refresh(): Promise<void> {
