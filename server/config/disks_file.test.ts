@@ -1,9 +1,10 @@
-import { copyFile, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { copyFile, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { saveDiskEntries } from '../disks/save_entries.ts';
 import type { Config } from './config.ts';
+import { databaseKeys } from './discovery.ts';
 import { disksFilePath, entryOf, readDiskEntries, withDiskEntries, type DiskEntry } from './disks_file.ts';
 import { parseFlags } from './flags.ts';
 import { loadConfig } from './load.ts';
@@ -88,3 +89,13 @@ test.each(['-node 1', '-node-host 10.0.0.1'])(
     expect(ids(chooseRoles(parseFlags(['-node', '2'], {}), config).nodes)).toEqual([2]);
   },
 );
+
+test('a host with seeds keeps the key of the database when its last [[db]] is released', async () => {
+  const { base_path: basePath } = await (await loader())();
+  const text = `${await readFile('cluster.toml', 'utf8')}\n[discovery]\nseeds = ["127.0.0.1:1"]\n`;
+  const config = await loadConfig('cluster.toml', { basePath, text });
+  const diskEntries = config.db.map((db): DiskEntry => ({ ...entryOf(config, 'db', db), state: 'released' }));
+  const restarted = await loadConfig('cluster.toml', { basePath, text, diskEntries });
+  expect(databaseKeys(restarted)).toEqual(databaseKeys(config));
+  expect(databaseKeys({ ...config, db: [] })).toEqual(databaseKeys(config));
+});

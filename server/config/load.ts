@@ -14,6 +14,7 @@ import { expandRanges } from './ranges.ts';
 import { configSchema, type ConfigFile } from './schema.ts';
 import { unexpandedPath } from './unexpanded_paths.ts';
 import { withFittedCaches } from './cache_sizes.ts';
+import { databaseKeys, hasSeeds } from './discovery.ts';
 import { readDiskEntries, withDiskEntries, type DiskEntry } from './disks_file.ts';
 import { movePorts } from './port_shift.ts';
 
@@ -82,6 +83,8 @@ export async function loadConfig(file: string, overrides: Overrides = {}): Promi
       ...data.encryption,
       key_file: data.encryption.key_file === '' ? '' : below(data.encryption.key_file),
     },
+    // The disks file may release the last `[[db]]`, and the host then still needs its key.
+    discovery: { ...(hasSeeds(data) && data.db.length > 0 && databaseKeys(data)), ...data.discovery },
     metadata: { ...data.metadata, path: metadataPath },
     db: data.db.map((db) => ({
       ...withBindFlag(db, overrides.bind),
