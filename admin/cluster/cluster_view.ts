@@ -87,6 +87,8 @@ export interface DirectoryView {
   /** Version of the process that last recorded the directory, and its start in milliseconds since 1970. */
   readonly version?: string;
   readonly startedMs?: number;
+  /** Whether the config of its process names only one replica, and no seeds. */
+  readonly needsSeeds?: boolean | undefined;
 }
 
 /** Directory of a shard node or database replica that is out of service because of its disk. */

@@ -21,6 +21,7 @@ import { garbageOptions } from '../cluster/garbage_options.ts';
 import { clockObstacles, SkewWatch } from '../shard_host/clock_skew.ts';
 import type { Config } from '../config/config.ts';
 import { publishFailedDisks } from '../disks/failed_disk_rows.ts';
+import { needsSeeds } from '../config/discovery.ts';
 import { publishDirectories, viewDirectories } from '../disks/directory_rows.ts';
 import { startDiskControl } from '../cluster/disk_changes/disk_control.ts';
 import { nodeDirectoryIds } from '../disks/directories.ts';
@@ -262,7 +263,12 @@ export async function startDistributed(
   shutdown.add('recoder', () => code.recoder.close());
   code.recoder.start();
   linkClusterJobs(jobs, { state, view, cluster: maintenance });
-  publishDirectories(context, { state, disks, offered: listedOffers(config) });
+  publishDirectories(context, {
+    state,
+    disks,
+    offered: listedOffers(config),
+    needsSeeds: needsSeeds(config, context.roles),
+  });
   const mover = startMoves(context, {
     ...view,
     state,

@@ -44,6 +44,13 @@ export function hasSeeds(config: Pick<Settings, 'discovery'>): boolean {
   return config.discovery.seeds.length > 0;
 }
 
+/** Returns whether a process of a cluster knows of only one voter from its config, and so depends on that one. */
+export function needsSeeds(config: Settings, { isWholeStore }: { readonly isWholeStore: boolean }): boolean {
+  return (
+    !isWholeStore && !hasSeeds(config) && config.db.filter((db) => db.read_replica !== true).length === 1
+  );
+}
+
 /** Returns the key pair of the database. A checked config has one if it has a `[[db]]` or seeds. */
 export function databaseKeys(config: Settings): KeyPair {
   const { access_key_id, secret_access_key } = config.db[0] ?? config.discovery;

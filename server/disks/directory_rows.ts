@@ -13,7 +13,7 @@ import { readVersion } from '../version.ts';
 import type { DataDirectory } from './directories.ts';
 import { isSame } from './failed_disk_rows.ts';
 import type { OwnDisks } from './own_disks.ts';
-import { arrayOf, converted, integer, number, optional, text } from '../../backend/state/fields.ts';
+import { arrayOf, boolean, converted, integer, number, optional, text } from '../../backend/state/fields.ts';
 import { defineRow, type ValueOf } from '../../backend/state/row.ts';
 
 const version = 1;
@@ -35,6 +35,7 @@ const directoryRows = defineRow({
     version: text,
     startedMs: integer,
     offered: optional(arrayOf(text)),
+    needsSeeds: optional(boolean),
   },
 });
 const pageRows = 1000;
@@ -57,7 +58,12 @@ export function processStartMs(): number {
 /** Keeps the rows of this process's directories up to date. */
 export function publishDirectories(
   { shutdown, logger }: Pick<ProcessContext, 'shutdown' | 'logger'>,
-  { state, disks, offered = [] }: Sources & { readonly offered?: readonly string[] },
+  {
+    state,
+    disks,
+    offered = [],
+    needsSeeds = false,
+  }: Sources & { readonly offered?: readonly string[]; readonly needsSeeds?: boolean },
 ): void {
   if (disks.directories.length === 0) return;
   const startedMs = processStartMs();
@@ -68,6 +74,7 @@ export function publishDirectories(
         version: await readVersion(),
         startedMs,
         offered: offered.length > 0 ? offered : undefined,
+        needsSeeds: needsSeeds || undefined,
       };
       // The status counts disks only when all rows are there, so they are written together.
       const records = disks.directories.map(async (directory) => {

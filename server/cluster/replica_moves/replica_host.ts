@@ -6,14 +6,14 @@ import { freeSpaceOf } from '../../../base/files/free_space.ts';
 import { unlessMissing } from '../../../base/system_errors.ts';
 import type { Move } from '../../../s3db/cluster/move_rules.ts';
 import type { ReplicaList } from '../../../s3db/cluster/replica_list.ts';
-import { databaseKeys } from '../../config/discovery.ts';
+import { databaseKeys, needsSeeds } from '../../config/discovery.ts';
 import { entryOf } from '../../config/disks_file.ts';
 import { movePorts } from '../../config/port_shift.ts';
 import { anchorOf, type DbConfig, type NodeConfig } from '../../config/roles.ts';
 import { diskFolder, type DataDirectory } from '../../disks/directories.ts';
 import { isSame } from '../../disks/failed_disk_rows.ts';
 import { markReplica } from '../../disks/marks.ts';
-import { isOnlyReplica, type OwnDisks } from '../../disks/own_disks.ts';
+import type { OwnDisks } from '../../disks/own_disks.ts';
 import { noMark, probe } from '../../disks/probe.ts';
 import type { ProcessContext } from '../../process/context.ts';
 import { folderOf } from './layout.ts';
@@ -25,6 +25,9 @@ const diskMs = 5000;
 /** Distance between the ports that are tried, as `init` has it between those of one machine. */
 const portStep = 19;
 const maxPortTries = 50;
+
+export const namesOneReplica =
+  "names only one replica; add [discovery] with seeds and the database's key to the config of each host, and restart s3d there";
 
 type Disks = Pick<OwnDisks, 'directories' | 'failed' | 'place'>;
 
@@ -46,9 +49,7 @@ export class ReplicaHost {
     if (config.embeds_database === true)
       return `${config.file} has no [[db]]; add one for the present database first`;
     // That replica's process would not learn of those on other hosts, and could not start once its own has left.
-    if (!roles.isWholeStore && config.db.some(({ id }) => isOnlyReplica({ role: 'db', id }, config)))
-      return `${config.file} names only one replica; add [discovery] with seeds and the database's key to the config of each host, and restart s3d there`;
-    return undefined;
+    return needsSeeds(config, roles) ? `${config.file} ${namesOneReplica}` : undefined;
   }
 
   /** Returns whether a flag names the replica. The process couldn't start again if it were released. */

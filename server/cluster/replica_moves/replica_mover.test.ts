@@ -56,7 +56,7 @@ function machine(change: Partial<MoverOptions> = {}) {
     host: {
       obstacle: undefined,
       isPinned: (slot) => slot === 2,
-      hasNode: () => true,
+      hasNode: (id) => id <= 4,
       runs: ({ slot }) => done.includes(`start ${slot}`),
       nodesWithRoom: async () => [4],
       plan: async (move) => ({ ...move, host: 'a', path: '/4/db', port: 1, raftPort: 2 }),
@@ -169,3 +169,43 @@ test('a replica that -db-node names is not stopped, and the operator learns why'
   await turns(0);
   expect([done, await mover.vacate(2)]).toEqual([[], expect.stringContaining('without -db-node')]);
 });
+
+/** The nodes of the machine, and one on another host. */
+const twoHosts = [1, 2, 3, 4, 5].map((id) => ({ id, host: id === 5 ? 'b' : 'a' }));
+
+test('the only replica leaves when each host has had time to learn of the new one', async () => {
+  const up = [1, 2, 3, 4];
+  const { world, done, mover, turns } = machine({ nodes: () => twoHosts, nodesUp: () => up });
+  world.slots = [1];
+  expect(await mover.vacate(1)).toContain('start s3d on b');
+  up.push(5);
+  expect(await mover.vacate(1)).toBeUndefined();
+  await turns(0, 0);
+  Object.assign(world, { slots: [1, 4], leader: 4 });
+  await turns(0, 0, 9);
+  up.pop();
+  await turns(600);
+  expect(await mover.vacate(1)).toContain('start s3d on b');
+  up.push(5);
+  await turns(0, 9);
+  expect(done).toEqual(['start 4', '/v1/join 4']);
+  await turns(1);
+  expect(done.at(-1)).toBe('/v1/leave 1');
+});
+
+test.each([
+  [[1], true],
+  [[1, 2, 3], false],
+])(
+  'with the replicas %j, another host whose config names only one is in the way: %s',
+  async (slots, refuses) => {
+    const { world, mover, turns } = machine({
+      nodes: () => twoHosts,
+      directories: async () => [{ role: 'node', id: 5, host: 'b', path: '/5', needsSeeds: true }],
+      settings: () => configSchema.parse({ version: '1.0', metadata: { replicas: 5 } }),
+    });
+    world.slots = slots;
+    await turns(0);
+    expect(mover.notes[0]?.remedy.includes('the config of b names only one replica')).toBe(refuses);
+  },
+);

@@ -19,7 +19,7 @@ import { essential } from '../../../s3db/database.ts';
 import { placeOf } from './layout.ts';
 import { moveRow, type MoveRow, type PlannedMove } from './move_row.ts';
 import { Observer, type Observation, type ObserverSources } from './observer.ts';
-import type { ReplicaHost } from './replica_host.ts';
+import { namesOneReplica, type ReplicaHost } from './replica_host.ts';
 
 export interface MoverOptions extends ObserverSources {
   readonly host: Pick<ReplicaHost, keyof ReplicaHost>;
@@ -34,6 +34,8 @@ export interface MoverOptions extends ObserverSources {
 const pauses = { idleMs: 5000, troubleMs: 1000, movingMs: 300 };
 /** Time for which a disk gets no replica after a move to it has stalled. */
 const avoidMs = 3_600_000;
+/** Time in which a running host learns of a new replica. It asks every two seconds. */
+const learnMs = 10_000;
 const noTarget =
   'no other disk can take it; that needs a working disk with room and without a replica, in a host, rack and zone with no more replicas';
 
@@ -44,6 +46,8 @@ export class ReplicaMover {
   /** Times until which disks are avoided, by the IDs of their nodes. */
   readonly #avoidedUntilMs = new Map<number, number>();
   #notes: readonly Suggestion[] = [];
+  /** The replica that waits for its removal, and the time since which all hosts have been up meanwhile. */
+  #handOver: { readonly slot: number; readonly sinceMs: number } | undefined;
 
   constructor(options: MoverOptions) {
     this.#options = options;
@@ -82,6 +86,9 @@ export class ReplicaMover {
     const { move, retired, leaving } = view.record;
     if (view.list.left.includes(slot) && this.#options.host.isPinned(slot))
       return `database ${slot} has left the cluster; start this process again without -db-node`;
+    const absent = this.#dependentHosts(slot, view).find(({ isUp }) => !isUp)?.name;
+    if (absent !== undefined)
+      return `database ${slot} may be the only replica that ${absent} knows, so it stays while that host is down; start s3d on ${absent}`;
     if (move?.from === slot || retired.includes(slot)) return undefined;
     if (view.list.left.includes(slot)) {
       if (!dryRun) await this.#options.host.release(slot);
@@ -121,10 +128,33 @@ export class ReplicaMover {
       if (listedReplica(list, slot) === undefined && !host.isPinned(slot)) await host.release(slot);
     }
     const slot = nextRemoval(view);
-    if (slot === undefined) return;
+    if (slot === undefined || !this.#mayLeave(slot, view)) return;
     const heir = stayingReplicas(view).find(({ isVoter, state }) => isVoter && state === 'current');
     if (slot !== leader.id) await post(leader.id, '/v1/leave', { id: slot });
     else if (heir !== undefined) await post(leader.id, '/v1/transfer', { id: heir.slot });
+  }
+
+  /** Returns the other processes' hosts if this is, or was until its move, the only voter. They find no other without it. */
+  #dependentHosts(slot: number, view: Observation): { readonly name: string; readonly isUp: boolean }[] {
+    const { host, nodesUp } = this.#options;
+    const isVoter = view.replicas.some((one) => one.slot === slot && one.isVoter);
+    if (!isVoter || !hasOneVoter(view)) return [];
+    const others = view.layout.nodes.filter(({ id }) => !host.hasNode(id));
+    return [...Map.groupBy(others, (node) => node.host)].map(([name, nodes]) => ({
+      name,
+      isUp: nodes.some(({ id }) => nodesUp().includes(id)),
+    }));
+  }
+
+  #mayLeave(slot: number, view: Observation): boolean {
+    const hosts = this.#dependentHosts(slot, view);
+    const nowMs = this.#options.monotonicMs();
+    if (hosts.some(({ isUp }) => !isUp)) {
+      this.#handOver = undefined;
+      return false;
+    }
+    if (this.#handOver?.slot !== slot) this.#handOver = { slot, sinceMs: nowMs };
+    return hosts.length === 0 || nowMs - this.#handOver.sinceMs >= learnMs;
   }
 
   async #begin(view: Observation): Promise<void> {
@@ -209,9 +239,9 @@ export class ReplicaMover {
   }
 
   /** Returns what keeps all replicas from moving, with the next step. */
-  async #obstacle({ statuses }: Observation): Promise<string | undefined> {
+  async #obstacle(view: Observation): Promise<string | undefined> {
     // The format gate doesn't see processes that run only a database.
-    const older = statuses.find(({ disk }) => disk.state_bytes === undefined);
+    const older = view.statuses.find(({ disk }) => disk.state_bytes === undefined);
     if (older !== undefined) return `database ${older.id} runs an older version of s3d; upgrade it first`;
     try {
       await this.#options.requireFormat(7);
@@ -219,13 +249,28 @@ export class ReplicaMover {
       if (error instanceof BackendError) return error.message;
       throw error;
     }
-    return this.#options.host.obstacle;
+    return this.#options.host.obstacle ?? obstacleOfOthers(view);
   }
 
   #write({ record, stored }: Observation, change: Partial<MoveRow>): Promise<boolean> {
     const to = { ...record, ...change, serial: record.serial + 1 };
     return moveRow.replace(this.#options.state, { from: stored, to, conditions: [essential] });
   }
+}
+
+function hasOneVoter(view: Observation): boolean {
+  return stayingReplicas(view).filter(({ isVoter }) => isVoter).length === 1;
+}
+
+/** Once there are several voters, no other host's config is in the way: that host may be the one that has died. */
+function obstacleOfOthers(view: Observation): string | undefined {
+  const { directories, nodes } = view.layout;
+  const found = directories.find(
+    (one) => one.needsSeeds === true && one.role === 'node' && nodes.some(({ id }) => id === one.id),
+  );
+  return found !== undefined && hasOneVoter(view)
+    ? `the config of ${found.host} ${namesOneReplica}`
+    : undefined;
 }
 
 function isNeedless({ slot, from, former }: Move, { replicas }: Observation): boolean {
