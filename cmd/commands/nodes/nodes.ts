@@ -1,8 +1,9 @@
-import type { NodeList } from '../../../admin/cluster/api.ts';
+import type { NodeList, Rebalance } from '../../../admin/cluster/api.ts';
 import { parseAddress } from '../../../base/http/address.ts';
 import { given } from '../../../base/given.ts';
 import type { Call } from '../../cli/call.ts';
 import { follow, type WorkState } from '../../cli/follow.ts';
+import { counted } from '../../../base/text/counted.ts';
 import { UsageError } from '../../../server/errors.ts';
 import { AdminClient, change } from '../client/admin_client.ts';
 import { warnIfStopped } from '../maintenance/rebalance.ts';
@@ -90,9 +91,20 @@ export function removalState(id: number, { nodes, repair }: NodeList): WorkState
   if (counting === true) return { stage: 'running', text: 'counting the objects that must be moved' };
   return {
     stage: 'running',
-    text: `${left} objects left, ${seconds} s`,
+    text: reasonToWait(repair.rebalance) ?? `${left} objects left, ${seconds} s`,
     share: left === 0 ? 1 : moved / (moved + left),
   };
+}
+
+/** Returns what a removal waits for when nothing more can be moved now. */
+function reasonToWait({ objects_left: left, waiting, full_nodes: full = [] }: Rebalance): string | undefined {
+  if (left === 0)
+    return 'waiting for uploads to end; after a crash, about 45 minutes by default (3/4 of [gc] epoch)';
+  if (left !== waiting) return undefined;
+  const objects = counted(left, 'object waits', 'objects wait');
+  return full.length > 0
+    ? `${objects} for room on node ${full.join(', ')}`
+    : `${objects} for a node that is down, or until [gc] delay (by default an hour) after the last move`;
 }
 
 function idOf(call: Call): number {
