@@ -8,6 +8,7 @@ import { essential } from '../../s3db/database.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
 import { createOnce, readIfPresent, replaceFile } from '../certificates/files.ts';
 import type { DataDirectory } from '../disks/directories.ts';
+import { DiskCalls } from '../disks/disk_calls.ts';
 import { hangMs } from '../disks/disk_watch.ts';
 import { isSame } from '../disks/failed_disk_rows.ts';
 import type { OwnDisks } from '../disks/own_disks.ts';
@@ -45,8 +46,11 @@ export class RecoveryFileKeeper {
   readonly #sources: Sources;
   readonly #loop: WorkLoop;
   readonly #firstRound = Promise.withResolvers<undefined>();
-  /** Paths with a call under way. Each further call to a disk that hangs would hold another thread. */
-  readonly #busy = new Set<string>();
+  readonly #calls = new DiskCalls({
+    ms: hangMs,
+    clock: patientForegroundClock,
+    late: (path) => new Error(`${path} doesn't answer`),
+  });
   #lastWarning: string | undefined;
 
   constructor(context: Context, sources: Sources) {
@@ -157,16 +161,8 @@ export class RecoveryFileKeeper {
   }
 
   async #onDisk<T>(path: string, call: () => Promise<T>): Promise<T> {
-    const late = (): never => {
-      throw new Error(`${path} doesn't answer`);
-    };
     this.#loop.signal.throwIfAborted();
-    if (this.#busy.has(path)) late();
-    this.#busy.add(path);
-    return withTimeout(
-      call().finally(() => this.#busy.delete(path)),
-      { ms: hangMs, clock: patientForegroundClock, late },
-    );
+    return this.#calls.run(path, call);
   }
 
   #warnOnce(error: unknown, message: string): void {

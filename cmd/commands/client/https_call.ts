@@ -1,6 +1,17 @@
 import { AnswerTooLongError, readAnswer, sendSigned, type SignedCall } from '../../../auth/signed_call.ts';
 import { kindOfStatus, UsageError } from '../../../server/errors.ts';
 
+/** An error that an admin listener has answered. */
+export class AnsweredError extends UsageError {
+  /** The answer's `error`, such as `system_disk`. */
+  readonly refusal: string | undefined;
+
+  constructor(message: string, status: number, refusal: string | undefined) {
+    super(`${message} (${status})`, { kind: kindOfStatus(status) });
+    this.refusal = refusal;
+  }
+}
+
 /**
  * Sends one signed request to an admin listener, for commands such as `s3d admin` and `s3d join`.
  * @returns the parsed JSON of the answer
@@ -23,8 +34,8 @@ export async function callAdmin(call: SignedCall): Promise<object> {
     );
   }
   if (status >= 400) {
-    const { message } = parsed as { readonly message?: string };
-    throw new UsageError(`${message ?? answer} (${status})`, { kind: kindOfStatus(status) });
+    const { message, error } = parsed as { readonly message?: string; readonly error?: string };
+    throw new AnsweredError(message ?? answer, status, error);
   }
   return parsed;
 }

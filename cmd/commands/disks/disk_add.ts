@@ -6,6 +6,7 @@ import { offerDisk } from '../../../server/cluster/disk_changes/offers.ts';
 import { UsageError } from '../../../server/errors.ts';
 import type { Call } from '../../cli/call.ts';
 import { AdminClient } from '../client/admin_client.ts';
+import { AnsweredError } from '../client/https_call.ts';
 import { warnIfStopped } from '../maintenance/rebalance.ts';
 import { loadHostConfig, thisHost } from './this_host.ts';
 
@@ -33,7 +34,7 @@ export async function addDisk(call: Call): Promise<void> {
     client.call('POST /disks/add', { body }),
   )
     .catch((error: unknown) => {
-      if (!(error instanceof UsageError) || !error.message.startsWith('no disk is mounted')) throw error;
+      if (!(error instanceof AnsweredError) || error.refusal !== 'system_disk') throw error;
       throw new UsageError(`${error.message}, or add -system-disk if it belongs there`, { kind: error.kind });
     })
     .finally(withdraw);

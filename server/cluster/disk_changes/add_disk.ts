@@ -11,7 +11,6 @@ import {
   takesShards,
   type MemberSet,
 } from '../../../backend/distributed/members/members.ts';
-import { withTimeout } from '../../../base/async/waiting.ts';
 import { sleep } from '../../../base/time/clock.ts';
 import type { Stamp } from '../../../shards/errors.ts';
 import { movePort } from '../../config/port_shift.ts';
@@ -21,6 +20,7 @@ import type { ProcessContext } from '../../process/context.ts';
 import { isTaken } from '../../process/listener_failure.ts';
 import type { NearbyNode } from '../../shard_host/own_node.ts';
 import { directoriesOf, nameOf } from '../../disks/directories.ts';
+import { DiskCalls } from '../../disks/disk_calls.ts';
 import { hangMs } from '../../disks/disk_watch.ts';
 import { isSame } from '../../disks/failed_disk_rows.ts';
 import type { Nearby } from '../../disks/in_service.ts';
@@ -47,8 +47,14 @@ const pollMs = 50;
 export class DiskAdder {
   readonly #context: ProcessContext;
   readonly #parts: AdderParts;
-  /** Disks with a call under way. Each one that hangs holds a thread. */
-  readonly #busy = new Set<string>();
+  readonly #calls = new DiskCalls({
+    ms: hangMs,
+    late: (disk) =>
+      new ControlRefusedError(
+        'disk_busy',
+        `${disk}, or another disk of its host, does not answer; check it and try again`,
+      ),
+  });
 
   constructor(context: ProcessContext, parts: AdderParts) {
     this.#context = context;
@@ -92,7 +98,7 @@ export class DiskAdder {
       throw new UsageError(
         `${disk} is the disk of ${nameOf(user)}; 's3d disk replace' takes a new disk in its place`,
       );
-    const { stamp, warnings } = await this.#onDisk(disk, async () => {
+    const { stamp, warnings } = await this.#calls.run(disk, async () => {
       const others = here.filter((one) => !disks.failed.some((failed) => isSame(failed, one)));
       const probes = await Promise.all(others.map((one) => probe(one, { write: false })));
       const working = others.filter((_, at) => 'volume' in (probes[at] ?? {}));
@@ -106,7 +112,7 @@ export class DiskAdder {
       return reserveMember(set, { id, host, port, weight: order.weight, set: order.set });
     });
     const node = { id, host, port, path: join(disk, 'shards'), beside: anchorOf(roles) };
-    await this.#onDisk(disk, () => markNode(node, { config, clusterId: identity.clusterId }));
+    await this.#calls.run(disk, () => markNode(node, { config, clusterId: identity.clusterId }));
     await disks.place(this.#context, [{ role: 'node', ...node }]);
     return warnings;
   }
@@ -176,7 +182,7 @@ export class DiskAdder {
       throw new UsageError(`${known}, which is out of service: ${store}; ${advice}`);
     }
     if (state === 'active') return before;
-    if ((await this.#onDisk(order.path, () => store.usage())).shards > 0)
+    if ((await this.#calls.run(order.path, () => store.usage())).shards > 0)
       throw new UsageError(
         `${known}, which was removed; run 's3d disk remove' for it, empty it, and add it again`,
       );
@@ -196,21 +202,6 @@ export class DiskAdder {
       if (problem?.state !== 'opening' || waitedMs > hangMs) return problem?.reason ?? 's3d is stopping';
       await sleep(pollMs);
     }
-  }
-
-  #onDisk<T>(disk: string, work: () => Promise<T>): Promise<T> {
-    const late = (): never => {
-      throw new ControlRefusedError(
-        'disk_busy',
-        `${disk}, or another disk of its host, does not answer; check it and try again`,
-      );
-    };
-    if (this.#busy.has(disk)) late();
-    this.#busy.add(disk);
-    return withTimeout(
-      work().finally(() => this.#busy.delete(disk)),
-      { ms: hangMs, late },
-    );
   }
 }
 

@@ -1,16 +1,16 @@
 import { access, constants, readdir, stat } from 'node:fs/promises';
-import { createServer } from 'node:net';
 import { dirname, join, resolve } from 'node:path';
-import { withTimeout } from '../../../base/async/waiting.ts';
 import { freeSpaceOf } from '../../../base/files/free_space.ts';
 import { unlessMissing } from '../../../base/system_errors.ts';
 import type { Move } from '../../../s3db/cluster/move_rules.ts';
 import type { ReplicaList } from '../../../s3db/cluster/replica_list.ts';
+import { requireFreePort } from '../../../transport/listen_any.ts';
 import { databaseKeys, needsSeeds } from '../../config/discovery.ts';
 import { entryOf } from '../../config/disks_file.ts';
 import { movePorts } from '../../config/port_shift.ts';
 import { anchorOf, type DbConfig, type NodeConfig } from '../../config/roles.ts';
 import { diskFolder, type DataDirectory } from '../../disks/directories.ts';
+import { DiskCalls } from '../../disks/disk_calls.ts';
 import { isSame } from '../../disks/failed_disk_rows.ts';
 import { markReplica } from '../../disks/marks.ts';
 import type { OwnDisks } from '../../disks/own_disks.ts';
@@ -35,8 +35,11 @@ type Disks = Pick<OwnDisks, 'directories' | 'failed' | 'place'>;
 export class ReplicaHost {
   readonly #context: ProcessContext;
   readonly #disks: Disks;
-  /** Directories with a call that has not returned. Each further one would hold another thread. */
-  readonly #busy = new Set<string>();
+  readonly #calls = new DiskCalls({
+    ms: diskMs,
+    mayOverlap: true,
+    late: (path) => new Error(`${path} does not answer`),
+  });
 
   constructor(context: ProcessContext, disks: Disks) {
     this.#context = context;
@@ -86,7 +89,7 @@ export class ReplicaHost {
   /** Chooses the directory and the address. Changes nothing. */
   async plan(move: Move, list: ReplicaList): Promise<PlannedMove> {
     const node = this.#node(move.node);
-    const path = await this.#onDisk(node.path, () => this.#freeDirectory(node.path));
+    const path = await this.#calls.run(node.path, () => this.#freeDirectory(node.path));
     if (path === undefined)
       throw new Error(`the disk of ${node.path} has too many folders of former replicas`);
     const same = this.#replica(move.slot);
@@ -101,7 +104,7 @@ export class ReplicaHost {
     const added = { id, host, port, raft_port: raftPort, leader: false, beside: anchorOf(roles) };
     const db: DbConfig = { ...(this.#replica(id) ?? { ...added, ...databaseKeys(config) }), path };
     const node = this.#node(move.node);
-    await this.#onDisk(node.path, async () => {
+    await this.#calls.run(node.path, async () => {
       // Without the node's mark, the path leads to an empty mount point.
       const found = await probe({ ...node, role: 'node', requiresMark: true }, { write: true });
       if ('state' in found) throw new Error(`${node.path} can't take database ${id}: ${found.reason}`);
@@ -146,7 +149,7 @@ export class ReplicaHost {
   ): Promise<(DataDirectory & { readonly device: number; readonly roomBytes: number }) | undefined> {
     const { role, path } = directory;
     try {
-      return await this.#onDisk(path, async () => {
+      return await this.#calls.run(path, async () => {
         const isUsable = role === 'node' && (await this.#freeDirectory(path)) !== undefined;
         return {
           ...directory,
@@ -192,25 +195,12 @@ export class ReplicaHost {
       const ports = movePorts({ port: like.port, raft_port: like.raftPort }, tries * portStep);
       const both = [ports.port, ports.raft_port];
       if (both.some((port) => taken.includes(port))) continue;
-      const areFree = await Promise.all(both.map((port) => canListen(node.bind ?? node.host, port)));
-      if (!areFree.includes(false)) return ports;
+      const tried = await Promise.allSettled(
+        both.map((port) => requireFreePort(port, node.bind ?? node.host)),
+      );
+      if (tried.every(({ status }) => status === 'fulfilled')) return ports;
     }
     throw new Error(`no free ports were found for a database on ${node.host}`);
-  }
-
-  async #onDisk<T>(path: string, work: () => Promise<T>): Promise<T> {
-    const late = (): never => {
-      throw new Error(`${path} does not answer`);
-    };
-    if (this.#busy.has(path)) late();
-    const working = work().finally(() => this.#busy.delete(path));
-    return withTimeout(working, {
-      ms: diskMs,
-      late: () => {
-        this.#busy.add(path);
-        return late();
-      },
-    });
   }
 }
 
@@ -221,11 +211,4 @@ async function canWriteBeside(directory: string): Promise<boolean> {
     () => true,
     () => false,
   );
-}
-
-function canListen(host: string, port: number): Promise<boolean> {
-  return new Promise((answer) => {
-    const server = createServer((socket) => socket.destroy());
-    server.once('error', () => answer(false)).listen({ host, port }, () => server.close(() => answer(true)));
-  });
 }
