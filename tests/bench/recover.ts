@@ -57,13 +57,8 @@ async function measure(store: InitStore, objects: number): Promise<void> {
       `${objects} objects from the ${source}: ${(tookMs / 1000).toFixed(1)} s, ${Math.round((tookMs * 1000) / objects)} µs each`,
     );
     await store.start();
-    // The start doesn't wait for shard nodes that take long to open.
     const read = { method: 'GET', path: `/bench/object-${objects - 1}` } as const;
-    for (let failed = 1; (await store.caller(host).call(read)).status !== 200; failed++) {
-      assert(failed < 20, 'the last object cannot be read');
-      print(`  read ${failed} after the start has failed`);
-      await sleep(1000);
-    }
+    assert.equal((await store.caller(host).call(read)).status, 200);
   };
   const backup = join(host.folder, 'backup');
   await store.init();
