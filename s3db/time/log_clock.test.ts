@@ -33,9 +33,10 @@ class Cluster {
   }
 
   /** Lets time pass while `leader` timestamps a command every ten seconds. */
-  async lead(leader: number, forMs: number): Promise<void> {
+  async lead(leader: number, forMs: number, { isRead = false } = {}): Promise<void> {
     for (let passedMs = 0; passedMs < forMs; passedMs += 10_000) {
       this.#monotonicMs += 10_000;
+      if (isRead) this.#replica(leader).nowMs();
       this.logTimeMs = Math.max(this.logTimeMs, this.#replica(leader).stampMs());
       await new Promise(setImmediate);
     }
@@ -112,15 +113,18 @@ describe('log time', () => {
     expect(cluster.sinceStartMs()).toBe(beforeMs + hourMs);
   });
 
-  it('follows the clock of a lone machine by an hour in 32, however many replicas are on it', async () => {
-    const cluster = new Cluster(['a', 'a', 'a']);
-    await cluster.lead(0, hourMs);
-    for (const i of [0, 1, 2]) cluster.step(i, yearMs);
-    await cluster.lead(0, 32 * hourMs);
-    const gainedMs = cluster.sinceStartMs() - 33 * hourMs;
-    expect(gainedMs).toBeGreaterThan(0.99 * hourMs);
-    expect(gainedMs).toBeLessThanOrEqual(hourMs);
-  });
+  it.each([false, true])(
+    'follows the clock of a lone machine by an hour in 32; read between writes: %s',
+    async (isRead) => {
+      const cluster = new Cluster(['a', 'a', 'a']);
+      await cluster.lead(0, hourMs);
+      for (const i of [0, 1, 2]) cluster.step(i, yearMs);
+      await cluster.lead(0, 32 * hourMs, { isRead });
+      const gainedMs = cluster.sinceStartMs() - 33 * hourMs;
+      expect(gainedMs).toBeGreaterThan(0.99 * hourMs);
+      expect(gainedMs).toBeLessThanOrEqual(hourMs);
+    },
+  );
 });
 
 describe('agreedTimeMs', () => {

@@ -44,13 +44,11 @@ export class LogClock {
 
   /** Returns the current log time in milliseconds since 1970. */
   nowMs(): number {
-    return this.#nowMs(undefined);
+    // Time that a reading uses up is lost for catching up, and a lone machine reads far more often than it writes.
+    return this.#nowMs(this.#agreed?.timeMs === 'one machine' ? this.#target() : undefined);
   }
 
-  /**
-   * Returns the timestamp for a new command. Only this method lets log time catch up with wall clocks, and only a
-   * leader calls it.
-   */
+  /** Returns the timestamp for a new command. Only this method compares wall clocks, and only a leader calls it. */
   stampMs(): number {
     void this.#compare();
     if (this.#options.logTimeMs() === 0) {
