@@ -34,7 +34,7 @@ export function auditWarnings(
 ): string[] {
   if (audit.halted) {
     return [
-      `nothing is deleted: ${audit.reason ?? 'the audit was halted'}; bring back the missing metadata, or go on without it: 's3d admin audit resume'`,
+      `nothing is deleted: ${audit.reason ?? 'the audit was halted'}; if no newer metadata is left, or you don't want it, run 's3d admin audit resume'`,
     ];
   }
   return audit.awaitingApproval.map(({ node, orphans, shards }) => {

@@ -152,6 +152,14 @@ it.each<[object, Verdict]>([
   expect(verdictOf(findingsOf(answer as Health))).toBe(verdict);
 });
 
+it('names the recovery when the database has stopped, also after its disks were replaced', () => {
+  const obstacles = ['the metadata database does not answer: there is no leader'];
+  for (const disks of [[failed], []]) {
+    const answer: object = { obstacles, failed_disks: disks };
+    expect(findingsOf(answer as Health)[0]?.remedy).toContain("stop s3d and run 's3d recover'");
+  }
+});
+
 it('gives no advice that cannot help', () => {
   const remedyOf = (answer: object) => findingsOf(answer as Health)[0]?.remedy;
   expect(remedyOf({ obstacles: ['1 shard nodes are up; reading needs 2'], failed_disks: [failed] })).toBe(

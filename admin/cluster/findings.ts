@@ -24,6 +24,10 @@ const databaseSpace =
 const tooSmall =
   'take a larger disk; this one is hardly used, but the reserve that s3d keeps leaves no room on it';
 
+const databaseIsSilent = 'the metadata database does not answer';
+export const withoutMajority =
+  "if half or more of s3d's own databases have lost their disks for good, new disks don't help: stop s3d and run 's3d recover'";
+
 const nodeStatus = 'admin node status';
 const dbStatus = 'admin db status';
 const recentProblems = 'admin logs -level warn';
@@ -42,7 +46,7 @@ export function findingsOf(health: Health): Finding[] {
     ...ofWrites.map((text) => obstacle('uploads fail', text)),
   ];
   return [
-    ...errors.map((error) => blamingDisks(error, health)),
+    ...errors.map((error) => withLastResort(blamingDisks(error, health))),
     ...diskFaults(health.failed_disks ?? []).map((fault) => failedDiskFinding(fault, health)),
     ...refillFindings(health),
     ...databaseFindings(health),
@@ -81,7 +85,7 @@ export function unknownFinding(problem: string, remedy: string): Finding {
 function unreadFindings(health: Health): Finding[] {
   const { repair, protection, replication = [], obstacles = [] } = health;
   // One cause is enough.
-  if (obstacles.some((text) => text.startsWith('the metadata database does not answer'))) return [];
+  if (obstacles.some((text) => text.startsWith(databaseIsSilent))) return [];
   const { unknown = repair === null || protection === null ? [unread('the state of repair').unknown] : [] } =
     health;
   const isLagUnknown =
@@ -143,6 +147,13 @@ function blamingDisks(error: Finding, health: Health): Finding {
     (health.failed_disks?.length ?? 0) > 0 &&
     [...databaseFindings(health), ...nodeFindings(health)].length === 0;
   return isOfDisks ? { ...error, remedy: 'bring the failed disks back' } : error;
+}
+
+/** Empty replicas can't elect a leader, so neither new disks nor restarts bring back a database without a majority. */
+function withLastResort(error: Finding): Finding {
+  return error.problem.includes(databaseIsSilent)
+    ? { ...error, remedy: `${error.remedy}; ${withoutMajority}` }
+    : error;
 }
 
 function failedDiskFinding(fault: DiskFault, health: Health): Finding {

@@ -159,7 +159,9 @@ describe('a new code', () => {
     const store = await open();
     const remedies = async () => (await store.code().suggestions()).map(({ remedy }) => remedy);
     await put(store.engine, 'old', content);
-    expect(await remedies()).toEqual(["run 's3d admin code set 4+2'"]);
+    expect(await remedies()).toEqual([
+      "run 's3d admin code set 4+2'; the store then can't shrink below 6 disks without a recode",
+    ]);
     await store.set('4+2');
     await put(store.engine, 'new', content);
     expect(await store.turns()).toBeNull();

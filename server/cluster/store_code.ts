@@ -111,7 +111,7 @@ export class StoreCode implements CodeControl {
         problem:
           `the disks allow the code ${codeText(better)}: objects survive the loss of ${counted(better.parity, 'disk')} and ${usablePercent(better)}% of the space is usable, ` +
           `against ${current.parity} and ${usablePercent(current)}% with ${codeText(current)}`,
-        remedy: `run 's3d admin code set ${codeText(better)}'`,
+        remedy: `run 's3d admin code set ${codeText(better)}'; the store then can't shrink below ${better.data + better.parity} disks without a recode`,
       });
     if (![current, ...former, ...recoded].some((code) => isSameCode(code, config.rs)))
       suggestions.push({

@@ -269,7 +269,7 @@ export function emptyMember(
   if (set.setSize === undefined && active < shards) {
     throw new MemberChangeError(
       'too_few_members',
-      `without node ${member.id}, ${active} active nodes are left, and each object needs ${shards} (data + parity): add a node first`,
+      `without node ${member.id}, ${active} active nodes are left, and each object needs ${shards} (data + parity): add a node first ('s3d disk add'), or recode to fewer shards ('s3d admin code set')`,
     );
   }
   const wider = set.codes?.former.find((code) => active < shardCount(code));

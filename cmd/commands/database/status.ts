@@ -1,3 +1,4 @@
+import { withoutMajority } from '../../../admin/cluster/findings.ts';
 import type { StatusInfo } from '../../../s3db/server/database_service.ts';
 
 const maxNamedRows = 10;
@@ -46,7 +47,11 @@ export function describeStatus(
     typeof status === 'string' ? { id, error: status } : status,
   );
   return {
-    lines: [...lines, ...problems.map((problem) => `! ${problem}`)],
+    lines: [
+      ...lines,
+      ...problems.map((problem) => `! ${problem}`),
+      ...(leaders === 0 ? [withoutMajority] : []),
+    ],
     healthy: problems.length === 0,
     problems,
     databases,

@@ -51,7 +51,7 @@ function inspectDisk(text: string, flag: string): LocalDisk {
     const sign = readdirSync(path).find((name) => signsOfStore.includes(name));
     if (sign !== undefined)
       throw new UsageError(
-        `${flag}: ${path} holds a store already (${join(path, sign)}) and is left as it is`,
+        `${flag}: ${path} holds a store already (${join(path, sign)}) and is left as it is; if its config is lost, 's3d recover' brings it back`,
       );
     accessSync(path, constants.W_OK);
     return { path, realPath: realpathSync(path), device: stats.dev };
