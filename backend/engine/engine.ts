@@ -35,6 +35,7 @@ import { contentControl, type ContentControl } from './content/content_control.t
 import { RunningReads } from './content/running_reads.ts';
 import { SharedReads } from './content/shared_reads.ts';
 import { ContentRowCache } from './rows/content_row_cache.ts';
+import type { RetainedBackups } from '../state/backup_rows.ts';
 import type { EngineContext } from './context.ts';
 import { copyObject } from './objects/copy_object.ts';
 import { createMultipartUpload } from './uploads/create_upload.ts';
@@ -92,6 +93,8 @@ export interface EngineOptions {
    * references them. Absent: nothing is kept for backups.
    */
   readonly keepForBackupBytes?: () => Promise<number>;
+  /** The old copies of recoded objects are kept for all of these backups. Absent: only for the last backup. */
+  readonly retainedBackups?: RetainedBackups;
   /** Returns the maximum size of a new object. Absent or 0: only the limits of S3 apply. */
   readonly maxObjectBytes?: () => number;
   /** Buckets from the configuration. Missing ones are created before the engine serves requests. */
@@ -337,6 +340,7 @@ async function openContext(
     delayMs: options.gcDelayMs,
     readDelayMs: readGcDelayMs && (() => readGcDelayMs(state)),
     keepForBackupBytes: options.keepForBackupBytes,
+    retainedBackups: options.retainedBackups,
     hasOtherGateways: hasOtherGateways(options),
     isSpaceScarce: options.isSpaceScarce,
     leaseMs: options.garbageLeaseMs ?? defaultGarbageLeaseMs,

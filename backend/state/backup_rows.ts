@@ -12,6 +12,9 @@ export interface BackupRecord {
   readonly index: number;
 }
 
+/** Reads the times of the backups that a schedule retains, oldest first, by the store's clock. */
+export type RetainedBackups = (state: GlobalState) => Promise<readonly number[]>;
+
 /** Number of backups whose records are kept, enough to see how regularly backups are made. */
 const maxRecords = 8;
 const leastRegular = 3;

@@ -35,6 +35,7 @@ export const stateKeys = [
     keys: {
       'engine:garbage:lease': 'Lease of the gateway that leads garbage collection.',
       'engine:moved': 'Space of the old copies that transitions have left since the last backup.',
+      'engine:recoded': 'Space of the old copies that recoding keeps for scheduled backups.',
       'engine:reads:{ID}': 'Long reads of one gateway. Their content is not freed early.',
       'engine:upload-cleanup:{upload ID}': 'An upload has ended, and its parts are still to be removed.',
       'engine:upload-completed:{upload ID}': 'Result of a completed upload, for a repeated request.',

@@ -1,4 +1,5 @@
 import { arrayOf, boolean, mapOf, number, optional, text } from '../../backend/state/fields.ts';
+import type { GlobalState } from '../../backend/state/global_state.ts';
 import { defineRow, type ValueOf } from '../../backend/state/row.ts';
 
 /** The backups that the schedule has written. It deletes no others. */
@@ -31,4 +32,14 @@ export const noSchedule: Schedule = { triedMs: 0, hasFailed: false, backups: [] 
 /** Returns the start of the newest verified backup, or undefined if there is none. */
 export function lastBackupMs({ backups }: Schedule): number | undefined {
   return backups.findLast(({ isVerified }) => isVerified)?.startedMs;
+}
+
+/** Returns the starts of the newest `keep` verified backups, oldest first. */
+export async function retainedBackups(state: GlobalState, keep: number): Promise<number[]> {
+  const { backups } = (await scheduleRow.read(state)) ?? noSchedule;
+  return backups
+    .filter(({ isVerified }) => isVerified)
+    .slice(-keep)
+    .map(({ startedMs }) => startedMs)
+    .toSorted((a, b) => a - b);
 }

@@ -5,6 +5,7 @@ import { given } from '../../base/given.ts';
 import { reusedFor } from '../../base/async/reused_for.ts';
 import { defaultReserveBytes } from '../../s3db/replica/replica.ts';
 import { RESERVE_BYTES } from '../../shards/store/shard_store.ts';
+import { retainedBackups } from '../backups/schedule_row.ts';
 import type { Config } from '../config/config.ts';
 import { readGcDelayMs } from '../config/stored_values.ts';
 import { diskOf, keepForBackupBytes, keepsForBackup } from './backup_space.ts';
@@ -28,16 +29,23 @@ export function garbageOptions(
   { nodes, databases, code, shards }: Cluster,
 ): Pick<
   EngineOptions,
-  'gcDelayMs' | 'readGcDelayMs' | 'garbageIntervalMs' | 'keepForBackupBytes' | 'isSpaceScarce'
+  | 'gcDelayMs'
+  | 'readGcDelayMs'
+  | 'garbageIntervalMs'
+  | 'keepForBackupBytes'
+  | 'retainedBackups'
+  | 'isSpaceScarce'
 > {
   const keptBytes = (): Promise<number> =>
     keepForBackupBytes({ nodes: nodes(), rs: code(), keep: config.gc.keep_for_backup });
   const replicas = reusedFor(statusMs, databases);
+  const { backup } = config;
   return {
     gcDelayMs: config.gc.delay,
     readGcDelayMs: (state) => readGcDelayMs(config, state),
     ...given({ garbageIntervalMs: config.gc.interval }),
     ...(keepsForBackup(config) ? { keepForBackupBytes: keptBytes } : {}),
+    ...(backup && { retainedBackups: (state) => retainedBackups(state, backup.keep) }),
     isSpaceScarce: async (kind) => {
       if (kind === 'content') return isShardSpaceScarce(nodes(), shards());
       if (kind === 'metadata') return isDatabaseFull(await replicas());

@@ -40,6 +40,6 @@ export function recodeObstacle(
   );
   return (
     short &&
-    `the disk of node ${short.id} on ${short.host} has too little room for second copies; add space, or wait until old copies are freed after [gc] delay and the next backup`
+    `the disk of node ${short.id} on ${short.host} has too little room for second copies; add space, or wait until old copies are freed after [gc] delay and the next backup, or as many as [backup] keeps`
   );
 }

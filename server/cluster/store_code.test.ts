@@ -10,7 +10,7 @@ import { emptyMember, seedMembers } from '../../backend/distributed/members/memb
 import { defaultTiming } from '../../backend/distributed/ports.ts';
 import { nodesOnHosts, openCluster } from '../../backend/distributed/testing/cluster.ts';
 import { openEngineAndContext, type Engine, type EngineOptions } from '../../backend/engine/engine.ts';
-import { currentKey, versionsOfKey } from '../../backend/engine/rows/row_keys.ts';
+import { currentKey, deletedPrefix, versionsOfKey } from '../../backend/engine/rows/row_keys.ts';
 import { decodeVersion, encodeVersion } from '../../backend/engine/rows/version_row.ts';
 import {
   authorize,
@@ -24,11 +24,15 @@ import {
 } from '../../backend/engine/testing/encrypted_objects.ts';
 import { putContent, readContent } from '../../backend/engine/tiers/piece_copy.ts';
 import { Staging } from '../../backend/engine/tiers/staging.ts';
+import { recordBackup } from '../../backend/state/backup_rows.ts';
 import { MemoryState } from '../../backend/testing/memory_state.ts';
 import { ManualClock } from '../../base/testing/manual_clock.ts';
 import { quietLogger } from '../../base/testing/quiet_logger.ts';
+import { noSchedule, scheduleRow } from '../backups/schedule_row.ts';
+import { backupSchema } from '../config/backup.ts';
 import { loadConfig } from '../config/load.ts';
 import { contentTolerance } from '../status/tolerance.ts';
+import { garbageOptions } from './garbage_options.ts';
 import { StoreCode } from './store_code.ts';
 
 const { lifecycle } = await loadConfig('cluster.toml');
@@ -74,7 +78,7 @@ async function open(configured = '2+2', options: Partial<EngineOptions> = {}) {
       engine: context,
       registry: members,
       nodes: () => nodes,
-      space: {},
+      space: options,
     });
     onTestFinished(() => opened.recoder.close());
     return opened;
@@ -421,5 +425,57 @@ describe('recoding', () => {
       '2+2',
       '4+2',
     ]);
+  });
+});
+
+describe('with scheduled backups', () => {
+  /** Returns a store with three objects to recode, and a first backup. Each further day makes one and collects garbage. */
+  async function scheduled(limitBytes: number, table: object | undefined) {
+    let nowMs = Date.now();
+    const config = { ...(await loadConfig('cluster.toml')), backup: backupSchema.parse(table) };
+    const store = await open('2+2', {
+      ...garbageOptions(config, {} as never),
+      keepForBackupBytes: async () => limitBytes,
+      isSpaceScarce: async () => false,
+      clock: () => nowMs,
+    });
+    const { state, engine } = store;
+    state.timeMs = () => nowMs;
+    const nextDay = async (): Promise<number> => {
+      nowMs += 86_400_000;
+      const { backups } = (await scheduleRow.read(state)) ?? noSchedule;
+      const made = { location: 'l', host: 'h', name: 'n', versionId: undefined, isVerified: true };
+      await scheduleRow.write(state, { ...noSchedule, backups: [...backups, { ...made, startedMs: nowMs }] });
+      await state.batch({ conditions: [], operations: recordBackup({ createdMs: nowMs, index: 1 }, []) });
+      await engine.collectGarbage();
+      store.skip();
+      return (await state.scan({ table: 'objects', prefix: deletedPrefix(), limit: 9 })).items.length;
+    };
+    for (const key of ['a', 'b', 'c']) await put(engine, key, content);
+    await nextDay();
+    await store.set('4+2');
+    return { ...store, nextDay };
+  }
+
+  it.each([
+    [{ path: 'p', keep: 3 }, [3, 3, 0]],
+    [undefined, [0, 0, 0]],
+  ])('old copies stay as long as %j retains a backup that names them', async (table, kept) => {
+    const { engine, recode, nextDay } = await scheduled(Infinity, table);
+    await recode();
+    await engine.deleteObject(named('a'));
+    expect([await nextDay(), await nextDay(), await nextDay()]).toEqual(kept);
+  });
+
+  it('the job waits while these copies fill the limit', async () => {
+    const { recode, turns, nextDay } = await scheduled(2 * content.length, { path: 'p', keep: 2 });
+    await recode();
+    await nextDay();
+    expect(await turns()).toMatchObject({
+      versions: 2,
+      problem: expect.stringContaining('[backup] keep') as unknown,
+    });
+    expect(await nextDay()).toBe(0);
+    expect(await turns()).toMatchObject({ versions: 3 });
   });
 });

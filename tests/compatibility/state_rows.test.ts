@@ -56,7 +56,7 @@ import { remoteRows, sharerRows } from '../../backend/remotes/remote_rows.ts';
 import { auditReportRow } from '../../backend/state/audit_report.ts';
 import { readBackups, recordBackup } from '../../backend/state/backup_rows.ts';
 import { Lineage } from '../../backend/state/lineage.ts';
-import { movedRow } from '../../backend/state/moved_row.ts';
+import { movedRow, recodedRow } from '../../backend/state/moved_row.ts';
 import type { Row } from '../../backend/state/state_rows.ts';
 import { decodeUsage, deltaKey, encodeUsage, totalKey } from '../../backend/state/usage_rows.ts';
 import { MemoryState } from '../../backend/testing/memory_state.ts';
@@ -165,6 +165,7 @@ describe('rows of the whole store', () => {
   testCodec(queuedEvents.withKey(queueKey('hook', { atMs: timeMs, unique: filled(8) })), {
     'queued event': { body: '{"Records":[]}' },
   });
+  testCodec(recodedRow, { 'space of recoded content': { backupMs: timeMs, bytes: 2 ** 40, isFull: true } });
   testCodec(movedRow, { 'space of moved content': { backupMs: timeMs, bytes: 2 ** 40, isFull: true } });
 
   test('backup', async () => {

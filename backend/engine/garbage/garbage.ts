@@ -3,7 +3,7 @@ import { given } from '../../../base/given.ts';
 import { Job } from '../../../base/async/job.ts';
 import { WorkLoop } from '../../../base/async/work_loop.ts';
 import { UnavailableError } from '../../../s3db/errors.ts';
-import { missedBackup, readBackups } from '../../state/backup_rows.ts';
+import { missedBackup, readBackups, type RetainedBackups } from '../../state/backup_rows.ts';
 import type { LeasedRun } from '../../jobs/lease.ts';
 import { auditHaltedKey } from '../../state/lineage.ts';
 import { partitionCount } from '../../jobs/partitions.ts';
@@ -57,6 +57,7 @@ interface GarbageOptions {
    * references them. Absent: nothing is kept for backups.
    */
   readonly keepForBackupBytes?: (() => Promise<number>) | undefined;
+  readonly retainedBackups?: RetainedBackups | undefined;
   /** While space is scarce, the oldest garbage is freed before the delay has passed. Absent: never. */
   readonly isSpaceScarce?: IsSpaceScarce | undefined;
 }
@@ -79,6 +80,7 @@ export class GarbageWorker {
   #delayMs: number;
   readonly #readDelayMs: () => Promise<number>;
   readonly #keepForBackupBytes: GarbageOptions['keepForBackupBytes'];
+  readonly #retainedBackups: RetainedBackups | undefined;
   readonly #space: ScarceSpace | undefined;
   readonly #movedDelayMs: number;
   #warnedMs = -Infinity;
@@ -101,6 +103,7 @@ export class GarbageWorker {
     this.#delayMs = options.delayMs;
     this.#movedDelayMs = options.hasOtherGateways === true ? scarceDelayMs : 0;
     this.#keepForBackupBytes = options.keepForBackupBytes;
+    this.#retainedBackups = options.retainedBackups;
     const { context, isSpaceScarce } = options;
     this.#readDelayMs = options.readDelayMs ?? (async () => options.delayMs);
     this.#space = isSpaceScarce === undefined ? undefined : new ScarceSpace(context, isSpaceScarce);
@@ -294,7 +297,7 @@ export class GarbageWorker {
       delayMs,
       movedDelayMs: this.#movedDelayMs,
       space: this.#space,
-      hold: { sinceMs, limitBytes: Infinity },
+      hold: { ...hold, sinceMs, limitBytes: Infinity },
     });
     const part = {
       from: order.integer('from'),
@@ -320,6 +323,11 @@ export class GarbageWorker {
       this.#warnedMs = nowMs;
       logger.warn({ lastBackup: new Date(last.createdMs).toISOString() }, missed);
     }
-    return { sinceMs: last.createdMs - clockSkewMs, limitBytes: await this.#keepForBackupBytes() };
+    const [oldestMs = Infinity] = (await this.#retainedBackups?.(state)) ?? [];
+    return {
+      sinceMs: last.createdMs - clockSkewMs,
+      recodedSinceMs: oldestMs - clockSkewMs,
+      limitBytes: await this.#keepForBackupBytes(),
+    };
   }
 }

@@ -35,6 +35,8 @@ export interface GarbageHold {
    * (`GlobalState.timeMs`).
    */
   readonly sinceMs: number;
+  /** The old copies of recoded objects are also kept from this time on, for the oldest backup that a schedule retains. */
+  readonly recodedSinceMs?: number | undefined;
   /** Above this number of bytes, the oldest content is removed. Only what `yieldsToSpace` counts. */
   readonly limitBytes: number;
 }
@@ -335,8 +337,9 @@ export class ContentSweep {
     return garbage.filter((content) => content.isMoved !== true || !mayBeRead(content));
   }
 
-  #isAfterBackup({ storedMs }: DeletedContent): boolean {
-    return storedMs >= (this.#options.hold?.sinceMs ?? Infinity);
+  #isAfterBackup({ storedMs, isRecoded }: DeletedContent): boolean {
+    const { sinceMs = Infinity, recodedSinceMs = Infinity } = this.#options.hold ?? {};
+    return storedMs >= sinceMs || (isRecoded === true && storedMs >= recodedSinceMs);
   }
 
   #isDue(content: DeletedContent): boolean {

@@ -14,6 +14,8 @@ export interface DeletedRow {
   readonly isInline?: boolean;
   /** Whether a transition has replaced the content by a copy. */
   readonly isMoved?: true;
+  /** Whether that move was a recode. */
+  readonly isRecoded?: true;
 }
 
 export function encodeDeleted(row: DeletedRow): Uint8Array {
@@ -29,5 +31,6 @@ export function decodeDeleted(bytes: Uint8Array): DeletedRow {
     deletedMs: fields.integer('deletedMs'),
     ...given({ storedMs, sizeBytes, isInline }),
     ...(fields.has('isMoved') ? { isMoved: true } : {}),
+    ...(fields.has('isRecoded') ? { isRecoded: true } : {}),
   };
 }

@@ -1,7 +1,7 @@
 import { essential } from '../../../s3db/database.ts';
 import { UnavailableError } from '../../../s3db/errors.ts';
-import { readBackups } from '../../state/backup_rows.ts';
-import { movedRow, movesNeedBackup } from '../../state/moved_row.ts';
+import { readBackups, type RetainedBackups } from '../../state/backup_rows.ts';
+import { movedRow, movesNeedBackup, recodedRow, recodeNeedsBackups } from '../../state/moved_row.ts';
 import type { EngineContext } from '../context.ts';
 
 /** Time for which the answers of the disks are reused. */
@@ -13,6 +13,7 @@ const maxAttempts = 20;
 /** As in the options of the engine. */
 export interface SpaceOptions {
   readonly keepForBackupBytes?: (() => Promise<number>) | undefined;
+  readonly retainedBackups?: RetainedBackups | undefined;
   readonly isSpaceScarce?: ((kind: 'content') => Promise<boolean>) | undefined;
 }
 
@@ -20,6 +21,15 @@ interface Move {
   /** Size of the old copy on the disks. */
   readonly sizeBytes: number;
   readonly isToTier: boolean;
+  readonly isRecode?: boolean | undefined;
+}
+
+/** The backups for which an old copy is kept, and the row that counts such copies. */
+interface Hold {
+  readonly oldestMs: number;
+  readonly newestMs: number;
+  readonly row: typeof movedRow;
+  readonly whenFull: string;
 }
 
 interface Disks {
@@ -56,49 +66,63 @@ export class MoveSpace {
    * @throws NoSpaceToMoveError
    */
   async take(move: Move): Promise<() => void> {
-    const keeps = this.#options.keepForBackupBytes !== undefined;
-    const backup = keeps ? (await readBackups(this.#context.state)).at(-1) : undefined;
-    const taken = this.#turn.then(() => this.#take(move, backup?.createdMs));
+    const hold = await this.#holdOf(move);
+    const taken = this.#turn.then(() => this.#take(move, hold));
     // The caller gets the error.
     this.#turn = taken.catch(() => undefined);
     return taken;
   }
 
-  async #take({ sizeBytes, isToTier }: Move, backupMs: number | undefined): Promise<() => void> {
+  async #holdOf({ isRecode }: Move): Promise<Hold | undefined> {
+    const { state } = this.#context;
+    if (this.#options.keepForBackupBytes === undefined) return undefined;
+    const retained = isRecode === true ? await this.#options.retainedBackups?.(state) : undefined;
+    const [oldestMs, newestMs] = [retained?.at(0), retained?.at(-1)];
+    if (oldestMs !== undefined && newestMs !== undefined)
+      return { oldestMs, newestMs, row: recodedRow, whenFull: recodeNeedsBackups };
+    const last = (await readBackups(state)).at(-1);
+    return (
+      last && { oldestMs: last.createdMs, newestMs: last.createdMs, row: movedRow, whenFull: movesNeedBackup }
+    );
+  }
+
+  async #take({ sizeBytes, isToTier }: Move, hold: Hold | undefined): Promise<() => void> {
     const { limitBytes, isScarce } = await this.#readDisks();
     if (isScarce && !isToTier)
       throw new NoSpaceToMoveError(
         'transitions between storage classes wait, because the disks have no room for second copies: add space or delete objects',
       );
-    if (backupMs === undefined || limitBytes === Infinity) return () => undefined;
+    if (hold === undefined || limitBytes === Infinity) return () => undefined;
+    const backupMs = hold.newestMs;
     if (this.#credit.backupMs !== backupMs) this.#credit = { backupMs, bytes: 0 };
     const credit = this.#credit;
     if (credit.bytes < sizeBytes) {
       const bytes = Math.max(sizeBytes - credit.bytes, Math.floor(limitBytes * reservedShare));
-      if (await this.#reserve({ backupMs, bytes, limitBytes })) credit.bytes += bytes;
+      if (await this.#reserve(hold, { bytes, limitBytes })) credit.bytes += bytes;
       // A move to a tier adds nothing to full disks, and without it the next backup would free nothing.
       else if (isToTier && (limitBytes === 0 || isScarce)) return () => undefined;
-      else throw new NoSpaceToMoveError(movesNeedBackup);
+      else throw new NoSpaceToMoveError(hold.whenFull);
     }
     credit.bytes -= sizeBytes;
     return () => void (credit.bytes += sizeBytes);
   }
 
   /** Returns whether there was space. The last move may exceed the limit, or an object above the limit would never move. */
-  async #reserve(wanted: {
-    readonly backupMs: number;
-    readonly bytes: number;
-    readonly limitBytes: number;
-  }): Promise<boolean> {
+  async #reserve(
+    { oldestMs, newestMs, row }: Hold,
+    wanted: { readonly bytes: number; readonly limitBytes: number },
+  ): Promise<boolean> {
     const { state } = this.#context;
-    const { backupMs } = wanted;
     for (let attempt = 0; attempt < maxAttempts; attempt++) {
-      const from = await movedRow.find(state);
-      const before = from?.row.backupMs === backupMs ? from.row : { bytes: 0, isFull: false };
+      const from = await row.find(state);
+      const isHeld = from !== undefined && from.row.backupMs >= oldestMs && from.row.backupMs <= newestMs;
+      const before = isHeld ? from.row : { backupMs: newestMs, bytes: 0, isFull: false };
       const isFull = before.bytes >= wanted.limitBytes;
       if (isFull && before.isFull) return false;
-      const to = { backupMs, bytes: before.bytes + (isFull ? 0 : wanted.bytes), isFull };
-      if (await movedRow.replace(state, { from, to, conditions: [essential] })) return !isFull;
+      const to = isFull
+        ? { ...before, isFull }
+        : { backupMs: newestMs, bytes: before.bytes + wanted.bytes, isFull };
+      if (await row.replace(state, { from, to, conditions: [essential] })) return !isFull;
     }
     throw new UnavailableError('other gateways are reserving space for transitions; will retry');
   }

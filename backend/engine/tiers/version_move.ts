@@ -94,7 +94,7 @@ export class VersionMove {
     const { sizeBytes, isInline } = await sizeOf(context, contentId);
     const isOnDisks = sizeBytes > 0 && !isInline;
     const giveBack = isOnDisks
-      ? await this.#space.take({ sizeBytes, isToTier: tier !== undefined })
+      ? await this.#space.take({ sizeBytes, isToTier: tier !== undefined, isRecode })
       : undefined;
     try {
       await staging.begin(operations);
@@ -140,7 +140,12 @@ export class VersionMove {
     const localClass = left.localClass ?? before.storageClass;
     const version = { bucket, key, versionId, sizeBytes: source.sizeBytes, localClass };
     const deletedMs = Math.floor(context.clock());
-    const garbage = encodeDeleted({ deletedMs, ...storedAt(context, deletedMs), isMoved: true });
+    const garbage = encodeDeleted({
+      deletedMs,
+      ...storedAt(context, deletedMs),
+      isMoved: true,
+      ...(this.#request.isRecode === true && { isRecoded: true }),
+    });
     return {
       conditions: [...conditions, ...left.conditions, ...(await this.#tierIsOpen())],
       operations: [

@@ -39,7 +39,7 @@ export async function setCode(call: Call): Promise<void> {
 export async function recode(call: Call): Promise<number> {
   const answer = await (await AdminClient.open(call)).call('POST /code/recode');
   call.output.warn(
-    "once the old copies are freed, earlier backups of the metadata can't bring recoded objects back; make a new backup when recoding is done",
+    "old copies are kept only for the newest backup of the metadata and those that [backup] retains, so other earlier backups can't bring recoded objects back; make a new backup when recoding is done",
   );
   if (call.has('wait')) return showCode(call);
   call.output.result(answer, "old objects are being recoded; 's3d admin code status' shows the progress");

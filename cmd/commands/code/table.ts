@@ -25,7 +25,7 @@ export const codeCommands: readonly Command[] = [
     name: 'admin code recode',
     summary: 'give old objects the code of new ones, in the background',
     details:
-      "Make a backup afterwards: earlier ones name the old copies, which are freed. 's3d admin jobs pause recode' pauses it.",
+      "Make a backup afterwards: earlier ones name the old copies, which stay only for those that [backup] retains. 's3d admin jobs pause recode' pauses it.",
     flags: { wait },
     shared: accessFlags,
     load: () => import('./code.ts').then(({ recode }) => recode),
