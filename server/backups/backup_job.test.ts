@@ -3,12 +3,13 @@ import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
-import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
+import { openFixture } from '../../backend/engine/testing/fixture.ts';
 import { readBackups } from '../../backend/state/backup_rows.ts';
 import { auditHaltedKey } from '../../backend/state/lineage.ts';
 import { MemoryState } from '../../backend/testing/memory_state.ts';
 import { quietLogger } from '../../base/testing/quiet_logger.ts';
-import { openHarness } from '../../s3/testing/harness.ts';
+import { createHarness, openHarness } from '../../s3/testing/harness.ts';
 import { TestRemotes } from '../../s3/testing/remotes.ts';
 import { encodeBackup } from '../../s3db/state/backup_file.ts';
 import { backupSchema } from '../config/backup.ts';
@@ -187,7 +188,7 @@ test('a remote gets a backup in parts, and keeps neither old versions nor unfini
   const where = { remote: 'far', bucket: 'backups', prefix: 'site/', signal: new AbortController().signal };
   const bucket = await remotes.bucket(where);
   await bucket.send({ method: 'PUT', headers: { 'x-amz-bucket-object-lock-enabled': 'true' } });
-  place = await remotePlace(remotes, where);
+  place = await remotePlace(remotes, where, { state } as never);
   await after(dayMs);
   await after(dayMs, { keep: 1, source: () => backupOf(170, 100_000) });
   await expect(after(dayMs, { source: cutShort })).rejects.toThrow('gone');
@@ -197,6 +198,44 @@ test('a remote gets a backup in parts, and keeps neither old versions nor unfini
     'site/metadata-20300104',
   ]);
   expect((await bucket.send({ method: 'GET', query: { uploads: '' } })).text).not.toContain('<Upload>');
+});
+
+test.each([
+  ['this store', true, true],
+  ['this store, with a key that may not ask', true, false],
+  ['another store', false, true],
+  ['another store, with a key that may not ask', false, false],
+])('a bucket with the name of one of ours counts only if it is not ours: %s', async (_, isOwn, mayAsk) => {
+  const own = await openFixture();
+  onTestFinished(() => own.close());
+  const remotes = new TestRemotes({ own: createHarness({ backend: own.engine }), far: await openHarness() });
+  const where = { bucket: 'backups', prefix: '', signal: new AbortController().signal };
+  for (const remote of ['own', 'far'])
+    await (await remotes.bucket({ ...where, remote })).send({ method: 'PUT' });
+  remotes.intercept = async ({ query }, apply) =>
+    query.has('versioning') && !mayAsk ? new Response('', { status: 403 }) : apply();
+  const failure = await after(dayMs, {
+    place: () =>
+      remotePlace(remotes, { ...where, remote: isOwn ? 'own' : 'far' }, { state: own.state } as never),
+  }).then(() => '', String);
+  expect(failure).toMatch(isOwn ? /this store/ : /^$/);
+  expect(await warnings()).toHaveLength(isOwn ? 1 : 0);
+  expect(await readBackups(state)).toHaveLength(isOwn ? 0 : 1);
+  expect(
+    (await own.state.scan({ table: 'multipart', prefix: Buffer.from('backups'), limit: 1 })).items,
+  ).toEqual([]);
+});
+
+test.each([
+  ['.', 1, [expect.stringContaining('only database replica')]],
+  ['.', 3, []],
+  ['/dev', 1, []],
+  ['absent', 1, []],
+])('health says if the folder %s would be lost with %i replicas', async (path, length, expected) => {
+  const db = [{ path: folder }];
+  const config = { backup: { interval: dayMs, path }, base_path: folder, db };
+  const view = { databases: async () => Array.from({ length }) };
+  expect(await backups.warnings?.({ state, view, context: { config } } as never)()).toEqual(expected);
 });
 
 test.each([

@@ -1,5 +1,9 @@
 import { hash } from 'node:crypto';
 import { Readable } from 'node:stream';
+import type { EngineContext } from '../../backend/engine/context.ts';
+import { findBucket } from '../../backend/engine/read_bucket.ts';
+import { versionsOfKey } from '../../backend/engine/rows/row_keys.ts';
+import { isSameBucket } from '../../backend/migration/source.ts';
 import { RemoteError, type BucketPlace, type Remotes } from '../../backend/remotes/remote.ts';
 import type { BackupPlace } from './place.ts';
 
@@ -10,13 +14,26 @@ const partBytes = 16 * 1024 ** 2;
 export async function remotePlace(
   remotes: Remotes,
   { prefix, signal, ...where }: BucketPlace & { readonly prefix: string; readonly signal: AbortSignal },
+  engine: EngineContext,
 ): Promise<BackupPlace> {
   const bucket = await remotes.bucket(where);
+  const ours = await findBucket(engine, where.bucket);
+  const isOurs = ours !== undefined && (await isSameBucket(bucket, ours.row).catch(unlessRefused));
+  if (isOurs === true) throw ownStore(where);
   const at = (name: string): { key: string; signal: AbortSignal } => ({ key: prefix + name, signal });
   return {
     location: `${(await remotes.endpointOf?.(where.remote)) ?? where.remote}/${where.bucket}/${prefix}`,
     write: async (name, pieces) => {
       const upload = { ...at(name), uploadId: await bucket.createUpload(at(name)) };
+      if (isOurs === undefined) {
+        // The name is random, and nothing replicates an unfinished upload.
+        const rows = {
+          table: 'multipart',
+          prefix: versionsOfKey(where.bucket, upload.key),
+          limit: 1,
+        } as const;
+        if ((await engine.state.scan(rows)).items.length > 0) throw ownStore(where);
+      }
       const parts: { partNumber: number; etag: string }[] = [];
       for await (const bytes of partsOf(pieces)) {
         const partNumber = parts.length + 1;
@@ -46,6 +63,18 @@ export async function remotePlace(
         await bucket.abortUpload({ ...at(name), uploadId });
     },
   };
+}
+
+/** A key for backups need not have the right to ask which bucket it is. */
+function unlessRefused(error: unknown): undefined {
+  if (error instanceof RemoteError && error.status !== undefined && error.status < 500) return undefined;
+  throw error;
+}
+
+function ownStore({ remote }: BucketPlace): Error {
+  return new Error(
+    `the remote ${remote} leads to this store, so its backups would be lost with the metadata; give [backup] another store or a folder`,
+  );
 }
 
 /** Some stores demand that all parts but the last have the same size. */

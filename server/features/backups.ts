@@ -1,6 +1,8 @@
 import assert from 'node:assert';
+import { stat } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { unread } from '../../admin/cluster/verdict.ts';
+import { unlessMissing } from '../../base/system_errors.ts';
 import { BackupJob } from '../backups/backup_job.ts';
 import { folderPlace } from '../backups/folder_place.ts';
 import { remotePlace } from '../backups/remote_place.ts';
@@ -51,11 +53,12 @@ export const backups: Feature = {
     );
   },
   warnings: (gateway) => {
-    const read = sharedReading(() => standingOf(gateway), { ...healthReading, keepMs: () => 1000 });
+    const read = sharedReading(
+      async () => [...(await standingOf(gateway)).warnings, ...(await folderWarnings(gateway))],
+      { ...healthReading, keepMs: () => 1000 },
+    );
     return async () =>
-      gateway.context.config.backup
-        ? ((await read())?.warnings ?? [unread('the state of the scheduled backups')])
-        : [];
+      gateway.context.config.backup ? ((await read()) ?? [unread('the state of the scheduled backups')]) : [];
   },
 };
 
@@ -75,7 +78,7 @@ function startJob(gateway: Gateway, backup: NonNullable<Config['backup']>): void
     source: backupSource,
     place: async (signal) =>
       path === undefined
-        ? remotePlace(remotes, { remote, bucket, prefix, signal })
+        ? remotePlace(remotes, { remote, bucket, prefix, signal }, gateway.engine)
         : folderPlace(resolve(config.base_path, path)),
   });
   jobs.add(job);
@@ -95,6 +98,20 @@ async function standingOf(gateway: Gateway): Promise<Standing> {
   const isOverdue = ageMs > 2 * (gateway.context.config.backup?.interval ?? Infinity);
   const warning = `the scheduled backup of the metadata ${schedule.hasFailed ? 'has failed' : 'is overdue'}; see 's3d admin jobs'`;
   return { lastMs, warnings: schedule.hasFailed || isOverdue ? [warning] : [] };
+}
+
+/** Such backups are still made: they undo mistakes, and somebody may copy them away. */
+async function folderWarnings({ context: { config }, view }: Gateway): Promise<string[]> {
+  if (config.backup?.path === undefined || config.db.length !== 1) return [];
+  const paths = [config.backup.path, ...config.db.map(({ path }) => path)];
+  const [folder, replica] = await Promise.all(
+    paths.map((path) => unlessMissing(stat(resolve(config.base_path, path)))),
+  );
+  // Replicas that have joined since the start aren't in the config.
+  if (folder === undefined || folder.dev !== replica?.dev || (await view.databases()).length > 1) return [];
+  return [
+    'the scheduled backups are on the disk of the only database replica, and would be lost with it; give [backup] a folder on another disk, or a remote',
+  ];
 }
 
 function storeTimeMs({ state, context }: Gateway): number {

@@ -129,6 +129,19 @@ test('at ten random moments, a restore gives the objects of that moment byte for
   expect(await admin('archive', join(config.directory, 'next'), '-once')).toContain('can be restored');
 }, 600_000);
 
+test('an archive in a bucket of the store itself is refused', async () => {
+  await configure({ nodes: 1, databases: 1, rs: { data: 1, parity: 0 } });
+  const server = await start(['-backend', 'distributed']);
+  await clientOf(server).send(new CreateBucketCommand({ Bucket: bucket }));
+  await appendFile(
+    config.file,
+    `\n[archive]\ntarget = "${server.url}/${bucket}/site"\nca_file = "certs/ca.pem"\n` +
+      `access_key_id = "${testKeys.accessKeyId}"\nsecret_access_key = "${testKeys.secretAccessKey}"\n`,
+  );
+  await expect(admin('archive', '-once')).rejects.toThrow('is in this store');
+  await expect(admin('archive')).rejects.toThrow('is in this store');
+});
+
 test('an archive in the bucket of a second s3d has no gap after the leader is killed', async () => {
   const many = await writeTestConfig({ nodes: 0, databases: 0 });
   cleanUps.push(() => many.remove());
@@ -157,6 +170,9 @@ test('an archive in the bucket of a second s3d has no gap after the leader is ki
     await putRandom(s3, { bucket, key, sizeBytes: 100_000 }),
   ];
   await s3.send(new CreateBucketCommand({ Bucket: bucket }));
+  // The same name doesn't make it the same bucket.
+  await s3.send(new CreateBucketCommand({ Bucket: 'vault' }));
+  await admin('archive', '-once', `${url}/vault/site/two`);
   const before = await put('before');
   const database = await DatabaseAdmin.open(cluster.config);
   cleanUps.push(() => database.close());

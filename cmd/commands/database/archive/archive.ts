@@ -1,3 +1,4 @@
+import type { ArchiveStore } from '../../../../s3db/backup/archive/archive_store.ts';
 import { Archiver } from '../../../../s3db/backup/archive/archiver.ts';
 import { describePeriods, timeText } from '../../../../s3db/backup/archive/catalog.ts';
 import { readCatalog } from '../../../../s3db/backup/archive/restore_plan.ts';
@@ -9,6 +10,7 @@ import type { Config } from '../../../../server/config/config.ts';
 import { gcDelayWith } from '../../../../server/config/stored_values.ts';
 import { DatabaseAdmin } from '../client.ts';
 import { s3dbConfig } from '../open.ts';
+import { refuseOwnBucket } from './own_bucket.ts';
 import { readStoredValues, reportPosition } from './rows.ts';
 import { openFiles, openStore } from './target.ts';
 
@@ -24,7 +26,7 @@ export async function archive(call: Call): Promise<void> {
   const config = await s3dbConfig(call);
   if (call.has('forget')) return forget(call, config);
   const store = await openStore(config, call.args);
-  if (!call.has('list')) await runArchiver(call, config);
+  if (!call.has('list')) await runArchiver(call, config, store);
   const catalog = await readCatalog(store);
   const periods = catalog.periods.map(({ chain, fromMs, untilMs }) => ({
     chain,
@@ -46,7 +48,7 @@ async function forget(call: Call, config: Config): Promise<void> {
   ]);
 }
 
-async function runArchiver(call: Call, config: Config): Promise<void> {
+async function runArchiver(call: Call, config: Config, store: ArchiveStore): Promise<void> {
   const report = call.output.note;
   for (const warning of windowWarnings(config)) report(`warning: ${warning}`);
   const { window, base_interval: baseInterval } = config.archive;
@@ -58,7 +60,11 @@ async function runArchiver(call: Call, config: Config): Promise<void> {
     const files = await openFiles(config, call.args);
     const archiver = await Archiver.open({ files, source, windowMs, baseIntervalMs, report });
     const isContinuous = !call.has('once');
+    let isElsewhere = false;
     const publish = async (): Promise<number> => {
+      // Not checked at the start, because the archiver may start before the database.
+      if (!isElsewhere) await refuseOwnBucket(database, store, report);
+      isElsewhere = true;
       const untilMs = archiver.covered?.untilMs;
       if (untilMs === undefined) return config.archive.interval;
       await reportPosition(database, { untilMs, isContinuous });

@@ -7,9 +7,16 @@ import { post, type DatabaseAdmin } from '../client.ts';
 const limitMs = 15_000;
 
 /** Returns the row with the config values that were set at run time, if there is one. */
-export async function readStoredValues(database: DatabaseAdmin): Promise<Uint8Array | undefined> {
-  const hex = valuesRow.key.toString('hex');
-  const path = `/v1/scan/${valuesRow.table}?prefix=${hex}&limit=1`;
+export function readStoredValues(database: DatabaseAdmin): Promise<Uint8Array | undefined> {
+  return readRow(database, valuesRow);
+}
+
+export async function readRow(
+  database: DatabaseAdmin,
+  { table, key }: { readonly table: string; readonly key: Uint8Array },
+): Promise<Uint8Array | undefined> {
+  const hex = Buffer.from(key).toString('hex');
+  const path = `/v1/scan/${table}?prefix=${hex}&limit=1`;
   const { items } = await database.askLeader({ method: 'GET', path, headers: {} }, limitMs);
   const [first] = items as readonly { readonly key: string; readonly value: string }[];
   return first?.key === hex ? Buffer.from(first.value, 'base64') : undefined;
