@@ -1,14 +1,14 @@
 import { text } from 'node:stream/consumers';
 import { messageOf } from '../../base/text/error_causes.ts';
 import { ClientEndpoint } from '../../s3db/client/client_endpoint.ts';
-import type { DbAddress } from '../../s3db/cluster/db_address.ts';
+import type { Contact } from '../../s3db/client/replica_discovery.ts';
 import { postgresLogin, usesPostgres } from '../config/postgres.ts';
 import { hostOf } from '../config/roles.ts';
 import type { ProcessContext } from '../process/context.ts';
-import { endpointOptions } from './discovery.ts';
+import { endpointOptions, type DatabaseAccess } from './discovery.ts';
 
 interface Request {
-  readonly replicas: readonly DbAddress[];
+  readonly replicas: readonly Contact[];
   readonly signal: AbortSignal;
 }
 
@@ -41,13 +41,20 @@ async function* fromPostgres({
   }
 }
 
-/** Any replica will do, because it first catches up with the leader. */
 async function* fromReplica(
   { config, roles, identity }: ProcessContext,
-  { replicas, signal }: Request,
+  request: Request,
 ): AsyncGenerator<Uint8Array> {
   const { ca } = await identity.certificate(hostOf(roles, config));
   const access = { config, ca, clusterId: identity.clusterId };
+  yield* downloadBackup(access, request);
+}
+
+/** Yields a backup from the first replica that gives one. Any will do, because it first catches up with the leader. */
+export async function* downloadBackup(
+  access: DatabaseAccess,
+  { replicas, signal }: Request,
+): AsyncGenerator<Uint8Array> {
   const refusals: string[] = [];
   for (const replica of replicas) {
     const endpoint = new ClientEndpoint({ ...endpointOptions(access, replica), maxResponseBytes: -1 });

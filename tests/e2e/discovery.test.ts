@@ -1,11 +1,11 @@
 import { cp, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { CreateBucketCommand, type S3Client } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { DatabaseAdmin } from '../../cmd/commands/database/client.ts';
 import { runInProcess } from '../../cmd/commands/testing/run_in_process.ts';
+import { ClientEndpoint } from '../../s3db/client/client_endpoint.ts';
 import { loadConfig } from '../../server/config/load.ts';
 import { ServerProcess } from '../harness/server_process.ts';
 import { testRegion, writeTestConfig, type TestConfig } from '../harness/test_config.ts';
@@ -102,9 +102,14 @@ async function expectAllObjects(name: string): Promise<void> {
 async function readsServedBy(id: number): Promise<number> {
   const database = await DatabaseAdmin.open(await loadConfig(fileOf('admin')));
   try {
-    const address = database.addresses.find((one) => one.id === id)!;
-    const pieces = await database.download(address, '/metrics', AbortSignal.timeout(patience.timeout));
-    const metrics = await text(pieces);
+    const { port } = database.addresses.find((one) => one.id === id)!;
+    const endpoint = new ClientEndpoint(
+      (await database.endpoints()).find((one) => one.endpoint.port === port)!,
+    );
+    const { body } = await endpoint
+      .send({ method: 'GET', path: '/metrics', headers: {} }, AbortSignal.timeout(patience.timeout))
+      .finally(() => endpoint.close());
+    const metrics = Buffer.from(body).toString();
     return Number(/^s3d_db_reads_total\{.*"linearizable".*"ok".*\} (\d+)/m.exec(metrics)?.[1] ?? 0);
   } finally {
     await database.close();

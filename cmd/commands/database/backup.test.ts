@@ -41,10 +41,7 @@ function database(rows: number, meanwhile: () => Promise<void> = async () => und
       yield piece;
     }
   }
-  return {
-    leader: async () => ({ id: 1, host: '127.0.0.1', port: 1 }),
-    download: async () => pieces(),
-  };
+  return pieces();
 }
 
 describe('backUp', () => {

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { createReadStream } from 'node:fs';
-import { link, open, rename, rm, stat, type FileHandle } from 'node:fs/promises';
+import { link, open, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { essential, type Operation } from '../../../s3db/database.ts';
 import { backupRows, recordBackup } from '../../../backend/state/backup_rows.ts';
@@ -27,7 +27,6 @@ import { hasCode } from '../../../base/system_errors.ts';
  */
 const partRows = 5000;
 const partBytes = 2 * 1024 * 1024;
-const stallMs = 60_000;
 const finishMs = 3_600_000;
 const progressRows = 100_000;
 
@@ -54,29 +53,18 @@ export function backupJson({
 }
 
 /**
- * Writes the whole database into a new file. The file gets its name only after it was completely written, synced and
+ * Writes a backup into a new file. The file gets its name only after it was completely written, synced and
  * checked. It never replaces another file: if two backups use the same name, one fails.
  * @throws UsageError when the file exists, BackupDamagedError, DatabaseRefusedError, system errors
  */
-export function backUp(
-  database: Pick<DatabaseAdmin, 'leader' | 'download'>,
-  file: string,
-): Promise<CheckedBackup> {
-  return writeBackup(file, (target) => download(database, target));
-}
-
-/** Like `backUp`, with a function that writes the backup's bytes. */
-export async function writeBackup(
-  file: string,
-  write: (target: FileHandle) => Promise<void>,
-): Promise<CheckedBackup> {
+export async function backUp(pieces: AsyncIterable<Uint8Array>, file: string): Promise<CheckedBackup> {
   if (await isThere(file)) throw nameIsTaken(file);
   // Another backup to the same file may be running, so use a different temporary name.
   const partial = `${file}.${randomBytes(8).toString('hex')}.part`;
   const target = await open(partial, 'wx', 0o600);
   try {
     try {
-      await write(target);
+      await writeFile(target, pieces);
       await target.sync();
     } finally {
       await target.close();
@@ -122,23 +110,6 @@ async function reserve(file: string): Promise<void> {
 
 function nameIsTaken(file: string): UsageError {
   return new UsageError(`${file} is there already`);
-}
-
-async function download(
-  database: Pick<DatabaseAdmin, 'leader' | 'download'>,
-  target: FileHandle,
-): Promise<void> {
-  const stalled = new AbortController();
-  const timer = setTimeout(() => stalled.abort(new Error('nothing came for a minute')), stallMs);
-  try {
-    const leader = await database.leader();
-    for await (const piece of await database.download(leader, '/v1/backup', stalled.signal)) {
-      timer.refresh();
-      await target.writeFile(piece);
-    }
-  } finally {
-    clearTimeout(timer);
-  }
 }
 
 /**

@@ -10,7 +10,8 @@ import {
 import type { StatusInfo } from '../../../s3db/server/database_service.ts';
 import { formatAddress } from '../../../base/http/address.ts';
 import { readPemFile, TextEncodingError } from '../../../base/files/text_file.ts';
-import type { ReplicaDiscovery } from '../../../s3db/client/replica_discovery.ts';
+import type { Contact, ReplicaDiscovery } from '../../../s3db/client/replica_discovery.ts';
+import { downloadBackup } from '../../../server/database/backup_source.ts';
 import { endpointOptions, openDiscovery, type DatabaseAccess } from '../../../server/database/discovery.ts';
 import { hasSeeds } from '../../../server/config/discovery.ts';
 import { CertificateError } from '../../../server/certificates/errors.ts';
@@ -172,28 +173,38 @@ export class DatabaseAdmin {
   }
 
   /**
-   * Requests a large answer and yields it in pieces.
+   * Yields a backup from the leader, so that no time is lost on a replica that hangs.
    * @throws DatabaseRefusedError
    */
-  async download(address: Address, path: string, signal: AbortSignal): Promise<AsyncIterable<Uint8Array>> {
-    const answer = await this.#endpoint(address).download({ method: 'GET', path, headers: {} }, signal);
-    if (answer.status === 200) return answer.pieces;
-    const pieces: Uint8Array[] = [];
-    for await (const piece of answer.pieces) pieces.push(piece);
-    throw new DatabaseRefusedError(messageOf({ status: answer.status, body: Buffer.concat(pieces) }));
+  async *backup(): AsyncGenerator<Uint8Array> {
+    try {
+      const replicas = [this.#contact(await this.leader())];
+      yield* downloadBackup(this.#access, { replicas, signal: new AbortController().signal });
+    } catch (error) {
+      throw new DatabaseRefusedError(error instanceof Error ? error.message : String(error));
+    }
   }
 
   async close(): Promise<void> {
     await Promise.all([...this.#endpoints.values()].map((endpoint) => endpoint.close()));
   }
 
-  #endpoint({ id, host, port }: Address): ClientEndpoint {
-    const certifiedAs = this.#discovery.replicas.find((one) => one.id === id)?.certifiedAs;
-    const name = `${id} ${certifiedAs} ${formatAddress({ host, port })}`;
+  #contact({ id, host, port }: Address): Contact {
+    return {
+      id,
+      host,
+      port,
+      certifiedAs: this.#discovery.replicas.find((one) => one.id === id)?.certifiedAs,
+    };
+  }
+
+  #endpoint(address: Address): ClientEndpoint {
+    const contact = this.#contact(address);
+    const name = `${contact.id} ${contact.certifiedAs} ${formatAddress(address)}`;
     const known = this.#endpoints.get(name);
     if (known !== undefined) return known;
     const endpoint = new ClientEndpoint({
-      ...endpointOptions(this.#access, { id, host, port, certifiedAs }),
+      ...endpointOptions(this.#access, contact),
       maxResponseBytes: -1,
     });
     this.#endpoints.set(name, endpoint);

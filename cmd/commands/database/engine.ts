@@ -24,7 +24,7 @@ export interface EngineAdmin {
 export function s3dbAdmin(database: DatabaseAdmin): EngineAdmin {
   return {
     status: async () => describeStatus(await database.statuses(), database.readReplicas),
-    backUp: (file) => backUp(database, file),
+    backUp: (file) => backUp(database.backup(), file),
     noteBackup: (backup) => noteBackup(database, backup),
     restore: (file, output) => restore(database, file, output),
   };

@@ -1,5 +1,4 @@
 import { createReadStream } from 'node:fs';
-import { writeFile } from 'node:fs/promises';
 import { essential } from '../../../s3db/database.ts';
 import { backupRows, recordBackup } from '../../../backend/state/backup_rows.ts';
 import { readableBytes } from '../../../base/text/byte_sizes.ts';
@@ -19,7 +18,7 @@ import { loadClusterSecret } from '../../../server/certificates/cluster_secret.t
 import type { Config } from '../../../server/config/config.ts';
 import { postgresLogin } from '../../../server/config/postgres.ts';
 import { openLogger } from '../../../server/process/logger.ts';
-import { readBackup, rowProgress, writeBackup, type CheckedBackup } from './backup.ts';
+import { backUp, readBackup, rowProgress, type CheckedBackup } from './backup.ts';
 import { DatabaseRefusedError } from './client.ts';
 import type { EngineAdmin } from './engine.ts';
 
@@ -35,10 +34,7 @@ export async function postgresAdmin(config: Config): Promise<EngineAdmin> {
   };
   return {
     status: () => postgresStatus(options),
-    backUp: (file) =>
-      connected(options, (server) =>
-        writeBackup(file, (target) => writeFile(target, dumpRows(server, clusterId))),
-      ),
+    backUp: (file) => connected(options, (server) => backUp(dumpRows(server, clusterId), file)),
     noteBackup: (backup) => noteBackup(options, backup).catch(refuse),
     restore: async (file, output) => {
       const backup = await readBackup(file);
