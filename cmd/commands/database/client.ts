@@ -14,6 +14,8 @@ import type { Contact, ReplicaDiscovery } from '../../../s3db/client/replica_dis
 import { downloadBackup } from '../../../server/database/backup_source.ts';
 import { endpointOptions, openDiscovery, type DatabaseAccess } from '../../../server/database/discovery.ts';
 import { hasSeeds } from '../../../server/config/discovery.ts';
+import { withEmbeddedDatabase } from '../../../server/config/embedded_database.ts';
+import { parseFlags } from '../../../server/config/flags.ts';
 import { CertificateError } from '../../../server/certificates/errors.ts';
 import { loadClusterSecret } from '../../../server/certificates/cluster_secret.ts';
 import type { Config } from '../../../server/config/config.ts';
@@ -57,7 +59,9 @@ export class DatabaseAdmin {
    */
   static async open(config: Config, caFile?: string): Promise<DatabaseAdmin> {
     if (config.db.length === 0 && !hasSeeds(config)) {
-      throw new UsageError(`${config.file}: db: there is no [[db]], and no [discovery] seeds`);
+      throw new UsageError(
+        `${config.file}: db: there is no [[db]], and no [discovery] seeds; ${stepWithoutDatabase(config)}`,
+      );
     }
     try {
       const { clusterId } = await loadClusterSecret(config.cluster.secret_file);
@@ -210,6 +214,19 @@ export class DatabaseAdmin {
     this.#endpoints.set(name, endpoint);
     return endpoint;
   }
+}
+
+/** Spells out the table, because one with another path would start an empty database. */
+function stepWithoutDatabase(config: Config): string {
+  const [own] = withEmbeddedDatabase(parseFlags([], {}), config).db;
+  if (own === undefined)
+    return 'the filesystem backend has no such database: back it up by a snapshot of base_path, or name another config with -config';
+  const table = { ...own, ...(config.auth.length > 0 && { secret_access_key: 'SECRET' }) };
+  return [
+    'add this table for the database that the store runs by itself, with the secret of that key, and repeat the command:',
+    '[[db]]',
+    ...Object.entries(table).map(([key, value]) => `${key} = ${JSON.stringify(value)}`),
+  ].join('\n');
 }
 
 export function post(path: string, body: unknown): Call {

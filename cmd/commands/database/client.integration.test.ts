@@ -1,0 +1,28 @@
+import { appendFile } from 'node:fs/promises';
+import { expect, onTestFinished, test } from 'vitest';
+import { withEmbeddedDatabase } from '../../../server/config/embedded_database.ts';
+import { parseFlags } from '../../../server/config/flags.ts';
+import { loadConfig } from '../../../server/config/load.ts';
+import { testKeys, writeTestConfig } from '../../../tests/harness/test_config.ts';
+import { runInProcess } from '../testing/run_in_process.ts';
+
+async function refusal(nodes: number): Promise<{ file: string; stderr: string }> {
+  const config = await writeTestConfig({ nodes, databases: 0 });
+  onTestFinished(() => config.remove());
+  const { code, stderr } = await runInProcess(['admin', 'db', 'backup', 'b', '-config', config.file]);
+  expect(code).toBe(78);
+  return { file: config.file, stderr };
+}
+
+test('without [[db]], the refusal has the table of the database that the store runs', async () => {
+  const { file, stderr } = await refusal(5);
+  expect(stderr).not.toContain(testKeys.secretAccessKey);
+  const { db } = withEmbeddedDatabase(parseFlags([], {}), await loadConfig(file));
+  const table = stderr.slice(stderr.indexOf('\n')).replaceAll(/^s3d: /gm, '');
+  await appendFile(file, table.replace('SECRET', testKeys.secretAccessKey));
+  expect((await loadConfig(file)).db).toMatchObject(db);
+});
+
+test('for the filesystem backend, it says how that is backed up', async () => {
+  expect((await refusal(0)).stderr).toContain('snapshot of base_path');
+});
