@@ -69,6 +69,7 @@ async function after(
     keep: 2,
     logger: quietLogger,
     nowMs: () => nowMs,
+    wallMs: () => nowMs,
     source: () => backupOf(1),
     place: async () => place,
     ...options,
@@ -99,6 +100,11 @@ test('each interval and each request get one backup, for which content is held',
   expect(await warnings()).toEqual([]);
   nowMs += 3 * dayMs;
   expect(await warnings()).toEqual([expect.stringContaining('overdue')]);
+});
+
+test("a name has the real time, although the store's clock is behind", async () => {
+  await after(dayMs, { wallMs: () => nowMs + 3 * dayMs });
+  expect(await days()).toBe('4');
 });
 
 test('only the oldest of its own backups are deleted', async () => {

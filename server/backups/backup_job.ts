@@ -24,6 +24,8 @@ interface BackupJobOptions {
   readonly place: (signal: AbortSignal) => Promise<BackupPlace>;
   /** The store's clock. */
   readonly nowMs: () => number;
+  /** The clock for names. People choose a backup by them, and the store's clock is behind after a stop or a restore. */
+  readonly wallMs: () => number;
   readonly logger: Logger;
 }
 
@@ -127,7 +129,7 @@ export class BackupJob {
   ): Promise<void> {
     const { state, host, logger } = this.#options;
     const { location } = place;
-    const time = new Date(startedMs).toISOString().replaceAll(/[-:]|\.\d+/g, '');
+    const time = new Date(this.#options.wallMs()).toISOString().replaceAll(/[-:]|\.\d+/g, '');
     const name = `metadata-${time}-${randomBytes(6).toString('hex')}.backup`;
     const listed = { location, host, name, versionId: undefined, startedMs, isVerified: false };
     await this.#change(({ backups }) => ({ backups: bounded([...backups, listed]) }));

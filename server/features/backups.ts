@@ -75,6 +75,7 @@ function startJob(gateway: Gateway, backup: NonNullable<Config['backup']>): void
     host: hostOf(roles, config),
     intervalMs: interval,
     nowMs: () => storeTimeMs(gateway),
+    wallMs: context.clock,
     source: backupSource,
     place: async (signal) =>
       path === undefined
