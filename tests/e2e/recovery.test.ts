@@ -12,6 +12,7 @@ import { DatabaseAdmin } from '../../cmd/commands/database/client.ts';
 import { runInProcess } from '../../cmd/commands/testing/run_in_process.ts';
 import { quietMoment } from '../../s3db/testing/quiet_moment.ts';
 import { Cluster } from '../harness/cluster.ts';
+import { askAdmin } from '../harness/cluster_status.ts';
 import { ServerProcess } from '../harness/server_process.ts';
 import {
   testKeys,
@@ -129,7 +130,7 @@ test('at ten random moments, a restore gives the objects of that moment byte for
   expect(await admin('archive', join(config.directory, 'next'), '-once')).toContain('can be restored');
 }, 600_000);
 
-test('an archive in a bucket of the store itself is refused', async () => {
+test('an archive in a bucket of the store itself gets a warning, and is not counted', async () => {
   await configure({ nodes: 1, databases: 1, rs: { data: 1, parity: 0 } });
   const server = await start(['-backend', 'distributed']);
   await clientOf(server).send(new CreateBucketCommand({ Bucket: bucket }));
@@ -138,8 +139,11 @@ test('an archive in a bucket of the store itself is refused', async () => {
     `\n[archive]\ntarget = "${server.url}/${bucket}/site"\nca_file = "certs/ca.pem"\n` +
       `access_key_id = "${testKeys.accessKeyId}"\nsecret_access_key = "${testKeys.secretAccessKey}"\n`,
   );
-  await expect(admin('archive', '-once')).rejects.toThrow('is in this store');
-  await expect(admin('archive')).rejects.toThrow('is in this store');
+  expect(await admin('archive', '-once')).toContain('is in this store');
+  const caFile = join(config.basePath, 'certs', 'ca.pem');
+  expect((await askAdmin({ url: server.url, caFile }, { path: '/health' })).body).toMatchObject({
+    archives: [],
+  });
 });
 
 test('an archive in the bucket of a second s3d has no gap after the leader is killed', async () => {
@@ -172,7 +176,7 @@ test('an archive in the bucket of a second s3d has no gap after the leader is ki
   await s3.send(new CreateBucketCommand({ Bucket: bucket }));
   // The same name doesn't make it the same bucket.
   await s3.send(new CreateBucketCommand({ Bucket: 'vault' }));
-  await admin('archive', '-once', `${url}/vault/site/two`);
+  expect(await admin('archive', '-once', `${url}/vault/site/two`)).not.toContain('is in this store');
   const before = await put('before');
   const database = await DatabaseAdmin.open(cluster.config);
   cleanUps.push(() => database.close());

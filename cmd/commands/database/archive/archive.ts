@@ -10,7 +10,7 @@ import type { Config } from '../../../../server/config/config.ts';
 import { gcDelayWith } from '../../../../server/config/stored_values.ts';
 import { DatabaseAdmin } from '../client.ts';
 import { s3dbConfig } from '../open.ts';
-import { refuseOwnBucket } from './own_bucket.ts';
+import { isInOwnBucket } from './own_bucket.ts';
 import { readStoredValues, reportPosition } from './rows.ts';
 import { openFiles, openStore } from './target.ts';
 
@@ -60,11 +60,18 @@ async function runArchiver(call: Call, config: Config, store: ArchiveStore): Pro
     const files = await openFiles(config, call.args);
     const archiver = await Archiver.open({ files, source, windowMs, baseIntervalMs, report });
     const isContinuous = !call.has('once');
-    let isElsewhere = false;
+    let isOwn: boolean | undefined;
     const publish = async (): Promise<number> => {
       // Not checked at the start, because the archiver may start before the database.
-      if (!isElsewhere) await refuseOwnBucket(database, store, report);
-      isElsewhere = true;
+      if (isOwn === undefined) {
+        isOwn = await isInOwnBucket(database, store, report);
+        // Archiving goes on, because somebody may copy the bucket away.
+        if (isOwn)
+          report(
+            `warning: ${store.location} is in this store and would be lost with the metadata, so health doesn't count it; use a directory, or a bucket of another store`,
+          );
+      }
+      if (isOwn) return reportIntervalMs;
       const untilMs = archiver.covered?.untilMs;
       if (untilMs === undefined) return config.archive.interval;
       await reportPosition(database, { untilMs, isContinuous });

@@ -1,24 +1,23 @@
 import { randomUUID } from 'node:crypto';
 import { bucketKey, currentKey } from '../../../../backend/engine/rows/row_keys.ts';
 import { messageOf } from '../../../../base/text/error_causes.ts';
-import { ArchiveRefusedError, type ArchiveStore } from '../../../../s3db/backup/archive/archive_store.ts';
+import type { ArchiveStore } from '../../../../s3db/backup/archive/archive_store.ts';
 import { isUrl } from '../../../../server/config/archive.ts';
 import type { DatabaseAdmin } from '../client.ts';
 import { readRow } from './rows.ts';
 
 /**
- * Refuses an archive in a bucket of the store itself. The archive's key may work only below its prefix, so it can't ask for
+ * Returns whether an archive is in a bucket of the store itself. Its key may work only below its prefix, so it can't ask for
  * the bucket's ID as replication does. Instead, this writes a file and looks for its row.
- * @throws ArchiveRefusedError
  */
-export async function refuseOwnBucket(
+export async function isInOwnBucket(
   database: DatabaseAdmin,
   store: ArchiveStore,
   report: (line: string) => void,
-): Promise<void> {
-  if (!isUrl(store.location)) return;
+): Promise<boolean> {
+  if (!isUrl(store.location)) return false;
   const [, bucket = '', ...folders] = new URL(store.location).pathname.split('/');
-  if ((await readRow(database, { table: 'buckets', key: bucketKey(bucket) })) === undefined) return;
+  if ((await readRow(database, { table: 'buckets', key: bucketKey(bucket) })) === undefined) return false;
   const name = `${randomUUID()}.probe`;
   await store.put(name, new Uint8Array(0));
   const key = currentKey(bucket, [...folders, name].join('/'));
@@ -28,8 +27,5 @@ export async function refuseOwnBucket(
       .delete(name)
       .catch((error: unknown) => report(`warning: could not delete ${name}: ${messageOf(error)}`)),
   );
-  if (row !== undefined)
-    throw new ArchiveRefusedError(
-      `${store.location} is in this store, so the archive would be lost with the metadata; give it a directory, or a bucket of another store`,
-    );
+  return row !== undefined;
 }
