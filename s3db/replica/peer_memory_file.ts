@@ -30,7 +30,7 @@ interface PositionJson {
 export class PeerMemoryFile {
   readonly memory: PeerMemory;
   readonly #path: string;
-  readonly #logger: Logger;
+  readonly #logger: Pick<Logger, 'warn'>;
   #beforeSave: (() => Promise<void>) | undefined;
   #changed = false;
   #savedMs = 0;
@@ -38,7 +38,7 @@ export class PeerMemoryFile {
   /** Whether the last save failed. Only the first of several failures is logged. */
   #isFailing = false;
 
-  private constructor(path: string, memory: PeerMemory, logger: Logger) {
+  private constructor(path: string, memory: PeerMemory, logger: Pick<Logger, 'warn'>) {
     this.#path = path;
     this.memory = memory;
     this.#logger = logger;
@@ -47,7 +47,7 @@ export class PeerMemoryFile {
   /** Reads the file. A save fails if `beforeSave` rejects. */
   static async open(
     directory: string,
-    logger: Logger,
+    logger: Pick<Logger, 'warn'>,
     { beforeSave }: { readonly beforeSave?: () => Promise<void> } = {},
   ): Promise<PeerMemoryFile> {
     const path = join(directory, fileName);

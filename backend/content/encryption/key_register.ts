@@ -20,10 +20,10 @@ const fingerprintBytes = 8;
 const maxAttempts = 16;
 const rowsPerPage = 500;
 const keyUse = oneOf(['rest', 'kms']);
-const keyPrefix = stateKey('encryption/key/');
+export const keyRowPrefix: Uint8Array = stateKey('encryption/key/');
 /**
  * The history: the list of master keys in the order in which they came into use. Its key must not start with
- * `keyPrefix`, because older versions of s3d read all rows with this prefix as master keys.
+ * `keyRowPrefix`, because older versions of s3d read all rows with this prefix as master keys.
  */
 const historyRow = defineRow({
   key: 'encryption/history',
@@ -206,7 +206,7 @@ export class KeyRegister {
     const history = await historyRow.find(this.#state);
     for await (const page of scanPages(this.#state, {
       table: 'state',
-      prefix: keyPrefix,
+      prefix: keyRowPrefix,
       limit: rowsPerPage,
     })) {
       rows.push(...page.items.map(({ key, value }) => decodeKeyRow(key, value)));
@@ -245,9 +245,9 @@ export class KeyRegister {
  * value is damaged or has a newer version.
  */
 export function neededKeyOf(key: Uint8Array, value: Uint8Array): UsedKey | undefined {
-  if (Buffer.compare(key.subarray(0, keyPrefix.length), keyPrefix) !== 0) return undefined;
+  if (Buffer.compare(key.subarray(0, keyRowPrefix.length), keyRowPrefix) !== 0) return undefined;
   if (isOfRetiredKey(key, value)) return undefined;
-  const name = Buffer.from(key.subarray(keyPrefix.length));
+  const name = Buffer.from(key.subarray(keyRowPrefix.length));
   const fingerprintAt = name.indexOf('/') + 1;
   const idAt = fingerprintAt + fingerprintBytes;
   return {
@@ -271,7 +271,7 @@ export function isSameKey(a: KeyName, b: KeyName): boolean {
 }
 
 export function rowKey({ use, id, fingerprint }: UsedKey): Uint8Array {
-  return Buffer.concat([keyPrefix, Buffer.from(`${use}/`), fingerprint, Buffer.from(id, 'utf8')]);
+  return Buffer.concat([keyRowPrefix, Buffer.from(`${use}/`), fingerprint, Buffer.from(id, 'utf8')]);
 }
 
 /** @throws CorruptRecordError */

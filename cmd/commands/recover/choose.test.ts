@@ -14,7 +14,15 @@ const copy = {
   isRestored: false,
 };
 const replica = (slot: number, fields: Partial<ReplicaSurvey> = {}) =>
-  ({ ...copy, slot, replicaId: `${slot}`, voterIds: ['1', '2', '3'], voters: 3, ...fields }) as ReplicaSurvey;
+  ({
+    ...copy,
+    slot,
+    replicaId: `${slot}`,
+    voterIds: ['1', '2', '3'],
+    voters: 3,
+    peers: [],
+    ...fields,
+  }) as ReplicaSurvey;
 const archive = (fields: Partial<ArchiveSurvey> = {}) =>
   ({ ...copy, files: { store: { location: 'there' } }, ...fields }) as unknown as ArchiveSurvey;
 const chosen = (findings: Partial<Findings>) =>
@@ -44,6 +52,27 @@ test('only distinct voters in their places make a majority', () => {
     expect(chosen({ replicas: [replica(1), other] }).keeps).toEqual([]);
   const ahead = replica(3, { isSetAside: true, lastIndex: 200 });
   expect(chosen({ replicas: [replica(1), replica(2), ahead] }).keeps).toEqual([]);
+});
+
+test("a majority goes on only if one of its replicas has the disks' newest mark", () => {
+  const marks = [{ lineage: 'L', point: 2000n << 22n }];
+  const keeps = (fields: Partial<ReplicaSurvey>) =>
+    chosen({ marks, replicas: [replica(1, { markedMs: 1000 }), replica(2, { markedMs: 1000, ...fields })] })
+      .keeps;
+  expect(keeps({})).toEqual([]);
+  for (const fields of [{ markedMs: 2000 }, { isRestored: true }, { lineages: ['L', 'resumed'] }])
+    expect(keeps(fields)).toHaveLength(2);
+});
+
+test('a replica that lacks what it confirmed to another does not count for a majority', () => {
+  const witness = (index: number) => replica(1, { peers: [{ replicaId: '2', term: 2, vote: '1', index }] });
+  const behind = replica(2, { term: 2, vote: '1', lastIndex: 50 });
+  expect(chosen({ replicas: [witness(50), behind] }).keeps).toHaveLength(2);
+  expect(chosen({ replicas: [witness(51), behind] }).keeps).toEqual([]);
+  expect(chosen({ replicas: [witness(51), behind, replica(3)] }).keeps).toMatchObject([
+    { slot: 1 },
+    { slot: 3 },
+  ]);
 });
 
 test('a database that was started empty never wins', () => {

@@ -1,9 +1,10 @@
 import { timeText } from '../../../s3db/backup/archive/catalog.ts';
 import { mostAdvanced } from '../../../s3db/backup/recover.ts';
+import { hasForgotten } from '../../../s3db/raft/peer_memory.ts';
 import { isFurther } from '../../../s3db/raft/return_check.ts';
 import { UsageError } from '../../../server/errors.ts';
 import type { LineageMark } from '../../../shards/shard_storage.ts';
-import { hasServed } from './origin.ts';
+import { hasServed, lastUseMs } from './origin.ts';
 import type { ArchiveSurvey } from './survey_archive.ts';
 import type { ReplicaSurvey } from './survey_replicas.ts';
 
@@ -28,6 +29,8 @@ interface Newest {
   readonly source: FoundSource;
   /** Replicas that go on as they are, because they are a majority. Empty if a new database is needed. */
   readonly keeps: readonly ReplicaSurvey[];
+  /** Whether the source is one of a majority, even if that may not go on. */
+  readonly hasMajority: boolean;
   readonly warnings: readonly string[];
 }
 
@@ -76,8 +79,21 @@ export function choose(findings: Findings): Newest {
         `database ${id} has later writes, up to ${timeText(timeMs)}, but ${isReplaced ? 'an earlier recovery has replaced it' : 'the shards were not written under it'}; to take it instead, add -database ${id}`,
     );
   // The replicas of a replaced database would give way to any replica of its successor.
-  const keeps = chosen.isReplaced ? [] : newest.keeps;
-  return { ...newest, keeps, warnings: [...passedOver, ...abandonedArchives(findings, newest.source)] };
+  const majority = chosen.isReplaced ? [] : newest.keeps;
+  return {
+    source: newest.source,
+    keeps: majority.every((replica) => lacksMarks(replica, marks)) ? [] : majority,
+    hasMajority: majority.length > 0,
+    warnings: [...passedOver, ...abandonedArchives(findings, newest.source)],
+  };
+}
+
+/**
+ * A mark is committed before a disk gets it, so a majority that lacks one consists of older copies. If they went on, they
+ * would overwrite the log of a newer replica that returns. A restored state lacks marks by the operator's choice.
+ */
+function lacksMarks(replica: ReplicaSurvey, marks: readonly LineageMark[]): boolean {
+  return !replica.isRestored && lastUseMs(replica, marks) > replica.markedMs;
 }
 
 /**
@@ -90,7 +106,7 @@ function wasRestoredFrom(copies: readonly (ReplicaSurvey | ArchiveSurvey)[]): bo
   return archives.length === copies.length && archives.some(({ restoredMs }) => restoredMs > endMs);
 }
 
-function newestCopy(findings: Findings, id: string): Omit<Newest, 'warnings'> | undefined {
+function newestCopy(findings: Findings, id: string): Pick<Newest, 'source' | 'keeps'> | undefined {
   const replicas = findings.replicas.filter(({ clusterId, lastIndex }) => clusterId === id && lastIndex > 0);
   const replica = mostAdvanced(replicas);
   // A database that was started from an older copy of its disks has used the same indexes twice. The archive of the
@@ -120,11 +136,21 @@ function majorityWith(replica: ReplicaSurvey, replicas: readonly ReplicaSurvey[]
   const voters = replicas.filter(
     ({ isSetAside, replicaId }) => !isSetAside && replica.voterIds.includes(replicaId),
   );
-  const distinct = [...Map.groupBy(voters, ({ slot }) => slot).values()].flatMap(
-    (same) => mostAdvanced(same) ?? [],
-  );
+  const distinct = [...Map.groupBy(voters, ({ slot }) => slot).values()]
+    .flatMap((same) => mostAdvanced(same) ?? [])
+    .filter((voter) => !isOlderCopy(voter, replicas));
   const goesOn = distinct.length > replica.voters / 2 && distinct.some((voter) => !isFurther(replica, voter));
   return goesOn ? distinct : [];
+}
+
+/** Such a replica refuses to vote, so a majority that counted on it would never start. */
+function isOlderCopy(voter: ReplicaSurvey, replicas: readonly ReplicaSurvey[]): boolean {
+  return replicas
+    .flatMap(({ isSetAside, peers }) => (isSetAside ? [] : peers))
+    .filter(({ replicaId }) => replicaId === voter.replicaId)
+    .some((known) =>
+      hasForgotten({ ...known, vote: BigInt(known.vote) }, { ...voter, vote: BigInt(voter.vote) }),
+    );
 }
 
 function abandonedArchives({ archives }: Findings, source: FoundSource): string[] {

@@ -14,14 +14,28 @@ import {
 import type * as Files from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { encode } from 'cborg';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
+import { rowKey } from '../../../backend/content/encryption/key_register.ts';
 import { isArchiveId } from '../../../backend/distributed/archive_ids.ts';
 import { epochPrefix } from '../../../backend/distributed/epochs.ts';
+import { progressRow } from '../../../backend/engine/rows/replication_rows.ts';
+import { tierRows } from '../../../backend/engine/rows/tier_rows.ts';
+import { migrationRows } from '../../../backend/migration/rows.ts';
 import { diskArchiveRow } from '../../../backend/state/archive_rows.ts';
-import { auditHaltedKey } from '../../../backend/state/lineage.ts';
+import { auditHaltedKey, lineageKey } from '../../../backend/state/lineage.ts';
+import { putRow } from '../../../backend/state/state_rows.ts';
 import { NodeFileSystem } from '../../../base/files/node_file_system.ts';
 import { withReplica } from '../../../s3db/backup/recover.ts';
+import type { Operation } from '../../../s3db/database.ts';
+import { PeerMemoryFile } from '../../../s3db/replica/peer_memory_file.ts';
+import { loadIdentity } from '../../../s3db/replica/replica_identity.ts';
+import { mintRequestId } from '../../../s3db/request_id.ts';
+import { encodeBatch } from '../../../s3db/wire/command.ts';
+import { entryOf } from '../../../server/config/disks_file.ts';
 import { loadConfig } from '../../../server/config/load.ts';
+import { decodeValues, valuesRow } from '../../../server/config/stored_values.ts';
+import { saveDiskEntries } from '../../../server/disks/save_entries.ts';
 import { ShardStore } from '../../../shards/store/shard_store.ts';
 import { readStamp, replaceStamp } from '../../../shards/store/stamp.ts';
 import { InitStore } from '../../../tests/harness/init_store.ts';
@@ -111,6 +125,19 @@ const advanceMark = (ms: bigint) =>
     await node!.mark({ from, to: { ...from, point: from.point + (ms << 22n) } });
   });
 
+/** Leaves a change in the log of each replica, as a crash does before it is applied. */
+async function appendToLogs(...operations: Operation[]): Promise<void> {
+  for (const { path, id } of (await loadConfig(config)).db) {
+    await withReplica(path, id, async ({ state, storage }, { log }) => {
+      const { index, term } = log.entries.at(-1) ?? log.snapshot;
+      const timestampMs = state.applied.logTimeMs;
+      const body = encodeBatch({ conditions: [], operations });
+      const data = state.encodeCommand({ timestampMs, requestId: mintRequestId(timestampMs), body });
+      await storage.append({ entries: [{ index: index + 1, term, type: 'command', data }] });
+    });
+  }
+}
+
 function reset(): void {
   rmSync(join(root, 'now'), { recursive: true });
   cpSync(join(root, 'saved'), join(root, 'now'), { recursive: true });
@@ -160,7 +187,12 @@ afterAll(async () => {
 test('a majority goes on as it is, and the missing replica gets another disk', async () => {
   remove('a', 'system');
   const identity = readFileSync(at('b/db/identity.json'));
-  expect(await withKey(...disks('bcd'))).toMatchObject({ source: 'majority', set_aside: [], warnings: [] });
+  expect(await withKey(...disks('bcd'))).toMatchObject({
+    source: 'majority',
+    content: 'whole',
+    set_aside: [],
+    warnings: [],
+  });
   expect(readFileSync(at('b/db/identity.json'))).toEqual(identity);
   expect((await loadConfig(config)).db.map(({ path }) => path)).toEqual(['d/db', 'b/db', 'c/db'].map(at));
   expect(await recover()).toMatchObject({ source: 'majority', set_aside: [], written: [] });
@@ -172,6 +204,94 @@ test('stale replicas lose to the archive, even as a majority', async () => {
   expect(await recover()).toMatchObject({ source: 'archive', versions: 4, warnings: [] });
   expect(await recoveredKeys()).toEqual(all);
   expect(globSync(at('*/db.before-*/log'))).toHaveLength(2);
+});
+
+test('a majority that lacks what the disks were written under gets a new database, which deletes nothing', async () => {
+  await advanceMark(60_000n);
+  expect(await recover()).toMatchObject({ source: 'replica', warnings: [saying('an older copy')] });
+  expect(await recoveredKeys()).toEqual(all);
+});
+
+test('a current replica and a stale one are no majority', async () => {
+  const folders = ['a/db', 'b/db', 'c/db'];
+  const confirmations: { witness: string; stale: string; term: number }[] = [];
+  for (const witness of folders) {
+    const { memory } = await PeerMemoryFile.open(at(witness), console);
+    for (const [index, stale] of folders.entries()) {
+      const { replicaId } = await loadIdentity(at(stale), index + 1);
+      confirmations.push({ witness, stale, term: new Map(memory.entries()).get(replicaId)?.term ?? 0 });
+    }
+  }
+  // The elections decide which replica has heard from which since the copy was made.
+  const { witness, stale } = confirmations.sort((a, b) => b.term - a.term)[0]!;
+  remove(...folders.filter((folder) => folder !== witness));
+  cpSync(at(stale).replace('/now/', '/stale/'), at(stale), { recursive: true });
+  expect(await recover()).toMatchObject({ source: 'replica' });
+  expect(await recoveredKeys()).toEqual(all);
+});
+
+test('a majority goes on if its newest mark is only in its logs', async () => {
+  await advanceMark(60_000n);
+  await withNodes('a', async ([node]) => {
+    const { lineage, point } = (await node!.mark())!;
+    await appendToLogs(putRow(lineageKey, encode([1, lineage, [], [[0, point]]])));
+  });
+  expect(await recover()).toMatchObject({ source: 'majority', warnings: [] });
+});
+
+test.each([true, false])(
+  'a backup without the setting leaves the archive as it is (on: %s)',
+  async (isOn) => {
+    writeFileSync(config, readFileSync(config, 'utf8').replace(/^disks = true/m, ''));
+    await withNodes(isOn ? '' : 'abcd', async (nodes) => {
+      for (const node of nodes)
+        for (const shard of await node.scan({ limit: 1000 }))
+          if (isArchiveId(shard.contentId)) await node.delete(shard);
+    });
+    expect(await recover('-backup', backup)).toMatchObject({ code: 0 });
+    const values = await withReplica(at('a/db'), 1, ({ state }) => state.get('state', valuesRow.key));
+    expect(decodeValues(values)).toEqual(isOn ? { 'archive.disks': true } : {});
+  },
+);
+
+test('it says what to do about a disk that was removed after the restored moment', async () => {
+  const loaded = await loadConfig(config);
+  await saveDiskEntries(loaded, [{ ...entryOf(loaded, 'node', loaded.nodes[3]!), state: 'released' }]);
+  expect(await recover('-to', moment)).toMatchObject({
+    warnings: [saying('still has shard node 3')],
+    steps: [saying('audit resume'), saying('node remove 3')],
+  });
+});
+
+test('it says what tiers, replication and a migration need, and calls their content unchecked', async () => {
+  const place = { remote: 'far', bucket: 'data' };
+  await appendToLogs(
+    tierRows.at('COLD').put({ ...place, name: 'COLD', prefix: '', createdMs: 1, isRecalled: false }),
+    progressRow({ ...place, destination: 'copy' }).put({ epoch: 'e' }),
+    migrationRows.at('data').put({
+      ...place,
+      ...{ id: 'm', bucketId: Buffer.of(1), phase: 'copy', step: 'versions', cursor: '', isPaused: false },
+      ...{ revision: 0, startedMs: 0, versions: 0, bytes: 0, checked: 0, problems: 0, notes: [] },
+      ...{ error: undefined, lifecycle: undefined, listed: undefined, ahead: undefined, pace: undefined },
+    }),
+  );
+  remove('a/db', 'b/db');
+  expect(await recover()).toMatchObject({
+    content: 'unchecked',
+    warnings: [saying('remote far must still have')],
+    steps: [saying('tier take-over COLD'), saying('replication compare data'), saying('audit resume')],
+  });
+});
+
+test("it warns that s3d won't start without a key of the state, although no object is under it", async () => {
+  await appendToLogs(putRow(rowKey({ use: 'rest', id: 'old', fingerprint: Buffer.alloc(8) }), Buffer.of(0)));
+  expect(await recover()).toMatchObject({ warnings: [saying("put back the encryption key 'old'")] });
+});
+
+test("it warns if the config's external archive is out of reach", async () => {
+  writeFileSync(config, readFileSync(config, 'utf8').replace(/^\[archive\]/m, `$&\ntarget = "${at('e')}"`));
+  remove('a/db', 'b/db');
+  expect(await recover()).toMatchObject({ warnings: [saying('the external archive')] });
 });
 
 test('after a start with stale replicas, it names the archive that has the lost writes', async () => {
@@ -262,7 +382,7 @@ test('it names the versions that lack shards, also in their parts', async () => 
     key,
     reason: saying('1 of the 2'),
   }));
-  expect(await recover()).toMatchObject({ unreadable: { count: 3, first } });
+  expect(await recover()).toMatchObject({ code: 0, content: 'unreadable', unreadable: { count: 3, first } });
   expect(readFileSync(globSync(at('system/data/unreadable-*'))[0]!, 'utf8').match(/\n/g)).toHaveLength(3);
 });
 

@@ -3,22 +3,25 @@ import { appendFile, copyFile, rm, statfs } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { builtInKey } from '../../../backend/content/encryption/built_in_key.ts';
 import { KeyringError } from '../../../backend/content/encryption/errors.ts';
+import { keyRowPrefix, neededKeyOf } from '../../../backend/content/encryption/key_register.ts';
 import { readKeyring } from '../../../backend/content/encryption/key_source.ts';
 import { Keyring } from '../../../backend/content/encryption/keyring.ts';
 import { epochPrefix } from '../../../backend/distributed/epochs.ts';
 import { diskArchiveRow } from '../../../backend/state/archive_rows.ts';
 import { backupRows, recordBackup } from '../../../backend/state/backup_rows.ts';
-import { deleteRow, scanPages } from '../../../backend/state/state_rows.ts';
+import { deleteRow, putRow, scanPages } from '../../../backend/state/state_rows.ts';
 import { makeDirectory } from '../../../base/files/durable_directories.ts';
 import { counted } from '../../../base/text/counted.ts';
 import { replayInto } from '../../../s3db/backup/archive/replay.ts';
 import { loadBackup, loadReplica, writeOffline } from '../../../s3db/cluster/offline_state.ts';
 import { StateMachine } from '../../../s3db/state/state_machine.ts';
+import { decodeValues, valuesRow } from '../../../server/config/stored_values.ts';
 import { UsageError } from '../../../server/errors.ts';
 import { keySource } from '../../../server/gateway/encryption.ts';
 import type { Call } from '../../cli/call.ts';
 import { checkContent, type ContentCounts, type Unreadable } from './check_content.ts';
 import { workSuffix } from './find_disks.ts';
+import { followUpOf, isMigrating } from './follow_up.ts';
 import type { Host, SurvivingNode } from './host.ts';
 import { warningsOfMarks } from './marks.ts';
 import { hasServed, originOf, originRows, readMarks } from './origin.ts';
@@ -28,11 +31,15 @@ import type { Choice, Source } from './source.ts';
 export interface Draft {
   readonly state: StateMachine;
   readonly counts: Readonly<ContentCounts>;
+  /** `unchecked`: nothing is known to be unreadable, but some content lies at a remote. */
+  readonly content: 'whole' | 'unchecked' | 'unreadable';
   /** The first of the versions that can't be read. */
   readonly unreadable: readonly Unreadable[];
   /** The result of the check, for the operator. The lines have names that clients have chosen. */
   readonly lines: readonly string[];
   readonly warnings: readonly string[];
+  /** What to do once s3d runs. */
+  readonly steps: readonly string[];
   /** Writes all versions that can't be read to a file in `base_path`, and returns its path. Null if there are none. */
   saveUnreadable(): Promise<string | null>;
   /** Removes the folder. */
@@ -43,6 +50,8 @@ interface DraftOptions {
   readonly host: Host;
   readonly nodes: readonly SurvivingNode[];
   readonly choice: Choice;
+  /** The nodes of all hosts whose disks were removed. */
+  readonly released: readonly number[];
 }
 
 const maxShown = 20;
@@ -50,7 +59,8 @@ const progressRows = 200_000;
 
 /** Loads the chosen source, which must be on this host if it is a replica, and checks it. */
 export async function buildDraft(call: Call, options: DraftOptions): Promise<Draft> {
-  const { host, nodes, choice } = options;
+  const { host, nodes, choice, released } = options;
+  const isNew = choice.keeps.length === 0;
   const folder = await makeWorkFolder(call, host);
   const list = join(folder, 'unreadable.jsonl');
   const state = await StateMachine.open(folder);
@@ -60,7 +70,9 @@ export async function buildDraft(call: Call, options: DraftOptions): Promise<Dra
     await load(state, choice.source);
     await resetArchiveReport(state);
     await endEpochs(state);
+    const changes = isNew ? await keepArchiveOn(state, options) : [];
     const { keyring, warnings } = await openKeyring(host);
+    warnings.push(...(await warningsOfKeys(state, keyring)));
     const unreadable: Unreadable[] = [];
     let rows = 0;
     const counts = await checkContent(state, {
@@ -82,8 +94,10 @@ export async function buildDraft(call: Call, options: DraftOptions): Promise<Dra
     warnings.push(...warningsOfMarks(origin, marks, choice));
     if (marks.length > 0 && !hasServed(origin, marks)) warnings.push(...judgeBackup(choice.source, counts));
     // A majority goes on without the draft's corrections.
-    if (choice.keeps.length > 0 && counts.moved > 0)
+    if (!isNew && counts.moved > 0)
       warnings.push('some objects can be read only when repair has found their shards on other disks');
+    const followUp = isNew ? await followUpOf(state, released) : { warnings: [], steps: [] };
+    const hasUnchecked = counts.remote > 0 || (await isMigrating(state));
     const saveUnreadable = async (): Promise<string | null> => {
       if (counts.unreadable === 0) return null;
       const file = join(host.config.base_path, `unreadable-${Date.now()}.jsonl`);
@@ -94,8 +108,14 @@ export async function buildDraft(call: Call, options: DraftOptions): Promise<Dra
       state,
       counts,
       unreadable,
-      lines: describe(counts, unreadable),
-      warnings,
+      content: counts.unreadable > 0 ? 'unreadable' : hasUnchecked ? 'unchecked' : 'whole',
+      lines: [
+        ...changes,
+        ...describe(counts, unreadable),
+        ...(hasUnchecked ? ['Content in tiers and at the sources of migrations was not checked.'] : []),
+      ],
+      warnings: [...warnings, ...followUp.warnings],
+      steps: followUp.steps,
       saveUnreadable,
       close,
     };
@@ -143,6 +163,19 @@ async function resetArchiveReport(state: StateMachine): Promise<void> {
   await writeOffline(state, [diskArchiveRow.put({ ...report, state: 'starting', index: 0, untilMs: 0 })]);
 }
 
+/** A state from before the archive was turned on would turn it off. Returns a line for the operator if it prevents that. */
+async function keepArchiveOn(state: StateMachine, { host, choice }: DraftOptions): Promise<string[]> {
+  const values = decodeValues(await state.get(valuesRow.table, valuesRow.key));
+  const stored = values['archive.disks'];
+  // The archiver may write one more file after the command that turns it off.
+  const wasJustTurnedOff = stored === false && choice.archives !== undefined;
+  if (!choice.isArchivedLater || wasJustTurnedOff || (stored ?? host.config.archive.disks) === true)
+    return [];
+  const value = Buffer.from(JSON.stringify({ ...values, 'archive.disks': true }));
+  await writeOffline(state, [putRow(valuesRow.key, value)]);
+  return ['The archive on the disks stays on, although it was off in this state.'];
+}
+
 /** No upload outlives a recovery. Until their epochs had expired, no disk could be removed. */
 async function endEpochs(state: StateMachine): Promise<void> {
   for await (const { items } of scanPages(state, { table: 'state', prefix: epochPrefix, limit: 1000 })) {
@@ -170,6 +203,18 @@ async function openKeyring({ config, secret }: Host): Promise<{ keyring: Keyring
   }
 }
 
+/** A state from before a rotation needs the retired key, even if none of its objects is under it. */
+async function warningsOfKeys(state: StateMachine, keyring: Keyring): Promise<string[]> {
+  const missing = new Set<string>();
+  for await (const { items } of scanPages(state, { table: 'state', prefix: keyRowPrefix, limit: 1000 })) {
+    for (const needed of items.flatMap(({ key, value }) => neededKeyOf(key, value) ?? []))
+      if (!keyring.has(needed)) missing.add(needed.id);
+  }
+  return [...missing].map(
+    (id) => `s3d won't start until you put back the encryption key '${id}' that this state was written with`,
+  );
+}
+
 /**
  * A backup doesn't name its store, so if the disks don't know its lineage, only its shards can tell.
  * @throws UsageError if they speak against it
@@ -185,7 +230,7 @@ function judgeBackup(source: Source, counts: ContentCounts): string[] {
 }
 
 function describe(counts: ContentCounts, shown: readonly Unreadable[]): string[] {
-  const { versions, unreadable, remote } = counts;
+  const { versions, unreadable } = counts;
   return [
     `Checked ${counted(versions, 'object version')}: ${unreadable === 0 ? 'none lacks shards or keys that it needs.' : `${unreadable} can't be read.`}`,
     ...shown.map(
@@ -193,6 +238,5 @@ function describe(counts: ContentCounts, shown: readonly Unreadable[]): string[]
         `  ${bucket}/${key}${id === 'null' ? '' : ` (version ${id})`}: ${reason}`,
     ),
     ...(unreadable > shown.length ? [`  and ${unreadable - shown.length} more`] : []),
-    ...(remote > 0 ? ['Content in tiers and at the sources of migrations was not checked.'] : []),
   ];
 }

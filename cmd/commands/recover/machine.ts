@@ -32,7 +32,7 @@ export async function recoverMachine(call: Call, host: Host): Promise<number> {
     throw new UsageError(
       `the database must get another folder, so add a [[db]] for it to ${host.config.file}`,
     );
-  const draft = await buildDraft(call, { host, nodes, choice });
+  const draft = await buildDraft(call, { host, nodes, choice, released: host.config.released_nodes ?? [] });
   try {
     const mayLackNewer = isNew && !isRestore(call) && (layout.missing.length > 0 || layout.lacksReplicaDisk);
     const warnings = [
@@ -58,18 +58,18 @@ export async function recoverMachine(call: Call, host: Host): Promise<number> {
         source: isNew ? source.kind : 'majority',
         database,
         time: timeText(choice.timeMs),
+        content: draft.content,
         versions: draft.counts.versions,
         unreadable: { count: draft.counts.unreadable, first: draft.unreadable, file },
         set_aside: renamed,
         warnings,
+        steps: draft.steps,
       },
       [
         ...(file === null ? [] : [`${file} lists all versions that can't be read.`]),
         ...(renamed.length === 0 ? [] : [`The old replicas are kept in ${renamed.join(', ')}.`]),
         ...nextSteps(call, { host, layout }),
-        ...(isNew
-          ? ["No space is freed until you have checked your objects and run 's3d admin audit resume'."]
-          : []),
+        ...draft.steps,
         ...(isNew && host.config.archive.target !== undefined
           ? ['Give the external archiver a new directory or prefix.']
           : []),

@@ -1,10 +1,9 @@
-import { pointTimeMs } from '../../../backend/state/lineage.ts';
 import { timeText } from '../../../s3db/backup/archive/catalog.ts';
 import type { LineageMark } from '../../../shards/shard_storage.ts';
-import type { Origin } from './origin.ts';
+import { lastUseMs, type Origin } from './origin.ts';
 import type { Choice } from './source.ts';
 
-type Chosen = Pick<Choice, 'timeMs' | 'keeps' | 'archives'>;
+type Chosen = Pick<Choice, 'timeMs' | 'hasMajority' | 'archives'>;
 
 /** A mark gets its time shortly before it is in the metadata. */
 const commitMs = 5000;
@@ -17,15 +16,12 @@ const idleMs = 6 * 60_000;
  * @param origin that of the loaded state, with its whole log applied
  */
 export function warningsOfMarks(origin: Origin, marks: readonly LineageMark[], chosen: Chosen): string[] {
-  const { timeMs, keeps, archives } = chosen;
-  const givenUp = origin.lineages.slice(0, -1);
-  const usedMs = Math.max(
-    ...marks.filter(({ lineage }) => !givenUp.includes(lineage)).map(({ point }) => pointTimeMs(point)),
-  );
+  const { timeMs, hasMajority, archives } = chosen;
+  const usedMs = lastUseMs(origin, marks);
   if (archives === undefined || usedMs <= origin.markedMs) return [];
   const isLongAgo = usedMs > Math.max(timeMs, origin.markedMs) + idleMs;
   // A restored state is known to lack the marks that the disks had at the restore.
-  const isOlderCopy = !origin.isRestored && (keeps.length > 0 || usedMs + commitMs < timeMs);
+  const isOlderCopy = !origin.isRestored && (hasMajority || usedMs + commitMs < timeMs);
   if (!isLongAgo && !isOlderCopy) return [];
   const near = archives
     .filter((one) => one.timeMs !== timeMs && Math.abs(one.timeMs - usedMs) < idleMs)

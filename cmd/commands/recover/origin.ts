@@ -1,5 +1,5 @@
 import { diskArchiveRow } from '../../../backend/state/archive_rows.ts';
-import { auditHaltedKey, lineageKey, summarizeLineage } from '../../../backend/state/lineage.ts';
+import { auditHaltedKey, lineageKey, pointTimeMs, summarizeLineage } from '../../../backend/state/lineage.ts';
 import { decodeReplicaList, replicaListRow } from '../../../s3db/cluster/replica_list.ts';
 import type { LineageMark } from '../../../shards/shard_storage.ts';
 import type { SurvivingNode } from './host.ts';
@@ -37,6 +37,14 @@ export function originOf([list, lineage, halt, report]: readonly (Uint8Array | u
 
 export async function readMarks(nodes: readonly SurvivingNode[]): Promise<LineageMark[]> {
   return (await Promise.all(nodes.map(({ storage }) => storage.mark()))).filter((mark) => mark !== undefined);
+}
+
+/** Returns when the disks last got a mark, leaving out those of the metadata that this copy has given up. */
+export function lastUseMs({ lineages }: Origin, marks: readonly LineageMark[]): number {
+  const givenUp = lineages.slice(0, -1);
+  return Math.max(
+    ...marks.filter(({ lineage }) => !givenUp.includes(lineage)).map(({ point }) => pointTimeMs(point)),
+  );
 }
 
 /** Returns whether the shard nodes with these marks have served this metadata. */

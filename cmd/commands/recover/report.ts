@@ -53,6 +53,10 @@ export function nextSteps(call: Call, { host, layout }: Planned): string[] {
 export function hostJson(call: Call, { host, layout }: Planned): object {
   return {
     status: 'recovered',
+    // A recovery that looks at the metadata replaces these.
+    content: 'unchecked',
+    warnings: [],
+    steps: [],
     config: resolve(host.config.file),
     start: startCommand(call, host),
     written: host.missingFiles.map(({ path }) => path),

@@ -27,6 +27,10 @@ export interface Choice {
   readonly timeMs: number;
   /** Replicas that go on as they are, because they are a majority. Empty if a new database is needed. */
   readonly keeps: readonly ReplicaSurvey[];
+  /** Whether the source is one of a majority, even if that may not go on. */
+  readonly hasMajority: boolean;
+  /** Whether the archive on the disks was written after the time of the source. */
+  readonly isArchivedLater: boolean;
   /** IDs of all databases that were seen, but for the one that goes on. */
   readonly former: readonly string[];
   /** The ends of all archives. Undefined if the operator has named a state of the past. */
@@ -53,6 +57,9 @@ interface FoundArchives {
   readonly misses: string[];
   /** Latest time that a file reaches, whether it can be used or not. */
   endMs: number;
+  /** When the last file of an archive on the disks was written; 0 if they have none. */
+  onDisksMs: number;
+  lacksExternal: boolean;
 }
 
 /** A crash can cut the archive's last files short. They cover no more than this. */
@@ -84,9 +91,9 @@ export async function findSource(call: Call, survivors: Survivors): Promise<Choi
     ...(await readReplaced(host.found)),
     ...copies.flatMap(({ former }) => former),
   ];
-  const { source, keeps, warnings } =
+  const { source, keeps, hasMajority, warnings } =
     backup !== undefined
-      ? { source: backup, keeps: [], warnings: [] }
+      ? { source: backup, keeps: [], hasMajority: false, warnings: [] }
       : choose({
           replicas: call.has('to') ? [] : replicas,
           archives: archives.requested,
@@ -112,6 +119,8 @@ export async function findSource(call: Call, survivors: Survivors): Promise<Choi
     source,
     timeMs,
     keeps,
+    hasMajority,
+    isArchivedLater: archives.onDisksMs > timeMs,
     archives: wantsNewest
       ? archives.newest.map((one) => ({ history: one.history, timeMs: one.timeMs }))
       : undefined,
@@ -129,11 +138,14 @@ export async function findSource(call: Call, survivors: Survivors): Promise<Choi
           ]
         : [
             `The store will have the state of ${timeText(timeMs)}, from ${name}.`,
-            `Any later change is undone, also to users and keys.${usedMs > timeMs ? ` The store ran until at least ${timeText(usedMs)}.` : ''}`,
+            `Any later change is undone, also to users, keys and settings.${usedMs > timeMs ? ` The store ran until at least ${timeText(usedMs)}.` : ''}`,
           ]),
     ],
     warnings: [
       ...warnings,
+      ...(keeps.length === 0 && wantsNewest && archives.lacksExternal
+        ? ["the external archive can't be used, and may hold a newer state"]
+        : []),
       ...(isCutShort
         ? [`an archive went on until ${timeText(archives.endMs)}, but some of its files are lost or damaged`]
         : []),
@@ -163,7 +175,15 @@ async function surveyArchives(
   { host, nodes, request }: Survivors & { readonly request: RestoreRequest },
 ): Promise<FoundArchives> {
   call.output.progress('reading the archives');
-  const found: FoundArchives = { newest: [], requested: [], problems: new Set(), misses: [], endMs: 0 };
+  const found: FoundArchives = {
+    newest: [],
+    requested: [],
+    problems: new Set(),
+    misses: [],
+    endMs: 0,
+    onDisksMs: 0,
+    lacksExternal: false,
+  };
   const warn = (text: string): void => void found.problems.add(text);
   const survey = async (store: ArchiveStore, isExternal: boolean): Promise<void> => {
     const options = { storeId: host.clusterId, isExternal, warn };
@@ -186,6 +206,7 @@ async function surveyArchives(
       { kind: 'unavailable' },
     );
   }
+  found.onDisksMs = histories[0]?.newestMs ?? 0;
   for (const { store, unreadable, newestMs } of histories) {
     found.endMs = Math.max(found.endMs, unreadable.at(-1)?.writtenMs ?? 0);
     try {
@@ -209,6 +230,7 @@ async function surveyArchives(
     const problem = `the external archive can't be used: ${messageOf(error)}`;
     if (call.has('archive')) throw new UsageError(problem, { kind: 'refused', cause: error });
     warn(problem);
+    found.lacksExternal = true;
   }
   return found;
 }

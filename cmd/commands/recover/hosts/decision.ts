@@ -41,11 +41,11 @@ export async function decide(call: Call, company: Company): Promise<{ choice: Ch
     unused.forEach(call.output.warn);
     throw error;
   });
-  const { source, timeMs, keeps, lines, archives } = choice;
+  const { source, timeMs, keeps, hasMajority, isArchivedLater, lines, archives } = choice;
   const replica = source.kind === 'replica' ? source.replica : undefined;
   const database = keeps[0]?.clusterId ?? randomBytes(16).toString('hex');
   const decision = {
-    ...{ timeMs, keeps, lines, archives, replica, database, kind: source.kind },
+    ...{ timeMs, keeps, hasMajority, isArchivedLater, lines, archives, replica, database, kind: source.kind },
     builder: surveys.find((survey) => survey.replicas.some((one) => one === replica))?.name ?? host.name,
     former: [...new Set([...choice.former, ...surveys.flatMap(({ seen }) => seen)])].filter(
       (id) => id !== database,

@@ -14,6 +14,8 @@ import type { ClusterHost } from './host_network.ts';
 export interface HostSurvey {
   readonly name: string;
   readonly nodes: readonly number[];
+  /** The nodes whose disks were removed. */
+  readonly released: readonly number[];
   readonly replicas: readonly ReplicaSurvey[];
   /** The replicas in its config, also those of other hosts. */
   readonly configured: readonly DbAddress[];
@@ -43,6 +45,7 @@ export async function surveyHost(
   return {
     name: host.name,
     nodes: host.nodes.map(({ id }) => id),
+    released: host.config.released_nodes ?? [],
     replicas: await surveyReplicas(host, call.output.warn),
     configured: host.config.db.map(addressOf),
     seen: [list?.cluster, ...host.found.replicas.map(({ database }) => database)].filter(

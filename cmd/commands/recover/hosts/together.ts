@@ -15,7 +15,7 @@ import { decide, type Company, type Decision } from './decision.ts';
 import { chooserOf, membersOf } from './host_survey.ts';
 import type { Meeting } from './meeting.ts';
 
-type Checked = Pick<Draft, 'counts' | 'unreadable' | 'lines' | 'warnings'>;
+type Checked = Pick<Draft, 'counts' | 'content' | 'steps' | 'unreadable' | 'lines' | 'warnings'>;
 
 /** Recovers a cluster whose hosts have met. Nothing changes until the operator has agreed on every one of them. */
 export async function recoverTogether(call: Call, meeting: Meeting, company: Company): Promise<number> {
@@ -28,7 +28,8 @@ export async function recoverTogether(call: Call, meeting: Meeting, company: Com
   const isNew = keeps.length === 0;
   const layout = planLayout(host, keeps);
   const choice = builder === host.name ? (made?.choice ?? choiceOf(decision)) : undefined;
-  const draft = choice && (await buildDraft(call, { host, nodes, choice }));
+  const released = surveys.flatMap((survey) => survey.released);
+  const draft = choice && (await buildDraft(call, { host, nodes, choice, released }));
   try {
     const checked = await fromOne(
       meeting.share(draft && (await check(draft, company)), 'to check the objects'),
@@ -71,6 +72,8 @@ export async function recoverTogether(call: Call, meeting: Meeting, company: Com
         ...{ database, warnings, hosts: meeting.hosts, built_on: builder, set_aside: renamed },
         source: isNew ? decision.kind : 'majority',
         time: timeText(decision.timeMs),
+        content: checked.content,
+        steps: checked.steps,
         versions: checked.counts.versions,
         unreadable: { count: checked.counts.unreadable, first: checked.unreadable, file },
       },
@@ -79,9 +82,7 @@ export async function recoverTogether(call: Call, meeting: Meeting, company: Com
         ...(renamed.length === 0 ? [] : [`The old replicas are kept in ${renamed.join(', ')}.`]),
         ...nextSteps(call, { host, layout }),
         'Start all hosts together.',
-        ...(isNew
-          ? ["No space is freed until you have checked your objects and run 's3d admin audit resume'."]
-          : []),
+        ...checked.steps,
       ],
     );
     return exitCodes.ok;
@@ -104,13 +105,13 @@ function choiceOf({ replica, ...decision }: Decision): Choice {
 
 /** @throws UsageError if the metadata has a host that nobody has waited for */
 async function check(draft: Draft, { host, surveys, nodes, without }: Company): Promise<Checked> {
-  const { state, counts, unreadable, lines, warnings } = draft;
+  const { state, counts, content, steps, unreadable, lines, warnings } = draft;
   const row = await state.get('state', membersKey);
   const known = [...without, ...surveys.map(({ name }) => name)];
   const forgotten = (row === undefined ? [] : decodeMembers(row).members)
     .filter(({ id }) => ![...nodes, ...host.config.nodes].some((node) => node.id === id))
     .find((member) => member.state !== 'removed' && !known.includes(member.host));
-  if (forgotten === undefined) return { counts, unreadable, lines, warnings };
+  if (forgotten === undefined) return { counts, content, steps, unreadable, lines, warnings };
   throw new UsageError(
     `${forgotten.host} belongs to the store too; run 's3d recover' on all hosts again, there first, or name it with -without if it is lost`,
     { kind: 'unavailable' },
