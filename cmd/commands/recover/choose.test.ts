@@ -47,9 +47,12 @@ test.each([
 });
 
 test('only distinct voters in their places make a majority', () => {
-  expect(chosen({ replicas: [replica(1), replica(2, { lastIndex: 5 })] }).keeps).toHaveLength(2);
+  expect(chosen({ replicas: [replica(1), replica(2, { lastIndex: 5 })] })).toMatchObject({
+    hasMajority: true,
+    keeps: [],
+  });
   for (const other of [replica(1), replica(2, { replicaId: 'retired' }), replica(2, { isSetAside: true })])
-    expect(chosen({ replicas: [replica(1), other] }).keeps).toEqual([]);
+    expect(chosen({ replicas: [replica(1), other] }).hasMajority).toBe(false);
   const ahead = replica(3, { isSetAside: true, lastIndex: 200 });
   expect(chosen({ replicas: [replica(1), replica(2), ahead] }).keeps).toEqual([]);
 });
@@ -57,18 +60,24 @@ test('only distinct voters in their places make a majority', () => {
 test("a majority goes on only if one of its replicas has the disks' newest mark", () => {
   const marks = [{ lineage: 'L', point: 2000n << 22n }];
   const keeps = (fields: Partial<ReplicaSurvey>) =>
-    chosen({ marks, replicas: [replica(1, { markedMs: 1000 }), replica(2, { markedMs: 1000, ...fields })] })
-      .keeps;
+    chosen({
+      marks,
+      replicas: [
+        replica(1, { markedMs: 1000 }),
+        replica(2, { markedMs: 1000, ...fields }),
+        replica(3, { markedMs: 1000 }),
+      ],
+    }).keeps;
   expect(keeps({})).toEqual([]);
   for (const fields of [{ markedMs: 2000 }, { isRestored: true }, { lineages: ['L', 'resumed'] }])
-    expect(keeps(fields)).toHaveLength(2);
+    expect(keeps(fields)).toHaveLength(3);
 });
 
 test('a replica that lacks what it confirmed to another does not count for a majority', () => {
   const witness = (index: number) => replica(1, { peers: [{ replicaId: '2', term: 2, vote: '1', index }] });
   const behind = replica(2, { term: 2, vote: '1', lastIndex: 50 });
-  expect(chosen({ replicas: [witness(50), behind] }).keeps).toHaveLength(2);
-  expect(chosen({ replicas: [witness(51), behind] }).keeps).toEqual([]);
+  expect(chosen({ replicas: [witness(50), behind] }).hasMajority).toBe(true);
+  expect(chosen({ replicas: [witness(51), behind] }).hasMajority).toBe(false);
   expect(chosen({ replicas: [witness(51), behind, replica(3)] }).keeps).toMatchObject([
     { slot: 1 },
     { slot: 3 },
@@ -90,7 +99,7 @@ test('a recovered database wins over a later majority of the one that it replace
   const archives = [
     archive({ clusterId: 'B', former: ['A'], timeMs: 0, lineages: ['older'], isRestored: true }),
   ];
-  const replicas = [replica(1), replica(2)];
+  const replicas = [replica(1), replica(2), replica(3)];
   expect(chosen({ replicas, archives }).source.kind).toBe('archive');
   expect(chosen({ replicas, archives, database: 'A' })).toMatchObject({
     source: { kind: 'replica' },
@@ -122,5 +131,5 @@ test('an external archive that a restore has ended is taken only on request', ()
   expect(() => chosen({ archives })).toThrow('-database A');
   expect(chosen({ archives, database: 'A' }).source.kind).toBe('archive');
   expect(chosen({ archives: [...archives, archive({ endMs: 3 * hour })] }).source.kind).toBe('archive');
-  expect(chosen({ archives, replicas: [replica(1), replica(2)] }).keeps).toHaveLength(2);
+  expect(chosen({ archives, replicas: [replica(1), replica(2), replica(3)] }).keeps).toHaveLength(3);
 });

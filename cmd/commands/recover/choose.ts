@@ -82,15 +82,27 @@ export function choose(findings: Findings): Newest {
   const majority = chosen.isReplaced ? [] : newest.keeps;
   return {
     source: newest.source,
-    keeps: majority.every((replica) => lacksMarks(replica, marks)) ? [] : majority,
+    keeps: mayGoOn(majority, findings) ? majority : [],
     hasMajority: majority.length > 0,
     warnings: [...passedOver, ...abandonedArchives(findings, newest.source)],
   };
 }
 
 /**
- * A mark is committed before a disk gets it, so a majority that lacks one consists of older copies. If they went on, they
- * would overwrite the log of a newer replica that returns. A restored state lacks marks by the operator's choice.
+ * Disks that were copied at an earlier time look like a current majority. If they went on, a newer voter that returns
+ * would have other entries at the same indexes, which ends the process. A new database refuses it and keeps its files.
+ */
+function mayGoOn(majority: readonly ReplicaSurvey[], { replicas, marks }: Findings): boolean {
+  const isFound = (id: string): boolean => replicas.some(({ replicaId }) => replicaId === id);
+  return (
+    mostAdvanced(majority)?.voterIds.every(isFound) === true &&
+    majority.some((replica) => !lacksMarks(replica, marks))
+  );
+}
+
+/**
+ * A mark is committed before a disk gets it, so a majority that lacks one consists of older copies. A restored state
+ * lacks marks by the operator's choice.
  */
 function lacksMarks(replica: ReplicaSurvey, marks: readonly LineageMark[]): boolean {
   return !replica.isRestored && lastUseMs(replica, marks) > replica.markedMs;

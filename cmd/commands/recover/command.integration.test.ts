@@ -184,16 +184,22 @@ afterAll(async () => {
   rmSync(root, { recursive: true });
 });
 
-test('a majority goes on as it is, and the missing replica gets another disk', async () => {
-  remove('a', 'system');
+test('the replicas go on as they are if none is missing', async () => {
+  remove('d', 'system');
   const identity = readFileSync(at('b/db/identity.json'));
-  expect(await withKey(...disks('bcd'))).toMatchObject({
+  expect(await withKey(...disks('abc'))).toMatchObject({
     source: 'majority',
     content: 'whole',
     set_aside: [],
     warnings: [],
   });
   expect(readFileSync(at('b/db/identity.json'))).toEqual(identity);
+});
+
+test('a mere majority may be older copies, so it gets a new database, and the missing replica another disk', async () => {
+  remove('a', 'system');
+  expect(await withKey(...disks('bcd'))).toMatchObject({ source: 'replica', warnings: [] });
+  expect(await recoveredKeys()).toEqual(all);
   expect((await loadConfig(config)).db.map(({ path }) => path)).toEqual(['d/db', 'b/db', 'c/db'].map(at));
   expect(await recover()).toMatchObject({ source: 'majority', set_aside: [], written: [] });
 });
@@ -212,22 +218,21 @@ test('a majority that lacks what the disks were written under gets a new databas
   expect(await recoveredKeys()).toEqual(all);
 });
 
-test('a current replica and a stale one are no majority', async () => {
+test('a replica that another one knows to be stale is set aside', async () => {
   const folders = ['a/db', 'b/db', 'c/db'];
-  const confirmations: { witness: string; stale: string; term: number }[] = [];
+  const confirmations: { stale: string; term: number }[] = [];
   for (const witness of folders) {
     const { memory } = await PeerMemoryFile.open(at(witness), console);
     for (const [index, stale] of folders.entries()) {
       const { replicaId } = await loadIdentity(at(stale), index + 1);
-      confirmations.push({ witness, stale, term: new Map(memory.entries()).get(replicaId)?.term ?? 0 });
+      confirmations.push({ stale, term: new Map(memory.entries()).get(replicaId)?.term ?? 0 });
     }
   }
   // The elections decide which replica has heard from which since the copy was made.
-  const { witness, stale } = confirmations.sort((a, b) => b.term - a.term)[0]!;
-  remove(...folders.filter((folder) => folder !== witness));
+  const { stale } = confirmations.sort((a, b) => b.term - a.term)[0]!;
+  remove(stale);
   cpSync(at(stale).replace('/now/', '/stale/'), at(stale), { recursive: true });
-  expect(await recover()).toMatchObject({ source: 'replica' });
-  expect(await recoveredKeys()).toEqual(all);
+  expect(await recover()).toMatchObject({ source: 'majority', set_aside: [saying(at(stale))] });
 });
 
 test('a majority goes on if its newest mark is only in its logs', async () => {

@@ -34,7 +34,8 @@ export async function recoverMachine(call: Call, host: Host): Promise<number> {
     );
   const draft = await buildDraft(call, { host, nodes, choice, released: host.config.released_nodes ?? [] });
   try {
-    const mayLackNewer = isNew && !isRestore(call) && (layout.missing.length > 0 || layout.lacksReplicaDisk);
+    const mayLackNewer =
+      !choice.hasMajority && !isRestore(call) && (layout.missing.length > 0 || layout.lacksReplicaDisk);
     const warnings = [
       ...choice.warnings,
       ...(mayLackNewer

@@ -114,7 +114,7 @@ export async function findSource(call: Call, survivors: Survivors): Promise<Choi
     ...copies.map((copy) => copy.timeMs),
   );
   const wantsNewest = backup === undefined && request.to === 'latest';
-  const isCutShort = keeps.length === 0 && wantsNewest && archives.endMs > timeMs + tornMs;
+  const isCutShort = !hasMajority && wantsNewest && archives.endMs > timeMs + tornMs;
   return {
     source,
     timeMs,
@@ -137,13 +137,18 @@ export async function findSource(call: Call, survivors: Survivors): Promise<Choi
               : 'A majority of the replicas has survived, so the database goes on as it is.',
           ]
         : [
+            ...(hasMajority
+              ? [
+                  'A majority of the replicas has survived. It has every write, unless these are older copies.',
+                ]
+              : []),
             `The store will have the state of ${timeText(timeMs)}, from ${name}.`,
             `Any later change is undone, also to users, keys and settings.${usedMs > timeMs ? ` The store ran until at least ${timeText(usedMs)}.` : ''}`,
           ]),
     ],
     warnings: [
       ...warnings,
-      ...(keeps.length === 0 && wantsNewest && archives.lacksExternal
+      ...(!hasMajority && wantsNewest && archives.lacksExternal
         ? ["the external archive can't be used, and may hold a newer state"]
         : []),
       ...(isCutShort

@@ -50,10 +50,7 @@ export async function decide(call: Call, company: Company): Promise<{ choice: Ch
     former: [...new Set([...choice.former, ...surveys.flatMap(({ seen }) => seen)])].filter(
       (id) => id !== database,
     ),
-    warnings: [
-      ...choice.warnings,
-      ...(keeps.length > 0 ? [] : [...unused, ...warningsOfAbsent(call, company)]),
-    ],
+    warnings: [...choice.warnings, ...(hasMajority ? [] : [...unused, ...warningsOfAbsent(call, company)])],
   };
   return { choice, decision };
 }
