@@ -192,7 +192,9 @@ export function rowProgress(total: number, output: Progress): (more: number) => 
 export async function readBackup(file: string): Promise<CheckedBackup> {
   if (!(await isThere(file))) throw new UsageError(`there is no ${file}`);
   if ((await stat(file)).isDirectory()) {
-    throw new UsageError(`${file} is a directory, not a backup: for an archive, give -to TIME`);
+    throw new UsageError(
+      `${file} is a directory, not a backup: name one of its .backup files, or for an archive, give -to TIME`,
+    );
   }
   const keys: UsedKey[] = [];
   const backup = await decodeBackup(createReadStream(file, { highWaterMark: 1024 * 1024 }), {

@@ -68,7 +68,7 @@ export async function openHost(call: Call): Promise<Host> {
   for (const { path, reason } of found.failed) warn(`${path} is left out: ${reason}`);
   for (const disk of disks)
     if (!(await hasAny(disk, found)))
-      warn(`${disk} has nothing of this store; check that its disk is mounted`);
+      warn(`${disk} has nothing that this store uses; unless its disk was removed, check that it is mounted`);
   return { ...files, config, name, ...(await openNodes(call, found)) };
 }
 

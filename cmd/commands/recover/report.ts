@@ -27,7 +27,9 @@ export function describeLayout({ config, name, nodes, missingFiles }: Host, layo
     ...layout.entries.map((entry) => `The folder of ${nameOf(entry)} will be ${entry.path}.`),
     ...(written.size === 0
       ? []
-      : [`The recovery file has what is missing of ${[...written].join(' and ')}.`]),
+      : [
+          `Files from the recovery file will be written to ${[...written].join(' and ')}; -base-path and -config choose other places.`,
+        ]),
   ];
 }
 
@@ -45,6 +47,7 @@ export function nextSteps(call: Call, { host, layout }: Planned): string[] {
       ? []
       : [
           `Then mount an empty disk at ${disk}, and run '${replaceCommand(call, host, disk)}'.${another === undefined ? '' : ' Do the same for each missing disk.'}`,
+          "Uploads may fail until then; 's3d admin health' says whether they do.",
         ]),
   ];
 }

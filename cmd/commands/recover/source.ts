@@ -152,7 +152,9 @@ export async function findSource(call: Call, survivors: Survivors): Promise<Choi
         ? ["the external archive can't be used, and may hold a newer state"]
         : []),
       ...(isCutShort
-        ? [`an archive went on until ${timeText(archives.endMs)}, but some of its files are lost or damaged`]
+        ? [
+            `an archive went on until ${timeText(archives.endMs)}, but some of its files are lost or damaged, or its first copy was never finished`,
+          ]
         : []),
     ],
   };
