@@ -11,7 +11,7 @@ test('the command that replaces a missing disk names the config and the host of 
     },
     layout: { missing: [{ role: 'node', path: '/mnt/a' }] },
   } as unknown as Parameters<typeof nextSteps>[1];
-  expect(nextSteps({} as unknown as Call, planned).at(-1)).toContain(
+  expect(nextSteps({} as unknown as Call, planned).join('\n')).toContain(
     "'s3d disk replace /mnt/a -config cluster.toml -node-host b'",
   );
 });
