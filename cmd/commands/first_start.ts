@@ -32,7 +32,6 @@ export function requireConfig(
       `there is no config in this folder yet (${flags.configFile})`,
       `to make one, with keys of your own: ${s3dCommand('init', ...backend)}`,
       other,
-      `to bring a store back from its disks: ${s3dCommand('recover', '-disks', 'A,B,C,D')}`,
     ].join('\n'),
   );
 }
