@@ -100,6 +100,8 @@ export async function scrollsOver({ page, url }: ConsoleFixture, count: number):
   await grid.evaluate((element: { scrollTop: number }) => (element.scrollTop /= 2));
   const middle = await box(count / 2);
   await grid.hover();
+  // A wheel acts on the frame that is drawn, which on a busy machine may still show the end. A screenshot waits for a new one.
+  await page.screenshot();
   await page.mouse.wheel(0, 200);
   await expect.poll(async () => middle.y - (await box(count / 2)).y, patience).toBeCloseTo(200, 0);
   expect(await page.getByRole('row').count()).toBeLessThan(50);
