@@ -17,7 +17,7 @@ import { cpuSeconds } from './process_cpu.ts';
 
 const { values } = parseArgs({
   options: {
-    rounds: { type: 'string', default: '30' },
+    rounds: { type: 'string', default: '20' },
     seconds: { type: 'string', default: '3' },
     // The first two are inline, so their bytes go through the archive.
     sizes: { type: 'string', default: '100,4096,16384' },
