@@ -200,6 +200,12 @@ export const configSchema = z.strictObject({
       file: z.string().default('').describe('File of `s3d admin apply` that a gateway applies at each start'),
     })
     .prefault({}),
+  minio: z
+    .strictObject({
+      api: z.boolean().default(false).describe("Serve MinIO's admin API, events and metrics on the S3 port"),
+      disks: z.array(name).max(1024).default([]).describe('Disks of a stopped MinIO to move in from'),
+    })
+    .prefault({}),
   discovery: discoverySchema,
   disks: z
     .strictObject({
