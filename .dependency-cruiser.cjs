@@ -64,6 +64,7 @@ const floors = {
     'jobs',
     'history',
     'diagnostics',
+    'minio',
     'openapi',
     'console',
   ],

@@ -2,6 +2,7 @@ import type { Logger } from '../base/logger.ts';
 import { randomBytes } from 'node:crypto';
 import { Hono } from 'hono';
 import type { AccountDirectory, CredentialStore } from '../auth/credentials.ts';
+import type { MinioAdminApi } from '../auth/minio_admin_api.ts';
 import type { QueryApi } from '../auth/query_api.ts';
 import type { Backend } from '../backend/backend.ts';
 import { Checksums } from '../backend/content/checksums/checksums.ts';
@@ -77,6 +78,8 @@ export interface S3AppOptions {
   readonly console?: ConsolePlace;
   /** Answers the calls of IAM and STS. Absent: they are treated as requests to S3. */
   readonly queryApi?: QueryApi | undefined;
+  /** Answers the calls of MinIO's admin API. Absent: they are refused. */
+  readonly minioAdmin?: MinioAdminApi | undefined;
   /** Returns a new `x-amz-request-id`; default: random. */
   readonly requestId?: () => string;
 }
@@ -119,8 +122,9 @@ export function createS3App(options: S3AppOptions): S3App {
   // Object keys may contain any characters, so Hono's path matching isn't used: every request takes the same route.
   const app = new Hono<S3Env>({ getPath: () => '/' });
   app.use(beginExchange({ services, requestId: options.requestId }));
-  const answerForMinio = minioApi({ backend: options.backend, health: options.health, answerer });
   const limitInFlight = inFlightLimit({ max: services.limits.maxInFlight });
+  const admin = options.minioAdmin && { api: options.minioAdmin, limitInFlight };
+  const answerForMinio = minioApi({ backend: options.backend, health: options.health, answerer, admin });
   // The steps are plain calls, because each of Hono's middlewares costs a request several promises.
   app.all('/', async (c) => {
     const exchange = c.get('exchange');

@@ -100,6 +100,7 @@ function gateway(ofProcess: RoleContext, main: Calls<GatewayHostOffer>): Gateway
           backend,
           ldap: { verifyPassword: (login) => main.call('verifyPassword', login) },
         }),
+        minioAdmin: (request) => main.call('minioAdmin', request),
         metrics: reportedMetrics(context, { main, backend, jobs }),
         health: healthOf(main),
         jobs,

@@ -83,7 +83,7 @@ export function answerErrors(logger: Pick<Logger, 'error'>): ErrorHandler<AdminE
 }
 
 /** @param isForAnybody hides the reason of a database's failure, which can name its hosts */
-function answerOf(
+export function answerOf(
   error: Error,
   { isForAnybody }: { readonly isForAnybody: boolean },
 ): Pick<HttpError, 'status' | 'code' | 'message'> {

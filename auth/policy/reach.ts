@@ -56,6 +56,13 @@ export function mayBeGrantedAnywhere(credential: Credential, action: string): bo
   return [identityOf(credential), ...limits].every((list) => list.some(mayAllow));
 }
 
+/** Like `mayBeGranted`, for an action of IAM on any resource. The credential's limits must allow it somewhere too. */
+export function mayBeAllowed({ admin, policies = [], limits = [] }: Credential, action: string): boolean {
+  const mayAllow = (list: readonly NamedPolicy[]): boolean =>
+    rightsOf(list).some((rights) => allows(rights, { scope: { action, bucket: '' }, by: () => true }));
+  return (admin || mayAllow(policies)) && limits.every((limit) => mayAllow(limit.policies));
+}
+
 /**
  * Returns whether the credential's grants, policies and limits allow an action on all of a bucket under all conditions.
  * This is for work on many objects that checks none of them.

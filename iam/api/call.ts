@@ -1,5 +1,4 @@
-import type { Credential } from '../../auth/credentials.ts';
-import { evaluateAccess, principalArn, type ExplainAccess } from '../../auth/policy/access.ts';
+import type { ExplainAccess } from '../../auth/policy/access.ts';
 import { ownUser } from '../credentials/rights.ts';
 import type { CheckGuess } from '../login/password_guesses.ts';
 import type { Passwords } from '../login/passwords.ts';
@@ -7,10 +6,10 @@ import type { Result, SignedCall } from '../query/actions.ts';
 import { QueryError } from '../query/errors.ts';
 import type { Parameters } from '../query/parameters.ts';
 import { arnOf } from '../store/arns.ts';
-import { actorOf } from '../store/audit.ts';
 import type { ChangeOptions, Directory, DirectoryChange, DirectoryView } from '../store/directory.ts';
 import { nameOf, type Entities, type Kind, type User } from '../store/entities.ts';
-import { conditionValues, type Facts } from './condition_keys.ts';
+import { IamAccess } from './access.ts';
+import type { Facts } from './condition_keys.ts';
 import { refuseProtectedUser } from './escalation.ts';
 import { findNamed, nameParameter, noSuchEntity, subjects } from './subjects.ts';
 
@@ -32,54 +31,14 @@ interface TargetOptions extends Pick<Facts, 'tags' | 'tagKeys' | 'boundary' | 'p
 }
 
 /** One call of the IAM API. It reaches only the caller's account, and checks permissions for each entity that it returns. */
-export class IamCall {
+export class IamCall extends IamAccess<SignedCall> {
   readonly options: IamOptions;
-  readonly directory: Directory;
   readonly parameters: Parameters;
-  readonly accountId: string;
-  readonly signed: SignedCall;
-  #credential: Credential;
 
   constructor(signed: SignedCall, options: IamOptions) {
-    this.signed = signed;
+    super(signed, options.directory);
     this.options = options;
-    this.directory = options.directory;
     this.parameters = signed.parameters;
-    this.#credential = signed.credential;
-    this.accountId = signed.credential.accountId;
-  }
-
-  /** The caller, with the rights that were read last. */
-  get credential(): Credential {
-    return this.#credential;
-  }
-
-  /**
-   * Checks that the caller may do the call's action, or `facts.action`, on a resource.
-   * @param facts.shown replaces the ARN in the error, if that would tell whether an entity exists.
-   * @throws QueryError AccessDenied
-   */
-  authorize(
-    resource: string,
-    facts: Facts & { readonly action?: string; readonly shown?: string } = {},
-  ): void {
-    const { credential, accountId, signed } = this;
-    const action = `iam:${facts.action ?? signed.action}`;
-    const ofCall = conditionValues(facts);
-    const { decision } = evaluateAccess({
-      credential,
-      action,
-      resource,
-      resourceAccount: accountId,
-      values: (key) => ofCall(key) ?? signed.values(key),
-    });
-    if (decision === 'allowed') return;
-    const reason =
-      decision === 'explicitDeny' ? 'with an explicit deny' : 'because no policy allows the action';
-    throw new QueryError(
-      'AccessDenied',
-      `User: ${principalArn(credential)} is not authorized to perform: ${action} on resource: ${facts.shown ?? resource} ${reason}`,
-    );
   }
 
   /** Returns the entity that the parameters name, if the caller may do the action on it. */
@@ -97,18 +56,6 @@ export class IamCall {
     this.authorize(arn, { ...options, entity, shown: byArn ? name : `${kind} ${name}` });
     if (entity === undefined) throw noSuchEntity(kind, name);
     return entity;
-  }
-
-  /** Each attempt reads the caller's rights again. With older ones, a call could undo the change that took them away. */
-  change<T>(work: (change: DirectoryChange) => Promise<T>, options?: ChangeOptions): Promise<T> {
-    return this.directory.change(
-      actorOf(this.signed),
-      async (change) => {
-        this.#credential = await this.signed.currentCredential();
-        return work(change);
-      },
-      options,
-    );
   }
 
   /** Adds an entity. As in AWS, tags need the permission to tag it too. */

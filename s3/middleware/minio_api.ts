@@ -7,6 +7,7 @@ import type { Exchange, S3Env } from '../exchange.ts';
 import type { Query } from '../http/query.ts';
 import { emptyReply } from '../http/reply.ts';
 import type { Answerer } from './answer.ts';
+import { answerMinioAdminCall, type MinioAdminPort } from './minio_admin_call.ts';
 
 /** Kind of health check: `ready` passes if the gateway can serve reads, `write` if it can also store new objects. */
 export type HealthCheck = 'ready' | 'write';
@@ -18,6 +19,8 @@ interface MinioOptions {
   readonly backend: Pick<Backend, 'headBucket'>;
   readonly health: Health | undefined;
   readonly answerer: Answerer;
+  /** Absent unless `[minio] api` is on. */
+  readonly admin?: MinioAdminPort | undefined;
 }
 
 /** MinIO reserves this name for its own paths. Here a bucket may have it. */
@@ -57,6 +60,7 @@ export function minioApi({
   backend,
   health,
   answerer,
+  admin,
 }: MinioOptions): (c: Context<S3Env>) => Promise<Response | undefined> {
   const isForBucket = bucketLookup(backend);
   return async function minio(c) {
@@ -68,7 +72,10 @@ export function minioApi({
     if (resource.bucket !== bucket || resource.hosted === true) return undefined;
     const { key } = resource;
     if (/^(?:admin|kms)\/v\d+\//.test(key) && (hasEmptyRegion(exchange) || !(await isForBucket(exchange)))) {
-      throw missing('admin API', `'${commands.find(([word]) => word.test(key))?.[1] ?? 's3d help'}'`);
+      // The console signs whatever path a page asks for.
+      if (admin !== undefined && c.env.isSignedHere !== true)
+        return answerer.answer(c, await answerMinioAdminCall(exchange, admin));
+      throw missing('admin API', `${commandFor(key)}, or set api = true in [minio] of the config`);
     }
     if (method !== 'GET' && method !== 'HEAD') return undefined;
     if (
@@ -96,6 +103,18 @@ function refuseExtensions(query: Query): void {
     ['replication-metrics', 'replication-check', 'replication-reset-status'].some((name) => query.has(name))
   )
     throw missing('reports on replication', "'s3d admin replication status'");
+}
+
+/** Returns the error for a path of MinIO's admin API that has no route. */
+export function missingAdminRoute(path: string): S3Error {
+  return new S3Error(
+    'NotImplemented',
+    `This is s3d, which doesn't have this part of MinIO's admin API. Use ${commandFor(path)}`,
+  );
+}
+
+function commandFor(path: string): string {
+  return `'${commands.find(([word]) => word.test(path))?.[1] ?? 's3d help'}'`;
 }
 
 function missing(theirs: string, ours: string): S3Error {

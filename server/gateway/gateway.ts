@@ -9,6 +9,7 @@ import type { ClusterMaintenance } from '../../admin/maintenance/ports.ts';
 import type { JoinEndpoint } from '../../admin/options.ts';
 import type { RecoveryKeyControl } from '../../admin/recovery_key/ports.ts';
 import { serveAdmin } from '../../admin/server.ts';
+import type { MinioAdminApi } from '../../auth/minio_admin_api.ts';
 import type { SignInFacts } from '../../auth/policy/warnings.ts';
 import type { Engine } from '../../backend/engine/engine.ts';
 import { resetTagIndex } from '../../backend/engine/objects/tag_backfill.ts';
@@ -123,7 +124,14 @@ export async function startGateway(
   const metrics = s3Metrics(registry);
   const health = healthOf(view);
   const queryApi = openQueryApi(context, { identities, backend });
-  const app = openS3App(context, { backend, credentials, queryApi, metrics, health, jobs });
+  let minioApi: Promise<MinioAdminApi> | undefined;
+  const minioAdmin: MinioAdminApi = async (request) => {
+    minioApi ??= import('../../admin/minio/frame.ts').then(({ minioAdminApi }) =>
+      minioAdminApi({ ...adminOptions, credentials, clock }),
+    );
+    return (await minioApi)(request);
+  };
+  const app = openS3App(context, { backend, credentials, queryApi, minioAdmin, metrics, health, jobs });
   jobs.include(() => context.threads?.figures.flatMap((thread) => thread.jobs) ?? []);
   const usages: OpenBackend['usages'] = () => readUsages(engine.state, { maxRows: maxUsageRows });
   const features = served.features.start({
@@ -261,6 +269,7 @@ export async function startGateway(
     shareStorage: served.shareStorage,
     verifyPassword: (login) => identities.providers.verifyPassword(login),
     checkGuess: identities.checkGuess,
+    minioAdmin,
   }) ?? listen());
   s3App = app;
   starting = [];

@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import type { ServedRequest } from '../../base/async/admission.ts';
+import type { MinioAdminApi } from '../../auth/minio_admin_api.ts';
 import type { QueryApi } from '../../auth/query_api.ts';
 import type { Backend } from '../../backend/backend.ts';
 import type { CertificateFor } from '../../base/http/server_names.ts';
@@ -32,6 +33,7 @@ export function openS3App(
     readonly backend: Backend;
     readonly credentials: UserCredentials;
     readonly queryApi: QueryApi;
+    readonly minioAdmin: MinioAdminApi;
     readonly metrics: S3Metrics;
     readonly health: Health;
     readonly jobs: Pick<JobBoard, 'add'>;
@@ -86,6 +88,7 @@ export function openS3App(
       hosts: config.admin.hosts,
     },
     queryApi: gateway.queryApi,
+    minioAdmin: config.minio.api ? gateway.minioAdmin : undefined,
     accessLog,
     transferMemory: openTransferMemory(context),
     watcher: context.diagnostics?.requests,

@@ -24,7 +24,7 @@ const retry = { firstMs: 10_000, maxMs: 3_600_000 };
 const noLoad: Load = { busy: 0, running: 0, requests: 0 };
 
 /** Parts of the main thread that the gateway threads need. */
-export interface GatewayHost extends Pick<GatewayHostOffer, 'verifyPassword' | 'checkGuess'> {
+export interface GatewayHost extends Pick<GatewayHostOffer, 'verifyPassword' | 'checkGuess' | 'minioAdmin'> {
   readonly metrics: S3Metrics;
   readonly health: Health;
   /** Gives a new thread its connections to the storage of this process. */
@@ -158,6 +158,7 @@ export class GatewayThreads {
       health,
       verifyPassword,
       checkGuess,
+      minioAdmin: this.#options.minioAdmin,
       pass: this.#pass,
     };
     const thread = new Thread<GatewayOffer>(

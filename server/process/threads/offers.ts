@@ -2,6 +2,7 @@
 import type { Socket } from 'node:net';
 import type { MessagePort } from 'node:worker_threads';
 import type { OwnServers } from '../../../transport/drivers/in_process.ts';
+import type { MinioAdminApi } from '../../../auth/minio_admin_api.ts';
 import type { ContentStats } from '../../../backend/engine/content/content_control.ts';
 import type { JobStatus } from '../../../base/async/job.ts';
 import type { CheckGuess } from '../../../iam/login/password_guesses.ts';
@@ -131,5 +132,7 @@ export interface GatewayHostOffer {
   /** The main thread counts wrong passwords for all, so that more threads don't allow more guesses. */
   verifyPassword: Providers['verifyPassword'];
   checkGuess: CheckGuess;
+  /** The operations of administrators exist only on the main thread. */
+  minioAdmin: MinioAdminApi;
   pass(socket: Socket, to: number): void;
 }

@@ -1,0 +1,3 @@
+import type { MinioRoute } from '../route.ts';
+
+export const identityRoutes: readonly MinioRoute[] = [];
