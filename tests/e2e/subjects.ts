@@ -38,6 +38,7 @@ const subjects: Readonly<Record<string, readonly string[]>> = {
   maintenance: ['admin/maintenance/', 'admin/cluster/', 'cmd/commands/maintenance/', 'server/status/'],
   membership: members,
   migrate: [...remotes, 'backend/migration/', 'admin/migration/', 'cmd/commands/migrate/'],
+  minio_api: [...identities, 'admin/minio/', 's3/middleware/', 'tests/e2e/minio_api/'],
   monitoring: [
     'server/metrics/',
     'packaging/monitoring/',
