@@ -71,6 +71,7 @@ export async function run({ url, keys, home }: Side, step: Step): Promise<Outcom
     );
   });
   const lines = text
+    .replaceAll(home, '$HOME')
     .replaceAll(url, '$URL')
     .replaceAll(new URL(url).host, '$HOST')
     .replaceAll(keys.accessKeyId, '$ROOT')
