@@ -34,6 +34,8 @@ export async function authenticateForm(
   options: {
     readonly credentials: CredentialStore;
     readonly region: string;
+    /** Accepts signatures for any region. */
+    readonly anyRegion?: boolean;
     /** Whether the form may have signature version 2. Default: false. */
     readonly olderSignatures?: boolean;
   },
@@ -55,7 +57,7 @@ export async function authenticateForm(
     throw wrongScope('form', 'the date of the form is not that of its credential.');
   }
   if (scope.service !== 's3') throw wrongScope('form', 'the service in the credential scope must be "s3".');
-  if (scope.region !== options.region) {
+  if (scope.region !== options.region && options.anyRegion !== true) {
     throw wrongScope('form', `the region is wrong; expecting '${options.region}'`, options.region);
   }
   const credential = await signerOf(accessKeyId, fields, options.credentials);

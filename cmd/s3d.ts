@@ -27,6 +27,8 @@ async function main(argv: readonly string[]): Promise<number> {
 async function command(argv: readonly string[]): Promise<number> {
   process.stdout.on('error', (error: NodeJS.ErrnoException) => {
     if (error.code !== 'EPIPE') throw error;
+    // A store must go on without the reader of its log.
+    if (argv[0] === 'server') return;
     // The reader, such as `head`, has had enough. Node ignores SIGPIPE, so this is the exit code that it would cause.
     process.exit(141);
   });

@@ -39,6 +39,8 @@ export interface S3AppOptions {
   readonly adminAccounts?: readonly string[];
   /** Region that requests must be signed for. */
   readonly region: string;
+  /** Whether signatures and new buckets may name another region. Default: false. */
+  readonly anyRegion?: boolean;
   /** Where signature version 2 is accepted. Default: `presigned`. */
   readonly olderSignatures?: Services['olderSignatures'];
   /** Whether the content type of an object that is sent without one is guessed. Default: false. */
@@ -103,6 +105,7 @@ export function createS3App(options: S3AppOptions): S3App {
     signIn: options.signIn,
     cors: new CorsRules(),
     region: options.region,
+    anyRegion: options.anyRegion,
     olderSignatures: options.olderSignatures ?? 'presigned',
     detectsContentType: options.detectsContentType ?? false,
     hostId: randomBytes(24).toString('base64'),

@@ -34,6 +34,8 @@ export interface Services {
   readonly signIn?: (() => SignInFacts) | undefined;
   readonly cors: CorsRules;
   readonly region: string;
+  /** Whether signatures and new buckets may name another region. They are in `region` all the same. */
+  readonly anyRegion?: boolean | undefined;
   /** Value of `x-amz-id-2`: identifies the process that answers. */
   readonly hostId: string;
   /** Where signature version 2 is accepted: nowhere, in forms and presigned URLs of objects, or everywhere. */

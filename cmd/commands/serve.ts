@@ -48,19 +48,33 @@ const closeMs = 30_000;
 /** Maximum time that the process may continue to run after all parts were closed. */
 const exitMs = 3000;
 
+/** What a command that has generated the config adds to the start. */
+interface ServeOptions {
+  /** Whether commands find the config without a flag. */
+  readonly isConfigFound?: boolean;
+  /** Whether the operator has accepted a key that everybody knows. */
+  readonly allowsExampleKeys?: boolean;
+  /** Called when the roles have started, before the process says that it is ready. */
+  readonly onStarted?: (context: ProcessContext) => Promise<void>;
+}
+
 /**
  * Starts the roles that flags and config select, prints the addresses, and serves requests until a signal or a fatal
  * failure.
  * @returns the exit code
  */
-export async function serve(flags: Flags, print: (line: string) => void): Promise<number> {
+export async function serve(
+  flags: Flags,
+  print: (line: string) => void,
+  options: ServeOptions = {},
+): Promise<number> {
   const configText = await readConfigText(flags.configFile);
   const config = withEmbeddedDatabase(
     flags,
     await loadConfig(flags.configFile, { ...flags, text: configText }),
   );
   const roles = chooseRoles(flags, config);
-  refuseExampleKeys(config, roles);
+  if (options.allowsExampleKeys !== true) refuseExampleKeys(config, roles);
   requireMovedMetadata(config, roles);
   const disks = await OwnDisks.check(config, roles);
   const unused = requireUsedTables(config, roles);
@@ -134,6 +148,7 @@ export async function serve(flags: Flags, print: (line: string) => void): Promis
       if (roles.nodes.length > 1) fullCollection('last-resort')();
       const stopWatching = watchExpiry(context.identity.used, context);
       shutdown.add('certificate watch', async () => stopWatching());
+      await options.onStarted?.(context);
       return addresses;
     })();
     // The start may wait for other processes for minutes, or for a disk. A signal or the failure of a part ends this wait.
@@ -142,7 +157,7 @@ export async function serve(flags: Flags, print: (line: string) => void): Promis
       starting.catch((error: unknown) => logger.debug({ err: error }, 'the start was aborted'));
     } else {
       [...startLines({ config, roles }, disks), ...started.lines].forEach(print);
-      if (roles.gateway) (await firstSteps({ config, roles, flags }, started.url)).forEach(print);
+      if (roles.gateway) (await firstSteps({ ...options, config, roles, flags }, started.url)).forEach(print);
       print(`s3d ready ${started.url}`);
       ballast.keep();
     }
@@ -175,7 +190,10 @@ export async function serve(flags: Flags, print: (line: string) => void): Promis
 /** Returns the directories in which this process stores data, without those that are out of service. */
 function dataDirectories(config: Config, { directories, failed }: OwnDisks): string[] {
   const users = [...(config.backend === 'filesystem' ? [config.metadata] : []), ...directories];
-  const paths = new Set([config.base_path, ...users.map(({ path }) => path)]);
+  const paths = new Set([
+    ...(config.disks.copy_state ? [] : [config.base_path]),
+    ...users.map(({ path }) => path),
+  ]);
   return [...paths].filter((path) => !failed.some((disk) => disk.path === path));
 }
 
@@ -219,7 +237,7 @@ async function start(
  * of a service, so a command reads it from the config.
  */
 async function firstSteps(
-  { config, roles, flags }: Pick<ProcessContext, 'config' | 'roles' | 'flags'>,
+  { config, roles, flags, isConfigFound }: Pick<ProcessContext, 'config' | 'roles' | 'flags'> & ServeOptions,
   url: string,
 ): Promise<string[]> {
   const [auth] = config.auth;
@@ -227,9 +245,10 @@ async function firstSteps(
   if (auth === undefined || !isOneProcess) return [];
   const isPublic = isExampleKey({ accessKeyId: auth.access_key_id, secretAccessKey: auth.secret_access_key });
   if (isPublic && !isLoopback(config.host)) return [];
+  const named = isConfigFound === true ? [] : [...configFlag(config.file), ...overrides(flags)];
   const lines = isPublic
     ? await clientEnvironment(config, url)
-    : [`eval "$(${s3dCommandAnywhere('env', ...configFlag(config.file), ...overrides(flags))})"`];
+    : [`eval "$(${s3dCommandAnywhere('env', ...named)})"`];
   return [
     'try it:',
     ...lines.map((line) => `  ${line}`),

@@ -1,10 +1,22 @@
+import { existsSync } from 'node:fs';
 import type { Call } from '../cli/call.ts';
-import { flagTable, parseFlags, type Flags } from '../../server/config/flags.ts';
+import { defaultConfigFile, flagTable, parseFlags, type Flags } from '../../server/config/flags.ts';
+import { readEnvironment } from '../../server/config/environment.ts';
+import { runningConfig } from './server/running.ts';
 
 /** Returns the flags of a server from a command's arguments and environment. */
-export function serverFlagsOf(call: Call): Flags {
+export function serverFlagsOf(call: Call, env = call.env): Flags {
   const words = flagTable
     .filter(({ flag }) => call.has(flag))
     .map(({ flag, value }) => (value === undefined ? `--${flag}` : `--${flag}=${call.text(flag) ?? ''}`));
-  return parseFlags(words, call.env);
+  return parseFlags(words, env);
+}
+
+/** Like `serverFlagsOf`, but takes the config of a running `s3d server` if no other is named or in this folder. */
+export function runningFlagsOf(call: Call): Flags {
+  const isNamed = call.has('config') || readEnvironment(call.env, 'CONFIG') !== undefined;
+  const hasOther = isNamed || [defaultConfigFile, 'cluster.toml'].some((file) => existsSync(file));
+  const running = hasOther ? undefined : runningConfig(call.env);
+  // That server has not read variables such as PORT, so they must not change its config here.
+  return serverFlagsOf(call, running === undefined ? call.env : { S3D_CONFIG: running });
 }

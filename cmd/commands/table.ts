@@ -16,6 +16,7 @@ import { recoverCommands } from './recover/table.ts';
 import { recoveryKeyCommands } from './recovery_key/table.ts';
 import { remoteCommands } from './remotes/table.ts';
 import { replicationCommands } from './replication/table.ts';
+import { serverCommands } from './server/table.ts';
 import { settingCommands } from './settings/table.ts';
 import { setupCommands } from './setup/table.ts';
 import { tierCommands } from './tiers/table.ts';
@@ -25,6 +26,7 @@ import { walCommands } from './wal/table.ts';
 /** All commands, in the order in which the reference lists them. */
 export const commands: readonly Command[] = [
   ...setupCommands,
+  ...serverCommands,
   ...diagnosticCommands,
   ...nodeCommands,
   ...diskCommands,

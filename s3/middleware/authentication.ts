@@ -6,7 +6,10 @@ import type { Caller, Exchange, S3Env, Services } from '../exchange.ts';
 import type { Query } from '../http/query.ts';
 import { servedSettings } from '../settings/table.ts';
 
-type AuthenticationOptions = Pick<Services, 'credentials' | 'region' | 'clock' | 'olderSignatures'>;
+type AuthenticationOptions = Pick<
+  Services,
+  'credentials' | 'region' | 'anyRegion' | 'clock' | 'olderSignatures'
+>;
 
 /** Identifies the caller. Permissions are checked later, when the bucket is known. */
 export async function identifyCaller(
@@ -39,7 +42,7 @@ export async function identifyCaller(
       credentials: options.credentials,
       nowMs: options.clock(),
       region: options.region,
-      anyRegion: asksForRegion(exchange),
+      anyRegion: options.anyRegion === true || asksForRegion(exchange),
       service: 's3',
       older: olderOptions(exchange, options.olderSignatures),
     },

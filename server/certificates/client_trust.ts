@@ -42,7 +42,7 @@ export async function clientTrust(
 }
 
 function ownAuthorityFile(config: Config): string {
-  return join(config.base_path, 'certs', 'ca.pem');
+  return join(config.cluster.certs_dir, 'ca.pem');
 }
 
 async function hasPublicCertificate(config: Config, host: string): Promise<boolean> {

@@ -101,8 +101,10 @@ export async function makeIdentity(
   );
 }
 
-export function certificateDirectory(config: Pick<Config, 'base_path'>): string {
-  return join(config.base_path, 'certs');
+export function certificateDirectory(
+  config: Pick<Config, 'base_path'> & Partial<Pick<Config, 'cluster'>>,
+): string {
+  return config.cluster?.certs_dir ?? join(config.base_path, 'certs');
 }
 
 /** Returns the paths of a host's certificate, its key and the CA. */

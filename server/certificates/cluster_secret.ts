@@ -18,7 +18,7 @@ interface ClusterSecret {
 
 const hint = "make it with 's3d certs', or copy it from another host of the cluster";
 
-function format(clusterId: string, secretHex: string): string {
+export function formatSecret(clusterId: string, secretHex: string): string {
   return (
     '# Whoever has this file is a node of the cluster: keep it 0600, and the same on every host.\n' +
     `cluster_id = "${clusterId}"\nsecret = "${secretHex}"\n`
@@ -75,7 +75,7 @@ export async function ensureClusterSecret(
   if ((await readIfPresent(file)) !== undefined)
     return { ...(await loadClusterSecret(file)), created: false };
   await ensureDirectory(dirname(file));
-  const text = format(randomBytes(8).toString('hex'), randomBytes(32).toString('hex'));
+  const text = formatSecret(randomBytes(8).toString('hex'), randomBytes(32).toString('hex'));
   const { created } = await createOnce(file, { text, mode: 0o600 });
   return { ...(await loadClusterSecret(file)), created };
 }

@@ -54,6 +54,9 @@ export function checkConsistency(config: Config): void {
       `bucket '${served.name}' has a pathname, which only one thread can serve; leave it out`,
     );
 
+  if (config.admin.port === config.port)
+    report('admin.port', `${config.port} is the port of S3; choose another`);
+
   if (config.repair.rate === 0 && config.backend === 'distributed')
     report('repair.rate', 'expected a rate above 0');
 

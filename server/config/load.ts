@@ -77,8 +77,8 @@ export async function loadConfig(file: string, overrides: Overrides = {}): Promi
       ...data.admin,
       metrics_token_file: data.admin.metrics_token_file === '' ? '' : below(data.admin.metrics_token_file),
     },
-    apply: { file: data.apply.file === '' ? '' : below(data.apply.file) },
-    cluster: { secret_file: below(data.cluster.secret_file) },
+    apply: { ...data.apply, file: data.apply.file === '' ? '' : below(data.apply.file) },
+    cluster: { secret_file: below(data.cluster.secret_file), certs_dir: below(data.cluster.certs_dir) },
     encryption: {
       ...data.encryption,
       key_file: data.encryption.key_file === '' ? '' : below(data.encryption.key_file),
@@ -147,6 +147,7 @@ function checkPaths(
     ['archive.ca_file', data.archive.ca_file ?? ''],
     ['backup.path', data.backup?.path ?? ''],
     ['cluster.secret_file', data.cluster.secret_file],
+    ['cluster.certs_dir', data.cluster.certs_dir],
     ['encryption.key_file', data.encryption.key_file],
     ['metadata.path', data.metadata.path],
     ['tls.ca', tls.public_ca ?? ''],

@@ -205,10 +205,24 @@ function mayBecomeLocal(host: string): boolean {
 
 /**
  * Returns whether the admin listener uses TLS. Its clients send an administrator's secret as a Basic password, so
- * `tls = false` makes it plain only where nobody else can listen: on a loopback address.
+ * `tls = false` makes it plain only where nobody else can listen: on a loopback address. `[admin] plain_http` overrides that.
  */
-export function adminUsesTls(config: Pick<Config, 'tls' | 'host' | 'bind'>): boolean {
-  return config.tls || exposedAddress(config) !== undefined;
+export function adminUsesTls(config: AdminConfig & Pick<Config, 'tls'>): boolean {
+  return config.tls || (!config.admin.plain_http && exposedAddress(adminAddress(config)) !== undefined);
+}
+
+type AdminConfig = Pick<Config, 'host' | 'bind' | 'port' | 'admin'>;
+
+/** Returns where the admin listener is. */
+export function adminAddress({
+  host,
+  bind,
+  port,
+  admin,
+}: AdminConfig): Pick<Config, 'host' | 'bind' | 'port'> {
+  // A listener on one address of its own can't be reached by the gateway's.
+  const own = admin.bind === '0.0.0.0' || admin.bind === '::' ? undefined : admin.bind;
+  return { host: own ?? host, bind: admin.bind ?? bind, port: admin.port ?? port + 1000 };
 }
 
 /**

@@ -74,8 +74,9 @@ export const configSchema = z.strictObject({
     .optional()
     .describe('Default: distributed if there are `[[nodes]]`'),
   region: name.default('us-east-1').describe('Region that clients must sign for'),
+  any_region: z.boolean().default(false).describe('Let clients of S3 name any region instead'),
   host: name.default('127.0.0.1').describe('Name or IP address of the gateway'),
-  port: port.max(64_535).default(8443).describe('Port of S3; the admin listener is 1000 above'),
+  port: port.max(64_535).default(8443).describe('Port of S3'),
   gateways: z
     .int()
     .min(1)
@@ -186,6 +187,12 @@ export const configSchema = z.strictObject({
     .prefault({}),
   admin: z
     .strictObject({
+      port: port.optional().describe('Port of the admin listener. Default: 1000 above that of S3'),
+      bind: bindSchema.describe('IP address that it listens on. Default: that of S3'),
+      plain_http: z
+        .boolean()
+        .default(false)
+        .describe('With `tls = false`, use no TLS beyond loopback either'),
       metrics_token_file: z.string().default('').describe('File with the bearer token for `/metrics`'),
       hosts: z
         .array(
@@ -198,6 +205,7 @@ export const configSchema = z.strictObject({
   apply: z
     .strictObject({
       file: z.string().default('').describe('File of `s3d admin apply` that a gateway applies at each start'),
+      keep_buckets: z.boolean().default(false).describe('Leave the buckets that exist as they are'),
     })
     .prefault({}),
   minio: z
@@ -210,11 +218,13 @@ export const configSchema = z.strictObject({
   disks: z
     .strictObject({
       offered: z.array(name).max(256).default([]).describe('Mount points that the console may add as disks'),
+      copy_state: z.boolean().default(false).describe('Set by `s3d server`, whose `base_path` is temporary'),
     })
     .prefault({}),
   cluster: z
     .strictObject({
       secret_file: name.default('cluster.secret').describe('Secret that all processes share'),
+      certs_dir: name.default('certs').describe("Folder of the CA and the hosts' certificates"),
     })
     .prefault({}),
   transport: z

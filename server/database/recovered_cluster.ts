@@ -7,6 +7,7 @@ import { jsonFields } from '../../base/text/json_fields.ts';
 import { isClusterId } from '../../s3db/replica/replica_identity.ts';
 import type { RecoveredCluster } from '../../s3db/server/server_options.ts';
 import type { Config } from '../config/config.ts';
+import { saveStateCopy } from '../disks/state_copies.ts';
 import { UsageError } from '../errors.ts';
 
 type Place = Pick<Config, 'base_path'>;
@@ -19,9 +20,10 @@ function fileOf(config: Place): string {
  * Records the database cluster with which a recovery goes on. Replicas that were thought lost can return as a majority
  * of their old cluster, so Raft alone can't keep this host from using them.
  */
-export async function noteRecovered(config: Place, clusterId: string): Promise<void> {
+export async function noteRecovered(config: Config, clusterId: string): Promise<void> {
   const file = fileOf(config);
   const content = `${JSON.stringify({ format: 1, cluster: clusterId })}\n`;
+  await saveStateCopy(config, { name: 'db-recovered.json', text: content });
   await makeDirectory(config.base_path);
   await replaceFile(file, { temporary: `${file}.tmp`, content });
 }

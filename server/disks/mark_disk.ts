@@ -39,7 +39,9 @@ export function isOn(disk: string, { path }: Pick<DataDirectory, 'path'>): boole
  * Marks the empty directories of a new disk. Deletes nothing, and checks all directories before it changes one.
  * @throws UsageError, NotMountedError
  */
-export async function markDisk(disk: string, options: MarkOptions): Promise<MarkedDisk> {
+export async function markDisk(place: string, options: MarkOptions): Promise<MarkedDisk> {
+  // A new disk lacks the folder in which `s3d server` keeps everything.
+  const disk = place.replace(/\/\.s3d\.sys(?:\/shards)?$/, '');
   const { config, clusterId, directories } = options;
   const empty: DataDirectory[] = [];
   for (const directory of directories) if (await needsMark(directory, disk)) empty.push(directory);
@@ -116,8 +118,11 @@ async function requireMounted(
  */
 async function asOwnerOf(file: string, directory: string, mark: () => Promise<void>): Promise<void> {
   const { uid, gid } = await stat(file);
+  const parent = dirname(directory);
+  const made = (await unlessMissing(stat(parent))) === undefined ? [parent] : [];
   await mark();
   if (process.getuid?.() !== 0 || uid === 0) return;
   const names = (await readdir(directory)).filter((name) => name !== 'lost+found');
-  for (const path of [directory, ...names.map((name) => join(directory, name))]) await lchown(path, uid, gid);
+  for (const path of [...made, directory, ...names.map((name) => join(directory, name))])
+    await lchown(path, uid, gid);
 }

@@ -13,6 +13,7 @@ import {
   withDiskEntries,
   type DiskEntry,
 } from '../config/disks_file.ts';
+import { saveStateCopy } from './state_copies.ts';
 
 const lockTries = 200;
 const lockPauseMs = 50;
@@ -28,7 +29,9 @@ export async function saveDiskEntries(config: Config, entries: readonly DiskEntr
     const all = [...(await readDiskEntries(config)), ...entries];
     const merged = [...new Map(all.map((entry) => [`${entry.role}/${entry.id}`, entry])).values()];
     checkConsistency(withDiskEntries(config, merged));
-    await writeSynced(`${file}.new`, disksFileText(config, merged));
+    const text = disksFileText(config, merged);
+    await saveStateCopy(config, { name: 'disks.json', text });
+    await writeSynced(`${file}.new`, text);
     // It has no secret, and whoever may read the config needs it for every command.
     await chmod(`${file}.new`, 0o644);
     await rename(`${file}.new`, file);

@@ -3,7 +3,7 @@ import { historyRoutes } from '../../admin/history/routes.ts';
 import type { HistorySource } from '../../admin/history/source.ts';
 import { describeJob } from '../../admin/jobs/routes.ts';
 import { formatAddress } from '../../base/http/address.ts';
-import { adminUsesTls } from '../config/roles.ts';
+import { adminAddress, adminUsesTls } from '../config/roles.ts';
 import { readCapacity, readEventTargets, readTotals } from '../history/figures.ts';
 import { HistoryRecorder } from '../history/recorder.ts';
 import { keepMsOfRows, sharedReading } from '../metrics/reading.ts';
@@ -22,7 +22,7 @@ function recordHistory(parts: FeatureGateway<undefined>): HistorySource {
   // Hosts share their config, so its `host` often says only that they listen on all addresses.
   const listening = ['0.0.0.0', '::'].includes(config.host) ? hostname() : config.host;
   const host = (roles.isWholeStore ? undefined : roles.nodes[0]?.host) ?? listening;
-  const admin = formatAddress({ host, port: config.port + 1000 });
+  const admin = formatAddress(adminAddress({ ...config, host }));
   const usages = sharedReading(parts.usages, { keepMs: ({ length }) => keepMsOfRows(length) });
   const recorder = new HistoryRecorder({
     state,

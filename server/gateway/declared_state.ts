@@ -5,7 +5,7 @@ import { planBuckets } from '../../admin/apply/buckets.ts';
 import { parseDeclaration, type Declaration } from '../../admin/apply/declaration.ts';
 import { readDeclaration } from '../../admin/apply/file.ts';
 import { DeclarationError, inFile, refuse } from '../../base/text/declaration_problems.ts';
-import { overriding, type S3Caller } from '../../admin/apply/s3_calls.ts';
+import { overriding, reading, type S3Caller } from '../../admin/apply/s3_calls.ts';
 import { UsedKeys } from '../../admin/apply/used_keys.ts';
 import type { ClusterView } from '../../admin/cluster/cluster_view.ts';
 import type { Credential } from '../../auth/credentials.ts';
@@ -49,6 +49,8 @@ interface Parts {
 export class DeclaredState {
   readonly #context: Context;
   readonly #stopping = new AbortController();
+  /** With `keep_buckets`, the declared buckets that were missing. A later attempt finishes these. */
+  #newBuckets: Declaration['buckets'];
   #stage: 'pending' | 'failing' | 'applied';
 
   constructor(context: Context) {
@@ -139,11 +141,18 @@ export class DeclaredState {
     }
   }
 
-  async #apply({ declaration, caller, directory, state, signIn }: Work): Promise<void> {
+  async #apply({ declaration: whole, caller, directory, state, signIn }: Work): Promise<void> {
     const { config, logger, identity } = this.#context;
-    const { file } = config.apply;
+    const { file, keep_buckets: keepsBuckets } = config.apply;
+    if (keepsBuckets) this.#newBuckets ??= await missingBuckets(caller, whole);
+    const declaration = keepsBuckets ? { ...whole, buckets: this.#newBuckets } : whole;
     const keys = await UsedKeys.read(declaration, { state, clusterSecret: identity.secret });
-    const { changes, leftovers, warnings, failure } = await applyDeclaration(declaration, {
+    const {
+      changes,
+      leftovers: unnamed,
+      warnings,
+      failure,
+    } = await applyDeclaration(declaration, {
       caller,
       actor: { principal: 'the config', action: 'apply' },
       directory,
@@ -161,6 +170,7 @@ export class DeclaredState {
     await keys.noteAll();
     logger.info({ file, changes: made }, 'the declaration is applied');
     for (const warning of warnings) logger.warn({ file }, warning);
+    const leftovers = unnamed.filter(({ place }) => !keepsBuckets || !place.startsWith('buckets'));
     if (leftovers.length === 0) return;
     logger.warn(
       { file, count: leftovers.length, leftovers: leftovers.slice(0, 100).map(({ place }) => place) },
@@ -174,6 +184,23 @@ export class DeclaredState {
 }
 
 type Work = Parts & { readonly declaration: Declaration; readonly caller: S3Caller };
+
+/** Returns the declared buckets whose names nobody has. */
+function missingBuckets(caller: S3Caller, { buckets = {} }: Declaration): Promise<Declaration['buckets']> {
+  return reading(caller, async ({ services }) => {
+    const missing: NonNullable<Declaration['buckets']> = {};
+    for (const [bucket, settings] of Object.entries(buckets)) {
+      try {
+        await services.backend.headBucket({ bucket, authorize: () => undefined });
+      } catch (error) {
+        const code = error instanceof BackendError ? error.code : undefined;
+        if (code === 'NoSuchBucket') missing[bucket] = settings;
+        else if (code !== 'AccessDenied') throw error;
+      }
+    }
+    return missing;
+  });
+}
 
 /**
  * Returns the caller that stands for whoever wrote the config. Bucket policies don't bind it: it has no address and no

@@ -19,7 +19,7 @@ import type { S3App } from '../../s3/app.ts';
 import { LockService } from '../../s3db/locks/lock_service.ts';
 import { listenAny } from '../../transport/listen_any.ts';
 import { expiryMetric, expiryWarnings } from '../certificates/expiry.ts';
-import { adminUsesTls, hostOf } from '../config/roles.ts';
+import { adminAddress, adminUsesTls, hostOf } from '../config/roles.ts';
 import type { OpenBackend } from '../features/feature.ts';
 import { idlePolicyLines, signInFacts } from '../features/policy_warnings.ts';
 import type { ThreadFeatures } from '../features/thread_features.ts';
@@ -121,6 +121,7 @@ export async function startGateway(
   shutdown.add('locks', async () => locks.close());
 
   const { port } = config;
+  const adminAt = adminAddress(config);
   const metrics = s3Metrics(registry);
   const health = healthOf(view);
   const queryApi = openQueryApi(context, { identities, backend });
@@ -214,25 +215,27 @@ export async function startGateway(
       sealer: identities.sealer,
       ownHosts: [
         ...config.admin.hosts,
-        ...[host, config.host, 'localhost', '127.0.0.1', '::1'].map((name) =>
-          formatAddress({ host: name, port: port + 1000 }),
+        ...[host, config.host, adminAt.host, 'localhost', '127.0.0.1', '::1'].map((name) =>
+          formatAddress({ host: name, port: adminAt.port }),
         ),
       ],
       clock,
       s3App: () => s3App,
       s3Listener: { port, tls: config.tls, url: config.proxy.s3_url },
     },
-    port: port + 1000,
+    port: adminAt.port,
     identity: certificate,
     certificateFor,
     proxy: config.proxy,
   };
   const s3 = s3Listener(config);
-  const listeners = [s3, { ...s3, name: 'admin, 1000 above S3', port: adminOptions.port }];
+  const setBy =
+    config.admin.port === undefined
+      ? { name: 'admin, 1000 above S3' }
+      : { name: 'admin', key: '[admin] port', flag: false };
+  const listeners = [s3, { ...s3, ...adminAt, ...setBy }];
   const admin = await openListeners(config, listeners, () =>
-    listenAny({ host: config.host, bind: config.bind, port: adminOptions.port }, (host) =>
-      serveAdmin({ ...adminOptions, host }),
-    ),
+    listenAny(adminAt, (host) => serveAdmin({ ...adminOptions, host })),
   );
   shutdown.add('admin listener', () => admin.close());
   shutdown.add('streams of diagnostics', async () => context.diagnostics?.close());
@@ -244,7 +247,7 @@ export async function startGateway(
       for (const listener of secured) listener.reloadCertificates(next);
     });
   };
-  const adminUrl = `${isAdminSecure ? 'https' : 'http'}://${formatAddress({ host: config.host, port: admin.port })}`;
+  const adminUrl = `${isAdminSecure ? 'https' : 'http'}://${formatAddress({ host: adminAt.host, port: admin.port })}`;
   // Shard nodes need the rest of a gateway, because they take part in repair and report their health.
   if (context.flags.shardsOnly) {
     reloadCertificatesOf([admin]);
@@ -289,6 +292,10 @@ export async function startGateway(
   const url = `${scheme}://${formatAddress({ host: config.host, port: server.port })}`;
   return {
     url,
-    lines: [`S3 ${url} (region ${config.region})`, `admin ${adminUrl}`, `console ${adminUrl}/console/`],
+    lines: [
+      `S3 ${url} (region ${config.region}${config.any_region ? ', or any other' : ''})`,
+      `admin ${adminUrl}`,
+      `console ${adminUrl}/console/`,
+    ],
   };
 }

@@ -12,7 +12,7 @@ import type { Health } from '../../s3/middleware/minio_api.ts';
 import type { RequestObservation, S3Metrics } from '../../s3/observe.ts';
 import { serveS3, type S3Server, type TlsIdentity } from '../../s3/server.ts';
 import { listenAny, requireFreePort } from '../../transport/listen_any.ts';
-import { adminUsesTls } from '../config/roles.ts';
+import { adminAddress, adminUsesTls } from '../config/roles.ts';
 import { accessLogMetrics } from '../metrics/backlogs.ts';
 import { signInFacts } from '../features/policy_warnings.ts';
 import type { ProcessContext } from '../process/context.ts';
@@ -58,6 +58,7 @@ export function openS3App(
     accounts: credentials,
     adminAccounts: config.auth.filter(({ admin }) => admin).map((key) => key.account_id),
     region: config.region,
+    anyRegion: config.any_region,
     signIn: () => signInFacts(context.settings.current),
     olderSignatures: config.signature_v2,
     detectsContentType: config.objects.detect_content_type,
@@ -84,7 +85,7 @@ export function openS3App(
     console: {
       scheme: adminUsesTls(config) ? 'https' : 'http',
       host: config.host,
-      port: config.port + 1000,
+      port: adminAddress(config).port,
       hosts: config.admin.hosts,
     },
     queryApi: gateway.queryApi,

@@ -5,7 +5,7 @@ import { staticAccounts, staticCredentials } from '../../auth/static_credentials
 import type { Config } from '../config/config.ts';
 import { UsageError } from '../errors.ts';
 import { exposedAddress } from '../config/network.ts';
-import type { Roles } from '../config/roles.ts';
+import { adminAddress, type Roles } from '../config/roles.ts';
 
 /** Returns the access keys and accounts in `[[auth]]` of the config. */
 export function openCredentials(config: Config): {
@@ -21,7 +21,7 @@ export function openCredentials(config: Config): {
  * @throws UsageError
  */
 export function refuseExampleKeys(config: Config, roles: Roles): void {
-  const listeners = [...(roles.gateway ? [config] : []), ...roles.nodes, ...roles.dbs];
+  const listeners = [...(roles.gateway ? [config, adminAddress(config)] : []), ...roles.nodes, ...roles.dbs];
   const isProxied = roles.gateway && config.proxy.trusted.length > 0;
   const [exposed = isProxied ? 'a gateway behind a proxy' : undefined] = listeners.flatMap(
     (listener) => exposedAddress(listener) ?? [],

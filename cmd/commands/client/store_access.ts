@@ -1,4 +1,4 @@
-import { existsSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { BucketAccess } from '../../../s3/client/bucket_client.ts';
 import { formatAddress, loopbackOf, portOfUrl } from '../../../base/http/address.ts';
@@ -7,6 +7,7 @@ import { readIfPresent } from '../../../server/certificates/files.ts';
 import type { Call } from '../../cli/call.ts';
 import { readEnvironment } from '../../../server/config/environment.ts';
 import { UsageError } from '../../../server/errors.ts';
+import { runningConfig } from '../server/running.ts';
 import { readProfile } from './aws_profile.ts';
 
 type Listener = 's3' | 'admin';
@@ -29,7 +30,7 @@ interface Found extends Omit<StoreAccess, 'urls' | 'ca'> {
  * @throws UsageError
  */
 export async function readStoreAccess(call: Call, listener: Listener): Promise<StoreAccess> {
-  const file = accessConfig(call);
+  const file = await accessConfig(call);
   const { url, caFile, publicAuthorities, ...key } = await (file === undefined
     ? fromEnvironment(call, listener)
     : fromConfig(call, { file, listener }));
@@ -60,9 +61,10 @@ function missingAuthority(path: string, config: string | undefined): UsageError 
 
 /**
  * Returns the config that says where the store is. Undefined if variables or a profile do. A config in the working
- * directory goes before the variables of AWS, because these often hold the key of an ordinary user.
+ * directory goes before the variables of AWS, because these often hold the key of an ordinary user. That of a running
+ * `s3d server` comes last, so that no command that names another store reaches it.
  */
-export function accessConfig(call: Call): string | undefined {
+export async function accessConfig(call: Call): Promise<string | undefined> {
   if (call.has('profile')) {
     if (call.has('config')) throw call.mistake('give either -config or -profile');
     return undefined;
@@ -73,14 +75,33 @@ export function accessConfig(call: Call): string | undefined {
   // Earlier versions read this name, but other programs set it too.
   const older = variable(call, 'CONFIG');
   if (older !== undefined) return older;
-  return ['cluster.toml', 'config/server.toml'].find((file) => existsSync(file));
+  const usual = ['cluster.toml', 'config/server.toml'].find(isFile);
+  return usual ?? ((await namesAddress(call)) ? undefined : runningConfig(call.env));
+}
+
+/** In the folder of a MinIO, these names may be those of objects, which are folders. */
+function isFile(path: string): boolean {
+  return existsSync(path) && statSync(path).isFile();
+}
+
+async function namesAddress(call: Call): Promise<boolean> {
+  const names = [
+    'S3D_ADMIN_URL',
+    'S3D_ENDPOINT_URL',
+    'AWS_ENDPOINT_URL_S3',
+    'AWS_ENDPOINT_URL',
+    'AWS_PROFILE',
+  ];
+  if (call.has('url') || variable(call, ...names) !== undefined) return true;
+  const profile = await readProfile('default', call.env);
+  return profile.has('endpoint_url') || profile.has('s3d_admin_url');
 }
 
 async function fromConfig(
   call: Call,
   { file, listener }: { readonly file: string; readonly listener: Listener },
 ): Promise<Found> {
-  const [{ loadConfig }, { adminUsesTls }] = await Promise.all([
+  const [{ loadConfig }, { adminAddress, adminUsesTls }] = await Promise.all([
     import('../../../server/config/load.ts'),
     import('../../../server/config/roles.ts'),
   ]);
@@ -94,11 +115,11 @@ async function fromConfig(
       id === undefined ? 'admin = true, and -access-key names no other' : `the access key '${id}'`;
     throw new UsageError(`${config.file}: auth: no [[auth]] has ${wanted}`);
   }
-  const [tls, port] =
-    listener === 's3' ? [config.tls, config.port] : [adminUsesTls(config), config.port + 1000];
+  const [tls, { host, port }] =
+    listener === 's3' ? [config.tls, config] : [adminUsesTls(config), adminAddress(config)];
   return {
-    url: `${tls ? 'https' : 'http'}://${formatAddress({ host: loopbackOf(config.host), port })}`,
-    caFile: join(config.base_path, 'certs', 'ca.pem'),
+    url: `${tls ? 'https' : 'http'}://${formatAddress({ host: loopbackOf(host), port })}`,
+    caFile: join(config.cluster.certs_dir, 'ca.pem'),
     publicAuthorities: () =>
       import('../../../server/certificates/client_trust.ts').then(({ publicAuthorities }) =>
         publicAuthorities(config),

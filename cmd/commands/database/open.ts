@@ -7,13 +7,18 @@ import { loadConfig } from '../../../server/config/load.ts';
 import { usesPostgres } from '../../../server/config/postgres.ts';
 import { UsageError } from '../../../server/errors.ts';
 import { DatabaseAdmin } from './client.ts';
+import { runningConfig } from '../server/running.ts';
 import { s3dbAdmin, type EngineAdmin } from './engine.ts';
 
 /** Returns the config of a command of `s3d admin db`. */
 export function databaseConfig(call: Call): Promise<Config> {
-  const usual =
-    !existsSync('cluster.toml') && existsSync(defaultConfigFile) ? defaultConfigFile : 'cluster.toml';
-  const file = call.text('config') ?? readEnvironment(call.env, 'CONFIG')?.value ?? usual;
+  const usual = ['cluster.toml', defaultConfigFile].find((file) => existsSync(file));
+  const file =
+    call.text('config') ??
+    readEnvironment(call.env, 'CONFIG')?.value ??
+    usual ??
+    runningConfig(call.env) ??
+    'cluster.toml';
   return loadConfig(file, { basePath: call.text('base-path') });
 }
 

@@ -7,7 +7,7 @@ import type { EngineStatus } from './engine.ts';
 import { withEngine } from './open.ts';
 
 export async function status(call: Call): Promise<number> {
-  const asksGateway = call.has('url') || accessConfig(call) === undefined;
+  const asksGateway = call.has('url') || (await accessConfig(call)) === undefined;
   const { lines, ...found } = await (asksGateway
     ? fromGateway(call)
     : withEngine(call, (engine) => engine.status()));

@@ -7,7 +7,7 @@ import { loadConfig } from '../../../server/config/load.ts';
 import { directoriesOf, nameOf, type DataDirectory } from '../../../server/disks/directories.ts';
 import { isOn, markDisk, NotMountedError } from '../../../server/disks/mark_disk.ts';
 import { UsageError } from '../../../server/errors.ts';
-import { serverFlagsOf } from '../server_flags.ts';
+import { runningFlagsOf } from '../server_flags.ts';
 import { thisHost } from './this_host.ts';
 
 /**
@@ -15,7 +15,7 @@ import { thisHost } from './this_host.ts';
  * running process finds the marks by itself, so the command needs no connection to it.
  */
 export async function replaceDisk(call: Call): Promise<void> {
-  const flags = serverFlagsOf(call);
+  const flags = runningFlagsOf(call);
   const config = await loadConfig(flags.configFile, flags);
   const disk = resolve(call.arg(0));
   const directories = directoriesOn(disk, { config, host: flags.nodeHost });

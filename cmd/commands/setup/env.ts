@@ -1,20 +1,22 @@
 import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import { formatAddress, loopbackOf } from '../../../base/http/address.ts';
 import { authorityFileFor } from '../../../server/certificates/client_trust.ts';
 import { exportLine } from '../../../server/config/command_line.ts';
 import type { Config } from '../../../server/config/config.ts';
 import { readEnvironment } from '../../../server/config/environment.ts';
 import { loadConfig } from '../../../server/config/load.ts';
+import { adminAddress, adminUsesTls } from '../../../server/config/roles.ts';
 import { UsageError } from '../../../server/errors.ts';
 import type { Call } from '../../cli/call.ts';
-import { serverFlagsOf } from '../server_flags.ts';
+import { runningFlagsOf } from '../server_flags.ts';
 
 /**
  * Runs `s3d env`, which prints shell commands that set the variables.
  * @throws UsageError if the config has no access key
  */
 export async function env(call: Call): Promise<void> {
-  const flags = serverFlagsOf(call);
+  const flags = runningFlagsOf(call);
   const isNamed = call.has('config') || readEnvironment(call.env, 'CONFIG') !== undefined;
   const usesCluster = !isNamed && !existsSync(flags.configFile) && existsSync('cluster.toml');
   const config = await loadConfig(usesCluster ? 'cluster.toml' : flags.configFile, flags);
@@ -36,9 +38,15 @@ async function clientVariables(config: Config, url: string): Promise<Record<stri
   if (auth === undefined)
     throw new UsageError(`${config.file}: auth: there is no access key; add an [[auth]]`);
   const authority = config.tls ? await authorityFileFor(config, loopbackOf(config.host)) : undefined;
+  const { host, port } = adminAddress(config);
+  const isAdminSecure = adminUsesTls(config);
+  const adminUrl = `${isAdminSecure ? 'https' : 'http'}://${formatAddress({ host: loopbackOf(host), port })}`;
+  const ownAuthority = isAdminSecure ? { S3D_TLS_CA: join(config.cluster.certs_dir, 'ca.pem') } : {};
   return [
     { AWS_ACCESS_KEY_ID: auth.access_key_id, AWS_SECRET_ACCESS_KEY: auth.secret_access_key },
     { AWS_DEFAULT_REGION: config.region, AWS_ENDPOINT_URL: url },
     ...(authority === undefined ? [] : [{ AWS_CA_BUNDLE: authority }]),
+    // `s3d admin` would look for its listener 1000 ports above the other.
+    ...(config.admin.port === undefined ? [] : [{ S3D_ADMIN_URL: adminUrl, ...ownAuthority }]),
   ];
 }

@@ -135,7 +135,7 @@ async function readConfiguration(call: Call): Promise<XmlElement | undefined> {
  */
 function checkLocation(call: Call, asked: string): void {
   const region = asked === 'EU' ? 'eu-west-1' : asked;
-  if (region === '' || region === call.services.region) return;
+  if (region === '' || region === call.services.region || call.services.anyRegion === true) return;
   throw new S3Error(
     'IllegalLocationConstraintException',
     `The ${asked} location constraint is incompatible for the region specific endpoint this request was sent to.`,

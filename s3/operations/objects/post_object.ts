@@ -111,9 +111,9 @@ async function upload(call: Call, form: Form): Promise<Reply> {
     );
   }
   checkKey(key);
-  const { credentials, region, clock } = call.services;
+  const { credentials, region, anyRegion = false, clock } = call.services;
   const olderSignatures = call.services.olderSignatures !== 'off';
-  const signed = await authenticateForm(form.fields, { credentials, region, olderSignatures });
+  const signed = await authenticateForm(form.fields, { credentials, region, anyRegion, olderSignatures });
   let range = { minBytes: 0, maxBytes: Infinity };
   let caller: Caller = { kind: 'anonymous' };
   if (signed === undefined) await refuseBeforeBody({ ...call, operation: 'PutObject' });

@@ -13,6 +13,7 @@ import {
 } from '../../../backend/distributed/members/members.ts';
 import { sleep } from '../../../base/time/clock.ts';
 import type { Stamp } from '../../../shards/errors.ts';
+import { adminAddress } from '../../config/roles.ts';
 import { movePort } from '../../config/port_shift.ts';
 import { anchorOf, type NodeConfig } from '../../config/roles.ts';
 import { UsageError } from '../../errors.ts';
@@ -154,7 +155,7 @@ export class DiskAdder {
     const ofNodes = nodes.filter((one) => one.host === host).map(({ port }) => port);
     const ofReplicas = config.db.filter((db) => db.host === host).flatMap((db) => [db.port, db.raft_port]);
     // The next start may be without the `-port` that has moved these ports.
-    const moved = [...ofReplicas, config.port, config.port + 1000];
+    const moved = [...ofReplicas, config.port, adminAddress(config).port];
     const used = [...ofNodes, ...moved, ...moved.map((port) => movePort(port, -config.port_shift))];
     const following = Array.from({ length: portTries }, (_, at) => movePort(Math.max(...ofNodes), at + 1));
     for (const port of wanted === undefined ? following : [wanted]) {

@@ -11,7 +11,7 @@ const publicKeys: ReadonlySet<string> = new Set(
     'version backend region host signature_v2 domain base_path file',
     'logging.requests logging.rules.bucket logging.rules.prefix logging.rules.level website.domain website.hosts',
     'storage_classes.name metadata.engine metadata.path metadata.password_file admin.metrics_token_file admin.hosts',
-    'apply.file discovery.seeds.host cluster.secret_file transport.driver encryption.key_file',
+    'apply.file discovery.seeds.host cluster.secret_file cluster.certs_dir admin.bind transport.driver encryption.key_file',
     'compression.algorithm compression.rules.bucket compression.rules.storage_class compression.rules.algorithm',
     'backup.path backup.remote',
     'archive.region archive.ca_file notifications.name notifications.type notifications.subject events.source',

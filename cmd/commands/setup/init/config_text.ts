@@ -14,7 +14,7 @@ import { clusterPorts, type Code, type Plan } from './plan.ts';
  * ID of the account that owns the access key in a new config. It is constant, so that a config that is created again
  * has access to the old data.
  */
-const accountId = '123456789012';
+export const accountId = '123456789012';
 
 export const metricsTokenFile = 'metrics.token';
 
@@ -42,6 +42,12 @@ ${topKeys(top, 'All data, certificates and secrets are below this folder. If you
  */
 const dbPortStep = 19;
 
+/** Returns the ports of a machine's database, which is counted from 0. */
+export function machineDbPorts(port: number, at: number): { port: number; raft_port: number } {
+  const step = (at + 1) * dbPortStep;
+  return { port: movePort(port, step), raft_port: movePort(port, step + 1000) };
+}
+
 /** Returns a config with new keys for a store on the disks of this machine. */
 export function machineText(machine: MachinePlan & Omit<Top, 'backend'>): string {
   const { disks, dbDisks, code, port } = machine;
@@ -51,8 +57,7 @@ export function machineText(machine: MachinePlan & Omit<Top, 'backend'>): string
     dbTable({
       id: at + 1,
       host,
-      port: movePort(port, (at + 1) * dbPortStep),
-      raft_port: movePort(port, (at + 1) * dbPortStep + 1000),
+      ...machineDbPorts(port, at),
       path: join(disk.path, foldersOnDisk.db),
       require_mark: true,
       keyLines,

@@ -15,10 +15,10 @@ export interface MachinePlan {
 
 const maxReplicas = 5;
 /** Five replicas in one process cost small writes a third of their rate (`make bench-replicas`). */
-const defaultReplicas = 3;
+export const defaultReplicas = 3;
 
 /** Returns the code for a number of disks. From three disks on, it is that of as many hosts with one disk each. */
-export function machineCode(disks: readonly LocalDisk[]): Code {
+export function machineCode(disks: readonly Pick<LocalDisk, 'path'>[]): Code {
   if (disks.length < 3) return { data: 1, parity: disks.length - 1 };
   return defaultCode({ hosts: disks.map(({ path }) => path), disks: [] });
 }

@@ -1,0 +1,47 @@
+/** The file of `S3D_EXTRA_CONFIG`, which has the keys of the config that no flag or variable sets. */
+import { parse, TomlError } from 'smol-toml';
+import { isTable } from '../../../base/text/declaration_problems.ts';
+import { UsageError } from '../../../server/errors.ts';
+import { readText, type Given } from './variables.ts';
+
+export type Tables = Readonly<Record<string, unknown>>;
+
+/** Keys that say where the store is, or that belong to a flag or variable. */
+const reservedKeys = [
+  ...['backend', 'base_path', 'host', 'bind', 'port', 'tls', 'auth', 'nodes', 'db', 'sets', 'rs', 'cluster'],
+  ...['discovery', 'disks', 'buckets', 'metadata.path', 'metadata.engine', 'admin.port', 'admin.bind'],
+];
+
+/** @throws UsageError */
+export function readExtraConfig(given: Given | undefined): Tables {
+  if (given === undefined) return {};
+  const tables = parseTables(given);
+  const keys = Object.entries(tables).flatMap(([key, value]) => [
+    key,
+    ...Object.keys(isTable(value) ? value : {}).map((inner) => `${key}.${inner}`),
+  ]);
+  const reserved = keys.filter((key) => reservedKeys.includes(key));
+  if (reserved.length === 0) return tables;
+  throw new UsageError(
+    `${given.name}: ${given.value} must not set ${reserved.join(', ')}, which 's3d server' decides`,
+  );
+}
+
+function parseTables(given: Given): Tables {
+  try {
+    return parse(readText(given));
+  } catch (error) {
+    if (!(error instanceof TomlError)) throw error;
+    throw new UsageError(`${given.name}: ${given.value}:${error.line}:${error.column}: not valid TOML`);
+  }
+}
+
+/** Lays configs over each other, key by key within their tables. */
+export function mergeTables(...all: readonly Tables[]): Tables {
+  const merged = new Map<string, unknown>();
+  for (const [key, value] of all.flatMap((tables) => Object.entries(tables))) {
+    const before = merged.get(key);
+    merged.set(key, isTable(before) && isTable(value) ? { ...before, ...value } : value);
+  }
+  return Object.fromEntries(merged);
+}

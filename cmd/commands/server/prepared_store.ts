@@ -1,0 +1,26 @@
+import type { DirectoryLock } from '../../../base/files/file_system.ts';
+import type { Config } from '../../../server/config/config.ts';
+import type { Tables } from './extra_config.ts';
+import type { Secrets } from './secrets.ts';
+import type { PlacedDisk } from './store.ts';
+
+/** What a start has found out about its store: on one machine from the disks, in a cluster also from the other hosts. */
+export interface PreparedStore {
+  readonly secrets: Secrets;
+  /** The disks of this machine. */
+  readonly disks: readonly PlacedDisk[];
+  /** Number of the store's disks, with those of other hosts. */
+  readonly count: number;
+  /** Whether all of `disks` are to get their store file and their marks now. */
+  readonly isFounding: boolean;
+  /** The locks of `claimDisks`. */
+  readonly lock: DirectoryLock;
+  /** The keys of the config that say where the data is. */
+  readonly layout: Tables;
+  /** Flags of the server that choose its roles. */
+  readonly flags: readonly string[];
+  /** Lines for the log of the start. */
+  readonly lines: readonly string[];
+  /** Marks the folders of a new store. It must be safe to repeat. */
+  mark(config: Config): Promise<void>;
+}

@@ -1,0 +1,154 @@
+import { join } from 'node:path';
+import { visibleText } from '../../../base/text/visible_text.ts';
+import { shellQuote } from '../../../server/config/command_line.ts';
+import type { Config } from '../../../server/config/config.ts';
+import { parseFlags } from '../../../server/config/flags.ts';
+import { loadConfig } from '../../../server/config/load.ts';
+import { UsageError } from '../../../server/errors.ts';
+import { describeFailure, exitCodeOfServer } from '../../../server/process/start_failure.ts';
+import type { Call } from '../../cli/call.ts';
+import { serve } from '../serve.ts';
+import { confineTempFolder } from './claim.ts';
+import { runFiles } from './generated_config.ts';
+import { Keeper } from './keeper.ts';
+import { prepareMachine } from './machine.ts';
+import type { PreparedStore } from './prepared_store.ts';
+import { RunFolder } from './run_folder.ts';
+import { processMark, runNames } from './running.ts';
+import { readSettings, type ServerSettings } from './settings.ts';
+import { stateFiles } from './state_files.ts';
+import { saveStoreFiles } from './store.ts';
+
+/**
+ * Runs `s3d server`.
+ * @returns the exit code, which follows the rule of a server rather than that of a command
+ */
+export async function server(call: Call): Promise<number> {
+  try {
+    const settings = readSettings(call);
+    for (const notice of settings.notices) say(`warning: ${notice}`);
+    const store = await prepare(settings);
+    try {
+      return await run(call, { settings, store });
+    } finally {
+      await store.lock.release();
+    }
+  } catch (error) {
+    const isUsage = error instanceof UsageError;
+    call.output.error(isUsage ? error.kind : 'failure', isUsage ? error.message : describeFailure(error));
+    return exitCodeOfServer(error);
+  }
+}
+
+function prepare(settings: ServerSettings): Promise<PreparedStore> {
+  const { volumes } = settings;
+  if (volumes.kind === 'folders') return prepareMachine(settings, volumes.paths);
+  throw new UsageError("server: this version starts a cluster only with 's3d init -hosts'");
+}
+
+interface Start {
+  readonly settings: ServerSettings;
+  readonly store: PreparedStore;
+}
+
+async function run({ env }: Call, { settings, store }: Start): Promise<number> {
+  const { secrets, disks, layout } = store;
+  const folder = RunFolder.create(env, {
+    clusterId: secrets.clusterId,
+    paths: disks.map(({ path }) => path),
+  });
+  // A second signal ends the process without unwinding.
+  process.once('exit', () => folder.remove());
+  const files = {
+    ...runFiles(settings, { run: folder.path, secrets, disks, layout }),
+    [runNames.process]: processMark(process.pid) ?? '',
+  };
+  folder.write({ ...(await stateFiles(disks)), ...files });
+  const configFile = join(folder.path, runNames.config);
+  const flags = parseFlags([`--config=${configFile}`, ...store.flags], { S3D_LOG_LEVEL: settings.logLevel });
+  // A mistake in the settings shows here, before the disks are changed.
+  const config = await loadConfig(configFile, flags);
+  await writeDisks(store, config);
+  await confineTempFolder(store);
+  if (!folder.isInMemory)
+    say(
+      `warning: the opened secrets are in ${folder.path}, which is on a disk; S3D_RUNTIME_DIR names a folder in memory`,
+    );
+  startLines({ settings, store }).forEach(say);
+  return serve(flags, print, {
+    isConfigFound: true,
+    allowsExampleKeys: settings.passwords.isWellKnown,
+    onStarted: async (context) => {
+      if (store.count > 1) await store.lock.release();
+      new Keeper(context, { store, run: folder, files, certificates: settings.certificates }).start();
+    },
+  });
+}
+
+/** Founds the store, or brings the store files up to date. After a crash at any step, the same line goes on. */
+async function writeDisks(store: PreparedStore, config: Config): Promise<void> {
+  const { secrets, count, disks } = store;
+  const require = (problems: readonly string[]): void => {
+    if (problems.length > 0) throw new UsageError(problems.join('\n'), { kind: 'unavailable' });
+  };
+  if (store.isFounding) {
+    require(await saveStoreFiles(disks, { secrets, count, isFounded: false }));
+    await store.mark(config);
+    require(await saveStoreFiles(disks, { secrets, count, isFounded: true }));
+    return;
+  }
+  const members = disks.filter(({ member }) => member !== undefined);
+  const problems = await saveStoreFiles(members, { secrets, count, isFounded: true });
+  if (secrets.isResealed && problems.length >= members.length / 2) require(problems);
+  for (const problem of problems) say(`warning: ${problem}`);
+}
+
+function startLines({ settings, store }: Start): string[] {
+  const { secrets, disks, isFounding } = store;
+  const { passwords, certificates } = settings;
+  const { madeKey } = secrets.seal;
+  const lines = [
+    isFounding && `made a new store in ${disks.map(({ folder }) => folder).join(', ')}`,
+    ...store.lines,
+    ...disks.map(
+      ({ path, hasOtherFiles }) =>
+        isFounding &&
+        hasOtherFiles &&
+        `warning: the files that ${path} has already are left alone, and are not served`,
+    ),
+    ...disks.map(
+      ({ path, state }) =>
+        !isFounding &&
+        state === 'empty' &&
+        `warning: ${path} is empty; mount its disk, or if it is a new one, run: s3d disk replace ${shellQuote(path)}`,
+    ),
+    certificates.folders.length === 0
+      ? 'there is no certificate, so clients and the console use plain HTTP; for HTTPS, put public.crt and private.key into the folder of --certs-dir'
+      : `clients use HTTPS with the certificates in ${certificates.folders.join(', ')}`,
+    passwords.isWellKnown &&
+      'warning: everybody knows this password, so whoever reaches the store or its disks has all its data',
+    secrets.isResealed && "the store's secrets are now sealed under the new password",
+    passwords.old !== undefined && 'the old password is no longer needed; remove its variable',
+  ].filter((line) => line !== false);
+  if (madeKey === undefined) return lines;
+  const key = isFounding
+    ? [
+        'no password was given, so s3d has made this key, which is shown only now:',
+        `  access key: ${madeKey.user}`,
+        `  secret key: ${madeKey.password}`,
+      ]
+    : ["the key is the one that the first start made; 's3d env' prints it"];
+  return [
+    ...lines,
+    ...key,
+    'whoever has a disk can read that key; MINIO_ROOT_USER and MINIO_ROOT_PASSWORD replace it, and seal the secrets',
+  ];
+}
+
+function say(line: string): void {
+  print(visibleText(line));
+}
+
+function print(text: string): void {
+  process.stdout.write(text.endsWith('\n') ? text : `${text}\n`);
+}

@@ -1,0 +1,177 @@
+import { isIP } from 'node:net';
+import { join, resolve } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import { parseAddress } from '../../../base/http/address.ts';
+import { UsageError } from '../../../server/errors.ts';
+import type { Call } from '../../cli/call.ts';
+import { refusal } from '../setup/init/lists.ts';
+import { findCertificates, openKeyWarnings, type ClientCertificates } from './certs_dir.ts';
+import { parseDefaultBuckets, type DefaultBucket } from './default_buckets.ts';
+import { readExtraConfig, type Tables } from './extra_config.ts';
+import { otherVariables } from './other_variables.ts';
+import { readPasswords, type Passwords } from './root_key.ts';
+import { Variables, type Given } from './variables.ts';
+import { parseVolumes, type Volumes } from './volumes.ts';
+
+export interface ListenAddress {
+  /** Undefined for all interfaces. */
+  readonly host: string | undefined;
+  readonly port: number;
+}
+
+/** A master key for encryption at rest. */
+interface MasterKey {
+  readonly id: string;
+  /** 32 bytes in Base64. */
+  readonly key: string;
+  /** Whether objects are encrypted without being asked for. */
+  readonly encryptsAll: boolean;
+}
+
+/** Everything that the command line and the variables of `s3d server` say. */
+export interface ServerSettings {
+  readonly volumes: Volumes;
+  readonly address: ListenAddress;
+  readonly consoleAddress: ListenAddress;
+  readonly passwords: Passwords;
+  readonly certificates: ClientCertificates;
+  /** Undefined if clients may sign for any region. */
+  readonly region: string | undefined;
+  readonly domain: string | undefined;
+  /** Parity shards of the standard storage class. Undefined if the number of disks decides. */
+  readonly parity: { readonly name: string; readonly shards: number } | undefined;
+  readonly buckets: readonly DefaultBucket[];
+  readonly masterKey: MasterKey | undefined;
+  /** Tables that the operator adds to the config. */
+  readonly extra: Tables;
+  readonly logLevel: string | undefined;
+  /** What has no effect or is unsafe, for the first lines of the log. */
+  readonly notices: readonly string[];
+}
+
+type Line = Pick<Call, 'args' | 'env' | 'text'>;
+
+/**
+ * Reads flags and variables, and the files that they name. Touches no disk of the store.
+ * @throws UsageError
+ */
+export function readSettings(line: Line): ServerSettings {
+  const variables = Variables.of(line.env);
+  const notices: string[] = [];
+  const setting = (flag: string, variable: string): Given | undefined => {
+    const [value, other] = [line.text(flag), variables.get(variable)];
+    return value === undefined || value === '' ? other : { name: `--${flag}`, value };
+  };
+  const address = parseListenAddress(
+    setting('address', 'ADDRESS') ?? { name: '--address', value: ':9000' },
+    64_535,
+  );
+  const certsDir = setting(line.text('S') === undefined ? 'certs-dir' : 'S', 'CERTS_DIR')?.value;
+  const settings = {
+    volumes: readVolumes(line.args, { variables, notices }),
+    address,
+    consoleAddress: consoleAddress(setting('console-address', 'CONSOLE_ADDRESS'), { address, variables }),
+    passwords: readPasswords(variables),
+    certificates: readCertificates(certsDir, { variables, notices, home: line.env['HOME'] }),
+    region: variables.get('SITE_REGION', 'REGION', 'REGION_NAME')?.value,
+    domain: parseDomain(variables.get('DOMAIN')),
+    parity: parseParity(variables.get('STORAGE_CLASS_STANDARD')),
+    buckets: parseDefaultBuckets(variables.get('DEFAULT_BUCKETS')),
+    masterKey: readMasterKey(variables),
+    extra: readExtraConfig(variables.get('EXTRA_CONFIG')),
+    logLevel: variables.get('LOG_LEVEL')?.value,
+  };
+  // MinIO's unit for systemd puts this variable on the command line. MinIO itself doesn't read it either.
+  const options = variables.get('OPTS');
+  const unused =
+    options?.value
+      .match(/(?<=^|\s)--(?:address|console-address|certs-dir)\b/g)
+      ?.filter((flag) => line.text(flag.slice(2)) === undefined) ?? [];
+  if (unused.length > 0)
+    notices.push(
+      `${unused.join(', ')} in ${options?.name} has no effect: put $${options?.name} on the command line`,
+    );
+  return { ...settings, notices: [...notices, ...otherVariables(variables.unread)] };
+}
+
+interface Reading {
+  readonly variables: Variables;
+  readonly notices: string[];
+}
+
+/** As in MinIO, the variable goes before the arguments, which may be the default of an image. */
+function readVolumes(args: readonly string[], { variables, notices }: Reading): Volumes {
+  const given = variables.get('ARGS', 'VOLUMES', 'ENDPOINTS');
+  const words = given?.value.split(/\s+/).filter((word) => word !== '') ?? args;
+  if (words.length === 0)
+    throw refusal("server: name a folder, as in 's3d server /data', or set S3D_VOLUMES");
+  if (args.length > 0 && !isDeepStrictEqual(args, words))
+    notices.push(`the folders on the command line are not used, because ${given?.name} is set`);
+  return parseVolumes(words, given?.name ?? 'server');
+}
+
+function parseListenAddress({ name, value }: Given, maxPort: number): ListenAddress {
+  const isAll = /^:\d+$/.test(value);
+  const address = parseAddress(isAll ? `0.0.0.0${value}` : value);
+  if (address === undefined || address.port > maxPort)
+    throw refusal(`${name}: '${value}' is not :PORT or HOST:PORT, with a port from 1 to ${maxPort}`);
+  return { host: isAll ? undefined : address.host, port: address.port };
+}
+
+function consoleAddress(
+  given: Given | undefined,
+  { address, variables }: { readonly address: ListenAddress; readonly variables: Variables },
+): ListenAddress {
+  const { host, port } =
+    given === undefined ? { ...address, port: address.port + 1000 } : parseListenAddress(given, 65_535);
+  if (port === address.port)
+    throw refusal(`${given?.name}: port ${port} is that of --address; choose another`);
+  // `s3d admin` needs the listener, so it is hidden from other machines instead of closed.
+  if (!variables.isOn('BROWSER', true)) return { host: '127.0.0.1', port };
+  if (host === undefined || isIP(host) !== 0 || host === address.host) return { host, port };
+  if (host === 'localhost') return { host: '127.0.0.1', port };
+  throw refusal(`${given?.name}: give an IP address, or the host of --address`);
+}
+
+function readCertificates(
+  named: string | undefined,
+  { variables, notices, home }: Reading & { readonly home: string | undefined },
+): ClientCertificates {
+  const folder = named ?? (home === undefined || home === '' ? undefined : join(home, '.minio/certs'));
+  const folders = folder === undefined ? [] : findCertificates(resolve(folder), notices);
+  const certificates = { folders, passphrase: variables.secret('CERT_PASSWD')?.value };
+  // Bitnami's image has this variable.
+  const scheme = variables.get('SCHEME');
+  if (scheme?.value === 'https' && folders.length === 0)
+    throw new UsageError(
+      `${scheme.name} asks for HTTPS, but there is no certificate; name its folder with --certs-dir`,
+    );
+  notices.push(...openKeyWarnings(certificates));
+  return certificates;
+}
+
+function parseDomain(given: Given | undefined): string | undefined {
+  if (given?.value.includes(',') !== true) return given?.value;
+  // Requests to the other domains would be read as paths, and so reach other buckets and keys.
+  throw new UsageError(`${given.name}: s3d serves buckets below one domain only; keep one of them`);
+}
+
+function parseParity(given: Given | undefined): ServerSettings['parity'] {
+  if (given === undefined) return undefined;
+  const [, shards] = /^EC:(\d{1,3})$/.exec(given.value) ?? [];
+  if (shards === undefined) throw new UsageError(`${given.name}: '${given.value}' is not EC:N, such as EC:2`);
+  return { name: given.name, shards: Number(shards) };
+}
+
+function readMasterKey(variables: Variables): MasterKey | undefined {
+  const given = variables.secret('KMS_SECRET_KEY');
+  const encryptsAll = variables.isOn('KMS_AUTO_ENCRYPTION');
+  if (given === undefined) {
+    if (!encryptsAll) return undefined;
+    throw new UsageError('MINIO_KMS_AUTO_ENCRYPTION is on, but there is no key; set MINIO_KMS_SECRET_KEY');
+  }
+  const [, id, key] = /^([A-Za-z0-9][\w./@+=-]{0,255}):([A-Za-z0-9+/]{43}=)$/.exec(given.value) ?? [];
+  if (id === undefined || key === undefined)
+    throw new UsageError(`${given.name} must be NAME:KEY, with 32 bytes in Base64 as the key`);
+  return { id, key, encryptsAll };
+}
