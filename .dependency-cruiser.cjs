@@ -9,7 +9,7 @@ const floors = {
   base: ['text', 'bytes', 'time', 'async', 'threads', '(files|level)', 'http'],
   backend: [
     ...['state', 'jobs', 'requests', 'remotes', 'content', 'lifecycle', 'engine'],
-    ...['distributed', 'filesystem', 'notifications', 'quotas', 'replication', 'migration'],
+    ...['distributed', 'minio_disks', 'filesystem', 'notifications', 'quotas', 'replication', 'migration'],
   ],
   'backend/content': ['cache', 'checksums', 'compression', 'encryption', 'frames'],
   'backend/engine': [

@@ -34,10 +34,12 @@ $(INSTALLED): package.json package-lock.json
 	npm ci --no-audit --no-fund
 	@touch $(INSTALLED)
 
-WASM := $(addprefix backend/content/checksums/,crc64nvme.wasm crc64nvme_simd.wasm md5_simd.wasm) $(addprefix backend/distributed/erasure/,kernel.wasm kernel_shared.wasm)
+WASM := $(addprefix backend/content/checksums/,crc64nvme.wasm crc64nvme_simd.wasm md5_simd.wasm) $(addprefix backend/distributed/erasure/,kernel.wasm kernel_shared.wasm) backend/minio_disks/minio_hashes_simd.wasm
 backend/content/checksums/%.wasm: backend/content/checksums/assembly/%.ts | $(INSTALLED)
 	asc $< -o $@ -O3 --runtime stub --noAssert --initialMemory 2
 backend/content/checksums/%_simd.wasm: backend/content/checksums/assembly/%.ts | $(INSTALLED)
+	asc $< -o $@ -O3 --runtime stub --noAssert --initialMemory 2 --enable simd
+backend/minio_disks/%_simd.wasm: backend/minio_disks/assembly/%.ts | $(INSTALLED)
 	asc $< -o $@ -O3 --runtime stub --noAssert --initialMemory 2 --enable simd
 backend/distributed/erasure/%.wasm: backend/distributed/erasure/assembly/%.ts | $(INSTALLED)
 	asc $< -o $@ -O3 --runtime stub --importMemory --enable simd,relaxed-simd --noAssert
@@ -73,7 +75,7 @@ check: check-wasm check-source ## types, lint, format, import boundaries, dead c
 
 # This part rewrites files that tests load, so CI runs it before them.
 check-wasm: $(INSTALLED)
-	@$(MAKE) --silent $(addprefix -W ,$(wildcard backend/content/checksums/assembly/*.ts backend/distributed/erasure/assembly/*.ts)) $(WASM)
+	@$(MAKE) --silent $(addprefix -W ,$(wildcard backend/content/checksums/assembly/*.ts backend/distributed/erasure/assembly/*.ts backend/minio_disks/assembly/*.ts)) $(WASM)
 	git diff --exit-code --stat -- $(WASM) # compiled again from its sources; 'git add' what has changed
 
 # oxlint has TypeScript's checker built in, and checks the types of all code in an eighth of tsc's time. It checks

@@ -39,6 +39,7 @@ const subjects: Readonly<Record<string, readonly string[]>> = {
   membership: members,
   migrate: [...remotes, 'backend/migration/', 'admin/migration/', 'cmd/commands/migrate/'],
   minio_api: [...identities, 'admin/minio/', 's3/middleware/', 'tests/e2e/minio_api/'],
+  minio_disk_reader: ['backend/minio_disks/'],
   monitoring: [
     'server/metrics/',
     'packaging/monitoring/',

@@ -1,0 +1,200 @@
+import { crc32 } from 'node:zlib';
+import { LRUCache } from 'lru-cache';
+import { ErasureSet, type KeyInSet } from './erasure_set.ts';
+import { asUnreadable, UnreadableError } from './errors.ts';
+import type { Hashes } from './hashes.ts';
+import type { Layout } from './layout.ts';
+import { isLeftover, newestFirst, type Decided } from './quorum.ts';
+import { SortedNames, type SortOptions } from './sorted_names.ts';
+
+/** MinIO stores the key `a/` in the folder `a__XLDIR__`. */
+export const slashSuffix = '__XLDIR__';
+
+const keyCacheBytes = 32 * 1024 ** 2;
+const keyCacheMs = 30_000;
+const folderCacheBytes = 32 * 1024 ** 2;
+const folderCacheMs = 3_600_000;
+const maxPathBytes = 2048;
+
+export interface FoundVersion extends Decided {
+  /** Absent if this only stands for a folder that can't be read. */
+  readonly place?: KeyInSet;
+}
+
+export interface FoundKey {
+  readonly key: string;
+  /** Newest first. */
+  readonly versions: readonly FoundVersion[];
+  readonly places: readonly KeyInSet[];
+}
+
+/** An entry of a folder. */
+export interface Name {
+  /** One character for each byte. A slash at the end stands for `slashSuffix`. */
+  readonly name: string;
+  /** The sets that have it. */
+  readonly sets: ErasureSet[];
+}
+
+/** The keys and folders of all pools together. */
+export class KeySpace {
+  readonly sets: readonly ErasureSet[];
+  readonly #pools: readonly ((name: string) => ErasureSet | undefined)[];
+  readonly #sorting: SortOptions;
+  /** Lets a copy use what the listing before it has read. Listings don't rely on it. */
+  readonly #keys = new LRUCache<string, FoundKey>({ maxSize: keyCacheBytes, ttl: keyCacheMs });
+  readonly #folders = new LRUCache<string, { stamp: string; names: SortedNames }>({
+    maxSize: folderCacheBytes,
+    ttl: folderCacheMs,
+    updateAgeOnGet: true,
+  });
+  readonly #reading = new Map<string, Promise<SortedNames>>();
+
+  constructor(layout: Layout, { hashes, ...sorting }: SortOptions & { readonly hashes: Hashes }) {
+    const key = Buffer.from(layout.deploymentId.replaceAll('-', ''), 'hex');
+    const pools = layout.pools.map((pool) => ({
+      ...pool,
+      sets: pool.sets.map((disks) => new ErasureSet(disks, hashes)),
+    }));
+    this.sets = pools.flatMap(({ sets }) => sets);
+    this.#pools = pools.map(({ sets, usesCrc }) => {
+      const modulus = sets.length;
+      return (name) => sets[usesCrc ? crc32(name) % modulus : hashes.sipModulo(name, { key, modulus })];
+    });
+    this.#sorting = sorting;
+  }
+
+  /** See `ErasureSet.confirm`. */
+  async confirm(): Promise<void> {
+    await Promise.all(this.sets.map((set) => set.confirm()));
+  }
+
+  /** Returns whether a folder at the top is a bucket, and not what an absent disk has kept of a deleted one. */
+  async hasBucket(bucket: string): Promise<boolean> {
+    for (const { disks } of this.sets) {
+      const votes = await Promise.all(
+        disks.map(async (disk) => {
+          const stats = await disk?.stat(bucket).catch(asUnreadable);
+          if (stats instanceof UnreadableError) return 'unknown';
+          return stats?.isDirectory() ?? (disk?.isHealing === false ? false : 'unknown');
+        }),
+      );
+      const count = (wanted: true | 'unknown'): number => votes.filter((vote) => vote === wanted).length;
+      if (!isLeftover({ disks: disks.length, having: count(true), unknown: count('unknown') })) return true;
+    }
+    return false;
+  }
+
+  /** Returns the versions of a key, as they were a moment ago. */
+  async find(bucket: string, key: string): Promise<FoundKey> {
+    return this.#keys.get(`${bucket}/${key}`) ?? this.read(bucket, key);
+  }
+
+  /**
+   * Reads the versions of a key from the disks.
+   * @param among the sets that have its folder, if they are known
+   */
+  async read(bucket: string, key: string, among = this.sets): Promise<FoundKey> {
+    const name = key.endsWith('/') ? key.slice(0, -1) + slashSuffix : key;
+    if (!isPath(name) || key.endsWith(slashSuffix)) return { key, versions: [], places: [] };
+    const sets = this.#pools.flatMap((setOf) => setOf(name) ?? []).filter((set) => among.includes(set));
+    const places = await Promise.all(sets.map((set) => set.read(`${bucket}/${name}`)));
+    const all = places.flatMap((place) => place.versions.map((decided) => ({ ...decided, place })));
+    all.sort((a, b) => newestFirst(a.version, b.version));
+    // A pool whose disks say nothing about the key may have its newest version.
+    const isSilent = ({ version, doubt }: Decided): boolean =>
+      doubt !== undefined && version.kind === 'legacy';
+    all.sort((a, b) => Number(isSilent(b)) - Number(isSilent(a)));
+    // While MinIO moves a version to another pool, both have it.
+    const versions = [...Map.groupBy(all, ({ version }) => version.id).values()].flatMap((same) =>
+      same.slice(0, 1),
+    );
+    const found = { key, versions, places };
+    if (versions.length > 0 && versions.every(({ doubt }) => doubt === undefined)) {
+      const size = places
+        .flatMap(({ files }) => [...files.values()])
+        .reduce((sum, file) => sum + file.memoryBytes, 0);
+      // A key with very many versions must fit too, or each of them would read all the others.
+      this.#keys.set(`${bucket}/${key}`, found, { size: Math.min(size, keyCacheBytes / 4) });
+    } else this.#keys.delete(`${bucket}/${key}`);
+    return found;
+  }
+
+  /**
+   * Yields the entries of a folder in order, beginning at `first`.
+   * @throws UnreadableError
+   */
+  async *names(
+    folder: string,
+    { first, sets }: { readonly first: string; readonly sets: readonly ErasureSet[] },
+  ): AsyncGenerator<Name> {
+    let entry: Name | undefined;
+    for await (const text of (await this.#sorted(folder, sets)).from(first)) {
+      const [name = '', set] = text.split('\0');
+      if (entry?.name !== name) {
+        if (entry !== undefined) yield entry;
+        entry = { name, sets: [] };
+      }
+      entry.sets.push(...this.sets.slice(Number(set), Number(set) + 1));
+    }
+    if (entry !== undefined) yield entry;
+  }
+
+  /** Listings that need the same folder at once share one read of it. */
+  #sorted(folder: string, sets: readonly ErasureSet[]): Promise<SortedNames> {
+    const reading =
+      this.#reading.get(folder) ?? this.#sort(folder, sets).finally(() => this.#reading.delete(folder));
+    this.#reading.set(folder, reading);
+    return reading;
+  }
+
+  async #sort(folder: string, sets: readonly ErasureSet[]): Promise<SortedNames> {
+    const stamps = await Promise.all(sets.map((set) => set.stamp(folder)));
+    // The other sets don't have the folder, and a later caller may ask them too.
+    const stamp = stamps.filter((one) => /\d|failed/.test(one)).join();
+    const cached = this.#folders.get(folder);
+    if (cached?.stamp === stamp) return cached.names;
+    const names = await SortedNames.of(this.#unsorted(folder, sets), this.#sorting);
+    if (!names.isSmall)
+      this.#folders.set(
+        folder,
+        { stamp, names },
+        { size: Math.min(names.memoryBytes, folderCacheBytes / 2) },
+      );
+    return names;
+  }
+
+  /** Yields each name with a zero byte and the number of its set, which keeps the order of the names. */
+  async *#unsorted(folder: string, sets: readonly ErasureSet[]): AsyncGenerator<string[]> {
+    for (const set of sets) {
+      const ending = `\0${this.sets.indexOf(set)}`;
+      for await (const names of set.folders(folder)) {
+        const slashed = names
+          .filter((name) => name.endsWith(slashSuffix))
+          .map((name) => `${name.slice(0, -slashSuffix.length)}/`);
+        yield [...names, ...slashed].map((name) => toBytes(name + ending));
+      }
+    }
+  }
+}
+
+/** Returns whether a name can be a path below a bucket's folder. MinIO refuses other keys. */
+export function isPath(name: string): boolean {
+  return (
+    Buffer.byteLength(name) <= maxPathBytes && name.isWellFormed() && !/\/\.{0,2}\/|\0/.test(`/${name}/`)
+  );
+}
+
+/** Returns a string with one character for each byte of UTF-8. Such strings compare in the order of listings. */
+export function toBytes(text: string): string {
+  return Buffer.from(text).toString('latin1');
+}
+
+export function fromBytes(bytes: string): string {
+  return Buffer.from(bytes, 'latin1').toString();
+}
+
+/** Returns whether MinIO takes a folder at the top of a disk for a bucket. */
+export function isBucketName(name: string): boolean {
+  return /^[a-z0-9][\w.:-]{1,61}[a-z0-9]$/i.test(name);
+}

@@ -1,0 +1,67 @@
+import type { RemoteListing, RemotePage, RemoteVersion } from '../remotes/remote.ts';
+import { fromBytes, toBytes, type KeySpace } from './key_space.ts';
+import { StoredObject, type ObjectTools } from './stored_object.ts';
+import { afterAll, walkKeys } from './walk.ts';
+
+const maxPageKeys = 1000;
+
+export interface ListRequest extends RemoteListing {
+  readonly bucket: string;
+  readonly versionIdMarker?: string;
+  readonly isOnlyCurrent: boolean;
+}
+
+/** Returns one page of S3's listing of versions or of objects. */
+export async function listPage(
+  { space, tools }: { readonly space: KeySpace; readonly tools: ObjectTools },
+  request: ListRequest,
+): Promise<RemotePage> {
+  const { bucket, keyMarker = '', versionIdMarker = '', isOnlyCurrent, signal } = request;
+  const [prefix, delimiter, marker] = [
+    toBytes(request.prefix ?? ''),
+    toBytes(request.delimiter ?? ''),
+    toBytes(keyMarker),
+  ];
+  const commonPrefixOf = (position: string): string | undefined => {
+    const at =
+      delimiter === '' || !position.startsWith(prefix) ? -1 : position.indexOf(delimiter, prefix.length);
+    return at < 0 ? undefined : position.slice(0, at + delimiter.length);
+  };
+  const walk = {
+    bucket,
+    prefix,
+    signal,
+    first: marker === '' || versionIdMarker !== '' ? marker : `${marker}\0`,
+  };
+  const listedPrefix = commonPrefixOf(marker);
+  if (listedPrefix !== undefined) walk.first = listedPrefix + afterAll;
+
+  const versions: RemoteVersion[] = [];
+  const prefixes: string[] = [];
+  let next: NonNullable<RemotePage['next']> = { keyMarker };
+  const isFull = (): boolean => versions.length + prefixes.length >= Math.min(request.maxKeys, maxPageKeys);
+  for await (const { key, versions: found } of walkKeys(space, walk)) {
+    const common = commonPrefixOf(toBytes(key));
+    // If the marker's version is gone, repeating the others is better than skipping them.
+    const start =
+      key === keyMarker ? found.findIndex(({ version }) => version.id === versionIdMarker) + 1 : 0;
+    for (const one of found.slice(start, isOnlyCurrent ? 1 : undefined)) {
+      const { listed } = new StoredObject(one, { bucket, key, tools });
+      if (isOnlyCurrent && listed.deleteMarker) break;
+      if (isFull()) return { versions, prefixes, next };
+      if (common !== undefined) {
+        next = { keyMarker: fromBytes(common) };
+        prefixes.push(next.keyMarker);
+        walk.first = common + afterAll;
+        break;
+      }
+      next = isOnlyCurrent ? { keyMarker: key } : { keyMarker: key, versionIdMarker: listed.versionId };
+      versions.push({
+        ...listed,
+        isLatest: one === found[0],
+        ...(isOnlyCurrent ? { versionId: 'null' } : {}),
+      });
+    }
+  }
+  return { versions, prefixes };
+}
