@@ -2,7 +2,8 @@ import type { Disk } from './disk.ts';
 import { asUnreadable, damaged, outage, UnreadableError } from './errors.ts';
 import type { Hashes } from './hashes.ts';
 import { KeyFile } from './key_file.ts';
-import { decide, majorityOf, type Decided, type Vote } from './quorum.ts';
+import { decide, isSameWrite, majorityOf, type Decided, type Vote } from './quorum.ts';
+import type { DiskVersion } from './xl_meta.ts';
 
 /** A folder of up to this size, as `stat` tells it, is read in one call. */
 const smallFolderBytes = 64 * 1024;
@@ -42,12 +43,10 @@ export class ErasureSet {
     const ask = async (count: number): Promise<void> => {
       await Promise.all(waiting.splice(0, count).map(async (at) => (votes[at] = await key.vote(at))));
     };
-    // The disks that weren't asked count as failed. If that leaves no doubt, their answers would change nothing.
+    // The disks that weren't asked count as failed. If the others agree, their answers would change nothing.
     const majority = majorityOf(this.disks.length);
     await ask(majority);
-    const answers = votes.filter(
-      (vote): vote is Exclude<Vote, UnreadableError> => !(vote instanceof UnreadableError),
-    );
+    const answers = answersIn(votes);
     const needed = answers.flat().reduce((most, { content }) => Math.max(most, content?.data ?? 0), majority);
     await ask(needed - answers.length);
     key.versions = decide(votes);
@@ -96,14 +95,17 @@ export class ErasureSet {
   }
 }
 
+function answersIn(votes: readonly Vote[]): (readonly DiskVersion[])[] {
+  return votes.filter((vote): vote is readonly DiskVersion[] => !(vote instanceof UnreadableError));
+}
+
 function isUnanimous(votes: readonly Vote[], versions: readonly Decided[]): boolean {
-  const answers = votes.filter((vote) => !(vote instanceof UnreadableError)) as Exclude<
-    Vote,
-    UnreadableError
-  >[];
+  const [first = [], ...others] = answersIn(votes);
+  const isSame = (other: readonly DiskVersion[]): boolean =>
+    other.length === first.length && other.every((one, at) => isSameWrite(one, first[at] ?? one));
   return (
-    answers.length >= majorityOf(votes.length) &&
-    answers.every(({ length }) => length === versions.length) &&
+    1 + others.length >= majorityOf(votes.length) &&
+    others.every(isSame) &&
     versions.every(({ doubt }) => doubt === undefined)
   );
 }

@@ -108,7 +108,12 @@ describe.each([
     const sets = hasPools ? { MINIO_ERASURE_SET_DRIVE_COUNT: '4' } : {};
     minio = await MinioOnDisks.start({
       disks,
-      env: { ...compressingEnv, ...sets, MINIO_KMS_SECRET_KEY: minioKmsKey },
+      env: {
+        ...compressingEnv,
+        ...sets,
+        MINIO_STORAGE_CLASS_RRS: `EC:${parity}`,
+        MINIO_KMS_SECRET_KEY: minioKmsKey,
+      },
     });
     await fillMinio(minio, { isEncrypted: true });
     await minio.mc('admin', 'user', 'add', 'old', 'alice', 'password-of-alice');
@@ -165,9 +170,7 @@ describe.each([
       const blank = await mkdtemp(join(minio.directory, 'blank-'));
       const paths = [blank, ...minio.paths.slice(parity)];
       expect((await open(paths)).missingDisks).toBe(parity);
-      // One object has less parity.
-      const expected = JSON.parse(JSON.stringify(served, withoutReduced)) as unknown;
-      expect(JSON.parse(JSON.stringify(await everythingOn(paths), withoutReduced))).toEqual(expected);
+      expect(await everythingOn(paths)).toEqual(served);
     });
 
   if (!hasPools)
@@ -284,7 +287,3 @@ describe.each([
       expect(await answerOf(tied.bucket('versioned', readHead), { key: 'history' })).toBe(500);
     });
 });
-
-function withoutReduced(name: string, value: unknown): unknown {
-  return name.startsWith('described ') ? undefined : value;
-}
