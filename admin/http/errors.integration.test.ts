@@ -48,6 +48,7 @@ const requests: Readonly<Record<string, { readonly query?: string; readonly json
   },
   'PATCH /remotes/{name}': { json: {} },
   'POST /migrations': { json: { remote: 'far', buckets: ['mine'] } },
+  'POST /migrations/free': { json: { bucket: 'mine' } },
   'POST /migrations/{bucket}/finish': { json: {} },
   'POST /replication/{bucket}/compare': { json: {} },
   'POST /tiers': { json: { name: 'COLD', remote: 'far', bucket: 'mine' } },
@@ -130,7 +131,14 @@ beforeAll(async () => {
       historyRoutes,
       () => remoteRoutes(failing()),
       () => replicationRoutes(failing()),
-      (admin) => migrationRoutes(admin, { control: failing(), remotes: failing(), checkEncryption: ignore }),
+      (admin) =>
+        migrationRoutes(admin, {
+          control: failing(),
+          remotes: failing(),
+          checkEncryption: ignore,
+          viewDisks: async () => undefined,
+          freeing: failing(),
+        }),
     ],
     tiers: failing(),
     recoveryKey: failing(),

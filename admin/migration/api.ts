@@ -42,6 +42,19 @@ const migration = named('Migration', {
 });
 export type Migration = Json<typeof migration>;
 
+const minioDisks = named('MinioDisks', {
+  buckets: z.array(
+    named('MinioDisksBucket', {
+      bucket: text,
+      stage: z.enum(['waiting', 'started', 'freeing', 'freed']).describe('waiting: it could not move in.'),
+    }),
+  ),
+  warnings: z.array(text),
+  steps: z.array(named('MinioDisksStep', { problem: text, remedy: text })).describe('What is left to do.'),
+  notes: z.array(text).describe('Users, groups, policies and keys that are not carried over as they were.'),
+});
+export type MinioDisksView = Json<typeof minioDisks>;
+
 const marker = text.max(4096).optional().describe('next_marker of the previous answer.');
 /** Whoever may create a bucket may steer its migration. */
 const grants = ['s3:CreateBucket'];
@@ -72,7 +85,25 @@ export const migrations = {
     id: 'listMigrations',
     summary: 'Lists the migrations, also the finished ones.',
     grants: ['s3:ListAllMyBuckets'],
-    answer: named('MigrationList', { migrations: z.array(migration) }),
+    answer: named('MigrationList', {
+      migrations: z.array(migration),
+      minio_disks: minioDisks
+        .optional()
+        .describe("Present from a move in from MinIO's disks until they are freed."),
+    }),
+  },
+  'POST /migrations/free': {
+    id: 'freeMinioDisks',
+    summary:
+      "Deletes a bucket's files on MinIO's disks, after it has checked the copies. Repeat it until it is done.",
+    grants: ['s3:DeleteBucket'],
+    body: z.strictObject({
+      bucket: text.nullable().describe("Null for MinIO's system folder, which goes after the last bucket."),
+    }),
+    answer: named('MinioDisksFreeing', {
+      done: z.boolean(),
+      progress: text.nullable().describe('What is being done.'),
+    }),
   },
   'GET /migrations/{bucket}/report': {
     id: 'getMigrationReport',

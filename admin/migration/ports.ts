@@ -1,6 +1,14 @@
 import type { BucketEncryption } from '../../backend/content/encryption/bucket_encryption.ts';
 import type { MigrationControl } from '../../backend/migration/control.ts';
+import type { Freeing } from '../../backend/migration/disks/freeing.ts';
 import type { Remotes } from '../../backend/remotes/remote.ts';
+import type { MinioDisksView } from './api.ts';
+
+export interface DisksPorts {
+  readonly viewDisks: () => Promise<MinioDisksView | undefined>;
+  /** Absent unless this gateway has MinIO's disks. */
+  readonly freeing: Pick<Freeing, 'advance'> | undefined;
+}
 
 export interface MigrationPorts {
   readonly control: MigrationControl;

@@ -9,14 +9,14 @@ import { requireGrants } from '../http/key_rights.ts';
 import { Router } from '../http/router.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
 import { migrations, type Migration } from './api.ts';
-import type { MigrationPorts } from './ports.ts';
+import type { DisksPorts, MigrationPorts } from './ports.ts';
 import { startBucket } from './start.ts';
 
 const bucketsAtOnce = 8;
 
 export function migrationRoutes(
   { backend, s3, accounts }: AdminOptions,
-  ports: MigrationPorts,
+  ports: MigrationPorts & DisksPorts,
 ): Hono<AdminEnv> {
   const router = new Router(migrations);
   const { control, remotes } = ports;
@@ -43,7 +43,17 @@ export function migrationRoutes(
       buckets: await mapConcurrently(names, bucketsAtOnce, (name) => startBucket(name, options)),
     };
   });
-  router.serve('GET /migrations', async () => ({ migrations: (await control.list()).map(describe) }));
+  router.serve('GET /migrations', async () => ({
+    migrations: (await control.list()).map(describe),
+    minio_disks: await ports.viewDisks(),
+  }));
+  router.serve('POST /migrations/free', async ({ body }, c) => {
+    c.set('subject', body);
+    if (ports.freeing === undefined)
+      throw new ControlRefusedError('InvalidArgument', 'this gateway has no [minio] disks in its config');
+    const progress = await ports.freeing.advance(body.bucket ?? undefined);
+    return { done: progress === undefined, progress: progress ?? null };
+  });
   router.serve('GET /migrations/{bucket}/report', async ({ path, query }) => {
     const { problems, next } = await control.report(path.bucket, query.marker);
     return {

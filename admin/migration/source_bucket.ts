@@ -27,10 +27,11 @@ export class SourceBucket {
 
   /** Also checks that the bucket exists and that its versions may be listed. */
   static async open(remotes: Remotes, place: BucketPlace): Promise<SourceBucket> {
-    const bucket = await remotes.bucket(place, { isUrgent: true });
+    const use = { isUrgent: true, isSource: true };
+    const bucket = await remotes.bucket(place, use);
     await bucket.listVersions({ maxKeys: 1 });
     // MinIO's admin API lies where a bucket of this name would.
-    const minioApi = await remotes.bucket({ ...place, bucket: 'minio' }, { isUrgent: true });
+    const minioApi = await remotes.bucket({ ...place, bucket: 'minio' }, use);
     return new SourceBucket({ product: await productOf(bucket), name: place.bucket }, [bucket, minioApi]);
   }
 

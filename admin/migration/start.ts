@@ -1,4 +1,5 @@
 import type { BucketSetting, Owner } from '../../backend/backend.ts';
+import { disksRemote } from '../../backend/remotes/remote.ts';
 import { reading, type S3Caller } from '../apply/s3_calls.ts';
 import type { MigrationPlan } from './api.ts';
 import { reviewOwnSettings } from './own_settings.ts';
@@ -50,7 +51,7 @@ export async function startBucket(bucket: string, options: StartOptions): Promis
     const own = reviewOwnSettings(taken, { settings, without: options.without });
     if (own.obstacles.length > 0) return { ...plan, outcome: 'refused', notes, obstacles: own.obstacles };
     const allNotes = [...(taken.isContinued ? [continuedNote] : []), ...own.notes, ...notes];
-    if (source.product === 'minio') allNotes.push(hiddenKeysNote);
+    if (source.product === 'minio' && remote !== disksRemote) allNotes.push(hiddenKeysNote);
     if (!isDryRun) await control.start({ ...request, notes: allNotes, checked: taken });
     const carried = [...settings.keys()].filter((name) =>
       name === 'lifecycle' ? taken.lifecycle !== undefined : taken.settings.has(name),

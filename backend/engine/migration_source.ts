@@ -4,6 +4,8 @@ import type { BucketRow } from './rows/bucket_row.ts';
 
 /** The store that a bucket with the setting `migration` is moving in from. `backend/migration` implements it. */
 export interface MigrationSource {
+  /** Refuses a request for a bucket that doesn't exist here only because it could not move in yet. */
+  readonly checkAbsent?: (bucket: string) => Promise<void>;
   /** Refuses a new setting `replication` that leads back to the source. */
   readonly checkReplication?: (bucket: Bucket, setting: string) => Promise<void>;
   /** Resolves when the key's rows are complete: every version that the source has is here, or was deleted here. */

@@ -20,7 +20,9 @@ type Request = Pick<BucketRequest, 'bucket' | 'authorize' | 'controlsAccess'>;
 
 /** @throws BackendError NoSuchBucket, or what `authorize` throws */
 export async function readBucket(context: EngineContext, request: Request): Promise<ReadRow<LoadedBucket>> {
-  return authorized(await findBucket(context, request.bucket), request);
+  const found = await findBucket(context, request.bucket);
+  if (found === undefined) await context.migration.source?.checkAbsent?.(request.bucket);
+  return authorized(found, request);
 }
 
 export async function findBucket(
@@ -89,6 +91,7 @@ export async function readWithBucket<Read>(
       (id) => found === undefined || Buffer.compare(id, found.row.id) === 0,
     );
     if (!ownRows) continue;
+    if (found === undefined) await context.migration.source?.checkAbsent?.(request.bucket);
     if (found !== undefined && key !== undefined && found.row.settings.get('migration') !== admittedBy) {
       await sourceOf(context, found.row)?.admit(found.row, { key, authorize: request.authorize });
       admittedBy = found.row.settings.get('migration');

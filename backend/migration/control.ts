@@ -15,6 +15,8 @@ import type { GlobalState } from '../state/global_state.ts';
 import { decodeLifecycle } from '../lifecycle/rules.ts';
 import { unchanged } from '../state/state_rows.ts';
 import { comparePage, type ComparedPage } from './cross_check.ts';
+import { disksRemote } from '../remotes/remote.ts';
+import { diskBuckets } from './disks/rows.ts';
 import { progressOf, type Progress } from './progress.ts';
 import { migrationRows, ROWS, settingOf, storeMigration, type MigrationRow, type Problem } from './rows.ts';
 import { isSameBucket } from './source.ts';
@@ -88,7 +90,10 @@ export class MigrationControl {
     const context = this.#context;
     const { remote, bucket: name, owner, notes = [] } = request;
     const status = await commit(context, async () => {
-      const { migration, bucket, isContinued, settings, lifecycle } = await planStart(context, request);
+      const { migration, bucket, onDisks, isContinued, settings, lifecycle } = await planStart(
+        context,
+        request,
+      );
       const base = bucket?.row ?? newBucket(context, { name, owner, region: context.region, public: false });
       const row: MigrationRow = {
         id: Buffer.from(context.randomBytes(8)).toString('hex'),
@@ -111,12 +116,15 @@ export class MigrationControl {
         listed: undefined,
         ahead: undefined,
         pace: undefined,
+        proof: undefined,
       };
+      const ofDisks = remote === disksRemote ? diskBuckets.at(name) : undefined;
       const guard = { table: 'buckets', key: bucketKey(name) };
       const isEmpty = { table: 'versions', prefix: orderedPrefix(name, ''), empty: true, guard } as const;
       return {
         conditions: [
           migrationRows.at(name).unchanged(migration),
+          ...(ofDisks === undefined ? [] : [ofDisks.unchanged(onDisks)]),
           ...(bucket === undefined ? await nothingThere(context, name) : [bucketUnchanged(bucket)]),
           ...(bucket === undefined || isContinued ? [] : [isEmpty]),
         ],
@@ -127,6 +135,9 @@ export class MigrationControl {
             ['migration', settingOf(isContinued ? { ...row, isContinued } : row)],
           ]),
           ...storeMigration(row),
+          ...(ofDisks === undefined
+            ? []
+            : [ofDisks.put({ bucket: name, stage: 'started', reason: undefined, usedMs: undefined })]),
         ],
         result: statusOf(row, base),
       };
@@ -180,7 +191,7 @@ export class MigrationControl {
     { marker, signal }: { readonly marker?: string | undefined; readonly signal?: AbortSignal } = {},
   ): Promise<ComparedPage> {
     const { migration, bucket } = (await this.#find(name)) ?? refuseUnknown(name);
-    const source = await this.#context.remotes.bucket(migration.row);
+    const source = await this.#context.remotes.bucket(migration.row, { isSource: true });
     // After a move, the old address often leads here.
     if (await isSameBucket(source, bucket.row))
       refuseState(`Remote ${migration.row.remote} leads to this store. Give it the address of the source.`);
@@ -221,7 +232,14 @@ export class MigrationControl {
           `Bucket ${name} has lifecycle rules of its own. Delete them, or drop those of the source.`,
         );
       return {
-        row: { ...enter(row, 'finished'), lifecycle: undefined },
+        row: {
+          ...enter(row, 'finished'),
+          lifecycle: undefined,
+          proof: row.proof && {
+            ...row.proof,
+            finishedMs: Math.floor(this.#context.state.timeMs() ?? this.#context.clock()),
+          },
+        },
         conditions: [
           unchanged(newLinks, undefined),
           ...(await checkTransitions(this.#context, decodeLifecycle(lifecycle ?? '[]'))),

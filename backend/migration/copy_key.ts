@@ -102,6 +102,7 @@ async function settle(transfer: Transfer, task: Task): Promise<'copied' | 'uncha
   const kind = need === 'import' ? need : 'content';
   const operations = [...task.operations];
   if (kind === 'content') operations.push(ROWS.link(transfer.migration, version).delete());
+  using _room = await transfer.room?.take({ versions: 1, bytes: version.sizeBytes });
   await copyVersion(transfer, version, foreignOf(transfer, version, { kind, operations }));
   return 'copied';
 }

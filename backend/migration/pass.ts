@@ -9,8 +9,11 @@ import { deleteRow, scanPages, unchanged } from '../state/state_rows.ts';
 import { copyKey, type KeyOutcome } from './copy_key.ts';
 import { abortLeftUploads } from './copy_version.ts';
 import { crossCheckFolder, crossCheckKey, doubtfulFolders } from './cross_check.ts';
+import { disksRemote } from '../remotes/remote.ts';
+import { emptyDigest, withHistories } from './disks/digest.ts';
+import type { Room } from './disks/room.ts';
 import { dropLink } from './links.ts';
-import { isCounted, nothing, paceAfter, plus } from './progress.ts';
+import { hasBegun, isCounted, nothing, paceAfter, plus } from './progress.ts';
 import {
   migrationRows,
   ROWS,
@@ -38,19 +41,25 @@ export class Pass {
   readonly #context: EngineContext;
   readonly #job: Job;
   readonly #signal: AbortSignal;
+  readonly #room: Room | undefined;
   #row: MigrationRow;
   #savedMs: number;
 
   constructor(
     context: EngineContext,
     row: MigrationRow,
-    { job, signal }: { readonly job: Job; readonly signal: AbortSignal },
+    {
+      job,
+      signal,
+      room,
+    }: { readonly job: Job; readonly signal: AbortSignal; readonly room?: Room | undefined },
   ) {
     this.#context = context;
     this.#row = row;
     this.#savedMs = context.monotonicMs();
     this.#job = job;
     this.#signal = signal;
+    this.#room = row.remote === disksRemote ? room : undefined;
   }
 
   /** Yields after each checkpoint, where the caller may stop. */
@@ -59,7 +68,9 @@ export class Pass {
     if (this.#row.step === 'cleanup') await this.#cleanUp();
     if (this.#row.step === 'reset') {
       await this.#removeRows(ROWS.problem(this.#row.bucket).key);
-      await this.#save({ step: 'versions' });
+      const isProven = this.#row.remote === disksRemote && this.#row.phase === 'verify';
+      const proof = { digest: emptyDigest(), sinceMs: Math.floor(this.#context.clock()) };
+      await this.#save({ step: 'versions', proof: isProven ? proof : undefined });
     }
     if (this.#row.step === 'versions') yield* this.#walkVersions(await this.#open());
     if (this.#row.step === 'objects') yield* this.#walkObjects(await this.#open());
@@ -77,7 +88,7 @@ export class Pass {
     // An earlier release may have accepted the rule, or a remote may have got another address.
     await checkRouteToSource(this.#context, row, { source: this.#row.remote, isSetUp: true });
     const transfer = await openTransfer(this.#context, row, { signal: this.#signal, isUrgent: false });
-    return { ...transfer, turn: () => this.#job.turn(this.#signal) };
+    return { ...transfer, room: this.#room, turn: () => this.#job.turn(this.#signal) };
   }
 
   #map<Item, Result>(items: readonly Item[], work: (item: Item) => Promise<Result>): Promise<Result[]> {
@@ -122,6 +133,9 @@ export class Pass {
     // An earlier release drops the count when it takes a turn. Counting again each time would hold up the copying.
     if (this.#row.phase === 'copy' && this.#row.cursor === '' && !isCounted(this.#row))
       yield* this.#count(transfer);
+    // A bucket that is copied in part frees nothing, and takes the room of one that would fit.
+    if (this.#row.phase === 'copy' && !hasBegun(this.#row))
+      await this.#room?.require(this.#row.listed ?? nothing);
     // A verification ends its pages at other keys than the copy, in case the source skips keys between two pages.
     const maxKeys = this.#row.phase === 'copy' ? 64 : 100;
     for await (const { histories } of listHistories(transfer.source, {
@@ -129,7 +143,11 @@ export class Pass {
       maxKeys,
     })) {
       const outcomes = await this.#copyPage(transfer, histories);
-      await this.#checkpoint(outcomes, histories.at(-1)?.key ?? this.#row.cursor);
+      const { proof } = this.#row;
+      await this.#checkpoint(outcomes, {
+        cursor: histories.at(-1)?.key ?? this.#row.cursor,
+        proof: proof && { ...proof, digest: withHistories(proof.digest, histories) },
+      });
       if (histories.length > 0) yield;
     }
     await this.#save({ step: 'objects', cursor: '' });
@@ -154,7 +172,7 @@ export class Pass {
       });
       const hidden = await this.#map(doubtfulFolders(page), (key) => crossCheckFolder(transfer, key));
       await this.#report(hidden.flat());
-      await this.#checkpoint(outcomes.flat(), page.next?.keyMarker ?? this.#row.cursor);
+      await this.#checkpoint(outcomes.flat(), { cursor: page.next?.keyMarker ?? this.#row.cursor });
       if (page.next === undefined) break;
       yield;
     }
@@ -176,9 +194,12 @@ export class Pass {
         // The key's other versions have been counted.
         return [...lost, { ...outcome, settled: outcome.copied }];
       });
-      await this.#checkpoint(outcomes.flat(), '');
+      await this.#checkpoint(outcomes.flat(), { cursor: '' });
     }
-    await this.#save({ step: 'done' });
+    // Nobody has started a move from MinIO's disks by hand, so nobody may be there to ask for the verification.
+    if (this.#row.remote === disksRemote && this.#row.phase === 'copy')
+      await this.#save({ phase: 'verify', step: 'reset', problems: 0 });
+    else await this.#save({ step: 'done' });
   }
 
   async #cleanUp(): Promise<void> {
@@ -212,7 +233,7 @@ export class Pass {
     return (await this.#context.state.scan({ table: 'state', prefix, limit: 1 })).items.length > 0;
   }
 
-  async #checkpoint(outcomes: readonly KeyOutcome[], cursor: string): Promise<void> {
+  async #checkpoint(outcomes: readonly KeyOutcome[], position: Partial<MigrationRow>): Promise<void> {
     const isVerifying = this.#row.phase === 'verify';
     const problems = outcomes.flatMap((outcome) => outcome.problems);
     const settled = outcomes.flatMap((outcome) => outcome.settled);
@@ -222,7 +243,7 @@ export class Pass {
     await this.#report(problems);
     if (isVerifying) await this.#report(arrived.map(({ key, versionId }) => ({ key, versionId, message })));
     await this.#saveProgress({
-      cursor,
+      ...position,
       ...plus(this.#row, arrived),
       ahead: undefined,
       checked: this.#row.checked + (isVerifying ? settled.length : 0),

@@ -1,4 +1,4 @@
-/** How far a migration is. No decision depends on these numbers. */
+/** How far a migration is. These numbers decide only when a bucket is copied, never what is copied. */
 import type { Amount, MigrationRow } from './rows.ts';
 
 /** The requests for one version take about as long as the transfer of this many bytes. */
@@ -24,6 +24,11 @@ export function plus({ versions, bytes }: Amount, more: readonly { readonly size
 
 export function isCounted({ listed }: MigrationRow): boolean {
   return listed !== undefined && listed.cursor === undefined;
+}
+
+/** Returns whether the copying has stored anything. */
+export function hasBegun(row: MigrationRow): boolean {
+  return arrivedOf(row).versions > 0;
 }
 
 export function progressOf(row: MigrationRow): Progress {

@@ -37,7 +37,7 @@ export async function checkRouteToSource(
   const remote = remoteOfNamesake(bucket);
   if (remote === undefined) return;
   const open = (name: string): Promise<RemoteBucket> =>
-    remotes.bucket({ remote: name, bucket: bucket.name }, { isUrgent: true });
+    remotes.bucket({ remote: name, bucket: bucket.name }, { isUrgent: true, isSource: name === source });
   let reason = remote === source ? 'is' : 'looks the same as';
   try {
     if (remote !== source && !(await lookAlike(await open(source), await open(remote)))) return;

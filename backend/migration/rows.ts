@@ -31,6 +31,16 @@ export interface Amount {
   readonly bytes: number;
 }
 
+/** What the last verification has seen at the source. */
+export interface Proof {
+  /** `withHistories` of all that it has listed. */
+  readonly digest: Uint8Array;
+  /** When it began, by the wall clock. */
+  readonly sinceMs: number;
+  /** When the migration was finished, by the clock that backups record. */
+  readonly finishedMs?: number;
+}
+
 const amount = { versions: integer, bytes: integer };
 
 export const migrationRows = defineRow({
@@ -68,6 +78,8 @@ export const migrationRows = defineRow({
     ahead: optional(mapOf<Amount>(amount)),
     /** Recent work of the copying, and the time that it took. */
     pace: optional(mapOf({ work: number, ms: number })),
+    /** Only for MinIO's disks. Without it, they can't be freed. */
+    proof: optional(mapOf<Proof>({ digest: bytes, sinceMs: integer, finishedMs: optional(integer) })),
   },
 });
 

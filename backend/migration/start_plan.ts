@@ -9,6 +9,8 @@ import { refuse, type EngineContext } from '../engine/context.ts';
 import { findBucket, type ReadRow } from '../engine/read_bucket.ts';
 import { orderedPrefix } from '../engine/rows/row_keys.ts';
 import { decodeLifecycle } from '../lifecycle/rules.ts';
+import { disksRemote } from '../remotes/remote.ts';
+import { diskBuckets, type DiskBucket } from './disks/rows.ts';
 import { migrationRows, type MigrationRow } from './rows.ts';
 import { isSameBucket } from './source.ts';
 import { checkEncryptionFormat } from '../engine/content/blocked_encryption.ts';
@@ -34,6 +36,7 @@ export interface StartRequest extends StartPlace {
 interface Place {
   readonly migration: ReadRow<MigrationRow> | undefined;
   readonly bucket: ReadRow<LoadedBucket> | undefined;
+  readonly onDisks?: ReadRow<DiskBucket> | undefined;
   readonly isContinued: boolean;
 }
 
@@ -44,14 +47,17 @@ export async function readPlace(context: EngineContext, request: StartPlace): Pr
   const { bucket: name } = request;
   checkBucketName(name);
   await context.requireFormat(3);
-  const source = await context.remotes.bucket(request, { isUrgent: true });
+  const source = await context.remotes.bucket(request, { isUrgent: true, isSource: true });
+  const onDisks = request.remote === disksRemote ? await diskBuckets.at(name).find(context.state) : undefined;
+  if (onDisks?.row.stage === 'freeing' || onDisks?.row.stage === 'freed')
+    refuseState(`Bucket ${name} has been freed on MinIO's disks, so it can't be migrated again.`);
   if (context.protection.plainBuckets.has(name))
     refuseState(`Bucket ${name} serves a directory, so nothing can be migrated into it.`);
   const migration = await migrationRows.at(name).find(context.state);
   const bucket = await findBucket(context, name);
   if (migration?.row.step === 'cleanup')
     refuseState(`The last migration of bucket ${name} is still being cleaned up. Try again later.`);
-  if (bucket === undefined) return { migration, bucket, isContinued: false };
+  if (bucket === undefined) return { migration, bucket, onDisks, isContinued: false };
   const { owner, settings } = bucket.row;
   if (owner.id !== request.owner.id) refuseState(`Bucket ${name} belongs to another account.`);
   if (settings.has('migration')) refuseState(`Bucket ${name} is already being migrated.`);
@@ -71,7 +77,7 @@ export async function readPlace(context: EngineContext, request: StartPlace): Pr
   if (isContinued) await context.requireFormat(5);
   if (await isSameBucket(source, bucket.row))
     refuseState(`Remote ${request.remote} leads to this store, so bucket ${name} would be its own source.`);
-  return { migration, bucket, isContinued };
+  return { migration, bucket, onDisks, isContinued };
 }
 
 export async function planStart(context: EngineContext, request: StartRequest): Promise<StartPlan> {

@@ -10,6 +10,7 @@ import { readHead, readNamed, readNull } from '../engine/versions/targets.ts';
 import { NULL_VERSION } from '../engine/versions/versioning.ts';
 import { BackendError } from '../errors.ts';
 import { RemoteError, type RemoteHead } from '../remotes/remote.ts';
+import type { Room } from './disks/room.ts';
 import { migrationOf, ROWS, type Migration, type VersionName } from './rows.ts';
 import { compareKeys, readOf, type Source, type SourceVersion } from './source.ts';
 import { unchanged } from '../state/state_rows.ts';
@@ -26,6 +27,8 @@ export interface Transfer {
   readonly request: BucketRequest;
   /** Resolves when clients leave room for more. Absent if a client waits for this transfer. */
   readonly turn?: () => Promise<void>;
+  /** Present if the source shares our disks, which the copies must not fill. */
+  readonly room?: Room | undefined;
 }
 
 export async function openTransfer(
@@ -40,7 +43,7 @@ export async function openTransfer(
     context: withoutSource(context),
     migration,
     bucket,
-    source: { bucket: await context.remotes.bucket(migration, { isUrgent }), signal },
+    source: { bucket: await context.remotes.bucket(migration, { isUrgent, isSource: true }), signal },
     request: {
       bucket: bucket.name,
       authorize: ({ settings }) => {

@@ -10,6 +10,10 @@ import type { LeasedRun } from '../jobs/lease.ts';
 import { LeasedLoop, leasedRound } from '../jobs/leased_loop.ts';
 import { Adoptions } from './adoption.ts';
 import { MigrationControl } from './control.ts';
+import { disksRemote } from '../remotes/remote.ts';
+import { NoRoomError, type Room } from './disks/room.ts';
+import { checkNotWaiting } from './disks/rows.ts';
+import { hasBegun } from './progress.ts';
 import { scanMerged } from './merged_listing.ts';
 import { OvertakenError, Pass } from './pass.ts';
 import { checkNewRules } from './route_to_source.ts';
@@ -34,11 +38,14 @@ export class MigrationWorker implements EngineWorker {
   readonly #context: EngineContext;
   readonly #adoptions: Adoptions;
   readonly #loop: LeasedLoop;
+  readonly #room: Room | undefined;
   #listings = 0;
 
-  constructor(context: EngineContext) {
+  /** @param room given only if this process has MinIO's disks */
+  constructor(context: EngineContext, room?: Room) {
     const { state, holder, logger, randomBytes } = context;
     this.#context = context;
+    this.#room = room;
     this.#adoptions = new Adoptions(context);
     this.#loop = new LeasedLoop({
       name: 'the migration worker',
@@ -62,6 +69,7 @@ export class MigrationWorker implements EngineWorker {
           // After the end, the key needs nothing from the source, and the caller reads its rows again.
           if (!(await this.#hasEnded(bucket))) throw error;
         }),
+      checkAbsent: (name) => checkNotWaiting(state, name),
       checkReplication: (bucket, setting) => checkNewRules(context, bucket, setting),
       scan: (bucket, listing) => this.#scan(bucket, listing),
     };
@@ -109,37 +117,60 @@ export class MigrationWorker implements EngineWorker {
 
   async #round(run: LeasedRun): Promise<boolean> {
     const { state } = this.#context;
-    const prefix = workRows.key;
     const errors: unknown[] = [];
-    for (const key of await Array.fromAsync(state.listKeys('state', prefix))) {
+    let isCopyingDisks = false;
+    for (const bucket of await this.#bucketsWithWork()) {
       if (run.signal.aborted || !(await run.keep())) return false;
-      const found = await migrationRows.at(Buffer.from(key.subarray(prefix.length)).toString()).find(state);
-      if (found === undefined || !hasWork(found.row)) continue;
-      // A source that is down holds up no other migration.
-      await this.#turn(found.row, run).catch((error: unknown) => {
-        if (!(error instanceof OvertakenError)) errors.push(error);
-      });
+      const row = await migrationRows.at(bucket).read(state);
+      if (row === undefined || !hasWork(row)) continue;
+      // MinIO's disks are copied bucket by bucket, so that the first can be freed to make room for the next.
+      const copiesDisks = row.remote === disksRemote && row.phase === 'copy';
+      if (copiesDisks && isCopyingDisks) continue;
+      try {
+        const hasMore = await this.#turn(row, run);
+        if (copiesDisks) isCopyingDisks = hasMore;
+        // Its verification follows.
+        if (copiesDisks && !hasMore) this.#loop.wake();
+      } catch (error) {
+        // A source that is down holds up no other migration. Waiting for room is no failure: the status tells of it.
+        if (!(error instanceof OvertakenError || error instanceof NoRoomError)) errors.push(error);
+      }
     }
     if (errors.length > 0) throw errors[0];
     return true;
   }
 
-  async #turn(row: MigrationRow, run: LeasedRun): Promise<void> {
+  /** Leaves out what this process can't do, so that it doesn't keep the lease from one that can. */
+  async #bucketsWithWork(): Promise<string[]> {
+    const { state } = this.#context;
+    const prefix = workRows.key;
+    const rows: MigrationRow[] = [];
+    for (const key of await Array.fromAsync(state.listKeys('state', prefix))) {
+      const row = await migrationRows.at(Buffer.from(key.subarray(prefix.length)).toString()).read(state);
+      if (row === undefined) continue;
+      if (row.remote !== disksRemote || this.#room !== undefined || row.step === 'cleanup') rows.push(row);
+    }
+    return rows.sort((a, b) => Number(hasBegun(b)) - Number(hasBegun(a))).map(({ bucket }) => bucket);
+  }
+
+  /** Returns whether the turn has ended before the pass. */
+  async #turn(row: MigrationRow, run: LeasedRun): Promise<boolean> {
     const context = this.#context;
     const stop = new AbortController();
     const signal = AbortSignal.any([run.signal, stop.signal]);
     setMaxListeners(0, signal);
     const watching = this.#watch(row, { ...run, signal }).finally(() => stop.abort());
-    const pass = new Pass(context, row, { job: this.job, signal });
+    const pass = new Pass(context, row, { job: this.job, signal, room: this.#room });
     const endMs = context.monotonicMs() + turnMs;
     try {
       for await (const _ of pass.run()) {
         if (context.monotonicMs() < endMs) continue;
         this.#loop.wake();
-        return;
+        return true;
       }
+      return false;
     } catch (error) {
-      if (signal.aborted || error instanceof OvertakenError) return;
+      if (signal.aborted || error instanceof OvertakenError) return true;
       await pass.recordError(error);
       throw error;
     } finally {

@@ -12,7 +12,7 @@ import { fromBytes, isBucketName, KeySpace, toBytes } from './key_space.ts';
 import { readLayout, severalHostsAdvice, type Layout } from './layout.ts';
 import { bytesOf, fieldsOf, listOf } from './message_pack.ts';
 import { StoredObject, type ObjectTools } from './stored_object.ts';
-import { Survey } from './survey.ts';
+import { Survey, type BucketSurvey } from './survey.ts';
 import { walkKeys } from './walk.ts';
 
 const systemBucket = '.minio.sys';
@@ -172,6 +172,8 @@ export class MinioDisks {
     options: {
       readonly buckets?: readonly string[] | undefined;
       readonly signal?: AbortSignal | undefined;
+      /** Receives the counts of each bucket at its beginning. They grow while it is read. */
+      readonly onBucket?: (counts: BucketSurvey) => void;
     } = {},
   ): Promise<Pick<Survey, 'buckets' | 'unreadable'>> {
     const survey = new Survey();
@@ -179,6 +181,7 @@ export class MinioDisks {
       const counts = { name, objects: 0, versions: 0, bytes: 0, unreadable: 0 };
       const report = (error: unknown): void => survey.report(counts, asUnreadable(error));
       survey.buckets.push(counts);
+      options.onBucket?.(counts);
       await this.settings(name).catch(report);
       await survey
         .count(counts, { space: this.#space, tools: this.#tools, signal: options.signal })

@@ -2,15 +2,27 @@ import type { GlobalState } from '../state/global_state.ts';
 import type { ObjectLock, Retention, Tags } from '../requests/buckets.ts';
 import type { ObjectMetadata } from '../requests/objects.ts';
 
+/**
+ * Name of the remote that stands for `[minio] disks` of the config. It has no row, and an administrator can't give this
+ * name to another remote. So only who writes the config can name a local folder.
+ */
+export const disksRemote = 'minio:disks';
+
+export interface BucketUse {
+  /** Whether a client waits for the calls. The bandwidth limit doesn't delay them. */
+  readonly isUrgent?: boolean;
+  /** Whether the bucket is the source of a migration. `disksRemote` serves no other use. */
+  readonly isSource?: boolean | undefined;
+}
+
 /** Other S3 stores that an administrator has named. */
 export interface Remotes {
   /**
    * Returns a bucket of a remote without sending a request. Connections and the bandwidth limit belong to the remote.
    * The bucket keeps the key that the remote has now, so get it again for each piece of work.
-   * @param options.isUrgent whether a client waits for the calls; the bandwidth limit doesn't delay them
    * @throws RemoteError with the code `NoSuchRemote`
    */
-  bucket(place: BucketPlace, options?: { readonly isUrgent?: boolean }): Promise<RemoteBucket>;
+  bucket(place: BucketPlace, use?: BucketUse): Promise<RemoteBucket>;
   /** Returns the names of the buckets that the remote's key can see. */
   listBuckets(remote: string): Promise<string[]>;
   /** Returns the address that `bucket` uses now. Remotes without sockets have none. */

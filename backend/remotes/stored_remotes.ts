@@ -3,7 +3,15 @@ import { makeRoom } from '../../base/make_room.ts';
 import type { Pace } from '../../base/async/pace.ts';
 import type { GlobalState } from '../state/global_state.ts';
 import { Bandwidth } from './bandwidth.ts';
-import { noSuchRemote, RemoteError, type BucketPlace, type RemoteBucket, type Remotes } from './remote.ts';
+import {
+  disksRemote,
+  noSuchRemote,
+  RemoteError,
+  type BucketPlace,
+  type BucketUse,
+  type RemoteBucket,
+  type Remotes,
+} from './remote.ts';
 import { remoteRows, type RemoteRow, type RemoteSettings } from './remote_rows.ts';
 
 /** Time after which a process sees the changes that another one has made. */
@@ -27,10 +35,18 @@ export interface RemoteConnection {
   listBuckets(): Promise<string[]>;
 }
 
-interface StoredRemotesOptions {
+/** What `disksRemote` stands for. */
+interface LocalSource {
+  bucket(name: string): Promise<RemoteBucket>;
+  listBuckets(): Promise<string[]>;
+}
+
+interface StoredRemotesOptions<Disks> {
   readonly state: GlobalState;
   readonly sealer: Sealer;
   readonly connect: (access: RemoteAccess, pace: Pick<Pace, 'take'>) => RemoteConnection;
+  /** Absent unless this process has MinIO's disks. */
+  readonly disks?: Disks | undefined;
   readonly clock?: Clock;
 }
 
@@ -42,22 +58,35 @@ interface Opened {
 }
 
 /** The remotes in the metadata, as one process uses them. */
-export class StoredRemotes implements Remotes {
-  readonly #options: StoredRemotesOptions;
+export class StoredRemotes<Disks extends LocalSource = LocalSource> implements Remotes {
+  readonly disks: Disks | undefined;
+  readonly #options: StoredRemotesOptions<Disks>;
   readonly #clock: Clock;
   readonly #reads = new Map<string, { readonly atMs: number; readonly opened: Promise<Opened> }>();
   readonly #opened = new Map<string, Opened>();
 
-  constructor(options: StoredRemotesOptions) {
+  constructor(options: StoredRemotesOptions<Disks>) {
+    this.disks = options.disks;
     this.#options = options;
     this.#clock = options.clock ?? systemClock;
   }
 
-  async bucket({ remote, bucket }: BucketPlace, { isUrgent = false } = {}): Promise<RemoteBucket> {
+  async bucket(
+    { remote, bucket }: BucketPlace,
+    { isUrgent = false, isSource }: BucketUse = {},
+  ): Promise<RemoteBucket> {
+    if (remote === disksRemote) {
+      if (isSource === true) return this.#disks().bucket(bucket);
+      throw new RemoteError(`'${remote}' is only read, as the source of a migration`, {
+        code: 'NoSuchRemote',
+        isTransient: false,
+      });
+    }
     return (await this.#current(remote)).connection.bucket(bucket, { isUrgent });
   }
 
   async listBuckets(remote: string): Promise<string[]> {
+    if (remote === disksRemote) return this.#disks().listBuckets();
     return (await this.#current(remote)).connection.listBuckets();
   }
 
@@ -73,6 +102,14 @@ export class StoredRemotes implements Remotes {
   /** Encrypts a secret for a remote's row. */
   seal(access: Pick<RemoteAccess, 'name' | 'endpoint' | 'secretAccessKey'>): Uint8Array {
     return this.#options.sealer.seal(access.secretAccessKey, purposeOf(access.name, access.endpoint));
+  }
+
+  #disks(): LocalSource {
+    if (this.disks !== undefined) return this.disks;
+    throw new RemoteError("this gateway lacks MinIO's disks; name them in [minio] disks of its config", {
+      code: 'NoSuchRemote',
+      isTransient: false,
+    });
   }
 
   #current(name: string): Promise<Opened> {

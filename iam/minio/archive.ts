@@ -68,9 +68,20 @@ export async function readExport(zip: Uint8Array): Promise<MinioExport> {
       throw refusal(`${name} is not valid JSON`);
     }
   });
-  const parsed = files.safeParse(Object.fromEntries(contents));
+  return checkExport(Object.fromEntries(contents), refusal);
+}
+
+/**
+ * Checks the contents of an export's files, by their names.
+ * @param refuse returns the error for a problem
+ */
+export function checkExport(
+  contents: Readonly<Record<string, unknown>>,
+  refuse: (problem: string) => Error,
+): MinioExport {
+  const parsed = files.safeParse(contents);
   if (parsed.success) return parsed.data;
-  throw refusal(listProblems(parsed.error.issues, ({ path, message }) => `${path.join(' ')}: ${message}`));
+  throw refuse(listProblems(parsed.error.issues, ({ path, message }) => `${path.join(' ')}: ${message}`));
 }
 
 /** Counts the bytes as they appear, because the sizes that a zip states can be false. */

@@ -8,7 +8,7 @@ import { importedDocumentWarnings } from '../store/documents.ts';
 import type { AccessKey, Entities, ManagedPolicy, User } from '../store/entities.ts';
 import { defaultDocument, withVersion } from '../store/policy_versions.ts';
 import { listProblems, UserRefusedError } from '../store/user_refusals.ts';
-import { readExport } from './archive.ts';
+import { readExport, type MinioExport } from './archive.ts';
 import { ownKeysPolicyName } from './own_keys.ts';
 import { planImport, type Difference, type Plan, type PlannedKey, type PlannedUser } from './plan.ts';
 import { losesDeny, Revocations } from './revocations.ts';
@@ -48,8 +48,12 @@ export interface MinioOutcome extends Record<ImportedKind, Effects> {
  * @throws UserRefusedError AlreadyExists, InvalidArgument, TooLarge, and the errors of `Directory.change`
  */
 export async function importMinio(zip: Uint8Array, options: MinioImportOptions): Promise<MinioOutcome> {
+  return importExport(await readExport(zip), options);
+}
+
+/** Does what `importMinio` does, with an export that has been read. */
+export function importExport(source: MinioExport, options: MinioImportOptions): Promise<MinioOutcome> {
   const { directory, actor, rootUser, isDryRun } = options;
-  const source = await readExport(zip);
   let plan: Plan | undefined;
   return directory.change(
     actor,

@@ -78,6 +78,11 @@ export async function loadConfig(file: string, overrides: Overrides = {}): Promi
       metrics_token_file: data.admin.metrics_token_file === '' ? '' : below(data.admin.metrics_token_file),
     },
     apply: { ...data.apply, file: data.apply.file === '' ? '' : below(data.apply.file) },
+    minio: {
+      ...data.minio,
+      disks: data.minio.disks.map(below),
+      key_file: data.minio.key_file === '' ? '' : below(data.minio.key_file),
+    },
     cluster: { secret_file: below(data.cluster.secret_file), certs_dir: below(data.cluster.certs_dir) },
     encryption: {
       ...data.encryption,
@@ -150,6 +155,7 @@ function checkPaths(
     ['cluster.certs_dir', data.cluster.certs_dir],
     ['encryption.key_file', data.encryption.key_file],
     ['metadata.path', data.metadata.path],
+    ['minio.key_file', data.minio.key_file],
     ['tls.ca', tls.public_ca ?? ''],
     ...tls.public_certificates.flatMap(
       ({ cert, key }) =>
@@ -158,6 +164,7 @@ function checkPaths(
           ['tls.key', key],
         ] as const,
     ),
+    ...data.minio.disks.map((path, i) => [`minio.disks[${i}]`, path] as const),
     ...data.db.map(({ path }, i) => [formatPath(of.pathInFile(['db', i, 'path'])), path] as const),
     ...data.nodes.map(({ path }, i) => [formatPath(of.pathInFile(['nodes', i, 'path'])), path] as const),
     ...data.buckets.map(({ pathname = '' }, i) => [`buckets[${i}].pathname`, pathname] as const),

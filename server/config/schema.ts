@@ -212,6 +212,10 @@ export const configSchema = z.strictObject({
     .strictObject({
       api: z.boolean().default(false).describe("Serve MinIO's admin API, events and metrics on the S3 port"),
       disks: z.array(name).max(1024).default([]).describe('Disks of a stopped MinIO to move in from'),
+      key_file: z
+        .string()
+        .default('')
+        .describe('File with the `MINIO_KMS_SECRET_KEY` that these disks were written with'),
     })
     .prefault({}),
   discovery: discoverySchema,

@@ -6,10 +6,12 @@ import type { Problem } from '../../admin/cluster/verdict.ts';
 import type { AdminEnv, AdminOptions } from '../../admin/options.ts';
 import type { EngineContext } from '../../backend/engine/context.ts';
 import type { EnginePorts, EngineWorker } from '../../backend/engine/engine.ts';
+import type { DiskSource } from '../../backend/migration/disks/source.ts';
 import type { ChangeObserver } from '../../backend/object_changes.ts';
 import type { RemoteUses } from '../../backend/remotes/remote.ts';
 import type { StoredRemotes } from '../../backend/remotes/stored_remotes.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
+import type { Directory } from '../../iam/store/directory.ts';
 import type { ProcessContext } from '../process/context.ts';
 import type { JobBoard } from '../process/job_board.ts';
 
@@ -31,6 +33,11 @@ export interface Feature<Worker extends EngineWorker | undefined = undefined> {
   suggestions?(gateway: FeatureGateway<Worker>): () => Promise<readonly Suggestion[]>;
   /** Runs before the admin listener opens. Returns what the routes of other subjects need from this feature. */
   start?(gateway: FeatureGateway<Worker>): Pick<AdminOptions, 'history' | 'eventTargets'>;
+  /** Runs before the S3 port opens, in a process that serves clients. Returns lines for the start's output. */
+  prepare?(
+    admin: Pick<AdminOptions, 's3'> & { readonly directory: Directory },
+    gateway: FeatureGateway<Worker>,
+  ): Promise<readonly string[]>;
   /** Returns routes that only administrators can call. */
   routes?(admin: AdminOptions, gateway: FeatureGateway<Worker>): Hono<AdminEnv>;
   /** Finds what keeps a remote from being removed. */
@@ -61,7 +68,7 @@ export interface OpenBackend {
 export interface FeatureGateway<Worker> extends FeatureThread, OpenBackend {
   /** The feature's own worker. */
   readonly worker: Worker;
-  readonly remotes: StoredRemotes;
+  readonly remotes: StoredRemotes<DiskSource>;
   /** The `remoteUses` of all features. */
   readonly remoteUses: readonly RemoteUses[];
 }

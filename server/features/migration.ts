@@ -1,4 +1,5 @@
 import { unread, type Problem } from '../../admin/cluster/verdict.ts';
+import type { MigrationPorts } from '../../admin/migration/ports.ts';
 import { migrationRoutes } from '../../admin/migration/routes.ts';
 import { sseFor } from '../../backend/engine/content/protection.ts';
 import { migrationUses } from '../../backend/migration/control.ts';
@@ -6,14 +7,16 @@ import { recordChange } from '../../backend/migration/tombstones.ts';
 import { MigrationWorker } from '../../backend/migration/worker.ts';
 import { counted } from '../../base/text/counted.ts';
 import { sharedReading } from '../metrics/reading.ts';
-import { healthReading, type Feature } from './feature.ts';
+import { healthReading, type Feature, type FeatureGateway } from './feature.ts';
+import { disksViewOf, moveInAtStart, openFreeing, roomOf } from './minio_disks.ts';
 import { policyWarnings } from './policy_warnings.ts';
 
 /** Moves buckets in from other stores. */
 export const migration: Feature<MigrationWorker> = {
   observer: () => recordChange,
-  worker: (engine) => new MigrationWorker(engine),
-  warnings: ({ worker, engine }) => {
+  worker: (engine, { context }) => new MigrationWorker(engine, roomOf(context)),
+  warnings: (gateway) => {
+    const { worker, engine } = gateway;
     const read = sharedReading(() => worker.control.list(), healthReading);
     const ofProgress = async (): Promise<Problem[]> => {
       const statuses = await read();
@@ -25,13 +28,29 @@ export const migration: Feature<MigrationWorker> = {
       ];
     };
     const ofPolicies = policyWarnings(engine);
-    return async () => (await Promise.all([ofProgress(), ofPolicies()])).flat();
+    const readDisks = sharedReading(async () => (await disksViewOf(gateway))?.warnings ?? [], healthReading);
+    const ofDisks = async (): Promise<readonly Problem[]> =>
+      (await readDisks()) ?? [unread("the state of a move from MinIO's disks")];
+    return async () => (await Promise.all([ofProgress(), ofPolicies(), ofDisks()])).flat();
   },
-  routes: (admin, { worker, engine }) =>
+  suggestions: (gateway) => {
+    const read = sharedReading(() => disksViewOf(gateway));
+    return async () => (await read())?.steps ?? [];
+  },
+  prepare: (admin, gateway) => moveInAtStart(gateway, { ...admin, ...portsOf(gateway) }),
+  routes: (admin, gateway) =>
     migrationRoutes(admin, {
-      control: worker.control,
-      remotes: engine.remotes,
-      checkEncryption: (encryption) => void sseFor(engine, encryption),
+      ...portsOf(gateway),
+      viewDisks: () => disksViewOf(gateway),
+      freeing: openFreeing(gateway),
     }),
   remoteUses: migrationUses,
 };
+
+function portsOf({ worker, engine }: FeatureGateway<MigrationWorker>): MigrationPorts {
+  return {
+    control: worker.control,
+    remotes: engine.remotes,
+    checkEncryption: (encryption) => void sseFor(engine, encryption),
+  };
+}

@@ -3,6 +3,7 @@ import { RemoteControl } from '../../admin/remotes/remote_control.ts';
 import { remoteRoutes } from '../../admin/remotes/routes.ts';
 import { probeTiers } from '../../admin/remotes/tier_probe.ts';
 import { tiersOfRemote } from '../../backend/engine/tiers/tiers.ts';
+import type { DiskSource } from '../../backend/migration/disks/source.ts';
 import type { RemoteUses } from '../../backend/remotes/remote.ts';
 import { StoredRemotes } from '../../backend/remotes/stored_remotes.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
@@ -10,6 +11,7 @@ import { SecretSealer } from '../../iam/store/sealed_secret.ts';
 import { connectRemote } from '../../s3/client/remote_connection.ts';
 import type { ProcessContext } from '../process/context.ts';
 import type { Feature } from './feature.ts';
+import { diskSourceOf } from './minio_disks.ts';
 
 /** Lets administrators add, change and remove other S3 stores. */
 export const remotes: Feature = {
@@ -30,7 +32,10 @@ export const remotes: Feature = {
 };
 
 /** Opens the remotes in the engine's metadata. Nothing is read until one is used. */
-export function openRemotes({ identity }: ProcessContext, state: GlobalState): StoredRemotes {
+export function openRemotes(
+  { identity, config }: ProcessContext,
+  state: GlobalState,
+): StoredRemotes<DiskSource> {
   const sealer = new SecretSealer({ clusterSecret: identity.secret, randomBytes });
-  return new StoredRemotes({ state, sealer, connect: connectRemote });
+  return new StoredRemotes({ state, sealer, connect: connectRemote, disks: diskSourceOf(config) });
 }

@@ -3,16 +3,19 @@ import type { Suggestion } from '../../admin/cluster/api.ts';
 import type { Problem } from '../../admin/cluster/verdict.ts';
 import type { AdminOptions } from '../../admin/options.ts';
 import type { EngineOptions, EngineWorker } from '../../backend/engine/engine.ts';
+import type { DiskSource } from '../../backend/migration/disks/source.ts';
 import type { StoredRemotes } from '../../backend/remotes/stored_remotes.ts';
-import type { FeatureThread, OpenBackend } from './feature.ts';
+import type { Feature, FeatureThread, OpenBackend } from './feature.ts';
 import { features } from './list.ts';
 import { openRemotes } from './remotes.ts';
+
+type Preparation = (admin: Parameters<NonNullable<Feature['prepare']>>[0]) => Promise<readonly string[]>;
 
 /** Connects all features with the engine of a thread, and in the main thread with the admin listener. */
 export class ThreadFeatures {
   readonly #thread: FeatureThread;
   readonly #workers = new Map<(typeof features)[number], EngineWorker>();
-  #remotes: StoredRemotes | undefined;
+  #remotes: StoredRemotes<DiskSource> | undefined;
 
   /** @throws UsageError if a feature can't use the config */
   constructor(thread: FeatureThread) {
@@ -44,6 +47,7 @@ export class ThreadFeatures {
   start(backend: OpenBackend): {
     readonly warnings: readonly (() => Promise<Problem[]>)[];
     readonly suggestions: readonly (() => Promise<readonly Suggestion[]>)[];
+    readonly preparations: readonly Preparation[];
     readonly admin: Pick<AdminOptions, 'featureRoutes' | 'history' | 'eventTargets'>;
   } {
     const remotes = this.#remotes;
@@ -52,6 +56,7 @@ export class ThreadFeatures {
     const warnings = [];
     const suggestions = [];
     const featureRoutes = [];
+    const preparations: Preparation[] = [];
     const offers = {};
     for (const feature of features) {
       const gateway = {
@@ -65,9 +70,11 @@ export class ThreadFeatures {
       Object.assign(offers, feature.start?.(gateway));
       if (feature.warnings !== undefined) warnings.push(feature.warnings(gateway));
       if (feature.suggestions !== undefined) suggestions.push(feature.suggestions(gateway));
+      const prepare = feature.prepare?.bind(feature);
+      if (prepare !== undefined) preparations.push((admin) => prepare(admin, gateway));
       const routes = feature.routes?.bind(feature);
       if (routes !== undefined) featureRoutes.push((admin: AdminOptions) => routes(admin, gateway));
     }
-    return { warnings, suggestions, admin: { ...offers, featureRoutes } };
+    return { warnings, suggestions, preparations, admin: { ...offers, featureRoutes } };
   }
 }

@@ -5,11 +5,10 @@ import { planBuckets } from '../../admin/apply/buckets.ts';
 import { parseDeclaration, type Declaration } from '../../admin/apply/declaration.ts';
 import { readDeclaration } from '../../admin/apply/file.ts';
 import { DeclarationError, inFile, refuse } from '../../base/text/declaration_problems.ts';
-import { overriding, reading, type S3Caller } from '../../admin/apply/s3_calls.ts';
+import { configCaller } from '../../admin/apply/config_caller.ts';
+import { reading, type S3Caller } from '../../admin/apply/s3_calls.ts';
 import { UsedKeys } from '../../admin/apply/used_keys.ts';
 import type { ClusterView } from '../../admin/cluster/cluster_view.ts';
-import type { Credential } from '../../auth/credentials.ts';
-import type { Authorize } from '../../backend/backend.ts';
 import { BackendError } from '../../backend/errors.ts';
 import type { SignInFacts } from '../../auth/policy/warnings.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
@@ -101,7 +100,7 @@ export class DeclaredState {
       (auth.find(({ admin }) => admin) ?? auth[0])?.account_id ??
       refuse('account_id', 'the key is missing, and the config has no [[auth]] to take it from');
     const displayName = auth.find((one) => one.account_id === accountId)?.name ?? accountId;
-    const caller = operator(s3, { accountId, displayName });
+    const caller = configCaller(s3, { accountId, displayName });
     const offline = { buckets: declaration.buckets, configured, prune: false, isOffline: true };
     await planBuckets(caller, offline);
     return { declaration, caller };
@@ -200,30 +199,4 @@ function missingBuckets(caller: S3Caller, { buckets = {} }: Declaration): Promis
     }
     return missing;
   });
-}
-
-/**
- * Returns the caller that stands for whoever wrote the config. Bucket policies don't bind it: it has no address and no
- * key, so a declared policy that admits only some of these would shut it out at the next start.
- */
-function operator(s3: S3App, account: Pick<Credential, 'accountId' | 'displayName'>): S3Caller {
-  const policy = [{ bucket: '*', actions: ['s3:*'] }];
-  const credential = { ...account, accessKeyId: '(config)', secretAccessKey: '', admin: true, policy };
-  const authorize: Authorize = ({ owner }) => {
-    if (owner.id !== account.accountId)
-      throw new BackendError('AccessDenied', 'the bucket belongs to another account');
-  };
-  return {
-    s3,
-    credential,
-    client: { address: undefined, scheme: 'https', tls: undefined },
-    services: ({ backend, ...usual }) => ({
-      ...usual,
-      credentials: { find: async () => credential },
-      backend: overriding(backend, {
-        headBucket: (request) => backend.headBucket({ ...request, authorize }),
-        updateBucketSettings: (request) => backend.updateBucketSettings({ ...request, authorize }),
-      }),
-    }),
-  };
 }

@@ -15,6 +15,7 @@ import type { Engine } from '../../backend/engine/engine.ts';
 import { resetTagIndex } from '../../backend/engine/objects/tag_backfill.ts';
 import { readUsages } from '../../backend/state/read_usage.ts';
 import { formatAddress } from '../../base/http/address.ts';
+import { visibleText } from '../../base/text/visible_text.ts';
 import type { S3App } from '../../s3/app.ts';
 import { LockService } from '../../s3db/locks/lock_service.ts';
 import { listenAny } from '../../transport/listen_any.ts';
@@ -254,6 +255,8 @@ export async function startGateway(
     return { url: adminUrl, lines: [`admin ${adminUrl}`] };
   }
 
+  const prepared: string[] = [];
+  for (const prepare of features.preparations) prepared.push(...(await prepare({ s3: app, directory })));
   await declared.start({ s3: app, directory, state, signIn, view: ofStore });
   // PostgreSQL may have connections only for the main thread.
   const gatewayThreads = threads?.gateways === 1 ? undefined : threads;
@@ -296,6 +299,7 @@ export async function startGateway(
       `S3 ${url} (region ${config.region}${config.any_region ? ', or any other' : ''})`,
       `admin ${adminUrl}`,
       `console ${adminUrl}/console/`,
+      ...prepared.map(visibleText),
     ],
   };
 }

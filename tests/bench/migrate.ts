@@ -11,6 +11,7 @@ import { moveUnderFaults } from '../harness/migration/scenario.ts';
 import { sourceKinds, startSource } from '../harness/migration/sources.ts';
 import { Target, targetKinds } from '../harness/migration/target.ts';
 import { Random } from '../sim/random.ts';
+import { compareDisks } from './migrate_disks.ts';
 
 /** The manual's flags for rclone, with the fastest way to list. */
 const rcloneFlags = ['--metadata', '--transfers', '16', '--checkers', '16', '--fast-list'];
@@ -24,7 +25,7 @@ const options = z
     objects: z.coerce.number().min(300).default(50_000),
     source: z.enum(sourceKinds).default('minio'),
     backend: z.enum(targetKinds).default('filesystem'),
-    only: z.enum(['speed', 'faults']).optional(),
+    only: z.enum(['speed', 'faults', 'disks']).optional(),
   })
   .parse(values);
 const seed = readSeed(values.seed);
@@ -40,6 +41,11 @@ async function timed<T>(name: string, work: () => Promise<T>): Promise<{ result:
   const seconds = (performance.now() - startMs) / 1000;
   say(`${name}: ${seconds.toFixed(1)} s`);
   return { result, seconds };
+}
+
+if (options.only === 'disks') {
+  const disks = options.backend === 'filesystem' ? 1 : 4;
+  process.exit((await compareDisks({ objects: options.objects, disks, random, say })) ? 0 : 1);
 }
 
 say(`from ${options.source} to ${options.backend}, seed ${seed}`);

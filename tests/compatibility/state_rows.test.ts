@@ -50,6 +50,7 @@ import { HiddenIndex } from '../../backend/filesystem/served_directory/hidden_in
 import { MadeDirectories } from '../../backend/filesystem/served_directory/made_directories.ts';
 import { readJobOrders, writeJobPause, writeJobRequest } from '../../backend/jobs/job_rows.ts';
 import { Lease } from '../../backend/jobs/lease.ts';
+import { diskBuckets, diskStore, diskUsers } from '../../backend/migration/disks/rows.ts';
 import { migrationRows, ROWS, settingOf, storeMigration } from '../../backend/migration/rows.ts';
 import { queuedEvents, queueKey } from '../../backend/notifications/queue_rows.ts';
 import { remoteRows, sharerRows } from '../../backend/remotes/remote_rows.ts';
@@ -668,6 +669,7 @@ describe('rows of remotes and migrations', () => {
     listed: undefined,
     ahead: undefined,
     pace: undefined,
+    proof: undefined,
     notes: [],
   } as const;
   test.each([
@@ -690,6 +692,21 @@ describe('rows of remotes and migrations', () => {
       ahead: { versions: 8, bytes: 9 },
       pace: { work: 1.5, ms: 10 },
     },
+  });
+
+  const proof = { digest: filled(32), sinceMs: timeMs };
+  testCodec(migrationRows.at('b'), {
+    'migration with a proof': { ...migration, proof },
+    'finished migration with a proof': { ...migration, proof: { ...proof, finishedMs: timeMs } },
+  });
+  testCodec(diskStore, { "MinIO's disks": { usedMs: timeMs + 0.5, notes: ['n'], isFreed: false } });
+  testCodec(diskUsers, {
+    "imported users of MinIO's disks": { failure: undefined, notes: ['n'] },
+    "unread users of MinIO's disks": { failure: 'f', notes: [] },
+  });
+  testCodec(diskBuckets.at('b'), {
+    "waiting bucket on MinIO's disks": { bucket: 'b', stage: 'waiting', reason: 'r', usedMs: undefined },
+    "freed bucket on MinIO's disks": { bucket: 'b', stage: 'freed', reason: undefined, usedMs: timeMs },
   });
 
   test('setting of a migrating bucket', () => {

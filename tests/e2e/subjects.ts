@@ -40,6 +40,15 @@ const subjects: Readonly<Record<string, readonly string[]>> = {
   migrate: [...remotes, 'backend/migration/', 'admin/migration/', 'cmd/commands/migrate/'],
   minio_api: [...identities, 'admin/minio/', 's3/middleware/', 'tests/e2e/minio_api/'],
   minio_disk_reader: ['backend/minio_disks/'],
+  minio_move_in: [
+    ...remotes,
+    'backend/migration/',
+    'backend/minio_disks/',
+    'admin/migration/',
+    'iam/minio/',
+    'cmd/commands/migrate/',
+    'cmd/commands/server/',
+  ],
   monitoring: [
     'server/metrics/',
     'packaging/monitoring/',

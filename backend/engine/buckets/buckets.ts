@@ -46,6 +46,7 @@ export async function createBucket(
     if (existing !== undefined) {
       return { conditions: [], operations: [], result: answerExisting(context, request, existing.row) };
     }
+    await context.migration.source?.checkAbsent?.(request.bucket);
     const empty = newBucket(context, {
       name: request.bucket,
       owner: request.owner,

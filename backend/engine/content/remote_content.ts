@@ -21,7 +21,7 @@ export function remoteReader(
   // An envelope proves more than an ETag, which changes when the tier's bucket is copied.
   const ifMatch = envelope === undefined ? place.etag : undefined;
   const read: ReadStored = async ({ offset, lengthBytes }) => {
-    const bucket = await context.remotes.bucket(place, { isUrgent });
+    const bucket = await context.remotes.bucket(place, { isUrgent, isSource: place.isSource });
     const range = { offset: (place.offset ?? 0) + offset, lengthBytes };
     try {
       return (await bucket.get({ key, versionId, ifMatch, range, signal })).body;

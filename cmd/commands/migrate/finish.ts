@@ -22,7 +22,7 @@ export async function finish(call: Call): Promise<number> {
   for (const migration of await selection.required())
     await finishBucket(call, { ...migration, client: selection.client });
   const migrations = await selection.read();
-  printStatus(call, migrations);
+  printStatus(call, migrations, selection.disks);
   return migrations.every(({ state }) => state === 'finished') ? exitCodes.ok : exitCodes.failure;
 }
 

@@ -22,5 +22,9 @@ export async function report(call: Call): Promise<void> {
       marker = page.next_marker ?? undefined;
     } while (marker !== undefined);
   }
+  for (const message of call.list('bucket').length === 0 ? (selection.disks?.notes ?? []) : []) {
+    call.output.listing({ message }, `users: ${message}`);
+    count += 1;
+  }
   if (count === 0) call.output.note('there is nothing to report');
 }

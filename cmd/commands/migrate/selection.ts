@@ -1,4 +1,4 @@
-import type { Migration } from '../../../admin/migration/api.ts';
+import type { Migration, MinioDisksView } from '../../../admin/migration/api.ts';
 import { UsageError } from '../../../server/errors.ts';
 import type { Call } from '../../cli/call.ts';
 import { AdminClient } from '../client/admin_client.ts';
@@ -8,6 +8,8 @@ export class Selection {
   readonly client: AdminClient;
   readonly #remote: string | undefined;
   readonly #buckets: readonly string[];
+  /** What the last `read` has found about a move from MinIO's disks. */
+  disks: MinioDisksView | undefined;
   /** Buckets of the last `read`. */
   #seen: readonly string[] = [];
 
@@ -29,7 +31,8 @@ export class Selection {
 
   /** @throws UsageError if a named remote or bucket has no migration, or if one has vanished since the last call */
   async read(): Promise<Migration[]> {
-    const { migrations } = await this.client.call('GET /migrations');
+    const { migrations, minio_disks: disks } = await this.client.call('GET /migrations');
+    this.disks = disks;
     const found = migrations.filter(({ remote }) => remote === (this.#remote ?? remote));
     if (this.#remote !== undefined && found.length === 0)
       throw notFound(`there is no migration from the remote '${this.#remote}'; name a bucket with -bucket`);

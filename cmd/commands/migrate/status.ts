@@ -1,4 +1,4 @@
-import type { Migration } from '../../../admin/migration/api.ts';
+import type { Migration, MinioDisksView } from '../../../admin/migration/api.ts';
 import { readableBytes } from '../../../base/text/byte_sizes.ts';
 import { counted } from '../../../base/text/counted.ts';
 import { readableSeconds } from '../../../base/text/durations.ts';
@@ -23,7 +23,7 @@ const nextSteps = {
 export async function status(call: Call): Promise<number | undefined> {
   const selection = await Selection.of(call);
   const interrupted = call.has('wait') ? await waitFor(call, selection) : undefined;
-  if (interrupted === undefined) printStatus(call, await selection.read());
+  if (interrupted === undefined) printStatus(call, await selection.read(), selection.disks);
   return interrupted;
 }
 
@@ -76,9 +76,14 @@ function stateOf({ paused, state }: Migration): keyof typeof nextSteps {
   return paused && state !== 'finished' ? 'paused' : state;
 }
 
-export function printStatus({ output }: Call, migrations: readonly Migration[]): void {
-  if (migrations.length === 0) {
-    output.result({ migrations }, "there is no migration; 's3d admin migrate start REMOTE' begins one");
+export function printStatus(
+  { output }: Call,
+  migrations: readonly Migration[],
+  disks?: MinioDisksView,
+): void {
+  const answer = { migrations, minio_disks: disks };
+  if (migrations.length === 0 && disks === undefined) {
+    output.result(answer, "there is no migration; 's3d admin migrate start REMOTE' begins one");
     return;
   }
   const rows = migrations.map((one) => [
@@ -89,12 +94,23 @@ export function printStatus({ output }: Call, migrations: readonly Migration[]):
     readableBytes(one.bytes),
     String(one.problems + one.notes.length),
   ]);
-  output.listing({ migrations }, [
+  output.listing(answer, [
     ...columns([['BUCKET', 'REMOTE', 'STATE', 'VERSIONS', 'SIZE', 'IN REPORT'], ...rows]),
     ...migrations
       .filter(({ state }) => state === 'copying')
       .map((one) => `${one.bucket}: ${copiedText([one])}`),
     ...errorLines(migrations),
     ...[...new Set(migrations.map(stateOf))].map((state) => output.complete(`${state}: ${nextSteps[state]}`)),
+    ...(disks === undefined ? [] : disksLines(disks).map((line) => output.complete(line))),
   ]);
+}
+
+function disksLines({ warnings, steps, notes }: MinioDisksView): string[] {
+  return [
+    ...warnings.map((warning) => `warning: ${warning}`),
+    ...steps.map(({ problem, remedy }) => `${problem}; ${remedy}`),
+    ...(notes.length === 0
+      ? []
+      : [`MinIO's users have ${counted(notes.length, 'difference')} here; see 's3d admin migrate report'`]),
+  ];
 }

@@ -80,6 +80,22 @@ export const migrateCommands: readonly Command[] = [
     load: () => import('./finish.ts').then(({ finish }) => finish),
   },
   {
+    name: 'admin migrate free',
+    args: '[BUCKET]',
+    summary:
+      "delete the files of finished buckets on MinIO's disks; after that, there is no way back to MinIO",
+    details:
+      'It first reads every copy, and checks that the files have not changed since the verification. ' +
+      "After the last bucket, -all also deletes MinIO's users, settings and unfinished uploads. It can be repeated. " +
+      'The exit code is 1 if something stays.',
+    flags: {
+      all: { help: "all buckets that can be freed, and then MinIO's system folder" },
+      yes: { help: "don't ask for confirmation" },
+    },
+    shared: accessFlags,
+    load: () => import('./free.ts').then(({ free }) => free),
+  },
+  {
     ...selecting,
     name: 'admin migrate cancel',
     summary: 'give up a migration; the bucket keeps what has arrived and what clients wrote',

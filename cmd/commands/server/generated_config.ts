@@ -77,7 +77,7 @@ export function runFiles(
     admin: { ...adminAddress(settings), plain_http: true },
     cluster: { secret_file: join(run, secretFileName), certs_dir: join(run, 'certs') },
     objects: { inline: '4KiB' },
-    minio: { api: true, disks: minioDisks },
+    minio: { api: true, disks: minioDisks, ...(masterKey && { key_file: join(run, 'minio.key') }) },
     ...(buckets.length > 0 && { apply: { file: join(run, 'buckets.json'), keep_buckets: true } }),
     ...(masterKey && {
       encryption: { key_file: join(run, 'encryption.keys'), at_rest: masterKey.encryptsAll },
@@ -98,6 +98,7 @@ export function runFiles(
     ...certificateCopies(certificates),
     ...(buckets.length > 0 && { 'buckets.json': declarationText(buckets) }),
     ...(masterKey && {
+      'minio.key': `${masterKey.id}:${masterKey.key}`,
       'encryption.keys': stringify({
         active: masterKey.id,
         kms_default: masterKey.id,

@@ -12,6 +12,7 @@ import { defaultReplicas, machineCode } from '../setup/init/machine_plan.ts';
 import { clusterPorts, codeText, usablePercent } from '../setup/init/plan.ts';
 import type { Tables } from './extra_config.ts';
 import { chooseCode } from './generated_config.ts';
+import { checkMinioDisks } from './minio_check.ts';
 import type { PreparedStore } from './prepared_store.ts';
 import { databaseKey, makeSecretFiles, openSecrets, sealFor, type Secrets } from './secrets.ts';
 import type { ServerSettings } from './settings.ts';
@@ -26,6 +27,7 @@ export async function prepareMachine(
     disks: paths.length,
     usual: machineCode(paths.map((path) => ({ path }))),
   });
+  await checkMinioDisks(settings, { paths, code });
   const { disks: found, files, isFounding, lock } = await openDisks(paths);
   try {
     const secrets =

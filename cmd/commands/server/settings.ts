@@ -42,6 +42,8 @@ export interface ServerSettings {
   readonly parity: { readonly name: string; readonly shards: number } | undefined;
   readonly buckets: readonly DefaultBucket[];
   readonly masterKey: MasterKey | undefined;
+  /** What the operator accepts about a move from MinIO's disks. */
+  readonly accepts: { readonly unreadable: boolean; readonly noRoom: boolean };
   /** Tables that the operator adds to the config. */
   readonly extra: Tables;
   readonly logLevel: string | undefined;
@@ -78,6 +80,7 @@ export function readSettings(line: Line): ServerSettings {
     parity: parseParity(variables.get('STORAGE_CLASS_STANDARD')),
     buckets: parseDefaultBuckets(variables.get('DEFAULT_BUCKETS')),
     masterKey: readMasterKey(variables),
+    accepts: { unreadable: variables.isOn('ACCEPT_UNREADABLE'), noRoom: variables.isOn('ACCEPT_NO_ROOM') },
     extra: readExtraConfig(variables.get('EXTRA_CONFIG')),
     logLevel: variables.get('LOG_LEVEL')?.value,
   };

@@ -830,6 +830,8 @@ MigrationDifference = TypedDict("MigrationDifference", {
 
 MigrationList = TypedDict("MigrationList", {
     "migrations": "list[Migration]",
+    # Present from a move in from MinIO's disks until they are freed.
+    "minio_disks": NotRequired["MinioDisks"],
 })
 
 MigrationPlan = TypedDict("MigrationPlan", {
@@ -864,6 +866,32 @@ MinioDifference = TypedDict("MinioDifference", {
     "kind": Literal["policy", "group", "user", "key"],
     "name": str,
     "reason": str,
+})
+
+MinioDisks = TypedDict("MinioDisks", {
+    "buckets": "list[MinioDisksBucket]",
+    "warnings": list[str],
+    # What is left to do.
+    "steps": "list[MinioDisksStep]",
+    # Users, groups, policies and keys that are not carried over as they were.
+    "notes": list[str],
+})
+
+MinioDisksBucket = TypedDict("MinioDisksBucket", {
+    "bucket": str,
+    # waiting: it could not move in.
+    "stage": Literal["waiting", "started", "freeing", "freed"],
+})
+
+MinioDisksFreeing = TypedDict("MinioDisksFreeing", {
+    "done": bool,
+    # What is being done.
+    "progress": str | None,
+})
+
+MinioDisksStep = TypedDict("MinioDisksStep", {
+    "problem": str,
+    "remedy": str,
 })
 
 MinioImport = TypedDict("MinioImport", {

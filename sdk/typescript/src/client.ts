@@ -831,6 +831,8 @@ export interface MigrationDifference {
 
 export interface MigrationList {
   migrations: Migration[];
+  /** Present from a move in from MinIO's disks until they are freed. */
+  minio_disks?: MinioDisks | undefined;
 }
 
 export interface MigrationPlan {
@@ -865,6 +867,32 @@ export interface MinioDifference {
   kind: 'policy' | 'group' | 'user' | 'key';
   name: string;
   reason: string;
+}
+
+export interface MinioDisks {
+  buckets: MinioDisksBucket[];
+  warnings: string[];
+  /** What is left to do. */
+  steps: MinioDisksStep[];
+  /** Users, groups, policies and keys that are not carried over as they were. */
+  notes: string[];
+}
+
+export interface MinioDisksBucket {
+  bucket: string;
+  /** waiting: it could not move in. */
+  stage: 'waiting' | 'started' | 'freeing' | 'freed';
+}
+
+export interface MinioDisksFreeing {
+  done: boolean;
+  /** What is being done. */
+  progress: string | null;
+}
+
+export interface MinioDisksStep {
+  problem: string;
+  remedy: string;
 }
 
 export interface MinioImport {
@@ -3152,6 +3180,22 @@ export class Client {
   /** Lists the migrations, also the finished ones. */
   listMigrations(options?: CallOptions): Promise<MigrationList> {
     return this.#transport.json({ method: 'GET', route: '/migrations', options });
+  }
+
+  /** Deletes a bucket's files on MinIO's disks, after it has checked the copies. Repeat it until it is done. */
+  freeMinioDisks(
+    request: {
+      /** Null for MinIO's system folder, which goes after the last bucket. */
+      bucket: string | null;
+    },
+    options?: CallOptions,
+  ): Promise<MinioDisksFreeing> {
+    return this.#transport.json({
+      method: 'POST',
+      route: '/migrations/free',
+      fields: { bucket: request.bucket },
+      options,
+    });
   }
 
   /** Lists a page of the versions that could not be carried over, or that differ. */

@@ -1,0 +1,128 @@
+/** What is left to do after a move from MinIO's disks, for the start, `health` and `migrate status`. */
+import type { MigrationStatus } from '../../backend/migration/control.ts';
+import { lastUseMs, runningMinio } from '../../backend/migration/disks/activity.ts';
+import { formattedDisks } from '../../backend/migration/disks/folders.ts';
+import { diskStore, diskUsers, readDiskBuckets } from '../../backend/migration/disks/rows.ts';
+import type { DiskSource } from '../../backend/migration/disks/source.ts';
+import { disksRemote, RemoteError } from '../../backend/remotes/remote.ts';
+import type { GlobalState } from '../../backend/state/global_state.ts';
+import { counted } from '../../base/text/counted.ts';
+import type { MinioDisksView } from './api.ts';
+import type { MigrationPorts } from './ports.ts';
+
+interface ViewPorts extends Pick<MigrationPorts, 'control'> {
+  readonly state: GlobalState;
+  readonly users: GlobalState;
+  /** Absent unless this gateway has the disks. */
+  readonly source: DiskSource | undefined;
+}
+
+type Step = MinioDisksView['steps'][number];
+
+const status = "see 's3d admin migrate status'";
+const free = "'s3d admin migrate free -all'";
+
+/** Returns undefined if the store has not moved in from such disks, or is done with them. Warnings name no bucket. */
+export async function viewDisks(ports: ViewPorts): Promise<MinioDisksView | undefined> {
+  const { control, state, users, source } = ports;
+  const store = await diskStore.read(state);
+  if (store === undefined) return undefined;
+  if (store.isFreed) {
+    if (source === undefined || (await formattedDisks(source.paths)).length === 0) return undefined;
+    const steps = [{ problem: "a part of MinIO's system folder is left", remedy: `repeat ${free}` }];
+    return { buckets: [], warnings: [], steps, notes: [] };
+  }
+  const buckets = await readDiskBuckets(state);
+  const kept = new Set(buckets.filter(({ stage }) => stage === 'started').map(({ bucket }) => bucket));
+  const moves = (await control.list()).filter(
+    ({ remote, bucket }) => remote === disksRemote && kept.has(bucket),
+  );
+  const open = moves.filter(({ state }) => state !== 'finished');
+  const imported = await diskUsers.read(users);
+  const waiting = buckets.filter(({ stage }) => stage === 'waiting');
+  const isDone = buckets.every(({ stage }) => stage === 'freed');
+  const inState = (wanted: MigrationStatus['state']): MigrationStatus[] =>
+    moves.filter(({ state }) => state === wanted);
+  const some = (list: readonly unknown[], line: (count: string) => string): string[] =>
+    list.length === 0 ? [] : [line(counted(list.length, 'bucket'))];
+  const step = (list: readonly unknown[], problem: string, remedy: string): Step[] =>
+    some(list, (count) => `${count} of MinIO: ${problem}`).map((line) => ({ problem: line, remedy }));
+
+  const warnings = [
+    ...some(waiting, (count) => `${count} on MinIO's disks could not move in, so clients get 503; ${status}`),
+    ...some(
+      inState('different'),
+      (count) => `the verification of ${count} from MinIO's disks has failed; ${status}`,
+    ),
+    ...some(
+      open.filter(({ lifecycle }) => lifecycle !== undefined),
+      (count) => `the lifecycle rules of ${count} from MinIO delete nothing until 's3d admin migrate finish'`,
+    ),
+    ...(imported?.failure === undefined ? [] : [`MinIO's users were not imported; ${status}`]),
+    ...(source === undefined
+      ? some(
+          open,
+          (count) => `this gateway lacks MinIO's disks, so it can't serve all of ${count}; set [minio] disks`,
+        )
+      : await sourceWarnings(source, { usedMs: store.usedMs, moves })),
+  ];
+  const steps = [
+    ...waiting.map(({ bucket, reason = '' }) => ({
+      problem: `bucket ${bucket} could not move in: ${reason}`,
+      remedy: `remove the cause, and run 's3d admin migrate start ${disksRemote} -bucket ${bucket}'`,
+    })),
+    ...(imported?.failure === undefined
+      ? []
+      : [
+          {
+            problem: imported.failure,
+            remedy: "export the users with MinIO, and run 's3d admin user import'",
+          },
+        ]),
+    ...store.notes.map((problem) => ({
+      problem,
+      remedy: 'set up what you need of it before you rely on this store',
+    })),
+    ...step(
+      [...inState('copying'), ...inState('verifying')],
+      'being copied and verified',
+      "'s3d admin migrate status -wait' follows it",
+    ),
+    ...step(inState('verified'), 'copied and verified', "run 's3d admin migrate finish'"),
+    ...step(
+      [
+        ...inState('finished').filter(({ problems }) => problems === 0),
+        ...buckets.filter(({ stage }) => stage === 'freeing'),
+      ],
+      "moved in, and MinIO's files still take space",
+      `when you won't go back to MinIO, run ${free}`,
+    ),
+    ...(isDone ? [{ problem: "only MinIO's system folder is left", remedy: `run ${free}` }] : []),
+  ];
+  return {
+    buckets: buckets.map(({ bucket, stage }) => ({ bucket, stage })),
+    ...{ warnings, steps, notes: imported?.notes ?? [] },
+  };
+}
+
+async function sourceWarnings(
+  source: DiskSource,
+  { usedMs, moves }: { readonly usedMs: number; readonly moves: readonly MigrationStatus[] },
+): Promise<string[]> {
+  if ((await runningMinio(source.paths)) !== undefined)
+    return [
+      "MinIO is running on the disks that s3d moves in from; stop it, because neither sees the other's changes",
+    ];
+  try {
+    if (moves.some(({ state }) => state !== 'finished')) await source.listBuckets();
+  } catch (error) {
+    if (!(error instanceof RemoteError)) throw error;
+    return ["MinIO's disks can't be read, so clients get 503 for what has not arrived; the log says why"];
+  }
+  const lastMs = await lastUseMs(source.paths);
+  if (lastMs <= usedMs || moves.every(({ proof }) => (proof?.sinceMs ?? 0) > lastMs)) return [];
+  return [
+    "MinIO has run on its disks since s3d moved in; stop it, and fetch its new objects with 's3d admin migrate verify'. " +
+      'What it has deleted, and its changes of users, settings, tags and locks, are not carried over',
+  ];
+}

@@ -1,0 +1,123 @@
+/** Moves in from MinIO's disks when a gateway starts. Each step records itself, so that no later start repeats it. */
+import type { SignInFacts } from '../../auth/policy/warnings.ts';
+import { lastUseMs, runningMinio } from '../../backend/migration/disks/activity.ts';
+import { diskBuckets, diskStore, diskUsers, readDiskBuckets } from '../../backend/migration/disks/rows.ts';
+import type { DiskSource } from '../../backend/migration/disks/source.ts';
+import { refuseState } from '../../backend/migration/start_plan.ts';
+import { disksRemote, RemoteError } from '../../backend/remotes/remote.ts';
+import type { GlobalState } from '../../backend/state/global_state.ts';
+import { tryBatch } from '../../backend/state/state_rows.ts';
+import { mapConcurrently } from '../../base/async/concurrently.ts';
+import type { Logger } from '../../base/logger.ts';
+import { importExport } from '../../iam/minio/import.ts';
+import { lostProtections } from '../../iam/minio/stored_config.ts';
+import { readStoredUsers } from '../../iam/minio/stored_users.ts';
+import type { Directory } from '../../iam/store/directory.ts';
+import { UserRefusedError } from '../../iam/store/user_refusals.ts';
+import type { S3Caller } from '../apply/s3_calls.ts';
+import type { MigrationPorts } from './ports.ts';
+import { startBucket } from './start.ts';
+
+const bucketsAtOnce = 8;
+const maxNotes = 200;
+const maxNoteLength = 1000;
+
+export interface MoveIn extends MigrationPorts {
+  readonly source: DiskSource;
+  readonly state: GlobalState;
+  /** Database of the users. */
+  readonly users: GlobalState;
+  readonly directory: Directory;
+  readonly signIn: SignInFacts;
+  /** Its account gets the buckets and the users. */
+  readonly caller: S3Caller;
+  readonly rootUser: string;
+  readonly logger: Logger;
+}
+
+/**
+ * Does what earlier starts have left to do. It must end before clients are served.
+ * @throws at the first start, RemoteError if the disks can't be read, and BackendError InvalidBucketState if MinIO runs
+ */
+export async function moveIn(work: MoveIn): Promise<void> {
+  const { source, state, logger } = work;
+  const store = await diskStore.read(state);
+  if (store?.isFreed === true) return;
+  const usedMs = await lastUseMs(source.paths);
+  let names: string[];
+  try {
+    names = await source.listBuckets();
+  } catch (error) {
+    if (store === undefined || !(error instanceof RemoteError)) throw error;
+    // What has arrived can be served. The health tells of the disks.
+    logger.warn({ err: error }, "MinIO's disks can't be read");
+    return;
+  }
+  const running = store === undefined ? await runningMinio(source.paths) : undefined;
+  if (running !== undefined)
+    refuseState(`MinIO is running on its disks, as process ${running}; stop it first`);
+
+  const known = new Map((await readDiskBuckets(state)).map(({ bucket, stage }) => [bucket, stage]));
+  const open = names.filter((name) => (known.get(name) ?? 'waiting') === 'waiting');
+  await mapConcurrently(open, bucketsAtOnce, (name) => moveBucket(work, name));
+  const present = new Set(names);
+  for (const [name, stage] of known)
+    if (stage === 'waiting' && !present.has(name)) await setWaiting(state, name);
+  await moveUsers(work);
+  if (store !== undefined) return;
+  const notes = await lostProtections(source.system).catch((error: unknown) => {
+    if (!(error instanceof RemoteError)) throw error;
+    return [`MinIO's config can't be read (${error.message}); check by hand whether it has a login provider`];
+  });
+  await diskStore.replace(state, { from: undefined, to: { usedMs, notes, isFreed: false } });
+}
+
+async function moveBucket(work: MoveIn, bucket: string): Promise<void> {
+  const { state, logger } = work;
+  const { accountId: id, displayName } = work.caller.credential;
+  const request = { remote: disksRemote, owner: { id, displayName }, without: [], isDryRun: false };
+  const { obstacles, notes } = await startBucket(bucket, { ...work, ...request }).catch((error: unknown) => {
+    // One bucket with damaged files must not keep the others from being served.
+    if (!(error instanceof RemoteError)) throw error;
+    return { obstacles: [error.message], notes: [] };
+  });
+  if (obstacles.length > 0) await setWaiting(state, bucket, obstacles.join('; ').slice(0, maxNoteLength));
+  else logger.info({ bucket, notes }, "the bucket moves in from MinIO's disks");
+}
+
+/** Without a reason, it forgets the bucket. It does nothing if another gateway has started the bucket meanwhile. */
+async function setWaiting(state: GlobalState, bucket: string, reason?: string): Promise<void> {
+  const row = diskBuckets.at(bucket);
+  const before = await row.find(state);
+  if ((before?.row.stage ?? 'waiting') !== 'waiting') return;
+  const change =
+    reason === undefined ? row.delete() : row.put({ bucket, stage: 'waiting', reason, usedMs: undefined });
+  await tryBatch(state, { conditions: [row.unchanged(before)], operations: [change] });
+}
+
+/** A failure is final too: once clients were served, a second attempt could undo what an administrator has revoked. */
+async function moveUsers(work: MoveIn): Promise<void> {
+  const { source, users, directory, signIn, rootUser, logger } = work;
+  if ((await diskUsers.read(users)) !== undefined) return;
+  let failure: string | undefined;
+  let lines: string[] = [];
+  try {
+    const { user, differences, warnings } = await importExport(await readStoredUsers(source.system), {
+      ...{ directory, signIn, rootUser, overwrite: false, isDryRun: false },
+      actor: { principal: 'the config', action: 'user import' },
+      accountId: work.caller.credential.accountId,
+    });
+    lines = [...differences.map(({ kind, name, reason }) => `${kind} '${name}' ${reason}`), ...warnings];
+    logger.info({ users: user.created.length }, "the users on MinIO's disks are imported");
+    for (const line of lines) logger.warn({}, `from MinIO: ${line}`);
+  } catch (error) {
+    const isFinal =
+      error instanceof RemoteError || (error instanceof UserRefusedError && error.code !== 'Busy');
+    if (!isFinal) throw error;
+    failure = error.message.slice(0, maxNoteLength);
+  }
+  const notes = lines.slice(0, maxNotes).map((line) => line.slice(0, maxNoteLength));
+  if (lines.length > maxNotes)
+    notes.push(`${lines.length - maxNotes} more are in the log of the first start`);
+  await diskUsers.replace(users, { from: undefined, to: { failure, notes } });
+}

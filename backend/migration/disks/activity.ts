@@ -1,0 +1,43 @@
+/** Finds out whether a MinIO uses its disks. MinIO takes no lock, so no answer here is certain. */
+import { readdir, readFile, readlink, stat } from 'node:fs/promises';
+import { basename, join, resolve } from 'node:path';
+import { unlessMissing } from '../../../base/system_errors.ts';
+
+export const systemFolder = '.minio.sys';
+
+/** Returns when MinIO last changed its folder for temporary files. It does so at its start, and about once a minute. */
+export async function lastUseMs(disks: readonly string[]): Promise<number> {
+  const times = await Promise.all(
+    disks.map(
+      async (disk) => (await unlessMissing(stat(join(disk, systemFolder, 'tmp')), 'EIO'))?.mtimeMs ?? 0,
+    ),
+  );
+  return Math.max(0, ...times);
+}
+
+/** Returns the ID of a `minio server` that names one of the disks. It can't see into another container or host. */
+export async function runningMinio(disks: readonly string[]): Promise<number | undefined> {
+  const ofProcess = <T>(call: Promise<T>): Promise<T | undefined> =>
+    unlessMissing(call, 'ESRCH', 'EACCES', 'EPERM', 'ENOTDIR');
+  const identities = new Set<string | undefined>();
+  const identityOf = async (path: string): Promise<string | undefined> => {
+    const found = await ofProcess(stat(path));
+    return found && `${found.dev}:${found.ino}`;
+  };
+  for (const disk of disks) identities.add(await identityOf(disk));
+  identities.delete(undefined);
+  for (const id of (await ofProcess(readdir('/proc'))) ?? []) {
+    if (!/^\d+$/.test(id)) continue;
+    const [program = '', ...args] =
+      (await ofProcess(readFile(`/proc/${id}/cmdline`, 'utf8')))?.split('\0') ?? [];
+    if (!basename(program).startsWith('minio') || !args.includes('server')) continue;
+    const folder = (await ofProcess(readlink(`/proc/${id}/cwd`))) ?? '/';
+    for (const arg of args.filter((one) => one !== '' && !one.startsWith('-'))) {
+      const path = resolve(folder, arg.replace(/\{(\w+)\.\.\.\w+\}/g, '$1').replace(/^https?:\/\/[^/]*/, ''));
+      // The process may have another root, or hide it from us.
+      const identity = (await identityOf(`/proc/${id}/root${path}`)) ?? (await identityOf(path));
+      if (identities.has(identity)) return Number(id);
+    }
+  }
+  return undefined;
+}

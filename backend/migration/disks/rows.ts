@@ -1,0 +1,66 @@
+/** The rows of a move from MinIO's disks. ../FORMAT.md describes them. */
+import { refuse } from '../../engine/context.ts';
+import { arrayOf, boolean, number, oneOf, optional, text } from '../../state/fields.ts';
+import type { GlobalState } from '../../state/global_state.ts';
+import { defineRow, type ValueOf } from '../../state/row.ts';
+
+export const diskStore = defineRow({
+  key: 'migration:disks:store',
+  kind: "MinIO's disks",
+  version: 1,
+  fields: {
+    /** `lastUseMs` of the disks when the move began. */
+    usedMs: number,
+    /** Settings of MinIO that don't apply here, although they protect something. */
+    notes: arrayOf(text),
+    /** Whether the removal of MinIO's system folder has begun. Then the disks are never read again. */
+    isFreed: boolean,
+  },
+});
+
+/** It lies in the database of the users, so that a restore takes back both or neither. */
+export const diskUsers = defineRow({
+  key: 'migration:disks:users',
+  kind: "users on MinIO's disks",
+  version: 1,
+  fields: {
+    /** Why the users were not imported. */
+    failure: optional(text),
+    /** What was not carried over as it was. */
+    notes: arrayOf(text),
+  },
+});
+
+export const diskBuckets = defineRow({
+  key: 'migration:disks:bucket:',
+  kind: "bucket on MinIO's disks",
+  version: 1,
+  fields: {
+    bucket: text,
+    /** A start moves in only the buckets that are `waiting` or have no row. */
+    stage: oneOf(['waiting', 'started', 'freeing', 'freed']),
+    /** Why it is waiting. */
+    reason: optional(text),
+    /** `lastUseMs` of the disks when the freeing began. */
+    usedMs: optional(number),
+  },
+});
+
+export type DiskBucket = ValueOf<typeof diskBuckets>;
+
+export function readDiskBuckets(state: GlobalState): Promise<DiskBucket[]> {
+  return Array.fromAsync(diskBuckets.scan(state), ({ row }) => row);
+}
+
+/**
+ * Keeps clients from taking a bucket that could not move for absent, and from creating an empty one in its place.
+ * @throws BackendError ServiceUnavailable
+ */
+export async function checkNotWaiting(state: GlobalState, bucket: string): Promise<void> {
+  if ((await diskBuckets.at(bucket).read(state))?.stage !== 'waiting') return;
+  refuse(
+    'ServiceUnavailable',
+    "The bucket is on MinIO's disks, and could not move in yet. 's3d admin migrate status' tells why.",
+    { BucketName: bucket },
+  );
+}

@@ -1,0 +1,50 @@
+import { counted } from '../../../base/text/counted.ts';
+import { exitCodes, UsageError } from '../../../server/errors.ts';
+import type { Call } from '../../cli/call.ts';
+import { confirm } from '../../cli/confirm.ts';
+import { follow } from '../../cli/follow.ts';
+import { AdminClient } from '../client/admin_client.ts';
+
+const systemFolder = "MinIO's system folder";
+
+/** `s3d admin migrate free`. */
+export async function free(call: Call): Promise<number> {
+  const [named] = call.args;
+  if ((named === undefined) !== call.has('all')) throw call.mistake('name one bucket, or give -all');
+  const client = await AdminClient.open(call);
+  const { minio_disks: disks } = await client.call('GET /migrations');
+  if (disks === undefined)
+    throw new UsageError('this store has no files of MinIO to free', { kind: 'not_found' });
+  const left = disks.buckets.filter(({ stage }) => stage !== 'freed').map(({ bucket }) => bucket);
+  const what =
+    named === undefined
+      ? `${counted(left.length, 'bucket')}, and then its users, settings and unfinished uploads`
+      : `bucket ${named}`;
+  if (
+    !call.has('yes') &&
+    !(await confirm(`Delete MinIO's files of ${what}? MinIO can never serve them again.`))
+  )
+    throw new UsageError('nothing was deleted; -yes confirms it without a terminal', { kind: 'refused' });
+
+  let code: number = exitCodes.ok;
+  for (const bucket of named === undefined ? [...left, null] : [named]) {
+    if (bucket === null && code !== exitCodes.ok) break;
+    const name = bucket ?? systemFolder;
+    try {
+      const interrupted = await follow(call.output, {
+        again: `s3d admin migrate free ${named ?? '-all'}`,
+        read: async () => {
+          const { done, progress } = await client.call('POST /migrations/free', { body: { bucket } });
+          return { stage: done ? 'done' : 'running', text: `${name}: ${progress ?? ''}` };
+        },
+      });
+      if (interrupted !== undefined) return interrupted;
+      call.output.result({ bucket, freed: true }, `${name}: freed`);
+    } catch (error) {
+      if (!(error instanceof UsageError && error.kind === 'refused')) throw error;
+      call.output.warn(`${name} stays: ${error.message}`);
+      code = exitCodes.failure;
+    }
+  }
+  return code;
+}
