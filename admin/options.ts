@@ -40,6 +40,8 @@ export interface AdminOptions {
   readonly directory?: Directory | undefined;
   /** The keys of the config, and the time. If absent, there is no route that explains decisions. */
   readonly access?: { readonly configured: readonly Credential[]; readonly clock: () => number } | undefined;
+  /** Whether the S3 port serves MinIO's admin API. Default: false. */
+  readonly hasMinioApi?: boolean;
   /** Returns the present providers and their claims, for warnings about policies. */
   readonly signIn?: (() => SignInFacts) | undefined;
   readonly policySurvey?: PolicySurvey | undefined;

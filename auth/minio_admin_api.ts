@@ -1,4 +1,5 @@
 /** The port through which the S3 listener hands over the calls of MinIO's admin API. All is plain data, so it can pass between threads. */
+import type { TlsSession } from '../base/http/request_client.ts';
 import type { Credential } from './credentials.ts';
 import type { SignedRequest } from './request.ts';
 
@@ -9,6 +10,7 @@ export interface MinioAdminRequest extends Omit<SignedRequest, 'headers'> {
   readonly client: string | undefined;
   /** Whether the client uses TLS, to this server or to a trusted proxy. */
   readonly isSecure: boolean;
+  readonly tls?: TlsSession | undefined;
   /** Absent until the API has asked for it. */
   readonly body?: Uint8Array;
 }

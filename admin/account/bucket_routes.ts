@@ -59,7 +59,8 @@ export function accountBucketRoutes(options: AdminOptions): Hono<AdminEnv> {
   return router;
 }
 
-async function* allBuckets(
+/** Yields the buckets of all accounts with their settings. */
+export async function* allBuckets(
   backend: Backend,
   { owner, after }: { readonly owner: Owner; readonly after: string | undefined },
 ): AsyncGenerator<Bucket> {
@@ -75,7 +76,7 @@ async function* allBuckets(
 }
 
 /** Returns a function that reads the counters of all buckets. */
-function amountReader({ usages }: AdminOptions): () => Promise<Amounts> {
+export function amountReader({ usages }: AdminOptions): () => Promise<Amounts> {
   let kept: { readonly amounts: Amounts; readonly untilMs: number } | undefined;
   return async () => {
     if (kept !== undefined && performance.now() < kept.untilMs) return kept.amounts;

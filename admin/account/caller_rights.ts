@@ -1,7 +1,7 @@
 import type { Context } from 'hono';
 import type { Authorize, Bucket } from '../../backend/backend.ts';
 import { BackendError } from '../../backend/errors.ts';
-import { requestClient } from '../../base/http/request_client.ts';
+import { requestClient, type RequestClient } from '../../base/http/request_client.ts';
 import { accessPolicies } from '../../s3/access/condition_keys.ts';
 import { isPermitted, requireGrant, type AccessSubject } from '../../s3/authorization.ts';
 import { S3Error } from '../../s3/errors.ts';
@@ -14,6 +14,26 @@ import type { AdminEnv, AdminOptions } from '../options.ts';
 export const bucketPolicies = accessPolicies();
 const folderQuery = Query.parse('delimiter=%2F&max-keys=1000');
 
+/** The caller of a request that didn't come through the admin listener. */
+interface Asker extends Pick<AdminEnv['Variables'], 'credential' | 'owner' | 'signedAtMs'> {
+  readonly method: string;
+  readonly client: RequestClient;
+  readonly header: (name: string) => string | undefined;
+}
+
+function askerOf(c: Context<AdminEnv>): Asker {
+  const { credential, owner, signedAtMs } = c.var;
+  const client = requestClient(c.env.incoming);
+  return {
+    credential,
+    owner,
+    signedAtMs,
+    client,
+    method: c.req.method,
+    header: (name) => c.req.header(name),
+  };
+}
+
 /**
  * Decides what S3 would allow the caller of a request: by its policies and limits, the bucket's policy and ACL, and the
  * client's address and TLS version. All decisions of one instance share a budget of steps.
@@ -23,20 +43,21 @@ export class CallerRights {
 
   /** @param options.isAnonymous decides as if the same client had sent no credentials */
   constructor(
-    c: Context<AdminEnv>,
+    c: Context<AdminEnv> | Asker,
     options: Pick<AdminOptions, 'region' | 'access'> & { readonly isAnonymous?: true },
   ) {
     const { region, access, isAnonymous = false } = options;
     const clock = access?.clock ?? Date.now;
-    const { credential, owner, signedAtMs = clock() } = c.var;
-    const { address, scheme, tls } = requestClient(c.env.incoming);
+    const asker = 'credential' in c ? c : askerOf(c);
+    const { credential, owner, signedAtMs = clock(), method } = asker;
+    const { address, scheme, tls } = asker.client;
     // Headers of S3 have no effect on these routes, so they must not meet a condition.
     const headers = ['user-agent', 'referer'].flatMap((name) => {
-      const value = c.req.header(name);
+      const value = asker.header(name);
       return value === undefined ? [] : [name, value];
     });
     this.#call = {
-      ...{ operation: '', method: c.req.method, key: '', query: Query.empty, access: {} },
+      ...{ operation: '', method, key: '', query: Query.empty, access: {} },
       ...{ scheme, tls, remoteAddress: address, headers: RequestHeaders.fromRaw(headers) },
       caller: isAnonymous
         ? { kind: 'anonymous' }

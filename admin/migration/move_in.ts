@@ -32,6 +32,8 @@ export interface MoveIn extends MigrationPorts {
   /** Its account gets the buckets and the users. */
   readonly caller: S3Caller;
   readonly rootUser: string;
+  /** Whether policies keep their `admin:` actions, for MinIO's admin API. Default: false. */
+  readonly withAdmin?: boolean;
   readonly logger: Logger;
 }
 
@@ -104,6 +106,7 @@ async function moveUsers(work: MoveIn): Promise<void> {
   try {
     const { user, differences, warnings } = await importExport(await readStoredUsers(source.system), {
       ...{ directory, signIn, rootUser, overwrite: false, isDryRun: false },
+      withAdmin: work.withAdmin,
       actor: { principal: 'the config', action: 'user import' },
       accountId: work.caller.credential.accountId,
     });

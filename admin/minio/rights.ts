@@ -4,6 +4,7 @@
  */
 import type { Credential } from '../../auth/credentials.ts';
 import { evaluateAccess } from '../../auth/policy/access.ts';
+import { keyValues } from '../../auth/policy/condition_keys.ts';
 import type { ConditionValues } from '../../auth/policy/conditions.ts';
 import { HttpError } from '../http/errors.ts';
 import type { AdminOptions } from '../options.ts';
@@ -20,7 +21,8 @@ export interface AdminRequest {
 }
 
 export function withAction({ action, values }: Omit<AdminRequest, 'credential'>): ConditionValues {
-  return (key) => (key === 'minio:action' ? [action] : values(key));
+  const ofAction = keyValues({ minioAction: action });
+  return (key) => ofAction(key) ?? values(key);
 }
 
 /** Returns whether a policy that wasn't translated denies the action by MinIO's name. Such a policy allows nothing. */

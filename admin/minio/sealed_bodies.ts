@@ -16,6 +16,8 @@ const tagBytes = 16;
 const kinds = { argon2Aes: 0, argon2ChaCha: 1, pbkdf2Aes: 2 } as const;
 /** Keys that may wait for their turn, in all and for one user. Each takes about 0.2 s of CPU time. */
 const maxWaiting = { all: 32, ofCaller: 16 };
+/** Answers that share a key. Two of them get the same random nonce with a chance of 1 in 2^45. */
+const maxKeyUses = 1000;
 
 type Caller = Pick<Credential, 'secretAccessKey' | 'accountId' | 'displayName'>;
 
@@ -24,6 +26,8 @@ export class SealedBodies {
   #last: Promise<unknown> = Promise.resolve();
   #waiting = 0;
   readonly #ofCallers = new ClientCounts();
+  /** The salt and kind of a caller's answers, and their key. A credential stays the same object until it changes. */
+  readonly #answerKeys = new WeakMap<Caller, { start: Buffer; key: Buffer; uses: number }>();
 
   /** @throws HttpError if the body wasn't sealed with the caller's secret, or too many calls wait */
   async open(body: Uint8Array, caller: Caller): Promise<Buffer> {
@@ -47,10 +51,16 @@ export class SealedBodies {
    * @throws HttpError if too many calls wait
    */
   async sealer(caller: Caller): Promise<(plain: Uint8Array) => Buffer> {
-    const header = randomBytes(headerBytes);
-    // Python's client knows only the kinds with Argon2.
-    header[saltBytes] = kinds.argon2Aes;
-    const stream = streamOf(header, await this.#derive(header, caller));
+    let kept = this.#answerKeys.get(caller);
+    if (kept === undefined || kept.uses >= maxKeyUses) {
+      // Python's client knows only the kinds with Argon2.
+      const start = Buffer.concat([randomBytes(saltBytes), Buffer.of(kinds.argon2Aes)]);
+      kept = { start, key: await this.#derive(start, caller), uses: 0 };
+      this.#answerKeys.set(caller, kept);
+    }
+    kept.uses += 1;
+    const header = Buffer.concat([kept.start, randomBytes(headerBytes - kept.start.length)]);
+    const stream = streamOf(header, kept.key);
     return (plain) => {
       const pieces: Buffer[] = [header];
       for (let at = 0; at === 0 || at < plain.length; at += pieceBytes)

@@ -140,7 +140,10 @@ const userExport = named('UserExport', {
     .max(2)
     .describe('2 if there is more than grants and keys. Its user names are unique only in their account.'),
   users: z.array(portableUser).max(importLimits.entities),
-  groups: others('PortableGroup', policyHolder),
+  groups: others('PortableGroup', {
+    ...policyHolder,
+    disabled: z.boolean().optional().describe('Whether its members are denied everything.'),
+  }),
   roles: others('PortableRole', {
     ...policyHolder,
     trust_policy: document,

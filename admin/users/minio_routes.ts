@@ -11,7 +11,7 @@ const generalWarnings = [
   'unlike in MinIO, listing the buckets needs s3:ListAllMyBuckets, and uploading an object with tags needs s3:PutObjectTagging',
 ];
 
-export function minioUserRoutes({ directory, accounts, signIn }: AdminOptions): Hono<AdminEnv> {
+export function minioUserRoutes({ directory, accounts, signIn, hasMinioApi }: AdminOptions): Hono<AdminEnv> {
   const router = new Router(minioUsers);
   if (directory === undefined) return router;
 
@@ -29,6 +29,7 @@ export function minioUserRoutes({ directory, accounts, signIn }: AdminOptions): 
       ...{ directory, actor, accountId, overwrite, isDryRun },
       signIn: signIn?.(),
       rootUser: body.root_user,
+      withAdmin: hasMinioApi,
     });
     return {
       ...outcome.user,

@@ -32,7 +32,11 @@ export function importedOthers({
   instance_profiles: profiles = [],
 }: ParsedExport): OtherEntities {
   return {
-    groups: groups.map(importedHolder),
+    // An enabled group lacks the field, and null removes one.
+    groups: groups.map(({ disabled, ...group }) => ({
+      ...importedHolder(group),
+      disabled: disabled === false ? null : disabled,
+    })),
     roles: roles.map(({ trust_policy: trustPolicy, max_session_seconds: maxSessionS, ...role }) => ({
       ...importedHolder(role),
       trustPolicy,
@@ -72,7 +76,7 @@ export function describeExport({
   return {
     version: 2,
     ...file,
-    groups: others.groups.map(describeHolder),
+    groups: others.groups.map((group) => ({ ...describeHolder(group), disabled: group.disabled })),
     roles: others.roles.map((role) => ({
       ...describeHolder(role),
       trust_policy: role.trustPolicy,

@@ -313,6 +313,12 @@ export const conditionKeys: readonly ConditionKey[] = [
     (f) => f.boundaryArn,
   ]),
   ...keys(only('iam:Attach* iam:Detach*'), ['iam:PolicyARN', 'ARN', 'the parameter', (f) => f.policyArn]),
+  ...keys(only('iam:*'), [
+    'minio:action',
+    'String',
+    "in MinIO's admin API, the name of the route's action there, such as `admin:CreateUser`",
+    (f) => f.minioAction,
+  ]),
   ...keys(only(assuming, 'sts:GetSessionToken'), [
     'sts:DurationSeconds',
     'Numeric',

@@ -56,6 +56,7 @@ interface AllFacts {
 
   boundaryArn: string;
   policyArn: string;
+  minioAction: string;
 
   durationS: number;
   externalId: string;

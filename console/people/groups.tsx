@@ -3,6 +3,7 @@ import { textOf } from '../api/http.ts';
 import type { Session } from '../api/session.ts';
 import { readableTime } from '../ui/format.ts';
 import type { PageProps } from '../ui/pages.tsx';
+import { Alert } from '../ui/parts.tsx';
 import type { Change } from './change_dialog.tsx';
 import { Detail } from './detail.tsx';
 import { callOn, linkStep, listAll, pageOf, type Entity } from './entities.ts';
@@ -10,6 +11,9 @@ import { NameField, picked, Picker } from './fields.tsx';
 import { HolderPolicies } from './holder_policies.tsx';
 import { Links } from './links.tsx';
 import { EntityList } from './list.tsx';
+
+const disabledNotice =
+  "This group is disabled, so its members are denied everything. Enable it with 'mc admin group enable'.";
 
 export function Groups({ session, route }: PageProps): VNode {
   const id = route.parameters.get('name');
@@ -20,11 +24,14 @@ export function Groups({ session, route }: PageProps): VNode {
         kind="group"
         icon="people"
         hint="Each member of a group has the group's policies."
-        columns={['Created']}
+        columns={['Status', 'Created']}
         load={async () =>
           (await listAll(session, 'group')).map((entity) => ({
             entity,
-            cells: [readableTime(textOf(entity.element, 'CreateDate'))],
+            cells: [
+              isDisabled(entity.element) ? 'Disabled' : 'Enabled',
+              readableTime(textOf(entity.element, 'CreateDate')),
+            ],
           }))
         }
         creation={creation(session)}
@@ -37,8 +44,9 @@ export function Groups({ session, route }: PageProps): VNode {
       {...{ session, entity }}
       load={() => callOn(session, { entity, action: 'GetGroup', MaxItems: '1' })}
     >
-      {() => (
+      {(answer) => (
         <>
+          <Alert message={isDisabled(answer) ? disabledNotice : undefined} />
           <HolderPolicies {...{ session, entity }} />
           <Links
             {...{ session, entity }}
@@ -51,6 +59,10 @@ export function Groups({ session, route }: PageProps): VNode {
       )}
     </Detail>
   );
+}
+
+function isDisabled(group: Document | Element): boolean {
+  return textOf(group, 'Disabled') === 'true';
 }
 
 function creation(session: Session): Change {

@@ -1,5 +1,7 @@
 import type { Credential } from '../../auth/credentials.ts';
 import { evaluateAccess, principalArn } from '../../auth/policy/access.ts';
+import type { AccessAnswer } from '../../auth/policy/answer.ts';
+import { allowAll } from '../login/own_access.ts';
 import type { SignedCall } from '../query/actions.ts';
 import { QueryError } from '../query/errors.ts';
 import { actorOf } from '../store/audit.ts';
@@ -36,23 +38,27 @@ export class IamAccess<Signed extends Caller = Caller> {
     resource: string,
     facts: Facts & { readonly action?: string; readonly shown?: string } = {},
   ): void {
-    const { credential, accountId, signed } = this;
-    const action = `iam:${facts.action ?? signed.action}`;
-    const ofCall = conditionValues(facts);
-    const { decision } = evaluateAccess({
-      credential,
-      action,
-      resource,
-      resourceAccount: accountId,
-      values: (key) => ofCall(key) ?? signed.values(key),
-    });
+    const { credential, signed } = this;
+    const { action = signed.action } = facts;
+    const decision = this.#decide(resource, { ...facts, action });
     if (decision === 'allowed') return;
     const reason =
       decision === 'explicitDeny' ? 'with an explicit deny' : 'because no policy allows the action';
     throw new QueryError(
       'AccessDenied',
-      `User: ${principalArn(credential)} is not authorized to perform: ${action} on resource: ${facts.shown ?? resource} ${reason}`,
+      `User: ${principalArn(credential)} is not authorized to perform: iam:${action} on resource: ${facts.shown ?? resource} ${reason}`,
     );
+  }
+
+  /** Returns whether the caller may do an action on a resource. */
+  allows(resource: string, action: string): boolean {
+    return this.#decide(resource, { action }) === 'allowed';
+  }
+
+  /** Returns the access for what needs no `Allow` on the caller's own user. Each `Deny` and all limits still hold. */
+  withOwnAccess(): IamAccess {
+    const policies = [...(this.credential.policies ?? []), { source: 'own access', rights: allowAll }];
+    return new IamAccess({ ...this.signed, credential: { ...this.credential, policies } }, this.directory);
   }
 
   /** Each attempt reads the caller's rights again. With older ones, a call could undo the change that took them away. */
@@ -65,5 +71,16 @@ export class IamAccess<Signed extends Caller = Caller> {
       },
       options,
     );
+  }
+
+  #decide(resource: string, facts: Facts & { readonly action: string }): AccessAnswer['decision'] {
+    const ofCall = conditionValues(facts);
+    return evaluateAccess({
+      credential: this.credential,
+      action: `iam:${facts.action}`,
+      resource,
+      resourceAccount: this.accountId,
+      values: (key) => ofCall(key) ?? this.signed.values(key),
+    }).decision;
   }
 }

@@ -13,6 +13,8 @@ export function summaryOf<K extends Exclude<Kind, 'provider'>>(kind: K, entity: 
     [`${word}Id`]: entity.id,
     Arn: arnOf(kind, entity),
     CreateDate: new Date(entity.createdMs),
+    // AWS has no such field, and its clients ignore it. The console shows it.
+    ...(kind === 'group' && 'disabled' in entity && { Disabled: true }),
   };
 }
 

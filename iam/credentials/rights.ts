@@ -131,6 +131,9 @@ function withTerms(rights: CredentialRights, { expiresMs, policy }: KeyTerms): C
 }
 
 async function policiesOf(view: DirectoryView, holder: Group, kind: string): Promise<NamedPolicy[]> {
+  // Merely leaving its policies out would lift each Deny among them.
+  if (holder.disabled === true)
+    return [{ source: `${kind} '${holder.name}', which is disabled`, rights: denyAll }];
   return [
     ...holder.inlinePolicies.map(({ name, document }) => ({
       source: `inline policy '${name}' of ${kind} '${holder.name}'`,

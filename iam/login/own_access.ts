@@ -19,7 +19,7 @@ type Action = 'ListAccessKeys' | 'CreateAccessKey' | 'UpdateAccessKey' | 'Delete
 
 /** Actions that need no `Allow` even for a key. They give nothing to whoever has found the key. */
 const harmless: ReadonlySet<Action> = new Set(['ListAccessKeys', 'ChangePassword']);
-const allowAll = JSON.stringify({
+export const allowAll = JSON.stringify({
   Version: '2012-10-17',
   Statement: { Effect: 'Allow', Action: 'iam:*', Resource: '*' },
 });

@@ -22,6 +22,8 @@ export interface MinioImportOptions {
   /** Name of MinIO's root user, whose service accounts are left out without it. */
   readonly rootUser?: string | undefined;
   readonly signIn?: SignInFacts | undefined;
+  /** Whether the store serves MinIO's admin API. Only then do policies keep their `admin:` actions. */
+  readonly withAdmin?: boolean | undefined;
   readonly overwrite: boolean;
   readonly isDryRun: boolean;
 }
@@ -53,12 +55,14 @@ export async function importMinio(zip: Uint8Array, options: MinioImportOptions):
 
 /** Does what `importMinio` does, with an export that has been read. */
 export function importExport(source: MinioExport, options: MinioImportOptions): Promise<MinioOutcome> {
-  const { directory, actor, rootUser, isDryRun } = options;
+  const { directory, actor, rootUser, withAdmin, isDryRun } = options;
   let plan: Plan | undefined;
   return directory.change(
     actor,
     (change) =>
-      new Importer(change, options).run((plan ??= planImport(source, { rootUser, nowMs: change.nowMs }))),
+      new Importer(change, options).run(
+        (plan ??= planImport(source, { rootUser, withAdmin, nowMs: change.nowMs })),
+      ),
     { isDryRun, isLarge: true, mayHaveParts: true },
   );
 }
@@ -84,13 +88,15 @@ class Importer {
       const policy = await this.#put({ kind: 'policy', name }, (before) => this.#versions(document, before));
       this.#arns.set(name, arnOf('policy', policy));
     }
-    for (const { name, policies: attached } of groups) {
-      const group = await this.#put({ kind: 'group', name }, (before) =>
-        this.#revocations.policies(`group '${name}'`, before, {
+    for (const { name, policies: attached, disabled } of groups) {
+      const subject = `group '${name}'`;
+      const group = await this.#put({ kind: 'group', name }, async (before) => ({
+        ...(await this.#revocations.policies(subject, before, {
           attachedPolicies: lookUp(attached, this.#arns),
           inlinePolicies: [],
-        }),
-      );
+        })),
+        disabled: this.#isDisabled(subject, before, { disabled }) || undefined,
+      }));
       this.#groupNames.set(name, group.name);
     }
     // New users come last, where a large import can be committed in parts.
@@ -228,7 +234,11 @@ class Importer {
     };
   }
 
-  #isDisabled(subject: string, stored: Switched | undefined, { disabled }: Switched): boolean {
+  #isDisabled(
+    subject: string,
+    stored: Pick<Entities['group'], 'disabled'> | undefined,
+    { disabled }: Switched,
+  ): boolean {
     if (disabled || stored?.disabled !== true) return disabled;
     this.#revocations.kept.push(`${subject} stays disabled`);
     return true;

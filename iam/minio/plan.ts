@@ -9,6 +9,7 @@ import type { KeyTerms } from '../store/entities.ts';
 import type { NewKey } from '../store/key_pair.ts';
 import { importableKeyId, importableSecret, isDotSegment } from '../store/path_names.ts';
 import type { MinioExport, ServiceAccount } from './archive.ts';
+import { builtInPolicies, keepPolicy } from './documents.ts';
 import { ownKeysPolicy } from './own_keys.ts';
 import { deniesNewKeys, denyAll, translatePolicy, type Translation } from './policy.ts';
 
@@ -36,7 +37,11 @@ export interface Difference {
 
 export interface Plan {
   readonly policies: readonly { readonly name: string; readonly document: string }[];
-  readonly groups: readonly { readonly name: string; readonly policies: readonly string[] }[];
+  readonly groups: readonly {
+    readonly name: string;
+    readonly policies: readonly string[];
+    readonly disabled: boolean;
+  }[];
   readonly users: readonly PlannedUser[];
   readonly differences: readonly Difference[];
   readonly skippedKeys: readonly string[];
@@ -46,6 +51,8 @@ export interface PlanOptions {
   /** Name of MinIO's root user. The export doesn't tell it from a former root user, whose keys have no rights. */
   readonly rootUser?: string | undefined;
   readonly nowMs: number;
+  /** Whether policies are kept as MinIO's admin API keeps them: with their `admin:` actions and their originals. */
+  readonly withAdmin?: boolean | undefined;
 }
 
 /** A policy or a group, by its name in s3d. */
@@ -54,6 +61,7 @@ interface Attachment extends Pick<Translation, 'hasDeny' | 'loneListings'> {
 }
 interface Group extends Attachment {
   readonly policies: readonly Attachment[];
+  readonly disabled: boolean;
 }
 
 type Subject = Pick<Difference, 'kind' | 'name'>;
@@ -61,6 +69,10 @@ type Subject = Pick<Difference, 'kind' | 'name'>;
 const rootPolicy = { Statement: [{ Effect: 'Allow', Action: 's3:*', Resource: '*' }] };
 /** MinIO copies these claims of an OIDC provider, a directory or a certificate into a person's service accounts. */
 const externalClaims = ['sub', 'iss', 'roleArn', 'ldapUser'];
+/** Name of the inline policy of the user that holds the root user's service accounts. */
+export const rootPolicyName = 'minio-root';
+/** Description of a service account that has none. */
+export const unnamedKey = 'service account from MinIO';
 const maxDescriptionLength = 256;
 
 export function planImport(source: MinioExport, options: PlanOptions): Plan {
@@ -91,7 +103,11 @@ class Planner {
     const keyIds = new Set(users.flatMap(({ keys }) => keys.map(({ accessKeyId }) => accessKeyId)));
     return {
       policies: [...this.#policies.values()].map(({ name, document }) => ({ name, document })),
-      groups: [...this.#groups.values()].map(({ name, policies }) => ({ name, policies: namesOf(policies) })),
+      groups: [...this.#groups.values()].map(({ name, policies, disabled }) => ({
+        name,
+        policies: namesOf(policies),
+        disabled,
+      })),
       users,
       differences: this.#differences,
       skippedKeys: [...this.#source['users.json'].keys(), ...this.#source['svcaccts.json'].keys()].filter(
@@ -105,8 +121,8 @@ class Planner {
   }
 
   #translate(json: unknown, withheld?: string): Translation {
-    const hasOwnUsers = this.#source['users.json'].size > 0;
-    return translatePolicy(json, { hasOwnUsers, withheld, problemOf });
+    const options = { hasOwnUsers: this.#source['users.json'].size > 0, withheld, problemOf };
+    return (this.#options.withAdmin === true ? keepPolicy : translatePolicy)(json, options);
   }
 
   #readPolicies(): void {
@@ -128,18 +144,17 @@ class Planner {
     const rename = this.#renamer('group', all.keys());
     for (const [name, { status }] of all) {
       const subject = { kind: 'group', name } as const;
-      const policies = status === 'enabled' ? this.#attached(subject, mappings.get(name)) : undefined;
+      const policies = this.#attached(subject, mappings.get(name));
       if (policies === undefined) {
-        this.#note(
-          subject,
-          `is left out, because ${status === 'enabled' ? 'too many of its policies have a Deny' : 'it is disabled'}`,
-        );
+        this.#note(subject, 'is left out, because too many of its policies have a Deny');
         continue;
       }
-      const hasDeny = policies.some((policy) => policy.hasDeny);
+      const disabled = status !== 'enabled';
+      const hasDeny = disabled || policies.some((policy) => policy.hasDeny);
       this.#groups.set(name, {
         name: rename(name),
         policies,
+        disabled,
         hasDeny,
         loneListings: loneListingsOf(policies),
       });
@@ -208,7 +223,6 @@ class Planner {
       max: limits.groupsPerUser,
       kind: 'group',
     });
-    // In MinIO, the members of a disabled group have no rights at all.
     const lostGroup = inGroups.find((group) => !this.#groups.has(group));
     const isIncomplete = policies === undefined || groups === undefined;
     if (lostGroup !== undefined)
@@ -228,12 +242,14 @@ class Planner {
         ? []
         : this.#usable({ accessKeyId: name, secretAccessKey: own.secretKey, disabled: false });
     const ownKeys = isIncomplete ? [] : this.#ownKeys(name, inGroups);
-    const rootDocument = own === undefined ? this.#translate(rootPolicy).document : undefined;
+    const ofRoot = this.#options.withAdmin === true ? builtInPolicies.get('consoleAdmin') : rootPolicy;
+    const rootDocument = own === undefined ? this.#translate(ofRoot).document : undefined;
     return {
       name,
       disabled: lostGroup !== undefined || (own !== undefined && own.status !== 'enabled'),
       policies: isIncomplete ? [] : namesOf(policies),
-      inlinePolicies: rootDocument === undefined ? ownKeys : [{ name: 'minio-root', document: rootDocument }],
+      inlinePolicies:
+        rootDocument === undefined ? ownKeys : [{ name: rootPolicyName, document: rootDocument }],
       groups: isIncomplete ? [] : namesOf(groups),
       keys: [...plainKeys, ...serviceKeys],
     };
@@ -286,8 +302,7 @@ class Planner {
       );
       policy = own.document ?? denyAll;
     }
-    const text =
-      [account.name, account.description].filter(Boolean).join(': ') || 'service account from MinIO';
+    const text = [account.name, account.description].filter(Boolean).join(': ') || unnamedKey;
     const terms = given({
       expiresMs,
       description: text.slice(0, maxDescriptionLength).toWellFormed(),
@@ -370,7 +385,8 @@ function hasOwnPolicy({ sessionPolicy, claims }: ServiceAccount): boolean {
   );
 }
 
-function problemOf(document: string): string | undefined {
+/** Returns why the store would refuse a document. */
+export function problemOf(document: string): string | undefined {
   try {
     checkDocument(document, 'identity');
     return undefined;

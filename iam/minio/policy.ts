@@ -1,6 +1,7 @@
 /** Translates a policy of MinIO into one that allows the same requests in s3d, or fewer, but never more. */
 import { z } from 'zod';
 import { actionMatcher, ourActions, type Level } from './actions.ts';
+import { adminStatements } from './admin_actions.ts';
 import {
   holdsWithoutValue,
   translateCondition,
@@ -36,14 +37,14 @@ const sourceStatement = z.strictObject({
 const sourceDocument = z.object({ Statement: listOf(sourceStatement) });
 type Source = z.output<typeof sourceStatement>;
 
-interface Statement {
+export interface Statement {
   readonly Effect: 'Allow' | 'Deny';
   readonly Action: readonly string[];
   readonly Resource?: readonly string[];
   readonly NotResource?: readonly string[];
   readonly Condition?: ConditionBlock;
 }
-type ConditionBlock = Record<string, Record<string, ConditionLine['values']>>;
+export type ConditionBlock = Record<string, Record<string, ConditionLine['values']>>;
 
 export interface Translation {
   /** Undefined if the policy neither allows nor denies anything in S3. */
@@ -53,6 +54,8 @@ export interface Translation {
   readonly loneListings: ReadonlySet<string>;
   /** Everything that is not carried over, with the reason. */
   readonly notes: readonly string[];
+  /** Why nothing of the policy could be translated. */
+  readonly failure?: string;
 }
 
 export interface TranslateOptions extends Dialect {
@@ -60,6 +63,8 @@ export interface TranslateOptions extends Dialect {
   readonly problemOf: (document: string) => string | undefined;
   /** An action that the translation must not allow. */
   readonly withheld?: string | undefined;
+  /** Whether `admin:` actions are translated, for MinIO's admin API. */
+  readonly withAdmin?: boolean;
 }
 
 interface Context extends TranslateOptions {
@@ -73,9 +78,10 @@ export function translatePolicy(json: unknown, options: TranslateOptions): Trans
   if (parsed === undefined) return failed("it can't be read as a policy of MinIO", true);
   const notes = new Set<string>();
   const statements = merged(
-    parsed.flatMap((source, i) =>
-      translateStatement(source, { ...options, note: (text) => notes.add(`statement ${i + 1} ${text}`) }),
-    ),
+    parsed.flatMap((source, i) => {
+      const context = { ...options, note: (text: string) => notes.add(`statement ${i + 1} ${text}`) };
+      return [...translateStatement(source, context), ...translateAdmin(source, context)];
+    }),
   );
   const hasDeny = statements.some(({ Effect }) => Effect === 'Deny');
   const document = statements.length === 0 ? undefined : documentOf(statements);
@@ -114,6 +120,7 @@ function failed(reason: string, hasDeny: boolean): Translation {
     hasDeny,
     loneListings: new Set(),
     notes: [`${outcome}, because ${reason}`],
+    failure: reason,
   };
 }
 
@@ -136,9 +143,7 @@ function translateStatement(source: Source, context: Context): Statement[] {
   const scope = actions.length === 0 ? undefined : scopeOf(source, context);
   if (scope === undefined) return [];
 
-  const lines = Object.entries(source.Condition).flatMap(([operator, keys]) =>
-    Object.entries(keys).map(([key, values]) => ({ operator, key, values })),
-  );
+  const lines = linesOf(source);
   const isOnTags = lines.some(isOnTag);
   const canShare = scope.patterns.every(isPlain);
   if (!canShare && !isDeny && covers('s3:GetBucketPolicy'))
@@ -173,14 +178,38 @@ function translateStatement(source: Source, context: Context): Statement[] {
   return isWhole ? [...partOf(['s3:*'], ['bucket', 'object']), ...parts] : parts;
 }
 
+function translateAdmin(source: Source, context: Context): Statement[] {
+  if (context.withAdmin !== true) return [];
+  return adminStatements({ ...source, covers: coverOf(source) }, () => {
+    const found = conditionOf(linesOf(source), {
+      ...context,
+      isDeny: source.Effect === 'Deny',
+      tags: 'none',
+    });
+    return found && (found.Condition ?? {});
+  });
+}
+
+function linesOf({ Condition }: Source): ConditionLine[] {
+  return Object.entries(Condition).flatMap(([operator, keys]) =>
+    Object.entries(keys).map(([key, values]) => ({ operator, key, values })),
+  );
+}
+
 function noteActions(
   source: Source,
-  { note, isAll, isEmpty }: Context & { readonly isAll: boolean; readonly isEmpty: boolean },
+  { note, isAll, isEmpty, withAdmin }: Context & { readonly isAll: boolean; readonly isEmpty: boolean },
 ): void {
   const covers = coverOf(source);
   const services = new Set(source.Action.map((action) => action.split(':', 1)[0] ?? ''));
-  if (source.Effect === 'Allow' && (services.has('admin') || covers('admin:CreateUser')))
-    note("loses MinIO's admin: actions; nobody becomes an administrator by an import");
+  if (withAdmin === true && (services.has('admin') || services.has('kms'))) {
+    if (!services.has('s3')) return;
+  } else if (source.Effect === 'Allow' && (services.has('admin') || covers('admin:CreateUser')))
+    note(
+      withAdmin === true
+        ? "allows no admin: action, because it doesn't name one"
+        : "loses MinIO's admin: actions; nobody becomes an administrator by an import",
+    );
   else if (isEmpty && isDenyOfNewKeys(source))
     note(
       'is left out, and the imported users who have it get no right to make keys; for others, deny iam:CreateAccessKey',

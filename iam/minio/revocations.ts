@@ -51,6 +51,7 @@ export class Revocations {
   groups(subject: string, before: User | undefined, planned: readonly string[]): Promise<string[]> {
     return this.#merge(`${subject} keeps the group`, [before?.groups ?? [], planned], async (name) => {
       const group = await this.#view.get({ kind: 'group', accountId: this.#accountId, name });
+      if (group.disabled === true) return true;
       const attached = await Promise.all(group.attachedPolicies.map((arn) => this.#policyDenies(arn)));
       return attached.includes(true) || group.inlinePolicies.some(({ document }) => losesDeny(document));
     });

@@ -76,7 +76,11 @@ const user = record({
   external: externalIdentity.optional(),
 });
 
-const group = record(policyHolder);
+const group = record({
+  ...policyHolder,
+  /** Denies the members everything. An enabled group lacks the field, so that versions before format 8 can read it. */
+  disabled: z.boolean().optional(),
+});
 
 const role = record({
   ...policyHolder,

@@ -32,6 +32,8 @@ const conflict = Symbol('conflict');
 export interface StoredDirectoryOptions extends TransactionOptions {
   readonly state: GlobalState;
   readonly logger: Pick<Logger, 'info' | 'debug'>;
+  /** Throws unless every process can read a format version. Absent if there are no other processes. */
+  readonly requireFormat?: ((version: number) => Promise<void>) | undefined;
   /** Called after every change through this directory. */
   readonly onChange: (changes: readonly EntityChange[]) => void;
 }
@@ -165,6 +167,7 @@ export class StoredDirectory implements Directory {
       throw error;
     }
     const parts = transaction.parts(options);
+    if (parts.some(({ changes }) => changes.some(disablesGroup))) await this.#options.requireFormat?.(8);
     if (isDryRun || parts.length === 0) return (await isOutdated()) ? conflict : result;
     for (const [done, part] of parts.entries()) {
       try {
@@ -192,6 +195,10 @@ export class StoredDirectory implements Directory {
   #reader(): Reader {
     return new Reader(new Rows(this.#options.state));
   }
+}
+
+function disablesGroup({ kind, after }: EntityChange): boolean {
+  return kind === 'group' && after !== undefined && 'disabled' in after;
 }
 
 function interrupted(

@@ -38,6 +38,7 @@ async function relay(exchange: Exchange, { api, limitInFlight }: MinioAdminPort)
     headers: [...exchange.headers.map],
     client: exchange.remoteAddress,
     isSecure: exchange.scheme === 'https',
+    tls: exchange.tls,
   };
   const first = await api(request);
   if (first.signer !== undefined)

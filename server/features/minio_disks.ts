@@ -79,6 +79,7 @@ export async function moveInAtStart(
     ...{ ...ports, users, logger, source: remotes.disks, state: engine.state, rootUser: root.access_key_id },
     caller: configCaller(ports.s3, { accountId: root.account_id, displayName: root.name }),
     signIn: signInFacts(settings.current),
+    withAdmin: config.minio.api,
   };
   for (let attempt = 0, failures = 0; ; attempt++) {
     try {

@@ -157,6 +157,7 @@ export async function startGateway(
     access: { configured: config.auth.map(toCredential), clock },
     signIn,
     policySurvey,
+    hasMinioApi: config.minio.api,
     clientTrust:
       config.tls && certificate !== undefined
         ? (name: string) =>

@@ -59,6 +59,7 @@ export function openUsers(
       accountId: auth.account_id,
       displayName: auth.name,
     })),
+    requireFormat: config.backend === 'distributed' ? formatGate(state, clock) : undefined,
     ruleNames: () => providers.ruleNames(),
     ...{ state, sealer, clock, randomBytes, logger, onChange },
   });

@@ -1077,6 +1077,8 @@ PortableGroup = TypedDict("PortableGroup", {
     "inline_policies": NotRequired["list[InlinePolicy]"],
     # ARNs of managed policies.
     "attached_policies": NotRequired[list[str]],
+    # Whether its members are denied everything.
+    "disabled": NotRequired[bool],
 })
 
 PortableInstanceProfile = TypedDict("PortableInstanceProfile", {

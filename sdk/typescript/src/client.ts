@@ -1078,6 +1078,8 @@ export interface PortableGroup {
   inline_policies?: InlinePolicy[] | undefined;
   /** ARNs of managed policies. */
   attached_policies?: string[] | undefined;
+  /** Whether its members are denied everything. */
+  disabled?: boolean | undefined;
 }
 
 export interface PortableInstanceProfile {

@@ -6,10 +6,13 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { startSource } from '../../harness/migration/sources.ts';
 import { comparable, prepare, run, type Script, type Side } from './script.ts';
 import { buckets } from './steps/buckets.ts';
+import { identities, identitiesInPython } from './steps/identities.ts';
 import { startS3d } from './stores.ts';
 
 const scripts: Record<string, Script> = {
   buckets,
+  identities,
+  identitiesInPython,
 };
 
 const stack = new AsyncDisposableStack();

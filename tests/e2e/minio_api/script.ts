@@ -91,6 +91,8 @@ function parsed(line: string): unknown {
 
 /** Returns what must be equal at both stores. Lists are sorted, because MinIO gives most of them in a random order. */
 export function comparable(value: unknown, step: Step): unknown {
+  // The policy of a service account is JSON in a text.
+  if (typeof value === 'string' && value.startsWith('{')) return comparable(JSON.parse(value), step);
   if (Array.isArray(value))
     return value
       .map((item) => comparable(item, step))

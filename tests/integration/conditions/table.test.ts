@@ -175,8 +175,8 @@ test('requests have each key for the actions that the table names, and for no ot
   expect(byAction.size).toBeGreaterThan(140);
   const wrong: string[] = [];
   for (const entry of conditionKeys) {
-    // The tests of iam/providers get these from a real directory.
-    if ('whyNone' in entry || entry.name.startsWith('ldap:')) continue;
+    // The tests of iam/providers get these from a real directory, and those of admin/minio from MinIO's API.
+    if ('whyNone' in entry || /^(?:ldap|minio):/.test(entry.name)) continue;
     const key = entry.name
       .replace('ISSUER', gateway.issuer)
       .replace('KEY', 'team')

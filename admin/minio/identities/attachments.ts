@@ -1,0 +1,183 @@
+/** Which users and groups have which policies. */
+import { z } from 'zod';
+import { refuseProtectedUser } from '../../../iam/api/escalation.ts';
+import { builtInPolicies, keepPolicy } from '../../../iam/minio/documents.ts';
+import { problemOf } from '../../../iam/minio/plan.ts';
+import type { DirectoryChange } from '../../../iam/store/directory.ts';
+import { nameOf, type Group } from '../../../iam/store/entities.ts';
+import { withVersion } from '../../../iam/store/policy_versions.ts';
+import { invalidArgument, type MinioCall } from '../call.ts';
+import type { MinioRoute } from '../route.ts';
+import { noSuch, policyNames, refusal, Scope, timeOf, unlessEmpty } from './entities.ts';
+import { findPolicy, policyArnOf } from './policies.ts';
+
+const maxPolicies = 100;
+const association = z.strictObject({
+  policies: z.array(z.string()).min(1).max(maxPolicies),
+  user: z.string().optional(),
+  group: z.string().optional(),
+});
+const attaching = ['AttachUserPolicy', 'AttachGroupPolicy'];
+const detaching = ['DetachUserPolicy', 'DetachGroupPolicy'];
+
+export const attachmentRoutes: readonly MinioRoute[] = [
+  ...(['attach', 'detach'] as const).map((verb): MinioRoute => ({
+    method: 'POST',
+    path: `idp/builtin/policy/${verb}`,
+    action: 'admin:UpdatePolicyAssociation',
+    needs: verb === 'attach' ? attaching : detaching,
+    body: 'sealed',
+    sealsAnswer: true,
+    handle: (call) => associate(call, verb),
+  })),
+  {
+    method: 'PUT',
+    path: 'set-user-or-group-policy',
+    action: 'admin:AttachUserOrGroupPolicy',
+    needs: [...attaching, ...detaching],
+    handle: setPolicies,
+  },
+  {
+    method: 'GET',
+    path: 'idp/builtin/policy-entities',
+    action: 'admin:ListUserPolicies',
+    needs: ['GetAccountAuthorizationDetails'],
+    sealsAnswer: true,
+    handle: listEntities,
+  },
+];
+
+interface Edit {
+  readonly kind: 'user' | 'group';
+  readonly name: string;
+  /** `set` also detaches all others. */
+  readonly verb: 'attach' | 'detach' | 'set';
+  readonly policies: readonly string[];
+}
+
+async function associate(call: MinioCall, verb: 'attach' | 'detach'): Promise<object> {
+  const { policies, user = '', group = '' } = call.json(association);
+  if ((user === '') === (group === '')) throw invalidArgument('Name either a user or a group');
+  const changed = await edit(call, {
+    kind: user === '' ? 'group' : 'user',
+    name: user || group,
+    verb,
+    policies,
+  });
+  if (changed.length === 0)
+    throw refusal(
+      'XMinioAdminPolicyChangeAlreadyApplied',
+      'The specified policy change is already in effect',
+    );
+  return {
+    [verb === 'attach' ? 'policiesAttached' : 'policiesDetached']: changed,
+    updatedAt: timeOf(call.nowMs),
+  };
+}
+
+async function setPolicies(call: MinioCall): Promise<void> {
+  const list = call.query.get('policyName');
+  const policies = list
+    ?.split(',')
+    .map((name) => name.trim())
+    .filter((name) => name !== '');
+  if (policies === undefined || policies.length > maxPolicies)
+    throw invalidArgument('The parameter policyName is missing or too long');
+  const kind = call.query.get('isGroup') === 'true' ? 'group' : 'user';
+  await edit(call, { kind, name: call.parameter('userOrGroup'), verb: 'set', policies });
+}
+
+/** Returns those of the named policies that it has attached or detached. */
+async function edit(call: MinioCall, { kind, name, verb, policies }: Edit): Promise<string[]> {
+  const iam = call.iam();
+  const word = kind === 'user' ? 'User' : 'Group';
+  const result = await iam.change(async (change) => {
+    const scope = new Scope(iam, change);
+    const entity = await scope.find({ kind, name });
+    const held = entity?.attachedPolicies ?? [];
+    const arns = new Map<string, string>();
+    for (const policy of policies) arns.set(await policyArnOf(scope, policy), policy);
+    const attached = verb === 'detach' ? [] : [...arns.keys()];
+    const detached: string[] = {
+      attach: [],
+      detach: [...arns.keys()],
+      set: held.filter((arn) => !arns.has(arn)),
+    }[verb];
+    for (const policyArn of attached)
+      scope.authorize({ kind, name, entity, policyArn }, [`Attach${word}Policy`]);
+    for (const policyArn of detached)
+      scope.authorize({ kind, name, entity, policyArn }, [`Detach${word}Policy`]);
+    if (attached.length + detached.length === 0)
+      scope.authorize({ kind, name, entity }, [`Detach${word}Policy`]);
+    if (entity === undefined) throw noSuch(kind);
+    if ('keys' in entity) refuseProtectedUser(iam.credential, { user: entity, action: 'AttachUserPolicy' });
+    if (verb !== 'detach')
+      for (const policy of arns.values()) await requireStored(scope, { change, name: policy });
+    const attachedPolicies = [...new Set([...held, ...attached])].filter((arn) => !detached.includes(arn));
+    await change.update(nameOf(kind, entity), () => ({ attachedPolicies }));
+    return [...arns].flatMap(([arn, policy]) =>
+      held.includes(arn) === attachedPolicies.includes(arn) ? [] : [policy],
+    );
+  });
+  call.subject = { [kind]: name, policies };
+  return result;
+}
+
+async function requireStored(
+  scope: Scope,
+  { change, name }: { readonly change: DirectoryChange; readonly name: string },
+): Promise<void> {
+  if ((await findPolicy(scope, name)) !== undefined) return;
+  const builtIn = builtInPolicies.get(name);
+  if (builtIn === undefined) throw noSuch('policy');
+  const { document } = keepPolicy(builtIn, { problemOf });
+  const versions = withVersion(undefined, { document, createdMs: change.nowMs });
+  await change.create({ kind: 'policy', accountId: scope.iam.accountId, name }, versions);
+}
+
+/** Without a question, it answers for all policies. */
+async function listEntities(call: MinioCall): Promise<object> {
+  const scope = new Scope(call.iam());
+  const [askedUsers, askedGroups, askedPolicies] = ['user', 'group', 'policy'].map(
+    (name) => new Set(call.query.all(name)),
+  );
+  const isAll = [askedUsers, askedGroups, askedPolicies].every((asked) => asked?.size === 0);
+  const holders = new Map<string, Record<'users' | 'groups', string[]>>();
+  const note = (holder: Group, sort: 'users' | 'groups'): string[] => {
+    const policies = policyNames(holder);
+    for (const policy of policies.filter((name) => isAll || askedPolicies?.has(name))) {
+      const lists = holders.get(policy) ?? { users: [], groups: [] };
+      holders.set(policy, lists);
+      lists[sort].push(holder.name);
+    }
+    return policies;
+  };
+  const ofGroups = new Map<string, string[]>();
+  for await (const group of scope.list('group')) ofGroups.set(group.name, note(group, 'groups'));
+  const mappingsOf = (groups: Iterable<string>): readonly object[] | undefined =>
+    unlessEmpty(
+      [...groups]
+        .map((group) => ({ group, policies: ofGroups.get(group) ?? [] }))
+        .filter(({ policies }) => policies.length > 0),
+    );
+  const userMappings = [];
+  for await (const user of scope.list('user')) {
+    const policies = unlessEmpty(note(user, 'users')) ?? null;
+    const memberOfMappings = mappingsOf(user.groups);
+    if (askedUsers?.has(user.name) === true && (policies ?? memberOfMappings) !== undefined)
+      userMappings.push({ user: user.name, policies, memberOfMappings });
+  }
+  const policyMappings = [...holders]
+    .sort(([a], [b]) => (a < b ? -1 : 1))
+    .map(([policy, { users, groups }]) => ({
+      policy,
+      users: unlessEmpty(users) ?? null,
+      groups: unlessEmpty(groups) ?? null,
+    }));
+  return {
+    timestamp: timeOf(call.nowMs),
+    userMappings: unlessEmpty(userMappings),
+    groupMappings: mappingsOf(askedGroups ?? []),
+    policyMappings: unlessEmpty(policyMappings),
+  };
+}

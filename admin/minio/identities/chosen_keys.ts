@@ -1,0 +1,39 @@
+/** The rules for an access key whose ID or secret the caller chooses. mc chooses all of them. */
+import { isExampleKey } from '../../../auth/example_keys.ts';
+import { isPossibleKeyId } from '../../../iam/store/key_pair.ts';
+import type { NewKey } from '../../../iam/store/key_pair.ts';
+import { importableKeyId, importableSecret } from '../../../iam/store/path_names.ts';
+import type { MinioCall } from '../call.ts';
+import { refusal, type Scope } from './entities.ts';
+
+export function checkPair(pair: NewKey): void {
+  if (!importableKeyId.test(pair.accessKeyId))
+    throw refusal('XMinioAdminInvalidAccessKey', 'An access key has 3 to 128 letters, digits and _.@+-');
+  if (!importableSecret.test(pair.secretAccessKey))
+    throw refusal(
+      'XMinioAdminInvalidSecretKey',
+      'A secret key has 8 to 256 characters, and no control characters',
+    );
+  if (isExampleKey(pair))
+    throw refusal(
+      'XMinioAdminInvalidSecretKey',
+      'This secret key is well known, or is the access key; choose another',
+    );
+}
+
+/** Refuses an ID that is in use, or that policies may know as the `aws:userid` of somebody else. */
+export async function requireFreeId(
+  call: MinioCall,
+  { scope, id }: { readonly scope: Scope; readonly id: string },
+): Promise<void> {
+  const isMadeByS3d = isPossibleKeyId(id) || /^A[A-Z]{3}[A-Z2-7]{17}$/.test(id);
+  const isTaken =
+    (isMadeByS3d && !scope.iam.credential.admin) ||
+    call.options.access?.configured.some(({ accessKeyId }) => accessKeyId === id) === true ||
+    (await scope.view.keyHolder(id)) !== undefined;
+  if (isTaken) throw takenId();
+}
+
+export function takenId(): Error {
+  return refusal('XMinioInvalidIAMCredentials', 'This access key is taken; choose another');
+}
