@@ -1,3 +1,5 @@
+import { sha256 } from './sha256.ts';
+
 /**
  * Returns the header that S3 requires for some XML bodies. It is a CRC-32, because browsers offer their hashes only to pages
  * that came over HTTPS.
@@ -14,6 +16,8 @@ export function checksumHeaders(body: string): Record<string, string> {
 
 /** Returns the value for the header `x-amz-checksum-sha256`. */
 export async function sha256Of(blob: Blob): Promise<string> {
-  const digest = await crypto.subtle.digest('SHA-256', await blob.arrayBuffer());
-  return btoa(String.fromCharCode(...new Uint8Array(digest)));
+  const bytes = new Uint8Array(await blob.arrayBuffer());
+  const digest =
+    'subtle' in crypto ? new Uint8Array(await crypto.subtle.digest('SHA-256', bytes)) : sha256(bytes);
+  return btoa(String.fromCharCode(...digest));
 }

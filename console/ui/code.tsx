@@ -5,13 +5,17 @@ import { useAction } from './hooks.ts';
 import { Icon } from './icon.tsx';
 import { Alert } from './parts.tsx';
 
+export async function copyText(text: string): Promise<void> {
+  if (!isSecureContext) throw new Error('The browser copies only over HTTPS. Select the text instead.');
+  await navigator.clipboard.writeText(text);
+}
+
 /** Shows a document or a command, with its invisible characters spelled out. The button copies the original. */
 export function Code({ label, text }: { readonly label: string; readonly text: string }): VNode {
   const copying = useAction();
   const [copied, setCopied] = useState<string>();
   const copy = async (): Promise<void> => {
-    if (!isSecureContext) throw new Error('The browser copies only over HTTPS. Select the text instead.');
-    await navigator.clipboard.writeText(text);
+    await copyText(text);
     setCopied(text);
   };
   return (

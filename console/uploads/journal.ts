@@ -16,13 +16,18 @@ export interface UploadRecord extends ObjectName, FileLocation {
 
 type StoredRecord = UploadRecord & { readonly tab: string };
 
+/** Returns a random ID. A page that came over plain HTTP has no `crypto.randomUUID`. */
+export function randomId(): string {
+  return crypto.getRandomValues(new Uint32Array(4)).join('-');
+}
+
 /**
  * Keeps the unfinished uploads of one access key in IndexedDB. Each belongs to one tab, which holds a Web Lock while it
- * lives, so two tabs never work on the same upload.
+ * lives, so two tabs never work on the same upload. Over plain HTTP there are no such locks, and nothing is kept.
  */
 export class Journal {
   readonly #name: string;
-  readonly #tab = crypto.randomUUID();
+  readonly #tab = randomId();
   #database: Promise<IDBDatabase> | undefined;
 
   constructor(accessKeyId: string) {
@@ -31,6 +36,7 @@ export class Journal {
 
   /** Holds this tab's lock until `signal` is aborted, and takes over the uploads of earlier tabs once they are gone. */
   async run(signal: AbortSignal, adopt: (records: UploadRecord[]) => Promise<void>): Promise<void> {
+    if (!isSecureContext) return;
     const ended = new Promise((resolve) => signal.addEventListener('abort', resolve));
     const holding = navigator.locks.request(this.#tab, () => ended);
     const others = new Set((await this.#all()).map(({ tab }) => tab));
@@ -46,6 +52,7 @@ export class Journal {
   }
 
   async save(records: readonly UploadRecord[]): Promise<void> {
+    if (!isSecureContext) return;
     await this.#transact((store) => records.map((record) => store.put({ ...record, tab: this.#tab })));
   }
 

@@ -2,7 +2,7 @@ import { hasCode, messageOf } from '../api/http.ts';
 import { inParallel, maxParallel, Slots } from '../api/parallel.ts';
 import { s3, type Folder, type ObjectName } from '../api/s3.ts';
 import type { Session } from '../api/session.ts';
-import { Journal, type UploadRecord } from './journal.ts';
+import { Journal, randomId, type UploadRecord } from './journal.ts';
 import { ifReadable, keepFiles, keptFiles, maxKeptFiles } from './kept_files.ts';
 import { runWithRetries } from './retry.ts';
 import { maxFiles, reopen, tooManyFiles, type Source } from './sources.ts';
@@ -223,7 +223,7 @@ function recordOf(name: ObjectName, { file, ...location }: Source): UploadRecord
     ...name,
     ...location,
     ...progress,
-    id: crypto.randomUUID(),
+    id: randomId(),
     sizeBytes: file.size,
     modifiedMs: file.lastModified,
   };

@@ -28,8 +28,9 @@ export async function droppedFiles(transfer: DataTransfer): Promise<Source[]> {
     .map((item: DataTransferItem & { getAsFileSystemHandle?: () => Promise<Handle | null> }) => ({
       entry: item.webkitGetAsEntry(),
       file: item.getAsFile(),
-      // Without a handle the upload still works, and asks for its file after a reload.
-      handle: item.getAsFileSystemHandle?.().catch(() => null),
+      // Without a handle the upload still works, and asks for its file after a reload. Over plain HTTP, asking for one
+      // ends the tab in Chromium.
+      handle: isSecureContext ? item.getAsFileSystemHandle?.().catch(() => null) : undefined,
     }));
   const sources: Source[] = [];
   for (const { entry, file, handle } of items) {

@@ -7,6 +7,7 @@ import type { Session } from '../../api/session.ts';
 import { LoadedPublicNotice } from '../../buckets/marks.tsx';
 import { isBelowAny, useBucket } from '../../buckets/summary.ts';
 import { Code } from '../../ui/code.tsx';
+import { copyText } from '../../ui/code.tsx';
 import { Dialog, Form } from '../../ui/dialog.tsx';
 import { readableTime } from '../../ui/format.ts';
 
@@ -74,10 +75,7 @@ export function ShareDialog(props: {
 function CreatedLink({ url, expires, shortened }: Link): VNode {
   const [isCopied, setCopied] = useState(false);
   return (
-    <Form
-      verb={isCopied ? 'Copied' : 'Copy'}
-      onSubmit={() => navigator.clipboard.writeText(url).then(() => setCopied(true))}
-    >
+    <Form verb={isCopied ? 'Copied' : 'Copy'} onSubmit={() => copyText(url).then(() => setCopied(true))}>
       <label>
         Link
         <input readOnly value={url} onFocus={(event) => event.currentTarget.select()} />
