@@ -10,7 +10,7 @@ import { UserRefusedError } from '../iam/store/user_refusals.ts';
 import type { S3App } from '../s3/app.ts';
 import type { Health, HealthCheck } from '../s3/middleware/minio_api.ts';
 import type { RequestObservation, S3Metrics } from '../s3/observe.ts';
-import type { S3Server } from '../s3/server.ts';
+import type { S3Server, TlsIdentity } from '../s3/server.ts';
 import { UnavailableError, UnknownOutcomeError } from '../s3db/errors.ts';
 import { ThreadStorage } from '../shards/thread_storage.ts';
 import { hostOf } from './config/roles.ts';
@@ -26,7 +26,7 @@ import type { FilesystemAccess, GatewayHostOffer, GatewayOffer } from './process
 import { runThread, type RoleContext } from './process/threads/run_thread.ts';
 import type { NearbyNode } from './shard_host/own_node.ts';
 import type { Identity } from './certificates/identity.ts';
-import { chooseByName, withContext } from './certificates/public_certificate.ts';
+import { chooseByName, defaultCertificate, withContext } from './certificates/public_certificate.ts';
 import { LoadMeter } from './process/threads/demand.ts';
 import { Handed } from './process/threads/handed.ts';
 
@@ -45,6 +45,8 @@ function gateway(ofProcess: RoleContext, main: Calls<GatewayHostOffer>): Gateway
   const certificate = new Handed<Identity>(logger);
   const handedKeys = new Handed<Uint8Array>(logger);
   let publicCertificates: ReturnType<typeof withContext>[] = [];
+  const byAddress = (): TlsIdentity | undefined =>
+    defaultCertificate(config.public_certificates, publicCertificates);
   // The main thread looks after the shard nodes. This one only uses them.
   const context = {
     ...ofProcess,
@@ -82,6 +84,8 @@ function gateway(ofProcess: RoleContext, main: Calls<GatewayHostOffer>): Gateway
       if (secrets.certificate !== undefined) certificate.use(secrets.certificate);
       if (secrets.keys !== undefined) handedKeys.use(secrets.keys);
       publicCertificates = secrets.publicCertificates?.map(withContext) ?? publicCertificates;
+      const tls = byAddress();
+      if (tls !== undefined) server?.reloadCertificates(tls);
     },
     useNode: (id: number, port: MessagePort) =>
       void nodes.current.set(id, { store: new ThreadStorage(port) }),
@@ -117,10 +121,10 @@ function gateway(ofProcess: RoleContext, main: Calls<GatewayHostOffer>): Gateway
         publicCertificates.length === 0
           ? undefined
           : (name: string) => chooseByName(publicCertificates, name)?.context;
-      const tls = config.tls ? await certificate.read() : undefined;
+      const tls = config.tls ? (byAddress() ?? (await certificate.read())) : undefined;
       const listening = await serveClients(context, { app, tls, certificateFor, sharer: { ...place, pass } });
       server = listening;
-      if (config.tls)
+      if (config.tls && byAddress() === undefined)
         context.onReload('gateway of a thread', async () =>
           listening.reloadCertificates(await certificate.read()),
         );

@@ -62,6 +62,11 @@ export class Call {
     return new Call({ ...this.#parsed, values }, this);
   }
 
+  /** Returns the call with another value for a flag. */
+  with(flag: string, value: string): Call {
+    return new Call({ ...this.#parsed, values: new Map([...this.#parsed.values, [flag, [value]]]) }, this);
+  }
+
   has(flag: string): boolean {
     return this.#parsed.values.has(flag);
   }

@@ -46,9 +46,10 @@ function ownAuthorityFile(config: Config): string {
 }
 
 async function hasPublicCertificate(config: Config, host: string): Promise<boolean> {
+  if (config.public_certificates[0]?.isDefault === true) return true;
   // Clients send no server name for an IP address.
   const offered = isIP(host) === 0 ? config.public_certificates : [];
-  const certificates = await Promise.all(offered.map(({ cert }) => readCertificate(cert)));
+  const certificates = await Promise.all(offered.map(readCertificate));
   return chooseByName(certificates, host) !== undefined;
 }
 

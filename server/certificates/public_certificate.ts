@@ -27,7 +27,7 @@ const hint = '[tls] in the config names it';
  * @throws CertificateError
  */
 export async function loadPublicCertificate(files: CertificateFiles): Promise<PublicCertificate> {
-  const { pem, certificate, names } = await readCertificate(files.cert);
+  const { pem, certificate, names } = await readCertificate(files);
   const key = await readRequired(files.key, hint);
   await requirePrivate(files.key);
   if (!certificate.checkPrivateKey(parseKey(files.key, key))) {
@@ -54,9 +54,11 @@ export function withContext(copy: CertificateCopy): Omit<PublicCertificate, 'per
  * Reads the file of a certificate, without its key.
  * @throws CertificateError
  */
-export async function readCertificate(
-  file: string,
-): Promise<{ readonly pem: string; readonly certificate: X509Certificate; readonly names: string[] }> {
+export async function readCertificate({ cert: file, isDefault }: CertificateFiles): Promise<{
+  readonly pem: string;
+  readonly certificate: X509Certificate;
+  readonly names: string[];
+}> {
   const pem = await readRequired(file, hint);
   // Without this check, a chain that is half written would pass as a shorter one.
   if (pem.split('-----BEGIN').length !== pem.split(/-----END [A-Z ]+-----/).length) {
@@ -66,7 +68,7 @@ export async function readCertificate(
   const names = (certificate.subjectAltName ?? '')
     .split(', ')
     .flatMap((entry) => /^DNS:([\w.*-]+)$/.exec(entry)?.[1]?.toLowerCase() ?? []);
-  if (names.length === 0) {
+  if (names.length === 0 && isDefault !== true) {
     throw new CertificateError(
       'wrong-name',
       file,
@@ -74,6 +76,16 @@ export async function readCertificate(
     );
   }
   return { pem, certificate, names };
+}
+
+/** Returns the certificate for clients of S3 that ask for no name, if the config has one. */
+export function defaultCertificate(
+  files: readonly CertificateFiles[],
+  [first]: readonly CertificateCopy[],
+): { readonly cert: string; readonly key: string } | undefined {
+  return first !== undefined && files[0]?.isDefault === true
+    ? { cert: first.pem, key: first.key }
+    : undefined;
 }
 
 /** Returns the first certificate that has the name itself, or else the first whose wildcard covers it. */

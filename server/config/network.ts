@@ -13,6 +13,8 @@ const path = z.string().min(1);
 export interface CertificateFiles {
   readonly cert: string;
   readonly key: string;
+  /** Whether S3 gives it to clients that ask for none of the certificates' names. */
+  readonly isDefault?: true;
 }
 
 const tlsTable = z
@@ -29,6 +31,10 @@ const tlsTable = z
         )
         .max(64)
         .default([]),
+      by_address: z
+        .boolean()
+        .default(false)
+        .describe('S3 gives the first of them also to clients that ask for no name'),
       ca: path
         .optional()
         .describe('Their issuer, for `s3d env` and `s3d admin`. Default: those of the system'),
@@ -66,7 +72,11 @@ export function tlsSettings(
   const pairs = [...(cert === undefined || key === undefined ? [] : [{ cert, key }]), ...certificates];
   return {
     tls: table !== null,
-    public_certificates: pairs.map((pair) => ({ cert: absolute(pair.cert), key: absolute(pair.key) })),
+    public_certificates: pairs.map((pair, at) => ({
+      cert: absolute(pair.cert),
+      key: absolute(pair.key),
+      ...(at === 0 && table?.by_address === true && { isDefault: true }),
+    })),
     public_ca: ca === undefined ? undefined : absolute(ca),
   };
 }

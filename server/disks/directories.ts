@@ -33,6 +33,11 @@ export function diskFolder(nodePath: string): string {
   return basename(nodePath) === 'shards' ? dirname(nodePath) : nodePath;
 }
 
+/** Returns where a disk is mounted. That is above the folder in which `s3d server` keeps everything, which a new disk lacks. */
+export function mountPointOf(folder: string): string {
+  return folder.replace(/\/\.s3d\.sys(?:\/shards)?$/, '');
+}
+
 /** Returns a name for messages, such as `shard node 3`. */
 export function nameOf({ role, id }: Pick<DataDirectory, 'role' | 'id'>): string {
   return `${role === 'node' ? 'shard node' : 'database'} ${id}`;

@@ -3,7 +3,7 @@ import { dirname, join, resolve } from 'node:path';
 import { unlessMissing } from '../../base/system_errors.ts';
 import type { Config } from '../config/config.ts';
 import { UsageError } from '../errors.ts';
-import { directoriesOf, nameOf, type DataDirectory } from './directories.ts';
+import { directoriesOf, mountPointOf, nameOf, type DataDirectory } from './directories.ts';
 import { isOnSystemDisk, markNode, markReplica } from './marks.ts';
 import { isOnlyReplica } from './own_disks.ts';
 import { noMark, probe } from './probe.ts';
@@ -40,8 +40,7 @@ export function isOn(disk: string, { path }: Pick<DataDirectory, 'path'>): boole
  * @throws UsageError, NotMountedError
  */
 export async function markDisk(place: string, options: MarkOptions): Promise<MarkedDisk> {
-  // A new disk lacks the folder in which `s3d server` keeps everything.
-  const disk = place.replace(/\/\.s3d\.sys(?:\/shards)?$/, '');
+  const disk = mountPointOf(place);
   const { config, clusterId, directories } = options;
   const empty: DataDirectory[] = [];
   for (const directory of directories) if (await needsMark(directory, disk)) empty.push(directory);

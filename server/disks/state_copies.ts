@@ -2,6 +2,7 @@
  * With `[disks] copy_state`, `base_path` doesn't outlast the process. The files in it that s3d changes then have a copy
  * beside the shards of each disk, from which `s3d server` restores them.
  */
+import { realpath } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { withTimeout } from '../../base/async/waiting.ts';
@@ -75,6 +76,9 @@ export async function saveStateCopy(
     config.nodes.map(async (node) => {
       const folder = diskFolder(node.path);
       if (!(await inTime(folder, hasOwnMark(node, clusterId)))) return [];
+      // `s3d recover` writes paths without links.
+      const path = await inTime(folder, realpath(folder));
+      if (path !== folder) folders.push({ node: node.id, path });
       return [{ folder, copy: await inTime(folder, readStateCopy(folder, name)) }];
     }),
   );

@@ -46,7 +46,7 @@ import { drainMs, openS3App, serveClients } from './s3_listener.ts';
 import { connectionControl } from './stored_connections.ts';
 import type { StoredSettings } from './stored_settings.ts';
 import type { PortSharer } from '../../base/threads/connection_spread.ts';
-import type { S3Server } from '../../s3/server.ts';
+import type { S3Server, TlsIdentity } from '../../s3/server.ts';
 
 /** Maximum number of rows to read when the usage of all buckets is requested. The rest is left out. */
 const maxUsageRows = 100_000;
@@ -113,7 +113,11 @@ export async function startGateway(
   const host = hostOf(roles, config);
   const isAdminSecure = adminUsesTls(config);
   const certificate = isAdminSecure ? await identity.certificate(host) : undefined;
-  const certificateFor = await openPublicCertificates(context);
+  const clients: { tls?: TlsIdentity; server?: Pick<S3Server, 'reloadCertificates'> } = {};
+  const certificateFor = await openPublicCertificates(context, (tls) => {
+    clients.tls = tls;
+    clients.server?.reloadCertificates(tls);
+  });
   await warnOfUnreadableFiles(context);
   const identities = openUsers(context, state);
   const { directory, users, credentials } = identities;
@@ -268,7 +272,12 @@ export async function startGateway(
     );
   }
   const listen = (sharer?: PortSharer): Promise<S3Server> =>
-    serveClients(context, { app, certificateFor, sharer, tls: config.tls ? certificate : undefined });
+    serveClients(context, {
+      app,
+      certificateFor,
+      sharer,
+      tls: config.tls ? (clients.tls ?? certificate) : undefined,
+    });
   const server = await (gatewayThreads?.serveClients({
     metrics,
     health,
@@ -278,6 +287,7 @@ export async function startGateway(
     checkGuess: identities.checkGuess,
     minioAdmin,
   }) ?? listen());
+  clients.server = server;
   s3App = app;
   starting = [];
   void checkRules();
@@ -290,7 +300,7 @@ export async function startGateway(
     },
     { drainsRequests: true },
   );
-  reloadCertificatesOf(config.tls ? [server, admin] : [admin]);
+  reloadCertificatesOf(config.tls && clients.tls === undefined ? [server, admin] : [admin]);
 
   const scheme = config.tls ? 'https' : 'http';
   const url = `${scheme}://${formatAddress({ host: config.host, port: server.port })}`;

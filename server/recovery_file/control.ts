@@ -111,6 +111,10 @@ export class RecoveryKeys implements RecoveryKeyControl {
     // Shards in the folder of the secret can't outlive it.
     const isOneFolder = roles.nodes.every(({ path }) => path.startsWith(`${config.base_path}/`));
     if (isOneFolder || usesPostgres(config) || (await this.coverage()) !== 'none') return [];
+    if (config.disks.copy_state) {
+      const remedy = "make a key that opens them too with 's3d admin recovery-key new'";
+      return roles.isWholeStore ? [{ problem: "only the store's password opens its disks", remedy }] : [];
+    }
     return [
       {
         problem: "the disks can't be used without the config and cluster.secret",

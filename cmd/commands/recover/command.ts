@@ -5,6 +5,7 @@ import { usesPostgres } from '../../../server/config/postgres.ts';
 import { UsageError } from '../../../server/errors.ts';
 import type { Call } from '../../cli/call.ts';
 import { requestOf } from '../database/archive/restore.ts';
+import { withServerConfig } from '../server/recover.ts';
 import { openHost } from './host.ts';
 import { recoverCluster } from './hosts/recover_cluster.ts';
 import { recoverFiles, recoverMachine } from './machine.ts';
@@ -12,6 +13,10 @@ import { recoverFiles, recoverMachine } from './machine.ts';
 /** Runs `s3d recover`. */
 export async function recover(call: Call): Promise<number> {
   checkFlags(call);
+  return withServerConfig(call, recoverHost);
+}
+
+async function recoverHost(call: Call): Promise<number> {
   const host = await openHost(call);
   try {
     if (usesPostgres(host.config)) return await recoverFiles(call, host);

@@ -3,7 +3,7 @@ import { counted } from '../../../base/text/counted.ts';
 import { shellQuote } from '../../../base/text/shell_quote.ts';
 import { s3dCommand } from '../../../server/config/command_line.ts';
 import { defaultConfigFile } from '../../../server/config/flags.ts';
-import { diskFolder, nameOf } from '../../../server/disks/directories.ts';
+import { diskFolder, mountPointOf, nameOf } from '../../../server/disks/directories.ts';
 import { exitCodes } from '../../../server/errors.ts';
 import type { Call } from '../../cli/call.ts';
 import { isInside } from '../setup/init/lists.ts';
@@ -39,10 +39,9 @@ export function nextSteps(call: Call, { host, layout }: Planned): string[] {
     ...(host.sealed?.withheld ?? []).map(
       (what) => `This is never on the disks, so put it back if it is lost: ${what}`,
     ),
-    'Recovered. Start s3d in this folder with:',
-    '',
-    `  ${startCommand(call, host)}`,
-    '',
+    ...(host.config.disks.copy_state
+      ? ["Recovered. Start 's3d server' as before."]
+      : ['Recovered. Start s3d in this folder with:', '', `  ${startCommand(call, host)}`, '']),
     ...(disk === undefined
       ? []
       : [
@@ -76,7 +75,9 @@ export function declined({ output }: Call): number {
 
 function missingDisks({ missing }: Layout): string[] {
   const disks = missing.map(({ role, path }) => (role === 'node' ? diskFolder(path) : path));
-  return disks.filter((disk) => !disks.some((other) => other !== disk && isInside(disk, other)));
+  return disks
+    .filter((disk) => !disks.some((other) => other !== disk && isInside(disk, other)))
+    .map(mountPointOf);
 }
 
 function replaceCommand(call: Call, host: Host, disk: string): string {
@@ -88,10 +89,13 @@ function replaceCommand(call: Call, host: Host, disk: string): string {
 }
 
 function startCommand(call: Call, host: Host): string {
-  return s3dCommand(...startFlags(call, host));
+  if (!host.config.disks.copy_state) return s3dCommand(...startFlags(call, host));
+  return s3dCommand('server', ...host.config.nodes.map(({ path }) => mountPointOf(path)));
 }
 
 function startFlags(call: Call, { config, name, sealed, missingFiles }: Host): string[] {
+  // The config of `s3d server` is gone after this command, and the commands find the next one by themselves.
+  if (config.disks.copy_state) return [];
   const flags = sealed?.flags ?? (name === undefined ? [] : ['-node-host', name]);
   const isInConfig = missingFiles.some(({ path }) => path === resolve(config.file));
   const needsBasePath = !isInConfig && (givenBasePath(call) !== undefined || flags.includes('-base-path'));

@@ -1,5 +1,5 @@
 /** Reads certificates in MinIO's layout: `public.crt` and `private.key`, and the same in a subfolder for each further domain. */
-import { createPrivateKey } from 'node:crypto';
+import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { hasCode } from '../../../base/system_errors.ts';
@@ -81,6 +81,27 @@ export function certificateCopies({ folders, passphrase }: ClientCertificates): 
       [copyNames(at).cert, read(join(folder, names.cert))],
     ]),
   );
+}
+
+/**
+ * Returns the keys of `[tls]` that follow from the main certificate. Unless that names only hosts, clients that use an IP
+ * address get it too. Otherwise they get the store's own, which the commands of s3d can verify.
+ * @throws UsageError
+ */
+export function mainCertificateKeys(copies: Readonly<Record<string, string>>, run: string): object {
+  const { cert } = copyNames(0);
+  let certificate: X509Certificate;
+  try {
+    certificate = new X509Certificate(copies[cert] ?? '');
+  } catch {
+    throw new UsageError(`--certs-dir: ${names.cert} holds no certificate`);
+  }
+  const kinds = new Set((certificate.subjectAltName ?? '').split(', ').map((name) => name.split(':')[0]));
+  const isSelfSigned = certificate.verify(certificate.publicKey);
+  return {
+    by_address: kinds.has('IP Address') || !kinds.has('DNS'),
+    ...(isSelfSigned && { ca: join(run, cert) }),
+  };
 }
 
 /** Returns a warning for each private key that every user of the machine can read. */

@@ -7,7 +7,7 @@ import { given } from '../../../base/given.ts';
 import { UsageError } from '../../../server/errors.ts';
 import { accountId } from '../setup/init/config_text.ts';
 import type { Code } from '../setup/init/plan.ts';
-import { certificateCopies, copyNames } from './certs_dir.ts';
+import { certificateCopies, copyNames, mainCertificateKeys } from './certs_dir.ts';
 import { declarationText } from './default_buckets.ts';
 import { mergeTables, type Tables } from './extra_config.ts';
 import { runNames } from './running.ts';
@@ -64,6 +64,7 @@ export function runFiles(
     cert: join(run, copyNames(at).cert),
     key: join(run, copyNames(at).key),
   }));
+  const copies = certificateCopies(certificates);
   const tables = {
     version: '1.0',
     base_path: run,
@@ -73,7 +74,7 @@ export function runFiles(
     host: address.host ?? '0.0.0.0',
     ...(address.host === undefined && { bind: allInterfaces() }),
     port: address.port,
-    tls: pairs.length > 0 && { certificates: pairs },
+    tls: pairs.length > 0 && { certificates: pairs, ...mainCertificateKeys(copies, run) },
     admin: { ...adminAddress(settings), plain_http: true },
     cluster: { secret_file: join(run, secretFileName), certs_dir: join(run, 'certs') },
     objects: { inline: '4KiB' },
@@ -95,7 +96,7 @@ export function runFiles(
   const title = `# s3d server on port ${address.port}. Each start writes this file again.`;
   return {
     ...secrets.files,
-    ...certificateCopies(certificates),
+    ...copies,
     ...(buckets.length > 0 && { 'buckets.json': declarationText(buckets) }),
     ...(masterKey && {
       'minio.key': `${masterKey.id}:${masterKey.key}`,

@@ -14,6 +14,7 @@ import type { Tables } from './extra_config.ts';
 import { chooseCode } from './generated_config.ts';
 import { checkMinioDisks } from './minio_check.ts';
 import type { PreparedStore } from './prepared_store.ts';
+import { recoverSecrets } from './recovery_key.ts';
 import { databaseKey, makeSecretFiles, openSecrets, sealFor, type Secrets } from './secrets.ts';
 import type { ServerSettings } from './settings.ts';
 import { openDisks, placeDisks, type PlacedDisk } from './store.ts';
@@ -33,7 +34,7 @@ export async function prepareMachine(
     const secrets =
       files.length === 0
         ? await sealFor(await makeSecretFiles(), settings.passwords.root)
-        : await openSecrets(files, settings.passwords);
+        : await openSecrets(files, settings.passwords, (key) => recoverSecrets(found, key));
     const disks = placeDisks(found);
     const common = { secrets, disks, count: disks.length, isFounding, lock, flags: [] };
     if (disks.length === 1) {

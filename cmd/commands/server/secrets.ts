@@ -4,10 +4,12 @@ import { makeKeyPair } from '../../../iam/store/key_pair.ts';
 import { createAuthority } from '../../../server/certificates/authority.ts';
 import { formatSecret, parseSecret } from '../../../server/certificates/cluster_secret.ts';
 import { UsageError } from '../../../server/errors.ts';
+import { parseRecoveryKey } from '../../../server/recovery_file/recovery_key.ts';
 import type { Passwords, RootKey } from './root_key.ts';
 import { openSeal, sealSecrets, type Seal, type SecretFiles, type StoreFile } from './store_file.ts';
 
 export const secretFileName = 'cluster.secret';
+export const authorityFiles = { cert: 'certs/ca.pem', key: 'certs/ca.key' } as const;
 
 export interface Secrets {
   readonly clusterId: string;
@@ -25,8 +27,8 @@ export async function makeSecretFiles(): Promise<SecretFiles> {
   const { certificatePem, privateKeyPem } = await createAuthority({ clusterId, nowMs: Date.now() });
   return {
     [secretFileName]: formatSecret(clusterId, randomBytes(32).toString('hex')),
-    'certs/ca.pem': certificatePem,
-    'certs/ca.key': privateKeyPem,
+    [authorityFiles.cert]: certificatePem,
+    [authorityFiles.key]: privateKeyPem,
   };
 }
 
@@ -46,9 +48,14 @@ export async function sealFor(
 /**
  * Opens the newest seal of a store's files. If only the old password does that, seals the secrets for the new one. An
  * older seal is never tried, so that a disk that has missed a change can't bring the old password back.
+ * @param recover returns the secrets by a recovery key, which may stand in for the old password
  * @throws UsageError if no password opens it
  */
-export async function openSecrets(found: readonly StoreFile[], { root, old }: Passwords): Promise<Secrets> {
+export async function openSecrets(
+  found: readonly StoreFile[],
+  { root, old }: Passwords,
+  recover?: (key: string) => Promise<SecretFiles>,
+): Promise<Secrets> {
   const generation = Math.max(...found.map(({ seal }) => seal.generation));
   const newest = found.filter(({ seal }) => seal.generation === generation);
   // Two changes that each reached other disks have the same generation.
@@ -69,6 +76,8 @@ export async function openSecrets(found: readonly StoreFile[], { root, old }: Pa
     const files = old === undefined ? undefined : await openSeal(file, old);
     if (files !== undefined) return sealFor(files, root, generation + 1);
   }
+  if (old !== undefined && recover !== undefined && parseRecoveryKey(old) !== undefined)
+    return sealFor(await recover(old), root, generation + 1);
   throw new UsageError(
     old === undefined
       ? "the password doesn't open the store's secrets, and nothing was changed; to change the password, start once with the last one in MINIO_ROOT_PASSWORD_OLD"

@@ -18,6 +18,8 @@ export async function runInProcess(argv: readonly string[], env: Environment = {
       written.output += text;
     },
   });
-  const code = await runCommand(argv, { env, stdout: stream('stdout'), stderr: stream('stderr') });
+  // A command without a config must not find an `s3d server` that runs on this machine.
+  const own = { S3D_RUNTIME_DIR: '/nonexistent', ...env };
+  const code = await runCommand(argv, { env: own, stdout: stream('stdout'), stderr: stream('stderr') });
   return { code, ...written };
 }

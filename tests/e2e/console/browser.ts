@@ -34,10 +34,13 @@ export interface ConsoleFixture {
 }
 
 /** Starts Chromium with its profile in the folder `work`. */
-export async function openBrowser(work: string): Promise<Pick<ConsoleFixture, 'page' | 'problems'>> {
+export async function openBrowser(
+  work: string,
+  more: readonly string[] = [],
+): Promise<Pick<ConsoleFixture, 'page' | 'problems'>> {
   const context = await chromium.launchPersistentContext(join(work, 'profile'), {
     executablePath: '/usr/bin/chromium',
-    args: flags,
+    args: [...flags, ...more],
     env: { ...process.env, LC_ALL: 'C.UTF-8' },
     ignoreHTTPSErrors: true,
     viewport: { width: 1200, height: 760 },

@@ -1,0 +1,60 @@
+/** Lets `s3d recover` work on the disks of an `s3d server`, which have no config. */
+import { readdirSync, rmSync } from 'node:fs';
+import { stat } from 'node:fs/promises';
+import { join, resolve } from 'node:path';
+import { inTime } from '../../../server/disks/state_copies.ts';
+import { UsageError } from '../../../server/errors.ts';
+import type { Call } from '../../cli/call.ts';
+import { parseList } from '../setup/init/lists.ts';
+import { runFiles } from './generated_config.ts';
+import { prepareMachine } from './machine.ts';
+import { RunFolder } from './run_folder.ts';
+import { runNames } from './running.ts';
+import { readSettings } from './settings.ts';
+import { stateFiles } from './state_files.ts';
+import { ownFolder } from './volumes.ts';
+
+/** Runs a recovery. If `-disks` names those of an `s3d server`, the call gets a generated config in their place. */
+export async function withServerConfig(
+  call: Call,
+  recover: (call: Call) => Promise<number>,
+): Promise<number> {
+  const listed = call.text('disks');
+  const paths = listed === undefined ? [] : parseList(listed, '-disks').map((path) => resolve(path));
+  const found = await Promise.allSettled(paths.map((path) => inTime(path, stat(join(path, ownFolder)))));
+  if (!found.some(({ status }) => status === 'fulfilled')) return recover(call);
+  const unused = ['config', 'base-path', 'secret-file'].find((flag) => call.has(flag));
+  if (unused !== undefined)
+    throw call.mistake(`-${unused}: the disks of 's3d server' need only its variables, with the password`);
+  const settings = { ...readSettings({ args: paths, env: call.env, text: () => undefined }), buckets: [] };
+  const { secrets, disks, layout, lock, isFounding } = await prepareMachine(settings, paths);
+  try {
+    if (isFounding) throw new UsageError("this store has never served; 's3d server' finishes making it");
+    if (disks.length === 1)
+      throw new UsageError(
+        `a store in one folder has no second copy to recover from; restore ${ownFolder} from a snapshot`,
+      );
+    const folder = RunFolder.create(call.env, { clusterId: secrets.clusterId, paths });
+    const removeSecrets = (): void => removeAllButReports(folder);
+    process.once('exit', removeSecrets);
+    try {
+      folder.write({
+        ...(await stateFiles(disks)),
+        ...runFiles(settings, { run: folder.path, secrets, disks, layout }),
+      });
+      return await recover(call.without('disks').with('config', join(folder.path, runNames.config)));
+    } finally {
+      process.off('exit', removeSecrets);
+      removeSecrets();
+    }
+  } finally {
+    await lock.release();
+  }
+}
+
+function removeAllButReports(folder: RunFolder): void {
+  const names = readdirSync(folder.path);
+  const others = names.filter((name) => !name.startsWith('unreadable-'));
+  if (others.length === names.length) folder.remove();
+  else for (const name of others) rmSync(join(folder.path, name), { recursive: true });
+}

@@ -1,0 +1,119 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, expect, test } from 'vitest';
+import { chooseCode } from './generated_config.ts';
+import { readSettings, type ServerSettings } from './settings.ts';
+
+type Values = Record<string, string>;
+const folder = mkdtempSync(join(tmpdir(), 's3d-settings-'));
+afterAll(() => rmSync(folder, { recursive: true }));
+
+function read(env: Values, args = ['/data'], flags: Values = {}): ServerSettings {
+  return readSettings({ args, env, text: (flag) => flags[flag] });
+}
+
+function file(name: string, text: string): string {
+  writeFileSync(join(folder, name), text);
+  return join(folder, name);
+}
+
+test('a flag goes before the name with S3D_, and that before the one with MINIO_', () => {
+  expect(read({})).toMatchObject({
+    address: { host: undefined, port: 9000 },
+    consoleAddress: { port: 10_000 },
+  });
+  const env = { MINIO_ADDRESS: ':1', S3D_ADDRESS: '[::1]:2' };
+  expect(read(env)).toMatchObject({ address: { host: '::1', port: 2 }, notices: [] });
+  expect(read(env, ['/data'], { address: ':3' }).address.port).toBe(3);
+  expect(read({ MINIO_BROWSER: 'off' }).consoleAddress.host).toBe('127.0.0.1');
+});
+
+test('volumes are ranges of folders or of URLs, and the variable goes before the arguments', () => {
+  expect(read({ MINIO_VOLUMES: '/a{1...2} /b' })).toMatchObject({
+    volumes: { kind: 'folders', paths: ['/a1', '/a2', '/b'] },
+    notices: [expect.stringContaining('are not used')],
+  });
+  expect(read({}, ['http://h{1...3}:80/d']).volumes).toMatchObject({
+    disks: ['h1', 'h2', 'h3'].map((host) => ({ host, port: 80, path: '/d' })),
+  });
+  for (const args of [[], [''], ['/a', '/a/b'], ['/a', 'http://h/a'], ['/a{1..4}'], ['/a/.s3d.sys']])
+    expect(() => read({}, args), args.join()).toThrow();
+});
+
+test('the key comes from variables, their older names, files, and the file of variables', () => {
+  const root = { user: 'ann', password: 'a=b #c"d' };
+  const variables = file(
+    'env',
+    `# comment\nexport MINIO_ROOT_USER=ann\r\nMINIO_ROOT_PASSWORD='${root.password}'\n`,
+  );
+  for (const env of [
+    { MINIO_ACCESS_KEY: root.user, MINIO_SECRET_KEY: root.password },
+    { S3D_ROOT_USER: root.user, MINIO_ROOT_PASSWORD_FILE: file('password', `${root.password}\n`) },
+    { MINIO_ROOT_USER: root.user, MINIO_ROOT_USER_FILE: 'access_key', MINIO_ROOT_PASSWORD: root.password },
+    { MINIO_ROOT_USER: 'other', MINIO_CONFIG_ENV_FILE: variables },
+  ])
+    expect(read(env as Values)).toMatchObject({ passwords: { root }, notices: [] });
+});
+
+test.each<[Values, string]>([
+  [{ MINIO_ROOT_USER: 'ann' }, 'MINIO_ROOT_PASSWORD is not'],
+  [{ MINIO_ROOT_USER: 'an', MINIO_ROOT_PASSWORD: 'hush-hush' }, '3 to 128 characters'],
+  [{ MINIO_ROOT_USER: 'ann', MINIO_ROOT_PASSWORD: 'hush' }, 'at least 8'],
+  [{ MINIO_ROOT_USER: 'ann', MINIO_ROOT_PASSWORD: 'minioadmin' }, 'S3D_ALLOW_WELL_KNOWN_PASSWORD=on'],
+  [{ MINIO_ROOT_PASSWORD_FILE: 'missing' }, "can't be read"],
+  [{ MINIO_CONFIG_ENV_FILE: file('broken', 'hush') }, 'line 1'],
+  [{ MINIO_KMS_KES_ENDPOINT: 'hush' }, 'key_command'],
+  [{ MINIO_KMS_SECRET_KEY: 'hush' }, 'NAME:KEY'],
+  [{ MINIO_KMS_AUTO_ENCRYPTION: 'on' }, 'there is no key'],
+  [{ MINIO_IDENTITY_OPENID_CONFIG_URL_A: 'hush', MINIO_IDENTITY_OPENID_ENABLE: 'off' }, '[[oidc]]'],
+  [{ MINIO_IDENTITY_LDAP_SERVER_ADDR: 'hush' }, '[ldap]'],
+  [{ MINIO_POLICY_PLUGIN_URL: 'hush' }, 'own policies'],
+  [{ MINIO_AUDIT_WEBHOOK_ENDPOINT: 'hush' }, 'less safe'],
+  [{ MINIO_API_ROOT_ACCESS: 'off' }, 'less safe'],
+  [{ MINIO_SCHEME: 'https' }, 'no certificate'],
+  [{ MINIO_DOMAIN: 'a.test,b.test' }, 'one domain'],
+  [{ MINIO_DEFAULT_BUCKETS: 'photos:open' }, ':download'],
+  [{ MINIO_CONSOLE_ADDRESS: ':9000' }, 'that of --address'],
+  [{ S3D_CONFIG: 'server.toml' }, 'S3D_EXTRA_CONFIG'],
+  [{ S3D_EXTRA_CONFIG: file('extra', '[metadata]\npath = "/x"') }, 'must not set metadata.path'],
+])('%j stops the start, and no secret is shown', (env, message) => {
+  expect(() => read(env)).toThrow(message);
+  expect(() => read(env)).not.toThrow('hush');
+});
+
+test('other variables are named, but for those of Kubernetes', () => {
+  const { notices } = read({
+    MINIO_PORT: 'tcp://10.0.0.1:9000',
+    MINIO_PORT_9000_TCP_ADDR: '10.0.0.1',
+    MINIO_SERVICE_PORT_HTTP: '9000',
+    MINIO_KMS_SERVICE_HOST: '10.0.0.2',
+    MINIO_API_ROOT_ACCESS: 'on',
+    MINIO_AUDIT_WEBHOOK_ENABLE_A: 'off',
+    MINIO_AUDIT_WEBHOOK_ENDPOINT_A: 'hush',
+    MINIO_NEW: 'hush',
+  });
+  expect(notices.map((line) => /^MINIO_(\w+) has no effect/.exec(line)?.[1])).toEqual([
+    'API_ROOT_ACCESS',
+    'AUDIT_WEBHOOK_ENABLE_A',
+    'AUDIT_WEBHOOK_ENDPOINT_A',
+    'NEW',
+  ]);
+});
+
+test('MINIO_OPTS counts on the command line, where systemd puts it', () => {
+  const env = { MINIO_OPTS: '--console-address :9001' };
+  expect(read(env, ['/data'], { 'console-address': ':9001' }).notices).toEqual([]);
+  expect(read(env).notices).toEqual([expect.stringContaining('put $MINIO_OPTS on the command line')]);
+});
+
+test('the standard storage class sets the parity', () => {
+  const code = (value: string, disks: number): unknown =>
+    chooseCode(read({ MINIO_STORAGE_CLASS_STANDARD: value }), { disks, usual: { data: 1, parity: 0 } });
+  expect([code('EC:1', 4), code('EC:4', 32), code('EC:0', 1)]).toEqual([
+    { data: 3, parity: 1 },
+    { data: 12, parity: 4 },
+    { data: 1, parity: 0 },
+  ]);
+  for (const value of ['EC:0', 'EC:3', '2']) expect(() => code(value, 4)).toThrow(value);
+});
