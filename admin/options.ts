@@ -6,6 +6,7 @@ import type { AccountDirectory, Credential } from '../auth/credentials.ts';
 import type { SignInFacts } from '../auth/policy/warnings.ts';
 import type { PayloadCheck } from '../auth/request.ts';
 import type { Backend, Owner } from '../backend/backend.ts';
+import type { EngineContext } from '../backend/engine/context.ts';
 import type { Tiers } from '../backend/engine/tiers/tiers.ts';
 import type { Usage } from '../backend/state/usage_rows.ts';
 import type { Logger } from '../base/logger.ts';
@@ -24,6 +25,7 @@ import type { JobControl } from './jobs/ports.ts';
 import type { Maintenance } from './maintenance/ports.ts';
 import type { ConnectionControl } from './connections/ports.ts';
 import type { RecoveryKeyControl } from './recovery_key/ports.ts';
+import type { RemoteControl } from './remotes/remote_control.ts';
 import type { ConfigControl } from './settings/config_control.ts';
 
 export interface AdminOptions {
@@ -47,6 +49,8 @@ export interface AdminOptions {
   readonly policySurvey?: PolicySurvey | undefined;
   /** Overview, background work, usage and inspection. If absent, there are no routes for them. */
   readonly maintenance?: Maintenance | undefined;
+  /** The remotes, and the engine that uses them. */
+  readonly remotes?: { readonly control: RemoteControl; readonly engine: EngineContext };
   /** Storage classes in remotes. If absent, there are no routes for them. */
   readonly tiers?: Tiers | undefined;
   /** Absent for the filesystem backend. */

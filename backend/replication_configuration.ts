@@ -46,6 +46,26 @@ export interface Route {
   readonly destination: string;
 }
 
+/** What waits for a route. `RouteStatus` explains the fields. */
+export interface RouteQueue extends Route {
+  readonly backlog: number;
+  readonly backlogBytes: number;
+  readonly failed: number;
+  readonly isBackfilling: boolean;
+  readonly isUnconfirmed: boolean;
+}
+
+/** What clients of S3 can learn about the replication of a bucket. */
+export interface ReplicationReports {
+  /** @throws BackendError NoSuchBucket */
+  status(bucket: string): Promise<readonly RouteQueue[]>;
+  /**
+   * Asks each destination whether it can take replicas, without writing to it.
+   * @throws RemoteError if one can't; BackendError InvalidRequest without an enabled rule
+   */
+  check(bucket: string, signal: AbortSignal): Promise<void>;
+}
+
 /** Version fields by which rules select. */
 interface Candidate {
   readonly tags?: Tags | undefined;

@@ -25,6 +25,7 @@ import { answerQueryCall } from './middleware/query_call.ts';
 import { sampleBodies } from './middleware/request_log.ts';
 import { findResource } from './middleware/resource.ts';
 import type { S3Metrics } from './observe.ts';
+import { replicationReport } from './operations/buckets/minio_replication.ts';
 import { refuseUnsupportedFeatures } from './request/unsupported.ts';
 import { selectOperation } from './routes.ts';
 import { serveWebsite } from './website/serve.ts';
@@ -76,6 +77,8 @@ export interface S3AppOptions {
   readonly notifications?: ReadonlyMap<string, string>;
   /** Answers the health checks below `/minio/health/`. Absent: these paths are only keys. */
   readonly health?: Health;
+  /** Turns on MinIO's forms of replication and lifecycle rules, and answers its reports. Default: off. */
+  readonly minioReplication?: Services['minioReplication'];
   /** Where a browser that asks for `/` is sent. Absent: it gets the answer of S3. */
   readonly console?: ConsolePlace;
   /** Answers the calls of IAM and STS. Absent: they are treated as requests to S3. */
@@ -119,6 +122,7 @@ export function createS3App(options: S3AppOptions): S3App {
     limits: { ...defaultLimits, ...options.limits },
     customerKeysOverHttp: options.customerKeysOverHttp ?? false,
     notifications: options.notifications ?? new Map<string, string>(),
+    minioReplication: options.minioReplication,
     checksums: once(() => Checksums.load()),
   };
   const answerer = new Answerer(services);
@@ -151,13 +155,14 @@ export function createS3App(options: S3AppOptions): S3App {
       c.env.translated?.operation ??
       (resource?.website === true && method !== 'OPTIONS'
         ? serveWebsite
-        : selectOperation({
+        : (replicationReport(exchange, services.minioReplication) ??
+          selectOperation({
             method,
             level: resource?.level ?? 'service',
             query,
             headers,
             isControl: resource?.control,
-          }));
+          })));
     exchange.operation = operation.name;
     sampleBodies(exchange, services.requestLog());
     const reserveMemory = memoryReserver(exchange, {

@@ -7,6 +7,7 @@ import type { PayloadCheck } from '../auth/request.ts';
 import type { StepBudget } from '../auth/step_budget.ts';
 import type { Backend, Bucket, Owner } from '../backend/backend.ts';
 import type { Checksums } from '../backend/content/checksums/checksums.ts';
+import type { ReplicationReports } from '../backend/replication_configuration.ts';
 import type { Policies } from '../auth/policy/policies.ts';
 import type { CorsRules } from './cors/rules.ts';
 import type { Refusal } from './errors.ts';
@@ -58,6 +59,8 @@ export interface Services {
   readonly customerKeysOverHttp: boolean;
   /** Destinations for event notifications: maps each name to its type, such as `webhook`. */
   readonly notifications: ReadonlyMap<string, string>;
+  /** Present if the clients of MinIO get its forms of replication and lifecycle rules. */
+  readonly minioReplication?: ReplicationReports | undefined;
   /** Loads the checksum implementations at the first call. */
   readonly checksums: () => Promise<Checksums>;
 }

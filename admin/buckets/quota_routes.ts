@@ -1,6 +1,6 @@
 import type { Hono } from 'hono';
-import type { Bucket } from '../../backend/backend.ts';
-import { quotaOf, quotaText } from '../../backend/quotas/quota.ts';
+import type { Backend, Bucket } from '../../backend/backend.ts';
+import { quotaOf, quotaText, type Quota } from '../../backend/quotas/quota.ts';
 import { given } from '../../base/given.ts';
 import { Router } from '../http/router.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
@@ -10,8 +10,8 @@ import { objects, type BucketDetails } from './api.ts';
 export function quotaRoutes({ backend, usages }: AdminOptions): Hono<AdminEnv> {
   const router = new Router(objects);
   const authorize = (): void => undefined;
-  const setQuota = async (bucket: string, quota: string | undefined): Promise<{ readonly status: 'ok' }> => {
-    await backend.updateBucketSettings({ bucket, authorize, change: () => ({ quota }) });
+  const setQuota = async (bucket: string, quota: Quota): Promise<{ readonly status: 'ok' }> => {
+    await changeQuota(backend, { bucket, change: () => quota });
     return { status: 'ok' };
   };
 
@@ -21,10 +21,21 @@ export function quotaRoutes({ backend, usages }: AdminOptions): Hono<AdminEnv> {
     return { bucket: bucket.name, ...describeLimits(bucket), used_bytes: bytes, used_objects: versions };
   });
   router.serve('PUT /buckets/{bucket}/quota', ({ path, body }) =>
-    setQuota(path.bucket, quotaText(given({ maxBytes: body.max_bytes, maxObjects: body.max_objects }))),
+    setQuota(path.bucket, given({ maxBytes: body.max_bytes, maxObjects: body.max_objects })),
   );
-  router.serve('DELETE /buckets/{bucket}/quota', ({ path }) => setQuota(path.bucket, undefined));
+  router.serve('DELETE /buckets/{bucket}/quota', ({ path }) => setQuota(path.bucket, {}));
   return router;
+}
+
+export function changeQuota(
+  backend: Backend,
+  { bucket, change }: { readonly bucket: string; readonly change: (before: Quota) => Quota },
+): Promise<void> {
+  return backend.updateBucketSettings({
+    bucket,
+    authorize: () => undefined,
+    change: ({ settings }) => ({ quota: quotaText(change(quotaOf(settings.get('quota') ?? '{}'))) }),
+  });
 }
 
 export function describeLimits({ settings }: Bucket): Pick<BucketDetails, 'max_bytes' | 'max_objects'> {

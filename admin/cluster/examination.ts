@@ -16,7 +16,7 @@ import { unread, verdictOf, type Problem } from './verdict.ts';
 const readMs = 4000;
 const warningRetries = { count: 5, pauseMs: 200, withinMs: 1500 };
 
-interface Examination {
+export interface Examination {
   readonly health: Health;
   readonly directories: readonly DirectoryView[];
 }

@@ -1,5 +1,5 @@
 import type { GlobalState } from '../../backend/state/global_state.ts';
-import { noSuchRemote, type RemoteUses } from '../../backend/remotes/remote.ts';
+import { noSuchRemote, type Remotes, type RemoteUses } from '../../backend/remotes/remote.ts';
 import { remoteRows, sharerRows, type RemoteRow } from '../../backend/remotes/remote_rows.ts';
 import { maxRemotes, type StoredRemotes } from '../../backend/remotes/stored_remotes.ts';
 import { given } from '../../base/given.ts';
@@ -37,20 +37,31 @@ export class RemoteControl {
   async list(): Promise<Remote[]> {
     const remotes: Remote[] = [];
     for (const name of await this.#names()) {
-      const row = await remoteRows.at(name).read(this.#state);
-      if (row === undefined) continue;
-      const { endpoint, region, accessKeyId, ca, bytesPerSecond = null } = row;
-      remotes.push({
-        name,
-        endpoint,
-        region,
-        access_key_id: accessKeyId,
-        has_ca: ca !== undefined,
-        bandwidth: bytesPerSecond,
-        used_by: await this.#usesOf(name),
-      });
+      const remote = await this.find(name);
+      if (remote !== undefined) remotes.push(remote);
     }
     return remotes;
+  }
+
+  async find(name: string): Promise<Remote | undefined> {
+    const row = await remoteRows.at(name).read(this.#state);
+    if (row === undefined) return undefined;
+    const { endpoint, region, accessKeyId, ca, bytesPerSecond = null } = row;
+    return {
+      name,
+      endpoint,
+      region,
+      access_key_id: accessKeyId,
+      has_ca: ca !== undefined,
+      bandwidth: bytesPerSecond,
+      used_by: await this.#usesOf(name),
+    };
+  }
+
+  /** Returns the remotes as they would be after `add` or `update`, and stores nothing. */
+  async trial(name: string, fields: RemoteFields): Promise<Remotes> {
+    const { region, ca } = (await remoteRows.at(name).read(this.#state)) ?? {};
+    return this.stored.withRow(name, this.#rowOf(name, { region, ca, ...fields }));
   }
 
   async add(name: string, fields: RemoteFields): Promise<RemoteTest> {

@@ -36,6 +36,7 @@ import { RunningReads } from './content/running_reads.ts';
 import { SharedReads } from './content/shared_reads.ts';
 import { ContentRowCache } from './rows/content_row_cache.ts';
 import type { RetainedBackups } from '../state/backup_rows.ts';
+import type { ReplicationReports } from '../replication_configuration.ts';
 import type { EngineContext } from './context.ts';
 import { copyObject } from './objects/copy_object.ts';
 import { createMultipartUpload } from './uploads/create_upload.ts';
@@ -159,6 +160,7 @@ export interface EngineWorker {
   readonly job?: Job;
   /** Without a worker that has this, the objects of migrating buckets are unavailable. */
   readonly migrationSource?: MigrationSource;
+  readonly replication?: ReplicationReports;
   start(): void;
   close(): Promise<void>;
 }
@@ -193,6 +195,8 @@ export interface Engine extends api.Backend {
   readonly inspector: Inspector;
   /** Storage classes in remotes. */
   readonly tiers: Tiers;
+  /** Undefined if no worker replicates. */
+  readonly replication: ReplicationReports | undefined;
   /** Removes all garbage that is due. Resolves with false if another gateway is doing it. */
   collectGarbage(): Promise<boolean>;
   /** Executes the lifecycle rules that are due. Resolves with false if another gateway is doing it. */
@@ -374,6 +378,7 @@ class ObjectEngine implements Engine {
   readonly content: ContentControl;
   readonly inspector: Inspector;
   readonly tiers: Tiers;
+  readonly replication: ReplicationReports | undefined;
   readonly #context: EngineContext;
   readonly #garbage: GarbageWorker;
   readonly #rotation: KeyRotation | undefined;
@@ -397,6 +402,7 @@ class ObjectEngine implements Engine {
     this.content = contentControl(context);
     this.inspector = new Inspector(context);
     this.tiers = new Tiers(context, behind.tiers, behind.tierChecker);
+    this.replication = behind.workers.find((worker) => worker.replication)?.replication;
     this.#context = context;
     this.#garbage = behind.garbage;
     this.#rotation = behind.rotation;

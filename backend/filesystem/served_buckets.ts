@@ -44,6 +44,7 @@ export class ServedBuckets implements Engine {
   readonly type = 'filesystem';
   readonly locks: Engine['locks'];
   readonly tiers: Engine['tiers'];
+  readonly replication: Engine['replication'];
   readonly inspector: Engine['inspector'];
   readonly #engine: Engine;
   readonly #context: EngineContext;
@@ -52,6 +53,7 @@ export class ServedBuckets implements Engine {
   constructor(engine: Engine, context: EngineContext, trees: ReadonlyMap<string, ServedDirectory>) {
     this.locks = engine.locks;
     this.tiers = engine.tiers;
+    this.replication = engine.replication;
     this.inspector = engine.inspector;
     this.#engine = engine;
     this.#context = context;

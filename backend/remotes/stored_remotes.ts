@@ -94,6 +94,19 @@ export class StoredRemotes<Disks extends LocalSource = LocalSource> implements R
     return (await this.#current(remote)).row.endpoint;
   }
 
+  /** Returns these remotes as they would be with another row for one of them. No bandwidth limit applies to that one. */
+  withRow(name: string, row: RemoteRow): Remotes {
+    const access = { ...row, name, secretAccessKey: this.#secretOf(name, row) };
+    const connection = this.#options.connect(access, { take: () => Promise.resolve() });
+    return {
+      bucket: async (place, options) =>
+        place.remote === name
+          ? connection.bucket(place.bucket, { isUrgent: true })
+          : this.bucket(place, options),
+      listBuckets: (remote) => (remote === name ? connection.listBuckets() : this.listBuckets(remote)),
+    };
+  }
+
   /** Makes the next use of a remote read its row again. */
   refresh(name: string): void {
     this.#reads.delete(name);

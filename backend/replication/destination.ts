@@ -49,9 +49,17 @@ export class ConflictError extends Error {}
  */
 export async function openDestination(
   context: EngineContext,
-  { route, source, signal }: { route: Route; source: Bucket; signal: AbortSignal | undefined },
+  {
+    route,
+    source,
+    signal,
+    isUrgent = false,
+  }: { route: Route; source: Bucket; signal: AbortSignal | undefined; isUrgent?: boolean },
 ): Promise<Destination> {
-  const remote = await context.remotes.bucket({ remote: route.remote, bucket: route.destination });
+  const remote = await context.remotes.bucket(
+    { remote: route.remote, bucket: route.destination },
+    { isUrgent },
+  );
   const { headers, text } = await remote.send({
     method: 'GET',
     query: { versioning: '' },

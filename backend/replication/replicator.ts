@@ -8,11 +8,12 @@ import { queueEntries, routeName, routeProgress } from '../engine/rows/replicati
 import { mintEpoch } from '../engine/versions/replication_queue.ts';
 import type { LeasedRun } from '../jobs/lease.ts';
 import { LeasedLoop } from '../jobs/leased_loop.ts';
-import { routesOf, type Route } from '../replication_configuration.ts';
+import { routesOf, type ReplicationReports, type Route } from '../replication_configuration.ts';
 import type { Bucket } from '../requests/buckets.ts';
 import { ClientPriority, watchLoad, type Demand } from './client_priority.ts';
 import { comparePage } from './compare.ts';
 import type { ComparePage, CompareRequest, ReplicationControl, RouteStatus } from './control.ts';
+import { openDestination } from './destination.ts';
 import { DestinationWatch } from './destination_watch.ts';
 import { asStore } from './local_versions.ts';
 import { RouteSender, type RemoteLanes } from './route_sender.ts';
@@ -36,6 +37,7 @@ export class Replicator implements ReplicationControl {
   });
   /** Totals since this process started. */
   readonly counts = { sent: 0, sentBytes: 0, errors: 0 };
+  readonly replication: ReplicationReports = this;
   readonly #context: EngineContext;
   readonly #loop: LeasedLoop;
   readonly #priority: ClientPriority;
@@ -101,6 +103,13 @@ export class Replicator implements ReplicationControl {
         ? await routesUnder(context.state, routeProgress.key)
         : routesOf((await readBucket(context, { ...asStore, bucket })).row);
     return mapConcurrently(routes, routesAtOnce, (route) => readStatus(context, route));
+  }
+
+  async check(bucket: string, signal: AbortSignal): Promise<void> {
+    const source = await this.#source(bucket);
+    await mapConcurrently(routesOf(source), routesAtOnce, (route) =>
+      openDestination(this.#context, { route, source, signal, isUrgent: true }),
+    );
   }
 
   async retry(bucket: string): Promise<void> {

@@ -21,11 +21,12 @@ const iso8601 = /^\d{4}-\d{2}-\d{2}(?:T\d{2}:\d{2}:\d{2}(?:\.\d{1,9})?(?:Z|[+-]\
 
 /**
  * Parses a `<LifecycleConfiguration>`.
+ * @param defaultDays days of a transition that has no time. Default: it must have one.
  * @returns the text that is stored in the bucket's settings.
  * @throws S3Error MalformedXML, InvalidArgument, InvalidRequest
  */
-export function readLifecycleConfiguration(document: XmlElement): string {
-  const rules = document.each('Rule', readRule);
+export function readLifecycleConfiguration(document: XmlElement, defaultDays?: number): string {
+  const rules = document.each('Rule', (rule) => readRule(rule, defaultDays));
   if (rules.length === 0 || rules.length > maxRules) {
     throw malformedXml(`LifecycleConfiguration must have 1 to ${maxRules} Rules`);
   }
@@ -35,7 +36,7 @@ export function readLifecycleConfiguration(document: XmlElement): string {
   return encodeLifecycle(rules);
 }
 
-function readRule(rule: XmlElement): LifecycleRule {
+function readRule(rule: XmlElement, defaultDays: number | undefined): LifecycleRule {
   const id = rule.text('ID') ?? '';
   if (id.length > maxIdLength) throw invalid('ID length should not exceed allowed limit of 255');
   const status = rule.choice('Status', ['Enabled', 'Disabled']);
@@ -50,7 +51,10 @@ function readRule(rule: XmlElement): LifecycleRule {
           abort.requiredText('DaysAfterInitiation'),
           "'DaysAfterInitiation' for AbortIncompleteMultipartUpload action",
         );
-  const transitions = checkedSteps(rule.all('Transition').map(readTransition), { expiration, kind: '' });
+  const transitions = checkedSteps(
+    rule.all('Transition').map((step) => readTransition(step, defaultDays)),
+    { expiration, kind: '' },
+  );
   const noncurrentTransitions = checkedSteps(
     rule.all('NoncurrentVersionTransition').map(readNoncurrentTransition),
     { expiration: noncurrentExpiration, kind: 'NoncurrentVersion' },
@@ -177,9 +181,11 @@ function readNewer(parent: XmlElement, action: string): { readonly newer?: numbe
   return { newer };
 }
 
-function readTransition(transition: XmlElement): Transition {
+function readTransition(transition: XmlElement, defaultDays: number | undefined): Transition {
   const storageClass = transition.requiredText('StorageClass').trim();
   const date = transition.text('Date');
+  if ((date ?? transition.text('Days')) === undefined && defaultDays !== undefined)
+    return { storageClass, days: defaultDays };
   if (date === undefined)
     return {
       storageClass,

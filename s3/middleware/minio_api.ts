@@ -68,7 +68,8 @@ export function minioApi({
     const { resource, method, query } = exchange;
     if (resource === undefined || resource.website === true || c.env.translated !== undefined)
       return undefined;
-    if (method === 'GET' && resource.level !== 'object' && query !== undefined) refuseExtensions(query);
+    if (method === 'GET' && resource.level !== 'object' && query !== undefined)
+      refuseExtensions(query, admin !== undefined);
     if (resource.bucket !== bucket || resource.hosted === true) return undefined;
     const { key } = resource;
     if (/^(?:admin|kms)\/v\d+\//.test(key) && (hasEmptyRegion(exchange) || !(await isForBucket(exchange)))) {
@@ -96,9 +97,10 @@ export function minioApi({
 }
 
 /** Refuses MinIO's own reads of a bucket, which would otherwise be answered with a listing. */
-function refuseExtensions(query: Query): void {
+function refuseExtensions(query: Query, isOn: boolean): void {
   if (query.get('events')?.startsWith('s3:') === true)
     throw missing('stream of events', "'s3d admin trace', or the notifications of the bucket");
+  if (isOn && (query.get('replication-metrics') === '2' || query.has('replication-check'))) return;
   if (
     ['replication-metrics', 'replication-check', 'replication-reset-status'].some((name) => query.has(name))
   )

@@ -171,7 +171,7 @@ function headerValueOf(parent: XmlElement | undefined, name: string): string | u
 }
 
 /** Returns whether a child is enabled, or undefined if it is absent. */
-function statusOf(parent: XmlElement | undefined, name: string): boolean | undefined {
+export function statusOf(parent: XmlElement | undefined, name: string): boolean | undefined {
   const child = parent?.all(name)[0];
   return child && isEnabled(child);
 }

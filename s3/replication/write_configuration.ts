@@ -15,10 +15,11 @@ export function remoteArn(name: string, partition: 's3d' | 'aws' = 's3d'): strin
 export function replicationConfigurationXml(setting: string): string {
   const { remote, hasAwsArn, rules } = JSON.parse(setting) as ReplicationConfiguration;
   const role = remoteArn(remote, hasAwsArn === true ? 'aws' : 's3d');
-  return root('ReplicationConfiguration', element('Role', role), ...rules.map(ruleXml));
+  return root('ReplicationConfiguration', element('Role', role), ...rules.map((rule) => ruleXml(rule)));
 }
 
-function ruleXml(rule: ReplicationRule): string {
+/** @param form the destination's ARN and further elements, for another form than S3's */
+export function ruleXml(rule: ReplicationRule, form = { arn: s3Arn(rule.destination), more: '' }): string {
   const { kmsKeyId } = rule;
   const criteria =
     (kmsKeyId === undefined ? '' : switchXml('SseKmsEncryptedObjects', true)) +
@@ -28,11 +29,12 @@ function ruleXml(rule: ReplicationRule): string {
     element('ID', rule.id),
     statusXml(rule.isEnabled),
     ...selectionXml(rule),
+    form.more,
     criteria === '' ? '' : parent('SourceSelectionCriteria', criteria),
     switchXml('ExistingObjectReplication', rule.existingObjects),
     parent(
       'Destination',
-      element('Bucket', s3Arn(rule.destination)),
+      element('Bucket', form.arn),
       element('StorageClass', rule.storageClass),
       kmsKeyId === undefined ? '' : parent('EncryptionConfiguration', element('ReplicaKmsKeyID', kmsKeyId)),
       disabledXml('ReplicationTime', 'Time', rule.spelling?.disabledTime),
@@ -59,7 +61,7 @@ function disabledXml(name: string, child: string, option: RuleSpelling['disabled
   return parent(name, statusXml(false), time);
 }
 
-function switchXml(name: string, isEnabled: boolean | undefined): string {
+export function switchXml(name: string, isEnabled: boolean | undefined): string {
   return isEnabled === undefined ? '' : parent(name, statusXml(isEnabled));
 }
 

@@ -2,6 +2,7 @@ import { decodeLifecycle, encodeLifecycle, withMinimumSize } from '../../backend
 import { minimumSizeHeader, readMinimumSize } from '../lifecycle/minimum_size.ts';
 import { readLifecycleConfiguration } from '../lifecycle/read_configuration.ts';
 import { lifecycleConfigurationXml } from '../lifecycle/write_configuration.ts';
+import { isMinioClient } from '../request/minio_client.ts';
 import { tags, type Elements } from '../xml/documents.ts';
 import { readXml } from '../xml/read.ts';
 import { parent } from '../xml/write.ts';
@@ -24,8 +25,10 @@ export const lifecycle = documentSetting({
   delete: ['DeleteBucketLifecycle', 's3:PutLifecycleConfiguration'],
   // Enough for the 1,000 rules that a configuration can have.
   maxBytes: 1024 * 1024,
-  read(document, { headers }) {
-    const rules = decodeLifecycle(readLifecycleConfiguration(document));
+  read(document, call) {
+    const { headers } = call;
+    // mc leaves out `Days` if it is 0.
+    const rules = decodeLifecycle(readLifecycleConfiguration(document, isMinioClient(call) ? 0 : undefined));
     return (bucket) => encodeLifecycle(withMinimumSize(rules, readMinimumSize(headers, bucket)));
   },
   write: lifecycleConfigurationXml,

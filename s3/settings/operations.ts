@@ -5,6 +5,7 @@ import type { Call } from '../exchange.ts';
 import { emptyReply, xmlReply } from '../http/reply.ts';
 import { readXmlBody } from '../request/xml_body.ts';
 import { bucketRequest } from '../request/bucket_request.ts';
+import { isMinioClient } from '../request/minio_client.ts';
 import { below, isTable, refuse, type Table } from '../../base/text/declaration_problems.ts';
 import { fromXml, toXml } from '../xml/aws_json.ts';
 import { readDocument, type XmlDocument } from '../xml/documents.ts';
@@ -56,6 +57,8 @@ interface DocumentSetting
   readonly delete?: NameAndAction;
   /** Returns the document's root element for the setting's text. */
   readonly write: (text: string) => string;
+  /** Replaces `write` and the status of a deletion for MinIO's clients, if they expect something else than S3's. */
+  readonly forMinio?: { readonly write: (text: string) => string; readonly deleteStatus: 200 };
   /** Answer if the setting is missing: an error code, or a function that returns the document's root element. */
   readonly absent: S3ErrorCode | (() => string);
   /** Returns the text that applies to a bucket without the setting, if any does. */
@@ -73,7 +76,7 @@ interface AppliedDocument extends Pick<Applied, 'key' | 'merging'>, Partial<Pick
 export function documentSetting(of: DocumentSetting): ServedSetting & { readonly document: XmlDocument } {
   const { name, document, header, absent } = of;
   const put = putSetting({ ...of, read: (body, call) => of.read(readDocument(body, document), call) });
-  const deletion = of.delete && deleteSetting(name, of.delete);
+  const deletion = of.delete && deleteSetting(name, of.delete, of.forMinio?.deleteStatus);
   const applied = ({ key, prepare = (value) => value, show, merging }: AppliedDocument): Applied => {
     const request = (body: string): SettingRequest => ({ method: 'PUT', operation: put, body });
     // S3 removes logging and events by an empty document.
@@ -102,7 +105,7 @@ export function documentSetting(of: DocumentSetting): ServedSetting & { readonly
 
 /** Returns the operation that reads a setting. */
 function getSetting(of: DocumentSetting): SettingOperation {
-  const { name: setting, get, write, absent, implied, header } = of;
+  const { name: setting, get, absent, implied, header } = of;
   const [name, action] = get;
   return {
     name,
@@ -110,6 +113,7 @@ function getSetting(of: DocumentSetting): SettingOperation {
     async handle(call) {
       const bucket = await call.services.backend.headBucket(bucketRequest(call, action));
       const text = bucket.settings.get(setting) ?? implied?.(bucket);
+      const { write } = of.forMinio !== undefined && isMinioClient(call) ? of.forMinio : of;
       if (text !== undefined) return xmlReply(write(text), { headers: headersOf(header, text) });
       if (typeof absent === 'string') throw new S3Error(absent, '', { BucketName: call.bucket });
       return xmlReply(absent());
@@ -136,13 +140,17 @@ export function putSetting(replaced: ReplacedSetting<Uint8Array>): SettingOperat
 }
 
 /** Returns the operation that deletes a setting. It also succeeds if the setting is missing. */
-export function deleteSetting(setting: BucketSetting, [name, action]: NameAndAction): SettingOperation {
+export function deleteSetting(
+  setting: BucketSetting,
+  [name, action]: NameAndAction,
+  minioStatus = 204,
+): SettingOperation {
   return {
     name,
     action,
     async handle(call) {
       await change(call, { setting, action, text: undefined });
-      return emptyReply(204);
+      return emptyReply(isMinioClient(call) ? minioStatus : 204);
     },
   };
 }

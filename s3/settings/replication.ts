@@ -1,7 +1,9 @@
 import type { Bucket } from '../../backend/backend.ts';
+import { replicationOf, type ReplicationConfiguration } from '../../backend/replication_configuration.ts';
 import { hasOwnRight } from '../authorization.ts';
 import { S3Error } from '../errors.ts';
 import type { Call } from '../exchange.ts';
+import { hasMinioForm, minioFormXml, readMinioForm, withKeptKeys } from '../replication/minio_form.ts';
 import { readReplicationConfiguration } from '../replication/read_configuration.ts';
 import { remoteArn, replicationConfigurationXml } from '../replication/write_configuration.ts';
 import { tags } from '../xml/documents.ts';
@@ -19,6 +21,10 @@ export const replication = documentSetting({
   maxBytes: 1024 * 1024,
   read: readBucketReplication,
   write: replicationConfigurationXml,
+  forMinio: {
+    write: (text) => minioFormXml(JSON.parse(text) as ReplicationConfiguration),
+    deleteStatus: 200,
+  },
   absent: 'ReplicationConfigurationNotFoundError',
   document: {
     root: 'ReplicationConfiguration',
@@ -57,12 +63,22 @@ export const replication = documentSetting({
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketReplication.html */
 function readBucketReplication(document: XmlElement, call: Call): (bucket: Bucket) => string {
-  const configuration = readReplicationConfiguration(document);
+  const ofMinio =
+    call.services.minioReplication !== undefined && hasMinioForm(document)
+      ? readMinioForm(document)
+      : undefined;
+  const configuration = ofMinio?.configuration ?? readReplicationConfiguration(document);
   const arn = remoteArn(configuration.remote);
   if (!mayUseRemote(call, arn)) {
     throw new S3Error(
       'AccessDenied',
       `Only administrators, and users of their account with iam:PassRole on ${arn}, may use this remote.`,
+    );
+  }
+  if (ofMinio?.dropsDeletions === true) {
+    call.services.logger.warn(
+      { bucket: call.bucket },
+      "a replication rule has mc's default flags, but s3d never replicates the deletion of a version; the rule has DeleteReplication disabled",
     );
   }
   return ({ settings }) => {
@@ -72,7 +88,9 @@ function readBucketReplication(document: XmlElement, call: Call): (bucket: Bucke
         "Versioning must be 'Enabled' on the bucket to apply a replication configuration.",
       );
     }
-    return JSON.stringify(configuration);
+    return JSON.stringify(
+      ofMinio === undefined ? configuration : withKeptKeys(configuration, replicationOf({ settings })),
+    );
   };
 }
 

@@ -10,26 +10,31 @@ import type { GlobalState } from '../../backend/state/global_state.ts';
 import { SecretSealer } from '../../iam/store/sealed_secret.ts';
 import { connectRemote } from '../../s3/client/remote_connection.ts';
 import type { ProcessContext } from '../process/context.ts';
-import type { Feature } from './feature.ts';
+import type { Feature, FeatureGateway } from './feature.ts';
 import { diskSourceOf } from './minio_disks.ts';
 
 /** Lets administrators add, change and remove other S3 stores. */
 export const remotes: Feature = {
-  routes: (_admin, { context, engine, remotes: stored, remoteUses }) => {
-    const ofBackups: RemoteUses = async (_state, name) =>
-      name === context.config.backup?.remote ? ['[backup] in the config'] : [];
-    // Answers and messages name migrations before replication, and tiers last.
-    const uses = [ofBackups, ...remoteUses.toReversed(), tiersOfRemote];
-    return remoteRoutes(
-      new RemoteControl({
-        stored,
-        state: engine.state,
-        uses,
-        probeTiers: (place) => probeTiers({ ...engine, remotes: stored }, place),
-      }),
-    );
-  },
+  start: (gateway) => ({ remotes: { control: controlOf(gateway), engine: gateway.engine } }),
+  routes: (_admin, gateway) => remoteRoutes(controlOf(gateway)),
 };
+
+function controlOf({
+  context,
+  engine,
+  remotes: stored,
+  remoteUses,
+}: FeatureGateway<undefined>): RemoteControl {
+  const ofBackups: RemoteUses = async (_state, name) =>
+    name === context.config.backup?.remote ? ['[backup] in the config'] : [];
+  return new RemoteControl({
+    stored,
+    state: engine.state,
+    // Answers and messages name migrations before replication, and tiers last.
+    uses: [ofBackups, ...remoteUses.toReversed(), tiersOfRemote],
+    probeTiers: (place) => probeTiers({ ...engine, remotes: stored }, place),
+  });
+}
 
 /** Opens the remotes in the engine's metadata. Nothing is read until one is used. */
 export function openRemotes(

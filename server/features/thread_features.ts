@@ -48,7 +48,7 @@ export class ThreadFeatures {
     readonly warnings: readonly (() => Promise<Problem[]>)[];
     readonly suggestions: readonly (() => Promise<readonly Suggestion[]>)[];
     readonly preparations: readonly Preparation[];
-    readonly admin: Pick<AdminOptions, 'featureRoutes' | 'history' | 'eventTargets'>;
+    readonly admin: Pick<AdminOptions, 'featureRoutes' | 'history' | 'eventTargets' | 'remotes'>;
   } {
     const remotes = this.#remotes;
     assert(remotes !== undefined, 'the engine is not open yet');

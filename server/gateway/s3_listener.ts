@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import type { ServedRequest } from '../../base/async/admission.ts';
 import type { MinioAdminApi } from '../../auth/minio_admin_api.ts';
 import type { QueryApi } from '../../auth/query_api.ts';
-import type { Backend } from '../../backend/backend.ts';
+import type { Engine } from '../../backend/engine/engine.ts';
 import type { CertificateFor } from '../../base/http/server_names.ts';
 import type { PortSharer } from '../../base/threads/connection_spread.ts';
 import type { UserCredentials } from '../../iam/credentials/user_credentials.ts';
@@ -30,7 +30,7 @@ const maxTimedBytes = 1024 ** 2;
 export function openS3App(
   context: ProcessContext,
   gateway: {
-    readonly backend: Backend;
+    readonly backend: Engine;
     readonly credentials: UserCredentials;
     readonly queryApi: QueryApi;
     readonly minioAdmin: MinioAdminApi;
@@ -82,6 +82,7 @@ export function openS3App(
       },
     },
     health,
+    minioReplication: config.minio.api ? backend.replication : undefined,
     console: {
       scheme: adminUsesTls(config) ? 'https' : 'http',
       host: config.host,

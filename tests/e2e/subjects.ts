@@ -39,7 +39,14 @@ const subjects: Readonly<Record<string, readonly string[]>> = {
   maintenance: ['admin/maintenance/', 'admin/cluster/', 'cmd/commands/maintenance/', 'server/status/'],
   membership: members,
   migrate: [...remotes, 'backend/migration/', 'admin/migration/', 'cmd/commands/migrate/'],
-  minio_api: [...identities, 'admin/minio/', 's3/middleware/', 'tests/e2e/minio_api/'],
+  minio_api: [
+    ...identities,
+    ...remotes,
+    's3/replication/',
+    'admin/minio/',
+    's3/middleware/',
+    'tests/e2e/minio_api/',
+  ],
   minio_disk_reader: ['backend/minio_disks/'],
   minio_move_in: [
     ...remotes,

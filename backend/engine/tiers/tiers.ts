@@ -75,16 +75,9 @@ export class Tiers {
 
   async add(asked: Pick<TierRow, 'name' | 'remote' | 'bucket' | 'prefix'>): Promise<TierStatus> {
     const context = this.#context;
-    const { name, remote, bucket } = asked;
-    if (!/^[A-Z][A-Z0-9_-]{0,62}$/.test(name))
-      refuse(
-        'InvalidArgument',
-        "a tier's name is a capital letter and up to 62 more capitals, digits, _ and -",
-      );
-    if (!/^[A-Za-z0-9][\w.-]{0,254}$/.test(bucket))
-      refuse('InvalidArgument', "the bucket's name is not valid");
+    const { name, bucket, prefix } = checkedTier(asked);
     const createdMs = Math.floor(context.clock());
-    const tier = { name, remote, bucket, prefix: folderOf(asked.prefix), createdMs, isRecalled: false };
+    const tier = { name, remote: asked.remote, bucket, prefix, createdMs, isRecalled: false };
     const usage = sumOfUsage([]);
     await context.requireFormat(3);
     const { marks } = this.#worker;
@@ -93,7 +86,7 @@ export class Tiers {
       const classes = await this.classes();
       if (classes.filter((known) => known.tier).length >= maxTiers)
         refuse('InvalidArgument', `a store can have at most ${maxTiers} tiers`);
-      await this.#probe(tier);
+      await probeTier(context, tier);
       return {
         conditions: [tierRows.at(name).unchanged(undefined)],
         operations: [
@@ -228,23 +221,23 @@ export class Tiers {
     if (ownershipProblem !== undefined) return `still has old copies at its remote; ${ownershipProblem}`;
     return 'still has old copies at its remote; they are deleted after [gc] delay (an hour by default) and, if you make backups of the metadata, after the next one';
   }
+}
 
-  /** Finds missing rights before any content depends on them. */
-  async #probe(tier: TierRow): Promise<void> {
-    const bucket = await this.#context.remotes.bucket(tier, { isUrgent: true });
-    const bytes = this.#context.randomBytes(16);
-    const object = {
-      key: `${tier.prefix}s3d-probe-${Buffer.from(bytes).toString('hex')}`,
-      sizeBytes: bytes.length,
-    };
-    const { versionId } = await putTierObject(bucket, { ...object, body: Readable.from([bytes]) });
-    try {
-      const { body } = await bucket.get({ key: object.key, versionId, range: { offset: 1, lengthBytes: 8 } });
-      if (!(await buffer(body)).equals(bytes.subarray(1, 9)))
-        refuse('InvalidArgument', `remote '${tier.remote}' returned other bytes than it was given`);
-    } finally {
-      await deleteTierObject(bucket, object);
-    }
+/** Finds missing rights before any content depends on them. */
+export async function probeTier(context: EngineContext, tier: TierRow): Promise<void> {
+  const bucket = await context.remotes.bucket(tier, { isUrgent: true });
+  const bytes = context.randomBytes(16);
+  const object = {
+    key: `${tier.prefix}s3d-probe-${Buffer.from(bytes).toString('hex')}`,
+    sizeBytes: bytes.length,
+  };
+  const { versionId } = await putTierObject(bucket, { ...object, body: Readable.from([bytes]) });
+  try {
+    const { body } = await bucket.get({ key: object.key, versionId, range: { offset: 1, lengthBytes: 8 } });
+    if (!(await buffer(body)).equals(bytes.subarray(1, 9)))
+      refuse('InvalidArgument', `remote '${tier.remote}' returned other bytes than it was given`);
+  } finally {
+    await deleteTierObject(bucket, object);
   }
 }
 
@@ -285,6 +278,22 @@ async function readTier(
   const stored = name.length > 63 ? undefined : await row.find(context.state);
   if (stored === undefined) throw new TierRefusedError('NoSuchTier', `there is no tier '${name}'`);
   return { tier: stored.row, unchanged: row.unchanged(stored) };
+}
+
+type TierPlace = Pick<TierRow, 'name' | 'bucket' | 'prefix'>;
+
+/**
+ * Returns the fields of a new tier as they are stored.
+ * @throws BackendError InvalidArgument
+ */
+export function checkedTier({ name, bucket, prefix }: TierPlace): TierPlace {
+  if (!/^[A-Z][A-Z0-9_-]{0,62}$/.test(name))
+    refuse(
+      'InvalidArgument',
+      "a tier's name is a capital letter and up to 62 more capitals, digits, _ and -",
+    );
+  if (!/^[A-Za-z0-9][\w.-]{0,254}$/.test(bucket)) refuse('InvalidArgument', "the bucket's name is not valid");
+  return { name, bucket, prefix: folderOf(prefix) };
 }
 
 /** Returns the prefix with a slash at its end. Refuses what proxies and stores on file systems would rewrite. */

@@ -7,12 +7,14 @@ import { startSource } from '../../harness/migration/sources.ts';
 import { comparable, prepare, run, type Script, type Side } from './script.ts';
 import { buckets } from './steps/buckets.ts';
 import { identities, identitiesInPython } from './steps/identities.ts';
+import { operations } from './steps/operations.ts';
 import { startS3d } from './stores.ts';
 
 const scripts: Record<string, Script> = {
   buckets,
   identities,
   identitiesInPython,
+  operations,
 };
 
 const stack = new AsyncDisposableStack();
@@ -21,11 +23,10 @@ let ours: Record<string, Side>;
 
 beforeAll(async () => {
   const home = stack.use(await mkdtempDisposable(join(tmpdir(), 's3d-mc-'))).path;
-  minio = { ...stack.use(await startSource('minio')), home };
-  ours = {
-    filesystem: await startS3d('filesystem', stack),
-    distributed: await startS3d('distributed', stack),
-  };
+  const filesystem = await startS3d('filesystem', stack);
+  const far = filesystem.url;
+  minio = { ...stack.use(await startSource('minio')), home, far };
+  ours = { filesystem, distributed: { ...(await startS3d('distributed', stack)), far } };
 }, 300_000);
 afterAll(() => stack.disposeAsync());
 

@@ -32,6 +32,8 @@ export interface Side {
   readonly keys: { readonly accessKeyId: string; readonly secretAccessKey: string };
   /** Folder for the files and for the config of mc. */
   readonly home: string;
+  /** Address for `$FAR`: an s3d that all sides share, because MinIO hangs if it is its own tier. Default: its own. */
+  readonly far?: string;
 }
 
 export interface Outcome {
@@ -52,8 +54,13 @@ export async function prepare({ home }: Side, { files = {} }: Script): Promise<v
 }
 
 /** Runs a step, and returns its outputs with `$URL` and `$ROOT` for the store's address and the administrator's key. */
-export async function run({ url, keys, home }: Side, step: Step): Promise<Outcome> {
-  const filled = (text: string): string => text.replaceAll('$URL', url).replaceAll('$ROOT', keys.accessKeyId);
+export async function run({ url, keys, home, far = url }: Side, step: Step): Promise<Outcome> {
+  const filled = (text: string): string =>
+    text
+      .replaceAll('$FAR', far)
+      .replaceAll('$URL', url)
+      .replaceAll('$HOST', new URL(url).host)
+      .replaceAll('$ROOT', keys.accessKeyId);
   const [program, args] =
     'mc' in step
       ? [

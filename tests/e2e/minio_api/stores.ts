@@ -7,12 +7,13 @@ import type { Side } from './script.ts';
 export async function startS3d(
   backend: 'filesystem' | 'distributed',
   stack: AsyncDisposableStack,
+  extra = '',
 ): Promise<Side & { readonly logFile: string; readonly configFile: string }> {
   const isDistributed = backend === 'distributed';
   const config = await writeTestConfig({
     ...(isDistributed ? { nodes: 3, databases: 1, rs: { data: 2, parity: 1 } } : { nodes: 0, databases: 0 }),
     top: `tls = false\ngateways = ${isDistributed ? 2 : 1}`,
-    extra: '[minio]\napi = true',
+    extra: `[minio]\napi = true\n${extra}`,
   });
   stack.defer(() => config.remove());
   const logFile = join(config.directory, 'server.log');
