@@ -1,5 +1,6 @@
 import { homedir } from 'node:os';
 import { join } from 'node:path';
+import { hasCode } from '../../../base/system_errors.ts';
 import { readIfPresent } from '../../../server/certificates/files.ts';
 import type { Environment } from '../../cli/call.ts';
 import { UsageError } from '../../../server/errors.ts';
@@ -8,7 +9,7 @@ const keyPair = ['aws_access_key_id', 'aws_secret_access_key'];
 
 /** Returns the settings of a profile of aws-cli, from both of its files. Empty if there is no such profile. */
 export async function readProfile(name: string, env: Environment): Promise<ReadonlyMap<string, string>> {
-  const folder = join(env['HOME'] ?? homedir(), '.aws');
+  const folder = join(env['HOME'] ?? homeOfUser(), '.aws');
   const [config, credentials] = await Promise.all([
     readSections(env['AWS_CONFIG_FILE'] ?? join(folder, 'config'), [
       ...(name === 'default' ? [name] : []),
@@ -17,6 +18,16 @@ export async function readProfile(name: string, env: Environment): Promise<Reado
     readSections(env['AWS_SHARED_CREDENTIALS_FILE'] ?? join(folder, 'credentials'), [name]),
   ]);
   return new Map([...config, ...credentials]);
+}
+
+/** In a container, a user may have an ID that the system doesn't know, and so no home. */
+function homeOfUser(): string {
+  try {
+    return homedir();
+  } catch (error) {
+    if (!hasCode(error, 'ERR_SYSTEM_ERROR')) throw error;
+    return '/';
+  }
 }
 
 /** Comments may be in any encoding. A secret in another one would only show as a wrong signature. */

@@ -6,7 +6,7 @@ test('the command that replaces a missing disk names the config and the host of 
   const planned = {
     host: {
       name: 'b',
-      config: { file: 'cluster.toml' },
+      config: { file: 'cluster.toml', disks: { copy_state: false } },
       missingFiles: [{ path: `${process.cwd()}/cluster.toml` }],
     },
     layout: { missing: [{ role: 'node', path: '/mnt/a' }] },
