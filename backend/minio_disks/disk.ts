@@ -10,7 +10,7 @@ import type { Extent } from './xl_meta.ts';
 
 // These cost half as much as those of node:fs/promises.
 const [open, read, close] = [promisify(fs.open), promisify(fs.read), promisify(fs.close)];
-const [readdir, stat, realpath] = [promisify(fs.readdir), promisify(fs.stat), promisify(fs.realpath.native)];
+const [stat, realpath] = [promisify(fs.stat), promisify(fs.realpath.native)];
 
 /** With O_NONBLOCK, a named pipe in place of a file holds no thread. */
 const readFlags = fs.constants.O_RDONLY | fs.constants.O_NOFOLLOW | fs.constants.O_NONBLOCK;
@@ -76,11 +76,6 @@ export class Disk {
 
   stat(path: string): Promise<fs.Stats | undefined> {
     return this.#call(path, (full) => stat(full));
-  }
-
-  /** Returns all entries of a small folder, which the caller knows to be no link. */
-  entries(path: string): Promise<fs.Dirent[] | undefined> {
-    return this.#call(path, (full) => readdir(full, { withFileTypes: true }));
   }
 
   /** Yields the names of the folders and links in a folder of any size, in batches and in no order. */

@@ -12,9 +12,9 @@ import type { Tags } from '../requests/buckets.ts';
 import { messageOf } from '../../base/text/error_causes.ts';
 import type { BucketSettings } from './bucket_settings.ts';
 import { damaged, refusal } from './errors.ts';
-import type { KeySpace } from './key_space.ts';
+import { sum, type KeySpace } from './key_space.ts';
 import { listPage, type ListRequest } from './listing.ts';
-import { StoredObject, sum, type ObjectTools } from './stored_object.ts';
+import { StoredObject, type ObjectTools } from './stored_object.ts';
 import { unknownKeys } from './walk.ts';
 import type { Extent } from './xl_meta.ts';
 

@@ -74,8 +74,15 @@ export class StaticKey {
     const end = bytes[0] === 1 && bytes.length > 5 ? 5 + bytes.readUInt32LE(1) : 0;
     const header = parsed(bytes.subarray(5, end), configHeader);
     if (header === undefined) return bytes;
-    const context = { '.minio.sys': `.minio.sys/${path}` };
-    const key = this.#unwrap(header.kmskey, { name: header.keyid, context });
+    const unwrap = (name: string): Buffer =>
+      this.#unwrap(header.kmskey, { name: header.keyid, context: { '.minio.sys': name } });
+    let key: Buffer;
+    try {
+      key = unwrap(`.minio.sys/${path}`);
+    } catch {
+      // Some releases left out the folder.
+      key = unwrap(path);
+    }
     const cipher = { key, isAes: header.algorithm.startsWith('AES') };
     const nonce = (sequence: number): Buffer => Buffer.concat([header.nonce, littleEndian(sequence)]);
     if (header.nonce.length !== 8) throw damaged('its nonce is invalid');

@@ -1,23 +1,32 @@
 import type { Disk } from './disk.ts';
 import { asUnreadable, damaged, outage, UnreadableError } from './errors.ts';
 import type { Hashes } from './hashes.ts';
-import { KeyFile } from './key_file.ts';
+import { KeyFile, type ReadOptions } from './key_file.ts';
+import type { Peek } from './peek_thread.ts';
+import type { Peekers } from './peekers.ts';
 import { decide, isSameWrite, majorityOf, type Decided, type Vote } from './quorum.ts';
-import type { DiskVersion } from './xl_meta.ts';
+import type { DiskVersion, SeenEntries } from './xl_meta.ts';
 
-/** A folder of up to this size, as `stat` tells it, is read in one call. */
-const smallFolderBytes = 64 * 1024;
-const uuidPattern = /^[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
+/** What the disks of a set have in a folder, by their position, as far as it is known. */
+export type Peeks = readonly (Peek | undefined)[];
 
 /** The disks over which MinIO has spread the shards of some keys. */
 export class ErasureSet {
   /** In MinIO's order. Missing ones are undefined. */
   readonly disks: readonly (Disk | undefined)[];
   readonly #hashes: Hashes;
+  readonly #peekers: Peekers;
+  /** Number of disks that the last key has needed. The next one likely needs as many. */
+  #needed: number;
   readonly #missing = damaged('a disk is missing');
 
-  constructor(disks: readonly (Disk | undefined)[], hashes: Hashes) {
+  constructor(
+    disks: readonly (Disk | undefined)[],
+    { hashes, peekers }: { hashes: Hashes; peekers: Peekers },
+  ) {
     this.disks = disks;
+    this.#peekers = peekers;
+    this.#needed = majorityOf(disks.length);
     this.#hashes = hashes;
   }
 
@@ -35,19 +44,44 @@ export class ErasureSet {
       throw outage(gone.length === 0 ? 'a disk has just come back' : `${gone.join(', ')}: gone or hanging`);
   }
 
+  /** Reads a folder on as many disks as a key usually needs, unless it is known already. */
+  peek(folder: string, known: Peeks): Promise<Peeks> {
+    let wanted = this.#needed;
+    return Promise.all(
+      this.disks.map(async (disk, at) =>
+        disk === undefined || wanted-- <= 0 ? undefined : (known[at] ?? this.#peekers.peek(disk, folder)),
+      ),
+    );
+  }
+
+  /** Returns the names of the folders in a folder, if a majority of the disks have told them. */
+  foldersIn(peeks: Peeks): string[] | undefined {
+    const known = peeks.filter(
+      (peek, at) => peek?.folders !== undefined && this.disks[at]?.isHealing === false,
+    );
+    if (known.length < majorityOf(this.disks.length)) return undefined;
+    return known.flatMap((peek) => peek?.folders?.map(([name]) => name) ?? []);
+  }
+
   /** Reads the metadata of the key that a folder may be. */
-  async read(folder: string): Promise<KeyInSet> {
+  async read(folder: string, peeks: Peeks): Promise<KeyInSet> {
+    const seen: SeenEntries = new Map();
     const key = new KeyInSet(this, folder);
     const votes: Vote[] = this.disks.map(() => this.#missing);
     const waiting = [...this.disks.keys()].filter((at) => this.disks[at] !== undefined);
     const ask = async (count: number): Promise<void> => {
-      await Promise.all(waiting.splice(0, count).map(async (at) => (votes[at] = await key.vote(at))));
+      await Promise.all(
+        waiting
+          .splice(0, count)
+          .map(async (at) => (votes[at] = await key.vote(at, { peek: peeks[at], seen }))),
+      );
     };
     // The disks that weren't asked count as failed. If the others agree, their answers would change nothing.
     const majority = majorityOf(this.disks.length);
     await ask(majority);
     const answers = answersIn(votes);
     const needed = answers.flat().reduce((most, { content }) => Math.max(most, content?.data ?? 0), majority);
+    if (needed > majority) this.#needed = needed;
     await ask(needed - answers.length);
     key.versions = decide(votes);
     if (waiting.length > 0 && !isUnanimous(votes, key.versions)) {
@@ -57,9 +91,10 @@ export class ErasureSet {
     return key;
   }
 
-  readFile(at: number, folder: string): Promise<KeyFile | undefined> {
+  readFile(at: number, options: Omit<ReadOptions, 'hashes'>): Promise<KeyFile | undefined> {
     const disk = this.disks[at];
-    return disk === undefined ? Promise.reject(this.#missing) : KeyFile.read(disk, folder, this.#hashes);
+    if (disk === undefined) return Promise.reject(this.#missing);
+    return KeyFile.read(disk, { ...options, hashes: this.#hashes });
   }
 
   /**
@@ -110,6 +145,8 @@ function isUnanimous(votes: readonly Vote[], versions: readonly Decided[]): bool
   );
 }
 
+type Known = Pick<ReadOptions, 'peek' | 'seen'>;
+
 /** What the disks of one set have of a key. */
 export class KeyInSet {
   readonly set: ErasureSet;
@@ -124,14 +161,14 @@ export class KeyInSet {
   }
 
   /** @throws UnreadableError */
-  async file(at: number): Promise<KeyFile | undefined> {
-    const file = this.files.get(at) ?? (await this.set.readFile(at, this.folder));
+  async file(at: number, known: Known = {}): Promise<KeyFile | undefined> {
+    const file = this.files.get(at) ?? (await this.set.readFile(at, { ...known, folder: this.folder }));
     if (file !== undefined) this.files.set(at, file);
     return file;
   }
 
-  async vote(at: number): Promise<Vote> {
-    const file = await this.file(at).catch(asUnreadable);
+  async vote(at: number, known: Known): Promise<Vote> {
+    const file = await this.file(at, known).catch(asUnreadable);
     if (file instanceof UnreadableError) return file;
     const disk = this.set.disks[at];
     return (
@@ -139,38 +176,13 @@ export class KeyInSet {
       (disk?.isHealing === true ? damaged(`MinIO has not finished healing ${disk.root}`) : [])
     );
   }
-
-  /** Returns true if it is cheap to see that the set has no keys below this one. */
-  async isLeaf(): Promise<boolean> {
-    // Reading a file has shown that the folder is no link.
-    const disks = [...this.files.keys()]
-      .flatMap((at) => this.set.disks[at] ?? [])
-      .filter(({ isHealing }) => !isHealing);
-    const majority = majorityOf(this.set.disks.length);
-    if (disks.length < majority) return false;
-    try {
-      if (((await disks[0]?.stat(this.folder))?.size ?? 0) > smallFolderBytes) return false;
-      const answers = await Promise.all(
-        disks.slice(0, majority).map((disk) => hasOnlyParts(disk, this.folder)),
-      );
-      return !answers.includes(false);
-    } catch (error) {
-      // The caller reads the folder in the usual way, which deals with failed disks.
-      asUnreadable(error);
-      return false;
-    }
-  }
 }
 
-/** A name alone doesn't tell a folder of parts from a key, because a key can be a UUID too. */
-async function hasOnlyParts(disk: Disk, folder: string): Promise<boolean> {
-  for (const entry of (await disk.entries(folder)) ?? []) {
-    if (entry.isFile()) continue;
-    if (!entry.isDirectory() || !uuidPattern.test(entry.name)) return false;
-    const path = `${folder}/${entry.name}`;
-    if (((await disk.stat(path))?.size ?? 0) > smallFolderBytes) return false;
-    if ((await disk.entries(path))?.every((part) => part.isFile() && part.name.startsWith('part.')) !== true)
-      return false;
-  }
-  return true;
+/** Returns what the peeks of a folder tell about a folder in it. */
+export function peeksInside(peeks: Peeks, name: string): Peeks {
+  return peeks.map((peek) => {
+    if (peek?.folders === undefined) return undefined;
+    const entry = peek.folders.find(([other]) => other === name);
+    return entry === undefined ? { file: undefined, folders: [] } : entry[1];
+  });
 }

@@ -1,6 +1,7 @@
 import type { Disk } from './disk.ts';
 import { asUnreadable, damaged, UnreadableError } from './errors.ts';
 import type { Hashes } from './hashes.ts';
+import type { Peek } from './peek_thread.ts';
 import {
   legacyVersion,
   locateInline,
@@ -8,10 +9,19 @@ import {
   parseVersions,
   type DiskVersion,
   type Extent,
+  type SeenEntries,
 } from './xl_meta.ts';
 
 /** Most files are shorter, with their inline shards. */
-const firstReadBytes = 8192;
+export const firstReadBytes = 8192;
+
+export interface ReadOptions {
+  readonly folder: string;
+  readonly hashes: Hashes;
+  /** Saves the first read. */
+  readonly peek?: Peek | undefined;
+  readonly seen?: SeenEntries;
+}
 
 /** The `xl.meta` of one key on one disk. */
 export class KeyFile {
@@ -33,9 +43,13 @@ export class KeyFile {
    * Returns undefined if the folder is no key on this disk.
    * @throws UnreadableError
    */
-  static async read(disk: Disk, folder: string, hashes: Hashes): Promise<KeyFile | undefined> {
+  static async read(disk: Disk, { folder, hashes, peek, seen }: ReadOptions): Promise<KeyFile | undefined> {
     const path = `${folder}/xl.meta`;
-    let start = await disk.read(path, { offset: 0, lengthBytes: firstReadBytes });
+    if (peek !== undefined && peek.file === undefined) return undefined;
+    let start =
+      peek?.file === undefined
+        ? await disk.read(path, { offset: 0, lengthBytes: firstReadBytes })
+        : Buffer.from(peek.file.buffer, peek.file.byteOffset, peek.file.length);
     if (start === undefined) {
       const isLegacy = (await disk.stat(`${folder}/xl.json`))?.isFile() === true;
       return isLegacy
@@ -46,7 +60,7 @@ export class KeyFile {
       const lengthBytes = metadataEnd(start);
       if (start.length === firstReadBytes && lengthBytes > firstReadBytes)
         start = (await disk.read(path, { offset: 0, lengthBytes })) ?? start;
-      return new KeyFile(disk, { path, start, versions: await parseVersions(start, hashes) });
+      return new KeyFile(disk, { path, start, versions: await parseVersions(start, { hashes, seen }) });
     } catch (error) {
       const { reason, message } = asUnreadable(error);
       throw new UnreadableError(reason, `${disk.root}/${path}: ${message}`);
@@ -55,7 +69,7 @@ export class KeyFile {
 
   /** Approximate memory that this takes. */
   get memoryBytes(): number {
-    return this.#start.length + 1500 * (1 + this.versions.length);
+    return this.#start.length + 600 * (1 + this.versions.length);
   }
 
   /** Returns where a version's shard lies in this file, if it does. */

@@ -1,16 +1,17 @@
 import { crc32 } from 'node:zlib';
 import { LRUCache } from 'lru-cache';
-import { ErasureSet, type KeyInSet } from './erasure_set.ts';
+import { ErasureSet, type KeyInSet, type Peeks } from './erasure_set.ts';
 import { asUnreadable, UnreadableError } from './errors.ts';
 import type { Hashes } from './hashes.ts';
 import type { Layout } from './layout.ts';
+import type { Peekers } from './peekers.ts';
 import { isLeftover, newestFirst, type Decided } from './quorum.ts';
 import { SortedNames, type SortOptions } from './sorted_names.ts';
 
 /** MinIO stores the key `a/` in the folder `a__XLDIR__`. */
-export const slashSuffix = '__XLDIR__';
+const slashSuffix = '__XLDIR__';
 
-const keyCacheBytes = 32 * 1024 ** 2;
+const keyCacheBytes = 48 * 1024 ** 2;
 const keyCacheMs = 30_000;
 const folderCacheBytes = 32 * 1024 ** 2;
 const folderCacheMs = 3_600_000;
@@ -28,6 +29,9 @@ export interface FoundKey {
   readonly places: readonly KeyInSet[];
 }
 
+/** The sets that may have a folder, and what is known of it. */
+export type Among = ReadonlyMap<ErasureSet, Peeks>;
+
 /** An entry of a folder. */
 export interface Name {
   /** One character for each byte. A slash at the end stands for `slashSuffix`. */
@@ -39,6 +43,7 @@ export interface Name {
 /** The keys and folders of all pools together. */
 export class KeySpace {
   readonly sets: readonly ErasureSet[];
+  readonly everywhere: Among;
   readonly #pools: readonly ((name: string) => ErasureSet | undefined)[];
   readonly #sorting: SortOptions;
   /** Lets a copy use what the listing before it has read. Listings don't rely on it. */
@@ -48,15 +53,21 @@ export class KeySpace {
     ttl: folderCacheMs,
     updateAgeOnGet: true,
   });
+  /** Frees the memory of the keys when no more come. */
+  #purge: NodeJS.Timeout | undefined;
   readonly #reading = new Map<string, Promise<SortedNames>>();
 
-  constructor(layout: Layout, { hashes, ...sorting }: SortOptions & { readonly hashes: Hashes }) {
+  constructor(
+    layout: Layout,
+    { hashes, peekers, ...sorting }: SortOptions & { readonly hashes: Hashes; readonly peekers: Peekers },
+  ) {
     const key = Buffer.from(layout.deploymentId.replaceAll('-', ''), 'hex');
     const pools = layout.pools.map((pool) => ({
       ...pool,
-      sets: pool.sets.map((disks) => new ErasureSet(disks, hashes)),
+      sets: pool.sets.map((disks) => new ErasureSet(disks, { hashes, peekers })),
     }));
     this.sets = pools.flatMap(({ sets }) => sets);
+    this.everywhere = new Map(this.sets.map((set) => [set, []]));
     this.#pools = pools.map(({ sets, usesCrc }) => {
       const modulus = sets.length;
       return (name) => sets[usesCrc ? crc32(name) % modulus : hashes.sipModulo(name, { key, modulus })];
@@ -87,18 +98,33 @@ export class KeySpace {
 
   /** Returns the versions of a key, as they were a moment ago. */
   async find(bucket: string, key: string): Promise<FoundKey> {
-    return this.#keys.get(`${bucket}/${key}`) ?? this.read(bucket, key);
+    return this.#keys.get(`${bucket}/${key}`) ?? this.remember(bucket, await this.read(bucket, key));
   }
 
-  /**
-   * Reads the versions of a key from the disks.
-   * @param among the sets that have its folder, if they are known
-   */
-  async read(bucket: string, key: string, among = this.sets): Promise<FoundKey> {
-    const name = key.endsWith('/') ? key.slice(0, -1) + slashSuffix : key;
+  /** Keeps a key for `find`. */
+  remember(bucket: string, found: FoundKey): FoundKey {
+    const { key, versions, places } = found;
+    if (versions.length === 0 || versions.some(({ doubt }) => doubt !== undefined)) {
+      this.#keys.delete(`${bucket}/${key}`);
+      return found;
+    }
+    const size = sum(
+      places.flatMap(({ files }) => [...files.values()].map(({ memoryBytes }) => memoryBytes)),
+    );
+    // A key with very many versions must fit too, or each of them would read all the others.
+    this.#keys.set(`${bucket}/${key}`, found, {
+      size: Math.min(size + 2000 * versions.length, keyCacheBytes / 4),
+    });
+    (this.#purge ??= setTimeout(() => this.#keys.clear(), keyCacheMs).unref()).refresh();
+    return found;
+  }
+
+  /** Reads the versions of a key from the disks. */
+  async read(bucket: string, key: string, among = this.everywhere): Promise<FoundKey> {
+    const name = folderOf(key);
     if (!isPath(name) || key.endsWith(slashSuffix)) return { key, versions: [], places: [] };
-    const sets = this.#pools.flatMap((setOf) => setOf(name) ?? []).filter((set) => among.includes(set));
-    const places = await Promise.all(sets.map((set) => set.read(`${bucket}/${name}`)));
+    const sets = this.#pools.flatMap((setOf) => setOf(name) ?? []).filter((set) => among.has(set));
+    const places = await Promise.all(sets.map((set) => set.read(`${bucket}/${name}`, among.get(set) ?? [])));
     const all = places.flatMap((place) => place.versions.map((decided) => ({ ...decided, place })));
     all.sort((a, b) => newestFirst(a.version, b.version));
     // A pool whose disks say nothing about the key may have its newest version.
@@ -109,15 +135,7 @@ export class KeySpace {
     const versions = [...Map.groupBy(all, ({ version }) => version.id).values()].flatMap((same) =>
       same.slice(0, 1),
     );
-    const found = { key, versions, places };
-    if (versions.length > 0 && versions.every(({ doubt }) => doubt === undefined)) {
-      const size = places
-        .flatMap(({ files }) => [...files.values()])
-        .reduce((sum, file) => sum + file.memoryBytes, 0);
-      // A key with very many versions must fit too, or each of them would read all the others.
-      this.#keys.set(`${bucket}/${key}`, found, { size: Math.min(size, keyCacheBytes / 4) });
-    } else this.#keys.delete(`${bucket}/${key}`);
-    return found;
+    return { key, versions, places };
   }
 
   /**
@@ -126,11 +144,13 @@ export class KeySpace {
    */
   async *names(
     folder: string,
-    { first, sets }: { readonly first: string; readonly sets: readonly ErasureSet[] },
+    { first, among }: { readonly first: string; readonly among: Among },
   ): AsyncGenerator<Name> {
     let entry: Name | undefined;
-    for await (const text of (await this.#sorted(folder, sets)).from(first)) {
+    for await (const text of (await this.#sorted(folder, among)).from(first)) {
       const [name = '', set] = text.split('\0');
+      // `first` may end in a zero byte too.
+      if (name < first) continue;
       if (entry?.name !== name) {
         if (entry !== undefined) yield entry;
         entry = { name, sets: [] };
@@ -141,20 +161,22 @@ export class KeySpace {
   }
 
   /** Listings that need the same folder at once share one read of it. */
-  #sorted(folder: string, sets: readonly ErasureSet[]): Promise<SortedNames> {
+  #sorted(folder: string, among: Among): Promise<SortedNames> {
+    if ([...among].every(([set, peeks]) => set.foldersIn(peeks) !== undefined))
+      return SortedNames.of(this.#unsorted(folder, among), this.#sorting);
     const reading =
-      this.#reading.get(folder) ?? this.#sort(folder, sets).finally(() => this.#reading.delete(folder));
+      this.#reading.get(folder) ?? this.#sort(folder, among).finally(() => this.#reading.delete(folder));
     this.#reading.set(folder, reading);
     return reading;
   }
 
-  async #sort(folder: string, sets: readonly ErasureSet[]): Promise<SortedNames> {
-    const stamps = await Promise.all(sets.map((set) => set.stamp(folder)));
+  async #sort(folder: string, among: Among): Promise<SortedNames> {
+    const stamps = await Promise.all([...among.keys()].map((set) => set.stamp(folder)));
     // The other sets don't have the folder, and a later caller may ask them too.
     const stamp = stamps.filter((one) => /\d|failed/.test(one)).join();
     const cached = this.#folders.get(folder);
     if (cached?.stamp === stamp) return cached.names;
-    const names = await SortedNames.of(this.#unsorted(folder, sets), this.#sorting);
+    const names = await SortedNames.of(this.#unsorted(folder, among), this.#sorting);
     if (!names.isSmall)
       this.#folders.set(
         folder,
@@ -165,10 +187,11 @@ export class KeySpace {
   }
 
   /** Yields each name with a zero byte and the number of its set, which keeps the order of the names. */
-  async *#unsorted(folder: string, sets: readonly ErasureSet[]): AsyncGenerator<string[]> {
-    for (const set of sets) {
+  async *#unsorted(folder: string, among: Among): AsyncGenerator<string[]> {
+    for (const [set, peeks] of among) {
+      const known = set.foldersIn(peeks);
       const ending = `\0${this.sets.indexOf(set)}`;
-      for await (const names of set.folders(folder)) {
+      for await (const names of known === undefined ? set.folders(folder) : [known]) {
         const slashed = names
           .filter((name) => name.endsWith(slashSuffix))
           .map((name) => `${name.slice(0, -slashSuffix.length)}/`);
@@ -176,6 +199,14 @@ export class KeySpace {
       }
     }
   }
+}
+
+export function folderOf(key: string): string {
+  return key.endsWith('/') ? key.slice(0, -1) + slashSuffix : key;
+}
+
+export function sum(numbers: readonly number[]): number {
+  return numbers.reduce((total, number) => total + number, 0);
 }
 
 /** Returns whether a name can be a path below a bucket's folder. MinIO refuses other keys. */

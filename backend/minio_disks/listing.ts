@@ -1,7 +1,7 @@
 import type { RemoteListing, RemotePage, RemoteVersion } from '../remotes/remote.ts';
 import { fromBytes, toBytes, type KeySpace } from './key_space.ts';
 import { StoredObject, type ObjectTools } from './stored_object.ts';
-import { afterAll, walkKeys } from './walk.ts';
+import { afterAll, walkKeys, type Walk } from './walk.ts';
 
 const maxPageKeys = 1000;
 
@@ -27,7 +27,7 @@ export async function listPage(
       delimiter === '' || !position.startsWith(prefix) ? -1 : position.indexOf(delimiter, prefix.length);
     return at < 0 ? undefined : position.slice(0, at + delimiter.length);
   };
-  const walk = {
+  const walk: Walk = {
     bucket,
     prefix,
     signal,
@@ -40,7 +40,8 @@ export async function listPage(
   const prefixes: string[] = [];
   let next: NonNullable<RemotePage['next']> = { keyMarker };
   const isFull = (): boolean => versions.length + prefixes.length >= Math.min(request.maxKeys, maxPageKeys);
-  for await (const { key, versions: found } of walkKeys(space, walk)) {
+  for await (const history of walkKeys(space, walk)) {
+    const { key, versions: found } = isOnlyCurrent ? history : space.remember(bucket, history);
     const common = commonPrefixOf(toBytes(key));
     // If the marker's version is gone, repeating the others is better than skipping them.
     const start =
@@ -53,6 +54,7 @@ export async function listPage(
         next = { keyMarker: fromBytes(common) };
         prefixes.push(next.keyMarker);
         walk.first = common + afterAll;
+        walk.batchKeys = 2;
         break;
       }
       next = isOnlyCurrent ? { keyMarker: key } : { keyMarker: key, versionIdMarker: listed.versionId };

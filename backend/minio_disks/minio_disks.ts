@@ -11,6 +11,7 @@ import { Hashes } from './hashes.ts';
 import { fromBytes, isBucketName, KeySpace, toBytes } from './key_space.ts';
 import { readLayout, severalHostsAdvice, type Layout } from './layout.ts';
 import { bytesOf, fieldsOf, listOf } from './message_pack.ts';
+import { Peekers } from './peekers.ts';
 import { StoredObject, type ObjectTools } from './stored_object.ts';
 import { Survey, type BucketSurvey } from './survey.ts';
 import { walkKeys } from './walk.ts';
@@ -25,6 +26,8 @@ export interface MinioDisksOptions {
   readonly scratch?: string | undefined;
   /** Number of names that are sorted without that folder. Default: 50,000. */
   readonly namesInMemory?: number;
+  /** Number of folders that listings read on a disk before they start a thread for it. Default: 128. */
+  readonly threadAfter?: number;
   /** Time after which a disk that doesn't answer counts as missing. Default: 30 seconds. */
   readonly timeoutMs?: number;
 }
@@ -59,11 +62,22 @@ export class MinioDisks {
    * @throws MinioDisksError
    */
   static async open(paths: readonly string[], options: MinioDisksOptions = {}): Promise<MinioDisks> {
-    const { kmsKey, scratch = tempFolder(), namesInMemory = 50_000, timeoutMs = 30_000 } = options;
+    const {
+      kmsKey,
+      scratch = tempFolder(),
+      namesInMemory = 50_000,
+      timeoutMs = 30_000,
+      threadAfter = 128,
+    } = options;
     const staticKey = new StaticKey(kmsKey);
     const layout = await readLayout(paths, timeoutMs);
     const [hashes, codecs] = await Promise.all([Hashes.load(), CodecFactory.open()]);
-    const space = new KeySpace(layout, { hashes, scratch, namesInMemory });
+    const space = new KeySpace(layout, {
+      hashes,
+      peekers: new Peekers({ timeoutMs: timeoutMs / 3, threadAfter }),
+      scratch,
+      namesInMemory,
+    });
     const disks = new MinioDisks(layout, { space, tools: { hashes, codecs, staticKey } });
     await disks.#checkPools({ pools: layout.pools.length, folders: paths.length });
     return disks;
@@ -99,7 +113,7 @@ export class MinioDisks {
 
   async listBuckets(): Promise<string[]> {
     const buckets: string[] = [];
-    for await (const entry of this.#space.names('', { first: '', sets: this.#space.sets })) {
+    for await (const entry of this.#space.names('', { first: '', among: this.#space.everywhere })) {
       const name = fromBytes(entry.name);
       if (isBucketName(name) && (await this.#space.hasBucket(name))) buckets.push(name);
     }

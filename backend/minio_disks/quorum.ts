@@ -98,7 +98,7 @@ function isDeleted({ metadata }: DiskVersion): boolean {
 export function isSameWrite(a: DiskVersion, b: DiskVersion): boolean {
   if (a.id !== b.id || a.mtimeNs !== b.mtimeNs || a.kind !== b.kind) return false;
   const [x, y] = [a.content, b.content];
-  if (x === undefined || y === undefined) return true;
+  if (x === undefined || y === undefined || x.parts === y.parts) return true;
   const iv = `${internal}server-side-encryption-iv`;
   return (
     a.metadata.get('etag') === b.metadata.get('etag') &&
@@ -114,6 +114,7 @@ export function isSameWrite(a: DiskVersion, b: DiskVersion): boolean {
 }
 
 function hasSameMetadata(a: DiskVersion, b: DiskVersion): boolean {
+  if (a.metadata === b.metadata) return true;
   return isContained(a.metadata, b.metadata) && isContained(b.metadata, a.metadata);
 }
 

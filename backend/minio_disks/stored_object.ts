@@ -10,7 +10,7 @@ import {
   type StaticKey,
 } from './encryption.ts';
 import { asUnreadable, damaged, UnreadableError } from './errors.ts';
-import type { FoundVersion } from './key_space.ts';
+import { sum, type FoundVersion } from './key_space.ts';
 import { isTiered } from './quorum.ts';
 import { decompress, frameBefore } from './s2.ts';
 import { ShardReader, type ShardTools } from './shards.ts';
@@ -231,8 +231,4 @@ export class StoredObject {
     const { reason, message } = asUnreadable(error);
     return new UnreadableError(reason, `${this.#name} can't be read from MinIO's disks: ${message}`);
   }
-}
-
-export function sum(numbers: readonly number[]): number {
-  return numbers.reduce((total, number) => total + number, 0);
 }

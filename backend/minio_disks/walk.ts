@@ -1,7 +1,15 @@
 /** Walks the folders of a bucket in the order of their keys. Positions have one character for each byte. */
-import type { ErasureSet } from './erasure_set.ts';
+import { peeksInside } from './erasure_set.ts';
 import { asUnreadable, damaged } from './errors.ts';
-import { fromBytes, isPath, type FoundKey, type KeySpace, type Name } from './key_space.ts';
+import {
+  folderOf,
+  fromBytes,
+  isPath,
+  type Among,
+  type FoundKey,
+  type KeySpace,
+  type Name,
+} from './key_space.ts';
 import { legacyVersion } from './xl_meta.ts';
 
 /** Keys are read ahead in batches, which grow to this size. */
@@ -15,13 +23,15 @@ export interface Walk {
   readonly prefix: string;
   /** Least position that is wanted. The caller may raise it between two keys. */
   first: string;
+  /** Number of keys that are read next. A caller who skips keys resets it. */
+  batchKeys?: number;
   readonly signal: AbortSignal | undefined;
 }
 
 interface Folder {
   /** Empty, or with a slash at its end. */
   readonly path: string;
-  readonly sets: readonly ErasureSet[];
+  readonly among: Among;
 }
 
 /** Yields the keys that have versions. A folder that can't be read is yielded as a key with a doubt. */
@@ -35,10 +45,10 @@ export async function* walkKeys(space: KeySpace, walk: Walk): AsyncGenerator<Fou
     const found = await space.read(walk.bucket, fromBytes(path));
     if (found.versions.length > 0) yield found;
   }
-  yield* walkFolder(space, walk, { path, sets: space.sets });
+  yield* walkFolder(space, walk, { path, among: space.everywhere });
 }
 
-async function* walkFolder(space: KeySpace, walk: Walk, { path, sets }: Folder): AsyncGenerator<FoundKey> {
+async function* walkFolder(space: KeySpace, walk: Walk, { path, among }: Folder): AsyncGenerator<FoundKey> {
   const isPast = (): boolean =>
     walk.first >= (path.length > walk.prefix.length ? path : walk.prefix) + afterAll;
   if (isPast()) return;
@@ -48,7 +58,10 @@ async function* walkFolder(space: KeySpace, walk: Walk, { path, sets }: Folder):
   for (let at = 1; at < first.length && first[at - 1] !== '/'; at++) {
     const name = first.slice(0, at);
     if (first.charAt(at) <= '/' && (path + name).startsWith(walk.prefix) && isPath(fromBytes(name)))
-      waiting.push({ path: `${path}${name}/`, sets });
+      waiting.push({
+        path: `${path}${name}/`,
+        among: new Map([...among].map(([set, peeks]) => [set, peeksInside(peeks, fromBytes(name))])),
+      });
   }
   async function* foldersBefore(position: string): AsyncGenerator<FoundKey> {
     for (let next = waiting.at(-1); next !== undefined && next.path < position; next = waiting.at(-1)) {
@@ -57,16 +70,16 @@ async function* walkFolder(space: KeySpace, walk: Walk, { path, sets }: Folder):
     }
   }
 
-  const names = space.names(fromBytes(`${walk.bucket}/${path}`.slice(0, -1)), { first, sets });
-  for await (const batch of batchesOf(names, (name) => (path + name).startsWith(walk.prefix))) {
+  const names = space.names(fromBytes(`${walk.bucket}/${path}`.slice(0, -1)), { first, among });
+  for await (const batch of batchesOf(names, { walk, path })) {
     walk.signal?.throwIfAborted();
-    const wanted = batch.filter(({ name }) => `${path}${name}/${afterAll}` > walk.first);
+    const wanted = batch.filter(({ name }) => `${path}${name}/${afterAll}` > walk.first && name !== '/');
     for (const { position, found, below } of await Promise.all(
-      wanted.map((name) => visit(space, { walk, path }, name)),
+      wanted.map((name) => visit(space, { walk, path, among }, name)),
     )) {
       if (waiting.length > 0) yield* foldersBefore(position);
       if (found.versions.length > 0 && position >= walk.first) yield found;
-      if (below.length > 0) waiting.push({ path: `${position}/`, sets: below });
+      if (below.size > 0) waiting.push({ path: `${position}/`, among: below });
     }
     if (isPast()) return;
   }
@@ -91,28 +104,33 @@ export const unknownKeys = '(unreadable folder)';
 /** Reads an entry as a key, and finds the sets in which it may be a folder with more keys. */
 async function visit(
   space: KeySpace,
-  { walk, path }: { readonly walk: Walk; readonly path: string },
+  { walk, path, among }: Folder & { readonly walk: Walk },
   { name, sets }: Name,
-): Promise<{ position: string; found: FoundKey; below: readonly ErasureSet[] }> {
+): Promise<{ position: string; found: FoundKey; below: Among }> {
   const position = path + name;
-  const found = await space.read(walk.bucket, fromBytes(position), sets);
-  let below = name.endsWith('/') ? [] : sets;
-  for (const place of found.places)
-    if (below.length > 0 && (await place.isLeaf())) below = below.filter((set) => set !== place.set);
-  return { position, found, below };
+  const key = fromBytes(position);
+  const peeked = await Promise.all(
+    sets.map(async (set) => {
+      const known = peeksInside(among.get(set) ?? [], folderOf(fromBytes(name)));
+      return [set, await set.peek(`${walk.bucket}/${folderOf(key)}`, known)] as const;
+    }),
+  );
+  const found = await space.read(walk.bucket, key, new Map(peeked));
+  const below = peeked.filter(([set, peeks]) => !name.endsWith('/') && set.foldersIn(peeks)?.length !== 0);
+  return { position, found, below: new Map(below) };
 }
 
 async function* batchesOf(
   names: AsyncIterable<Name>,
-  isWanted: (name: string) => boolean,
+  { walk, path }: { readonly walk: Walk; readonly path: string },
 ): AsyncGenerator<Name[]> {
   let batch: Name[] = [];
-  let size = 2;
   for await (const entry of names) {
-    if (!isWanted(entry.name)) break;
-    if (batch.push(entry) < size) continue;
+    if (!(path + entry.name).startsWith(walk.prefix)) break;
+    if (batch.push(entry) < (walk.batchKeys ?? 2)) continue;
+    walk.batchKeys = Math.min(2 * batch.length, maxBatchKeys);
     yield batch;
-    [batch, size] = [[], Math.min(2 * size, maxBatchKeys)];
+    batch = [];
   }
   yield batch;
 }

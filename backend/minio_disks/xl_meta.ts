@@ -12,6 +12,7 @@ export const maxSetDisks = 32;
 const versionsPerTurn = 500;
 const signatureBytes = 8;
 const crcBytes = 5;
+const shardField = '\xa7EcIndex';
 /** Longest framing of one inline shard: a version ID and two lengths. */
 const inlineHeaderBytes = 64;
 
@@ -59,6 +60,9 @@ export interface Extent {
   readonly lengthBytes: number;
 }
 
+/** The entries that other disks have for the same key, without the number of the shard. */
+export type SeenEntries = Map<string, DiskVersion>;
+
 /** Returns where the inline shards begin, given the first 13 bytes of the file or more. Version 1.0 has none. */
 export function metadataEnd(start: Buffer): number {
   const minor = minorVersionOf(start);
@@ -79,7 +83,10 @@ function minorVersionOf(file: Buffer): number {
 }
 
 /** Returns the versions in a file that was read at least up to `metadataEnd`. */
-export async function parseVersions(file: Buffer, hashes: Hashes): Promise<DiskVersion[]> {
+export async function parseVersions(
+  file: Buffer,
+  { hashes, seen = new Map() }: { readonly hashes: Hashes; readonly seen?: SeenEntries | undefined },
+): Promise<DiskVersion[]> {
   const minor = minorVersionOf(file);
   const outer = new Cursor(file, signatureBytes);
   const body = minor === 0 ? file.subarray(signatureBytes) : outer.bytes();
@@ -95,7 +102,7 @@ export async function parseVersions(file: Buffer, hashes: Hashes): Promise<DiskV
   while (versions.length < count) {
     // The header only repeats fields of the entry.
     cursor.bytes();
-    versions.push(versionOf(decodeFields(cursor.bytes())));
+    versions.push(parseEntry(cursor.bytes(), seen));
     if (versions.length % versionsPerTurn === 0) await setImmediate();
   }
   return versions;
@@ -127,6 +134,20 @@ export async function locateInline(
 /** Stands for an object of before 2020, which is always the oldest version of its key. */
 export function legacyVersion(): DiskVersion {
   return { id: 'null', mtimeNs: 0n, kind: 'legacy', metadata: new Map() };
+}
+
+/** The entries of all disks usually differ in one byte, so only the first is decoded. */
+function parseEntry(bytes: Buffer, seen: SeenEntries): DiskVersion {
+  const text = bytes.toString('latin1');
+  const at = text.indexOf(shardField) + shardField.length;
+  const shard = text.charCodeAt(at);
+  const rest = text.slice(0, at) + text.slice(at + 1);
+  const same = seen.get(rest);
+  if (same?.content !== undefined && shard <= maxSetDisks)
+    return { ...same, content: { ...same.content, shard } };
+  const version = versionOf(decodeFields(bytes));
+  if (at >= shardField.length && version.content?.shard === shard) seen.set(rest, version);
+  return version;
 }
 
 function versionOf(entry: Fields): DiskVersion {

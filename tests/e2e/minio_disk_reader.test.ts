@@ -31,8 +31,8 @@ function running({ url, keys }: MinioOnDisks, bucket: string): RemoteBucket {
   return new S3RemoteBucket(client, { remote: 'minio' });
 }
 
-function open(paths: readonly string[]): Promise<MinioDisks> {
-  return MinioDisks.open(paths, { kmsKey: minioKmsKey });
+function open(paths: readonly string[], threadAfter = Infinity): Promise<MinioDisks> {
+  return MinioDisks.open(paths, { kmsKey: minioKmsKey, threadAfter });
 }
 
 async function bucketOn(paths: readonly string[], name = 'plain'): Promise<RemoteBucket> {
@@ -63,8 +63,11 @@ async function everything(bucketOf: (name: string) => RemoteBucket): Promise<Rec
   return all;
 }
 
-async function everythingOn(paths: readonly string[]): Promise<Record<string, unknown>> {
-  const disks = await open(paths);
+async function everythingOn(
+  paths: readonly string[],
+  threadAfter?: number,
+): Promise<Record<string, unknown>> {
+  const disks = await open(paths, threadAfter);
   return everything((name) => disks.bucket(name, readHead));
 }
 
@@ -125,7 +128,7 @@ describe.each([
 
   it('reads what MinIO serves, and changes no file', async () => {
     const before = await minio.fingerprint();
-    expect(await everythingOn(minio.paths.toReversed())).toEqual(served);
+    expect(await everythingOn(minio.paths.toReversed(), 0)).toEqual(served);
     const opened = await open(minio.paths);
     expect(await opened.listBuckets()).toEqual(buckets);
     const survey = await opened.survey();
@@ -213,7 +216,7 @@ describe.each([
 
   if (disks === 1)
     describe('refusals', () => {
-      it.each([undefined, `old-key:${noise(32).toString('base64')}`])(
+      it.each([undefined, `old-key:${'A'.repeat(43)}=`])(
         'names what the key %s does not decrypt',
         async (kmsKey) => {
           const opened = await MinioDisks.open(minio.paths, { kmsKey });
@@ -224,20 +227,24 @@ describe.each([
         },
       );
 
-      it('follows no link, and reports what it hides', async () => {
-        const folder = await borrow(join(minio.paths[0]!, 'plain/size'), minio);
-        await rename(folder, join(minio.directory, 'outside'));
-        await symlink(join(minio.directory, 'outside'), folder);
-        const bucket = await bucketOn(minio.paths);
-        const key = 'size/(unreadable folder)';
-        expect((await listAll(bucket, { prefix: 's' })).versions.map((one) => one.key)).toEqual([
-          key,
-          'small.txt',
-        ]);
-        await expect(bucket.get({ key })).rejects.toThrow('symbolic link');
-        await expect(bucket.get({ key: 'size/50' })).rejects.toThrow('symbolic link');
-        expect(await answerOf(bucket, { key: '../versioned/history' })).toBe(404);
-      });
+      it.each([0, Infinity])(
+        'follows no link, and reports what it hides (thread after %d)',
+        async (threadAfter) => {
+          const folder = await borrow(join(minio.paths[0]!, 'plain/size'), minio);
+          const outside = join(minio.directory, `outside-${threadAfter}`);
+          await rename(folder, outside);
+          await symlink(outside, folder);
+          const bucket = (await open(minio.paths, threadAfter)).bucket('plain', readHead);
+          const key = 'size/(unreadable folder)';
+          expect((await listAll(bucket, { prefix: 's' })).versions.map((one) => one.key)).toEqual([
+            key,
+            'small.txt',
+          ]);
+          await expect(bucket.get({ key })).rejects.toThrow('symbolic link');
+          await expect(bucket.get({ key: 'size/50' })).rejects.toThrow('symbolic link');
+          expect(await answerOf(bucket, { key: '../versioned/history' })).toBe(404);
+        },
+      );
 
       it('takes an unmounted disk for an outage, and not for an empty one', async () => {
         const bucket = await bucketOn(minio.paths);
@@ -272,7 +279,7 @@ describe.each([
       await rm(stale, { recursive: true });
       await rename(before, stale);
       expect(await everythingOn(minio.paths)).toEqual(now);
-      expect(await everythingOn([stale, ...rest])).toEqual(now);
+      expect(await everythingOn([stale, ...rest], 0)).toEqual(now);
 
       // One disk against another: nobody can tell.
       const tied = await open([stale, rest[0]!]);
