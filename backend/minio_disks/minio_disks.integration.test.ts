@@ -83,38 +83,34 @@ describe('listings', () => {
         readHead,
       );
       await fc.assert(
-        fc.asyncProperty(
-          keySets,
-          fc.array(requests, { minLength: 6, maxLength: 6 }),
-          async (keys, listings) => {
-            rmSync(folder, { recursive: true });
-            mkdirSync(join(folder, 'empty/folder'), { recursive: true });
-            for (const key of keys) writeKey(folder, key);
-            for (const key of keys.slice(0, 5)) writeFile(join(folder, key, uuid, 'part.1'), '');
-            for (const { prefix, keyMarker, delimiter, ...listing } of listings) {
-              const entries = keys
-                .filter((key) => key.startsWith(prefix))
-                .sort(compareKeys)
-                .map((key) => {
-                  const at = delimiter === '' ? -1 : key.indexOf(delimiter, prefix.length);
-                  return at < 0 ? { key, isPrefix: false } : { key: key.slice(0, at + 1), isPrefix: true };
-                })
-                .filter(({ key }) => compareKeys(key, keyMarker) > 0);
-              const { versions, prefixes } = await listAll(bucket, {
-                prefix,
-                keyMarker,
-                delimiter,
-                ...listing,
-              });
-              expect(versions.map(({ key }) => key)).toEqual(
-                entries.filter(({ isPrefix }) => !isPrefix).map(({ key }) => key),
-              );
-              expect(prefixes).toEqual([
-                ...new Set(entries.filter(({ isPrefix }) => isPrefix).map(({ key }) => key)),
-              ]);
-            }
-          },
-        ),
+        fc.property(keySets, fc.array(requests, { minLength: 6, maxLength: 6 }), async (keys, listings) => {
+          rmSync(folder, { recursive: true });
+          mkdirSync(join(folder, 'empty/folder'), { recursive: true });
+          for (const key of keys) writeKey(folder, key);
+          for (const key of keys.slice(0, 5)) writeFile(join(folder, key, uuid, 'part.1'), '');
+          for (const { prefix, keyMarker, delimiter, ...listing } of listings) {
+            const entries = keys
+              .filter((key) => key.startsWith(prefix))
+              .sort(compareKeys)
+              .map((key) => {
+                const at = delimiter === '' ? -1 : key.indexOf(delimiter, prefix.length);
+                return at < 0 ? { key, isPrefix: false } : { key: key.slice(0, at + 1), isPrefix: true };
+              })
+              .filter(({ key }) => compareKeys(key, keyMarker) > 0);
+            const { versions, prefixes } = await listAll(bucket, {
+              prefix,
+              keyMarker,
+              delimiter,
+              ...listing,
+            });
+            expect(versions.map(({ key }) => key)).toEqual(
+              entries.filter(({ isPrefix }) => !isPrefix).map(({ key }) => key),
+            );
+            expect(prefixes).toEqual([
+              ...new Set(entries.filter(({ isPrefix }) => isPrefix).map(({ key }) => key)),
+            ]);
+          }
+        }),
         { numRuns: 20 },
       );
     },

@@ -48,9 +48,9 @@ describe('decide', () => {
     expect(outcome(votes)).toEqual(expected === '?' ? 'doubt' : (states[expected] as DiskVersion[])[0]);
   });
 
-  it('never undoes what MinIO has acknowledged, whichever disks fail', () => {
+  it('never undoes what MinIO has acknowledged, whichever disks fail', async () => {
     const change = fc.constantFrom('write', 'overwrite', 'delete', 'hold');
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 16 }),
         fc.nat(),

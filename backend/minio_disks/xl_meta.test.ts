@@ -85,7 +85,7 @@ describe('xl.meta', () => {
 describe('fuzzing', () => {
   it('changed files are parsed or refused, also with a right checksum', async () => {
     await fc.assert(
-      fc.asyncProperty(edits, fc.nat(3), fc.boolean(), async (changes, minor, keepsChecksum) => {
+      fc.property(edits, fc.nat(3), fc.boolean(), async (changes, minor, keepsChecksum) => {
         const file = keepsChecksum
           ? framed(edited(metadataOf(history, minor), changes), minor)
           : edited(xlMeta(history, minor), changes);
@@ -109,7 +109,7 @@ describe('fuzzing', () => {
       'MetaSys',
     );
     await fc.assert(
-      fc.asyncProperty(names, fc.jsonValue({ maxDepth: 2 }), async (name, value) => {
+      fc.property(names, fc.jsonValue({ maxDepth: 2 }), async (name, value) => {
         await parse(xlMeta([{ fields: { [name]: value } }])).catch(asUnreadable);
       }),
       { numRuns: 1000 },
@@ -117,11 +117,11 @@ describe('fuzzing', () => {
     expect(() => decodeFields(pack([]))).toThrow('a map is expected');
   });
 
-  it('compressed blocks and their indexes are decoded or refused', () => {
+  it('compressed blocks and their indexes are decoded or refused', async () => {
     // Three literal bytes, a copy of 4 from 3 back, and a repeat of 10.
     const block = Buffer.from('11086162630103150002', 'hex');
     expect(decodeBlock(block).toString()).toBe('abcabcabcabcabcab');
-    fc.assert(
+    await fc.assert(
       fc.property(edits, (changes) => {
         const bytes = edited(block, changes);
         for (const use of [
