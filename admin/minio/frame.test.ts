@@ -3,6 +3,7 @@ import aws4 from 'aws4';
 import { describe, expect, it } from 'vitest';
 import type { Credential } from '../../auth/credentials.ts';
 import { evaluateAccess } from '../../auth/policy/access.ts';
+import { BackendError } from '../../backend/errors.ts';
 import { LoginThrottle } from '../../base/http/login_throttle.ts';
 import { changeWarnings } from '../../iam/store/documents.ts';
 import type { User } from '../../iam/store/entities.ts';
@@ -23,8 +24,8 @@ const native = (...statements: object[]): string =>
   JSON.stringify(policy(...statements.map((one) => ({ Effect: 'Allow', Resource: '*', ...one }))));
 const keysOf = (name: string): NewKey => ({ accessKeyId: name, secretAccessKey: `secret-of-${name}` });
 
-function setUp() {
-  const { directory, credentials, log } = memoryDirectory({ configured: [root] });
+function setUp(options: Parameters<typeof memoryDirectory>[0] = {}) {
+  const { directory, credentials, log } = memoryDirectory({ ...options, configured: [root] });
   const write = (fields: object): void => void log.push(fields);
   const access = { configured: [root], clock: Date.now };
   const api = minioAdminApi({
@@ -130,6 +131,11 @@ describe('the frame', () => {
     );
     expect(log).toContainEqual(expect.objectContaining({ audit: 'login', accessKeyId: '[unknown]' }));
     expect(JSON.stringify(log)).not.toContain('secret-of');
+  });
+
+  it('refuses a well-known secret', async () => {
+    const answer = await setUp().call(root, 'PUT add-user?accessKey=ann', { secretKey: 'minio123' });
+    expect(answer).toBe('XMinioAdminInvalidSecretKey');
   });
 
   it('names a command for a route that it lacks', async () => {
@@ -270,6 +276,14 @@ describe('rights', () => {
     await call(root, 'PUT set-group-status?group=staff&status=enabled');
     expect(await decide('ann', 's3:GetObject')).toBe('allowed');
     expect(await directory.get({ kind: 'group', accountId, name: 'staff' })).not.toHaveProperty('disabled');
+  });
+
+  it('disables no group while a process runs that could not read it', async () => {
+    const { call } = setUp({
+      requireFormat: () => Promise.reject(new BackendError('ServiceUnavailable', 'Upgrade first.')),
+    });
+    expect(await call(root, 'PUT update-group-members', { group: 'staff' })).toBe('ok');
+    expect(await call(root, 'PUT set-group-status?group=staff&status=disabled')).toBe('ServiceUnavailable');
   });
 });
 

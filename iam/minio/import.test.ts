@@ -132,6 +132,17 @@ describe('importMinio', () => {
     for (const key of ['ann', 'of-ann']) expect(await reads(key), key).toBe('');
   });
 
+  it("keeps admin: actions only for a store that serves MinIO's admin API", async () => {
+    const policies = { all: { Statement: [{ Effect: 'Allow', Action: ['admin:*'] }] } };
+    for (const withAdmin of [false, true]) {
+      const { run, directory } = setUp();
+      await run({ policies }, { withAdmin });
+      const stored = JSON.stringify((await directory.findPolicy(accountId, 'all')) ?? null);
+      expect(stored.includes('minio:action')).toBe(withAdmin);
+      expect((await run({ policies }, { withAdmin })).user.unchanged).toEqual(['ann']);
+    }
+  });
+
   it('lists what it leaves out', async () => {
     const { run, reads } = setUp();
     const outcome = await run({

@@ -20,6 +20,7 @@ interface MemoryDirectoryOptions {
   readonly configured?: readonly Credential[];
   /** Returns whether the config has a provider. Default: it has all. */
   readonly hasProvider?: (name: string, accountId: string) => boolean;
+  readonly requireFormat?: (version: number) => Promise<void>;
   readonly clusterSecret?: Uint8Array;
   readonly clock?: () => number;
   /** Time for the cache of credentials. Default: `clock`. */
@@ -37,6 +38,7 @@ export function memoryDirectory(options: MemoryDirectoryOptions = {}) {
   const directory = new StoredDirectory({
     ...{ state, configured, sealer, clock, randomBytes },
     logger,
+    requireFormat: options.requireFormat,
     onChange: () => credentials.forget(),
   });
   const credentials: UserCredentials = new UserCredentials({

@@ -6,7 +6,7 @@ import { importableKeyId, importableSecret } from '../../../iam/store/path_names
 import type { MinioCall } from '../call.ts';
 import { refusal, type Scope } from './entities.ts';
 
-export function checkPair(pair: NewKey): void {
+export function checkPair({ options }: MinioCall, pair: NewKey): void {
   if (!importableKeyId.test(pair.accessKeyId))
     throw refusal('XMinioAdminInvalidAccessKey', 'An access key has 3 to 128 letters, digits and _.@+-');
   if (!importableSecret.test(pair.secretAccessKey))
@@ -14,7 +14,9 @@ export function checkPair(pair: NewKey): void {
       'XMinioAdminInvalidSecretKey',
       'A secret key has 8 to 256 characters, and no control characters',
     );
-  if (isExampleKey(pair))
+  // Such a store is open to everybody anyway, as those for development are.
+  const isOpen = options.access?.configured.some((key) => key.admin && isExampleKey(key)) === true;
+  if (isExampleKey(pair) && !isOpen)
     throw refusal(
       'XMinioAdminInvalidSecretKey',
       'This secret key is well known, or is the access key; choose another',

@@ -101,7 +101,7 @@ async function addKey(call: MinioCall): Promise<object> {
       accessKeyId: asked.accessKey || random.accessKeyId,
       secretAccessKey: asked.secretKey || random.secretAccessKey,
     };
-    checkPair(pair);
+    checkPair(call, pair);
     if (pair.accessKeyId !== random.accessKeyId) await requireFreeId(call, { scope, id: pair.accessKeyId });
     // The key with a user's name is that user's password.
     if ((await change.usersNamed(pair.accessKeyId)).length > 0) throw takenId();
@@ -135,7 +135,7 @@ async function updateKey(call: MinioCall): Promise<void> {
     refuseProtectedUser(iam.credential, { user, action: isNew ? 'CreateAccessKey' : 'UpdateAccessKey' });
     refusePastExpiry(terms, change.nowMs);
     const pair = newSecretKey ? { accessKeyId, secretAccessKey: newSecretKey } : undefined;
-    if (pair !== undefined) checkPair(pair);
+    if (pair !== undefined) checkPair(call, pair);
     const { sealedSecret } = pair === undefined ? key : change.makeKey(pair).key;
     const label = labelOf(key.terms);
     const description = descriptionOf({

@@ -80,7 +80,7 @@ async function addUser(call: MinioCall): Promise<void> {
         ? ['CreateUser', 'CreateAccessKey', 'PutUserPolicy']
         : ['CreateAccessKey', 'DeleteAccessKey'],
     );
-    checkPair(pair);
+    checkPair(call, pair);
     const old = user?.keys.find(({ accessKeyId }) => accessKeyId === name);
     if (old === undefined) await requireFreeId(call, { scope, id: name });
     if (user === undefined) {
