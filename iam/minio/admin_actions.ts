@@ -2,7 +2,7 @@
  * Translates MinIO's `admin:` actions. MinIO's admin API asks the evaluator about actions of IAM, and gives the condition
  * key `minio:action` the name of the route. So an Allow holds only there, and exactly for the routes that it names.
  */
-import type { ConditionBlock, Statement } from './policy.ts';
+import type { ConditionBlock, Statement } from './statement.ts';
 
 const key = 'minio:action';
 

@@ -10,6 +10,7 @@ import {
   type Dialect,
 } from './conditions.ts';
 import { isPlain, ourPatterns } from './resources.ts';
+import type { ConditionBlock, Statement } from './statement.ts';
 
 const arnPrefix = 'arn:aws:s3:::';
 /** Larger documents are not read. MinIO accepts 20 KiB. */
@@ -36,15 +37,6 @@ const sourceStatement = z.strictObject({
 });
 const sourceDocument = z.object({ Statement: listOf(sourceStatement) });
 type Source = z.output<typeof sourceStatement>;
-
-export interface Statement {
-  readonly Effect: 'Allow' | 'Deny';
-  readonly Action: readonly string[];
-  readonly Resource?: readonly string[];
-  readonly NotResource?: readonly string[];
-  readonly Condition?: ConditionBlock;
-}
-export type ConditionBlock = Record<string, Record<string, ConditionLine['values']>>;
 
 export interface Translation {
   /** Undefined if the policy neither allows nor denies anything in S3. */
