@@ -333,6 +333,9 @@ function checkValidity(claim: PresignedClaim, time: { timeMs: number; nowMs: num
   }
 }
 
+/** Position of the query among the lines of a canonical request. */
+const queryLine = 2;
+
 /** Checks the signature and returns the signing key that it was made with. */
 function checkSignature(
   request: SignedRequest,
@@ -352,21 +355,27 @@ function checkSignature(
     lines.push(canonicalHeader(name, values));
   }
   lines.push('', claim.signedHeaders.join(';'), signed.contentSha256);
-  const stringToSign = [
-    algorithm,
-    signed.timestamp,
-    scopeText(claim.scope),
-    sha256Hex(wireBytes(lines.join('\n'))),
-  ].join('\n');
+  const textOf = (canonical: readonly string[]): string =>
+    [algorithm, signed.timestamp, scopeText(claim.scope), sha256Hex(wireBytes(canonical.join('\n')))].join(
+      '\n',
+    );
+  const stringToSign = textOf(lines);
   const signingKey = signingKeyFor(signed.credential, claim.scope);
-  if (!equalInConstantTime(signHex(signingKey, stringToSign), claim.signature)) {
-    throw wrongSignature({
-      ...accessKeyDetail(claim.accessKeyId),
-      StringToSign: stringToSign,
-      CanonicalRequest: shownRequest(lines, claim),
+  if (equalInConstantTime(signHex(signingKey, stringToSign), claim.signature)) return signingKey;
+  // MinIO's library for Go doesn't sort the values of a parameter, and a watch names several events.
+  if (request.method === 'GET' && request.rawQuery.includes('&events=')) {
+    const query = canonicalQuery(request.rawQuery, {
+      omitSignature: claim.form === 'query',
+      unsorted: 'events',
     });
+    if (equalInConstantTime(signHex(signingKey, textOf(lines.with(queryLine, query))), claim.signature))
+      return signingKey;
   }
-  return signingKey;
+  throw wrongSignature({
+    ...accessKeyDetail(claim.accessKeyId),
+    StringToSign: stringToSign,
+    CanonicalRequest: shownRequest(lines, claim),
+  });
 }
 
 /** Headers that an error may repeat. Others can hold keys, or secrets that a browser or a proxy has added. */
@@ -375,7 +384,6 @@ const shownHeader =
 
 /** Returns the canonical request for an error, so that a developer can find the line that differs from the client's. */
 function shownRequest(lines: readonly string[], { signedHeaders }: SignatureClaim): string {
-  const queryLine = 2;
   const firstHeaderLine = 3;
   const shown = lines.map((line, i) => {
     if (i === queryLine) return line.replace(/(?<=(?:^|&)x-amz-security-token=)[^&]*/gi, 'REDACTED');

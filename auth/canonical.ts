@@ -138,9 +138,12 @@ function compareText(a: string, b: string): number {
 
 /**
  * Returns the canonical query string, sorted by encoded name, then value. With `omitSignature`, leaves out
- * `X-Amz-Signature`.
+ * `X-Amz-Signature`. The values of the parameter `unsorted` stay in the order in which they were sent.
  */
-export function canonicalQuery(rawQuery: string, options: { omitSignature: boolean }): string {
+export function canonicalQuery(
+  rawQuery: string,
+  options: { omitSignature: boolean; unsorted?: string },
+): string {
   if (rawQuery === '') return '';
   const parameters: EncodedParameter[] = [];
   for (const { name, value } of splitQuery(rawQuery)) {
@@ -148,7 +151,10 @@ export function canonicalQuery(rawQuery: string, options: { omitSignature: boole
     if (options.omitSignature && encodedName.toLowerCase() === 'x-amz-signature') continue;
     parameters.push({ name: encodedName, value: encodeParameterText(value) });
   }
-  parameters.sort((a, b) => compareText(a.name, b.name) || compareText(a.value, b.value));
+  parameters.sort(
+    (a, b) =>
+      compareText(a.name, b.name) || (a.name === options.unsorted ? 0 : compareText(a.value, b.value)),
+  );
   return parameters.map(({ name, value }) => `${name}=${value}`).join('&');
 }
 

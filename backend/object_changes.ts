@@ -27,6 +27,8 @@ export interface ObjectChange {
   readonly atMs: number;
   /** Growth of the bucket by this change, negative if it shrinks. All versions count, delete markers don't. */
   readonly growth: Growth;
+  /** Whether only a listing of versions shows the change, because it isn't one of the key's current object. */
+  readonly isUnlisted?: boolean;
   /** Present if another store created the version. `atMs` is then its time there, which may be before other changes. */
   readonly foreign?: ForeignVersion['kind'];
   readonly origin?: RequestOrigin;

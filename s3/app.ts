@@ -5,6 +5,7 @@ import type { AccountDirectory, CredentialStore } from '../auth/credentials.ts';
 import type { MinioAdminApi } from '../auth/minio_admin_api.ts';
 import type { QueryApi } from '../auth/query_api.ts';
 import type { Backend } from '../backend/backend.ts';
+import type { ChangeFeed } from '../backend/change_feed.ts';
 import { Checksums } from '../backend/content/checksums/checksums.ts';
 import { endOfTurn } from '../base/async/end_of_turn.ts';
 import { refuseBeforeBody } from './access/early_refusal.ts';
@@ -13,6 +14,7 @@ import { CorsRules } from './cors/rules.ts';
 import type { Call, Exchange, S3Env, RequestLog, Services } from './exchange.ts';
 import { Query } from './http/query.ts';
 import { defaultLimits, type S3Limits } from './limits.ts';
+import { watchRoute } from './listen/route.ts';
 import { defaultRequestLog, type RequestLogSettings } from './log_settings.ts';
 import { Answerer } from './middleware/answer.ts';
 import { identifyCaller } from './middleware/authentication.ts';
@@ -85,6 +87,8 @@ export interface S3AppOptions {
   readonly queryApi?: QueryApi | undefined;
   /** Answers the calls of MinIO's admin API. Absent: they are refused. */
   readonly minioAdmin?: MinioAdminApi | undefined;
+  /** Source of MinIO's stream of events. Absent: that request is refused. */
+  readonly changes?: ChangeFeed | undefined;
   /** Returns a new `x-amz-request-id`; default: random. */
   readonly requestId?: () => string;
 }
@@ -132,6 +136,7 @@ export function createS3App(options: S3AppOptions): S3App {
   const limitInFlight = inFlightLimit({ max: services.limits.maxInFlight });
   const admin = options.minioAdmin && { api: options.minioAdmin, limitInFlight };
   const answerForMinio = minioApi({ backend: options.backend, health: options.health, answerer, admin });
+  const findWatch = options.changes && watchRoute(options.changes);
   // The steps are plain calls, because each of Hono's middlewares costs a request several promises.
   app.all('/', async (c) => {
     const exchange = c.get('exchange');
@@ -142,7 +147,8 @@ export function createS3App(options: S3AppOptions): S3App {
       exchange.operation = 'ConsoleLink';
       return answerer.answer(c, forBrowser);
     }
-    const answered = await answerForMinio(c);
+    const listen = findWatch?.(exchange, c.env);
+    const answered = listen === undefined ? await answerForMinio(c) : undefined;
     if (answered !== undefined) return answered;
     await crossOrigin(exchange, services);
     await identifyCaller(exchange, c.env, services);
@@ -153,6 +159,7 @@ export function createS3App(options: S3AppOptions): S3App {
     const { method, resource, query = Query.empty, headers } = exchange;
     const operation =
       c.env.translated?.operation ??
+      listen ??
       (resource?.website === true && method !== 'OPTIONS'
         ? serveWebsite
         : (replicationReport(exchange, services.minioReplication) ??

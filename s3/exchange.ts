@@ -241,6 +241,8 @@ export interface S3Env {
     readonly expectsContinue?: boolean;
     /** Returns whether the server is shutting down. Then every answer closes its connection. */
     readonly draining?: () => boolean;
+    /** Aborts when the server begins to shut down. */
+    readonly stopping?: AbortSignal;
   };
   Variables: { exchange: Exchange };
 }

@@ -4,6 +4,8 @@ import type { PaceLimits } from './http/pace.ts';
 export interface S3Limits {
   /** Maximum number of requests in progress; further requests get 503 SlowDown. */
   readonly maxInFlight: number;
+  /** Maximum number of streams of events. They don't count as requests in progress. */
+  readonly maxWatches: number;
   /** Maximum body size of one PutObject or UploadPart. */
   readonly maxPutBytes: number;
   /** Minimum speed at which clients must send and read bodies. */
@@ -30,6 +32,7 @@ export interface S3Limits {
 
 export const defaultLimits: S3Limits = {
   maxInFlight: 1024,
+  maxWatches: 256,
   maxPutBytes: 5 * 1024 ** 3,
   pace: { idleMs: 30_000, minBytesPerSecond: 1024, graceMs: 60_000 },
   answerIdleMs: 300_000,

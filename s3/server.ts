@@ -6,6 +6,7 @@ import type { Logger } from '../base/logger.ts';
 import { TrustedProxies, type ProxySettings } from '../base/http/proxy/trusted_proxies.ts';
 import { serverNameOptions, type CertificateFor } from '../base/http/server_names.ts';
 import { ConnectionSpread, type PortSharer } from '../base/threads/connection_spread.ts';
+import { setMaxListeners } from 'node:events';
 import { createServer as createHttpServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import { createServer as createHttpsServer, type Server as HttpsServer } from 'node:https';
 import type { Socket } from 'node:net';
@@ -105,7 +106,8 @@ export async function serveS3(options: ServeS3Options): Promise<S3Server> {
     timeoutMs: limits.headersTimeoutMs,
     logger: options.logger,
   });
-  let draining = false;
+  const stopping = new AbortController();
+  setMaxListeners(0, stopping.signal);
   const waiting = new WeakSet<IncomingMessage>();
   const targets = new WeakMap<IncomingMessage, string>();
   const listener = getRequestListener(
@@ -116,7 +118,8 @@ export async function serveS3(options: ServeS3Options): Promise<S3Server> {
         outgoing,
         target: targets.get(incoming) ?? '/',
         expectsContinue: waiting.has(incoming),
-        draining: () => draining || spread?.sheds() === true,
+        draining: () => stopping.signal.aborted || spread?.sheds() === true,
+        stopping: stopping.signal,
       };
       return options.app.fetch(placeholder, bindings);
     },
@@ -200,7 +203,7 @@ export async function serveS3(options: ServeS3Options): Promise<S3Server> {
     adopt: (socket) => spread?.adopt(socket),
     rebalance: () => spread?.rebalance(),
     async close(graceMs) {
-      draining = true;
+      stopping.abort();
       const closed = new Promise<void>((resolve) => {
         server.close(() => {
           resolve();

@@ -30,7 +30,7 @@ export function usageRoutes({ backend, usages, maintenance }: AdminOptions): Hon
       region: bucket.region,
       public: bucket.public,
       versioning: bucket.settings.get('versioning') ?? null,
-      settings: [...bucket.settings.keys()].sort(),
+      settings: [...bucket.settings.keys()].filter((name) => name !== 'watch').sort(),
       ...describeLimits(bucket),
       serves_directory: isServed,
       usage: isServed ? null : { bytes, versions },

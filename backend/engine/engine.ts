@@ -65,6 +65,9 @@ import { TierChecker } from './tiers/tier_checker.ts';
 import { TierWorker } from './tiers/tier_worker.ts';
 import { Mover } from './tiers/mover.ts';
 import { Tiers } from './tiers/tiers.ts';
+import { watchObserver } from './watches/rows.ts';
+import { Watches } from './watches/watches.ts';
+import type { ChangeFeed } from '../change_feed.ts';
 
 const settingTextsBytes = 16 * 1024 ** 2;
 const defaultGarbageLeaseMs = 30_000;
@@ -197,6 +200,8 @@ export interface Engine extends api.Backend {
   readonly tiers: Tiers;
   /** Undefined if no worker replicates. */
   readonly replication: ReplicationReports | undefined;
+  /** Changes that any gateway commits. */
+  readonly changes: ChangeFeed;
   /** Removes all garbage that is due. Resolves with false if another gateway is doing it. */
   collectGarbage(): Promise<boolean>;
   /** Executes the lifecycle rules that are due. Resolves with false if another gateway is doing it. */
@@ -238,7 +243,7 @@ export async function openEngineAndContext(
   options: EngineOptions,
 ): Promise<{ readonly engine: Engine; readonly context: EngineContext }> {
   if (options.compression !== undefined) await loadCodecs(options.compression);
-  const { context, garbage } = await openContext(options);
+  const { context, garbage, watches } = await openContext(options);
   const moving = {
     mover: new Mover(context, options.lifecycle, options),
     leaseMs: options.garbageLeaseMs ?? defaultGarbageLeaseMs,
@@ -268,7 +273,15 @@ export async function openEngineAndContext(
   // Also an engine without background jobs serves downloads, whose content another gateway's garbage worker must keep.
   const reads = hasOtherGateways(options) ? [new SharedReads(context)] : [];
   reads[0]?.start();
-  const behind = { garbage, lifecycle, tiers, tierChecker, rotation, workers: [...workers, ...reads] };
+  const behind = {
+    garbage,
+    lifecycle,
+    tiers,
+    tierChecker,
+    rotation,
+    watches,
+    workers: [...workers, ...reads],
+  };
   return { engine: new ObjectEngine(options.type, context, behind), context };
 }
 
@@ -278,12 +291,13 @@ function hasOtherGateways(options: EngineOptions): boolean {
 
 async function openContext(
   options: EngineOptions,
-): Promise<{ context: EngineContext; garbage: GarbageWorker }> {
+): Promise<{ context: EngineContext; garbage: GarbageWorker; watches: Watches }> {
   const random = options.randomBytes ?? randomBytes;
   const sleep: EngineContext['sleep'] = async (ms, signal) =>
     delay(ms, undefined, signal === undefined ? {} : { signal });
   const { encryption, state, logger, readGcDelayMs, monotonicClock = () => performance.now() } = options;
   const { keys, verify } = await openKeys(encryption ?? {}, { state, logger, randomBytes: random });
+  const ports = { state, logger, clock: options.clock ?? Date.now, randomBytes: random };
   const context: EngineContext = {
     state: options.state,
     data: options.data,
@@ -330,15 +344,13 @@ async function openContext(
     wakeGarbage: () => garbage.wake(),
     lifecycleRules: new LifecycleRules(),
     storageClasses: new Set(options.storageClasses),
-    observers: (options.observers ?? []).map((open) =>
-      open({
-        state: options.state,
-        logger: options.logger,
-        clock: options.clock ?? Date.now,
-        randomBytes: random,
-      }),
-    ),
+    observers: [
+      ...(options.observers ?? []).map((open) => open(ports)),
+      // Also a gateway that serves no watches must tell those of other gateways.
+      watchObserver(ports, () => watches.sweep()),
+    ],
   };
+  const watches = new Watches(context);
   const garbage = new GarbageWorker({
     context,
     delayMs: options.gcDelayMs,
@@ -350,7 +362,7 @@ async function openContext(
     leaseMs: options.garbageLeaseMs ?? defaultGarbageLeaseMs,
     ...given({ intervalMs: options.garbageIntervalMs }),
   });
-  return { context, garbage };
+  return { context, garbage, watches };
 }
 
 /**
@@ -379,6 +391,7 @@ class ObjectEngine implements Engine {
   readonly inspector: Inspector;
   readonly tiers: Tiers;
   readonly replication: ReplicationReports | undefined;
+  readonly changes: Watches;
   readonly #context: EngineContext;
   readonly #garbage: GarbageWorker;
   readonly #rotation: KeyRotation | undefined;
@@ -394,6 +407,7 @@ class ObjectEngine implements Engine {
       readonly lifecycle: LifecycleWorker;
       readonly tiers: TierWorker;
       readonly tierChecker: TierChecker;
+      readonly watches: Watches;
       readonly workers: readonly EngineWorker[];
     },
   ) {
@@ -403,6 +417,7 @@ class ObjectEngine implements Engine {
     this.inspector = new Inspector(context);
     this.tiers = new Tiers(context, behind.tiers, behind.tierChecker);
     this.replication = behind.workers.find((worker) => worker.replication)?.replication;
+    this.changes = behind.watches;
     this.#context = context;
     this.#garbage = behind.garbage;
     this.#rotation = behind.rotation;
@@ -528,6 +543,7 @@ class ObjectEngine implements Engine {
     this.#context.protection.start.close();
     this.#context.cache.close();
     try {
+      await this.changes.close();
       // Rotation can have run on request even if it is not among the workers.
       await this.#rotation?.close();
       await closeAll(this.#workers);

@@ -45,6 +45,7 @@ export class ServedBuckets implements Engine {
   readonly locks: Engine['locks'];
   readonly tiers: Engine['tiers'];
   readonly replication: Engine['replication'];
+  readonly changes: Engine['changes'];
   readonly inspector: Engine['inspector'];
   readonly #engine: Engine;
   readonly #context: EngineContext;
@@ -54,6 +55,7 @@ export class ServedBuckets implements Engine {
     this.locks = engine.locks;
     this.tiers = engine.tiers;
     this.replication = engine.replication;
+    this.changes = engine.changes;
     this.inspector = engine.inspector;
     this.#engine = engine;
     this.#context = context;

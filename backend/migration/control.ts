@@ -8,6 +8,7 @@ import { checkRouteToSource } from './route_to_source.ts';
 import { checkTransitions } from '../engine/buckets/check_transitions.ts';
 import { commit } from '../engine/commit.ts';
 import { refuse, type EngineContext } from '../engine/context.ts';
+import { marksOfNewBucket } from '../engine/watches/marks.ts';
 import { bucketUnchanged, findBucket, type ReadRow } from '../engine/read_bucket.ts';
 import { bucketKey, currentKey, orderedPrefix } from '../engine/rows/row_keys.ts';
 import { encodeBucket, type BucketRow } from '../engine/rows/bucket_row.ts';
@@ -89,7 +90,7 @@ export class MigrationControl {
   async start(request: StartRequest): Promise<MigrationStatus> {
     const context = this.#context;
     const { remote, bucket: name, owner, notes = [] } = request;
-    const status = await commit(context, async () => {
+    const status = await commit(context, async (round) => {
       const { migration, bucket, onDisks, isContinued, settings, lifecycle } = await planStart(
         context,
         request,
@@ -119,6 +120,7 @@ export class MigrationControl {
         proof: undefined,
       };
       const ofDisks = remote === disksRemote ? diskBuckets.at(name) : undefined;
+      const marks = bucket === undefined ? await marksOfNewBucket(context, base, round) : undefined;
       const guard = { table: 'buckets', key: bucketKey(name) };
       const isEmpty = { table: 'versions', prefix: orderedPrefix(name, ''), empty: true, guard } as const;
       return {
@@ -127,13 +129,16 @@ export class MigrationControl {
           ...(ofDisks === undefined ? [] : [ofDisks.unchanged(onDisks)]),
           ...(bucket === undefined ? await nothingThere(context, name) : [bucketUnchanged(bucket)]),
           ...(bucket === undefined || isContinued ? [] : [isEmpty]),
+          ...(marks?.conditions ?? []),
         ],
         operations: [
           ...storeBucket({ ...base, hasForeignIds: true }, [
             ...settings,
+            ...(marks === undefined ? [] : [marks.setting]),
             ['lifecycle', undefined],
             ['migration', settingOf(isContinued ? { ...row, isContinued } : row)],
           ]),
+          ...(marks?.operations ?? []),
           ...storeMigration(row),
           ...(ofDisks === undefined
             ? []

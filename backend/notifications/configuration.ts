@@ -56,7 +56,7 @@ export function ruleMatches(
   );
 }
 
-function eventMatches(asked: string, event: string): boolean {
+export function eventMatches(asked: string, event: string): boolean {
   return asked === event || (asked.endsWith(':*') && event.startsWith(asked.slice(0, -1)));
 }
 

@@ -58,7 +58,7 @@ export function accountOfEvent(message: string): string {
 }
 
 /** Returns a text that is greater for later changes of the same key. */
-function sequencer(atMs: number): string {
+export function sequencer(atMs: number): string {
   return atMs.toString(16).toUpperCase().padStart(16, '0');
 }
 

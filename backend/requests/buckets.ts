@@ -35,6 +35,7 @@ export type BucketSetting =
   | 'request-payment'
   | 'tagging'
   | 'versioning'
+  | 'watch'
   | 'website';
 
 /** Bucket with all its current settings. Settings that were never made or were deleted are absent. */
@@ -121,10 +122,11 @@ export type DecideOwnership = (bucket: Bucket) => ObjectOwnership;
 export interface RequestOrigin {
   readonly requestId: string;
   /** ID of the process that answers the request. */
-  readonly hostId?: string;
+  readonly hostId?: string | undefined;
   /** Account of the caller, or `Anonymous`. */
   readonly principalId: string;
   readonly sourceAddress: string;
+  readonly userAgent?: string | undefined;
 }
 
 export interface BucketRequest {

@@ -54,6 +54,16 @@ export const stateKeys = [
     },
   },
   {
+    subject: 'Watches',
+    format: 'backend/engine/watches/README.md',
+    keys: {
+      'watch:feed:{feed}': 'Lease of a gateway or thread whose clients watch changes.',
+      'watch:account:{account}': 'The feeds that watch all buckets of an account.',
+      'watch:of:{feed}/{kind}{name}':
+        'An account or bucket that the feed watches, or a change that waits for it.',
+    },
+  },
+  {
     subject: 'Transitions and tiers',
     format: 'backend/engine/tiers/FORMAT.md',
     keys: {

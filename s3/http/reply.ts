@@ -12,6 +12,11 @@ export interface ReplyStream {
   readonly stream: AsyncIterable<Uint8Array>;
   /** Value of Content-Length; a body of any other size breaks the connection. Absent: chunked transfer encoding. */
   readonly sizeBytes?: number;
+  /**
+   * Whether the stream lasts as long as the client likes. Its request counts as finished with the first chunk, and a
+   * shutdown breaks its connection at once.
+   */
+  readonly isEndless?: boolean;
 }
 
 export function emptyReply(status: number, headers: Record<string, string> = {}): Reply {

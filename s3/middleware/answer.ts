@@ -1,3 +1,4 @@
+import { addAbortListener } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { RESPONSE_ALREADY_SENT } from '@hono/node-server/utils/response';
 import type { Context } from 'hono';
@@ -40,6 +41,10 @@ export class Answerer {
     if (incoming === undefined || outgoing === undefined) return this.#respond(exchange, reply);
     const reusable = this.#willBeRead(exchange, incoming);
     if (c.env.draining?.() === true || !reusable) reply.headers['connection'] = 'close';
+    if (isEndless(reply) && c.env.stopping !== undefined) {
+      const listener = addAbortListener(c.env.stopping, () => outgoing.destroy());
+      outgoing.once('close', () => listener[Symbol.dispose]());
+    }
     await this.#write(exchange, { incoming, outgoing, reply, reusable });
     return RESPONSE_ALREADY_SENT;
   }
@@ -106,6 +111,7 @@ export class Answerer {
       end: reusable,
       onFirstChunk: () => {
         exchange.firstByteMs = performance.now() - exchange.startedMs;
+        if (isEndless(reply)) settle(exchange);
       },
       onSent: (bytes) => {
         exchange.sentBytes = bytes;
@@ -167,6 +173,10 @@ export class Answerer {
     if (body.sizeBytes !== undefined) reply.headers['content-length'] = String(body.sizeBytes);
     return new Response(webStream(exchange, body), { status: reply.status, headers: reply.headers });
   }
+}
+
+function isEndless({ body }: Reply): boolean {
+  return typeof body === 'object' && body.isEndless === true;
 }
 
 /** Runs the callbacks that wait for the end of the exchange. */

@@ -91,6 +91,7 @@ export function openS3App(
     },
     queryApi: gateway.queryApi,
     minioAdmin: config.minio.api ? gateway.minioAdmin : undefined,
+    changes: config.minio.api ? backend.changes : undefined,
     accessLog,
     transferMemory: openTransferMemory(context),
     watcher: context.diagnostics?.requests,

@@ -9,6 +9,7 @@ import type { Declaration } from '../../admin/apply/declaration.ts';
 import { ControlRefusedError } from '../../admin/http/refused_error.ts';
 import { Checksums } from '../../backend/content/checksums/checksums.ts';
 import { KeyRegister } from '../../backend/content/encryption/key_register.ts';
+import * as watches from '../../backend/engine/watches/rows.ts';
 import { auditProgressRow } from '../../backend/distributed/audit/audit_progress.ts';
 import { removalOperation } from '../../backend/distributed/audit/removal_queue.ts';
 import { decodeEpochRow, Epochs } from '../../backend/distributed/epochs.ts';
@@ -745,6 +746,26 @@ describe('rows of recovery files and scheduled backups', () => {
         { location: '/b', host: 'a', name: 'n', startedMs: 1, versionId: undefined, isVerified: false },
       ],
     },
+  });
+});
+
+describe('rows of watches', () => {
+  testCodec(watches.feedRows.at('f'), { 'feed of watches': { untilMs: timeMs } });
+  testCodec(watches.accountRows.at('a'), { 'watched account': { feeds: ['f', 'g'] } });
+  testCodec(watches.bucketMarks('f').at('b'), { 'mark of a feed': { name: 'b', account: 'a' } });
+  const ofBucket = {
+    bucket: 'b',
+    bucketId: filled(16),
+    account: 'a',
+    hadPolicy: false,
+    key: '',
+    atMs: timeMs,
+  };
+  const origin = { requestId: 'r', hostId: 'h', principalId: 'p', sourceAddress: 's', userAgent: 'u' };
+  const ofObject = { key: 'k', versionId: 'v', sizeBytes: 1, etag: 'e', isUnlisted: true, origin };
+  testCodec(watches.changesOf('f'), {
+    'watched change of a bucket': { event: 'BucketCreated:*', ...ofBucket },
+    'watched change of an object': { event: 'ObjectCreated:Put', ...ofBucket, ...ofObject },
   });
 });
 

@@ -57,6 +57,7 @@ const subjects: Readonly<Record<string, readonly string[]>> = {
     'cmd/commands/migrate/',
     'cmd/commands/server/',
   ],
+  minio_watch: ['s3/listen/', 'backend/engine/watches/', 'admin/minio/metrics/', 'auth/authenticate.ts'],
   monitoring: [
     'server/metrics/',
     'packaging/monitoring/',

@@ -21,6 +21,8 @@ import { endStrandedUploads, finishEndedBucket, endedBucket } from './ended_buck
 import { bucketKey, currentKey, orderedPrefix } from '../rows/row_keys.ts';
 import { decodeBucket, encodeBucket, type BucketRow } from '../rows/bucket_row.ts';
 import { bucketUnchanged, findBucket, readBucket, rowUnchanged } from '../read_bucket.ts';
+import { marksOfNewBucket } from '../watches/marks.ts';
+import { tellOfBucket } from '../watches/rows.ts';
 import { scanPages } from '../../state/state_rows.ts';
 
 /** Region in which, as in S3, creating a bucket again succeeds if the caller already owns it. */
@@ -41,7 +43,7 @@ export async function createBucket(
   request: CreateBucketRequest,
 ): Promise<BucketInfo> {
   checkBucketName(request.bucket);
-  return commit(context, async () => {
+  return commit(context, async (round) => {
     const existing = await findBucket(context, request.bucket);
     if (existing !== undefined) {
       return { conditions: [], operations: [], result: answerExisting(context, request, existing.row) };
@@ -53,12 +55,17 @@ export async function createBucket(
       region: request.region,
       public: false,
     });
-    const { places, operations } = changeSettings(empty, request.settings ?? []);
+    const marks = await marksOfNewBucket(context, empty, round);
+    const { places, operations } = changeSettings(empty, [...(request.settings ?? []), marks.setting]);
     const row = { ...empty, settingPlaces: places };
     const key = bucketKey(request.bucket);
     return {
-      conditions: await nothingThere(context, request.bucket),
-      operations: [...operations, { type: 'put', table: 'buckets', key, value: encodeBucket(row) }],
+      conditions: [...(await nothingThere(context, request.bucket)), ...marks.conditions],
+      operations: [
+        ...operations,
+        ...marks.operations,
+        { type: 'put', table: 'buckets', key, value: encodeBucket(row) },
+      ],
       result: infoOf(row),
     };
   });
@@ -223,6 +230,7 @@ export async function deleteBucket(context: EngineContext, request: BucketReques
         { type: 'delete', table: 'buckets', key: bucket.key },
         endedBucket(bucket.row).put({}),
         ...restartRoutes(context, bucket.row, undefined),
+        ...tellOfBucket(context, bucket.row, 'BucketRemoved:*'),
       ],
       freesSpace: true,
       result: bucket.row,

@@ -5,7 +5,7 @@ import type { Proposal } from '../commit.ts';
 import type { Change } from '../commit_many.ts';
 import type { EngineContext } from '../context.ts';
 import { markDeleted } from '../versions/current_version.ts';
-import type { VersionChange } from '../versions/version_change.ts';
+import { removesCurrent, type VersionChange } from '../versions/version_change.ts';
 import { noteOvertaken } from '../versions/late_versions.ts';
 import { isLocked } from '../versions/object_lock.ts';
 import { removeOnly, removeVersion, versionBefore } from '../versions/remove_version.ts';
@@ -92,6 +92,7 @@ export function changeFor(due: DueVersion): Change<boolean> {
           ...(versioningOf(target.bucket.row) === 'Never' ? {} : { versionId: change.row.versionId }),
           atMs,
           growth: change.growth,
+          ...(removesCurrent(target, change) ? {} : { isUnlisted: true }),
         },
       ],
       freesSpace: true,

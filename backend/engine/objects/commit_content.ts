@@ -199,6 +199,7 @@ async function propose(
         atMs: row.mtimeMs,
         ...shownVersionId(row),
         growth,
+        ...(head.versionId === row.versionId ? {} : { isUnlisted: true }),
         ...given({ origin: request.origin, foreign: request.foreign?.kind }),
       },
     ],

@@ -6,7 +6,7 @@ import { translateErrors } from '../translate_errors.ts';
 import type { ObjectChange, ObjectEvent } from '../../object_changes.ts';
 import type { EngineContext } from '../context.ts';
 import { markDeleted, shownVersionId } from '../versions/current_version.ts';
-import type { VersionChange } from '../versions/version_change.ts';
+import { removesCurrent, type VersionChange } from '../versions/version_change.ts';
 import { checkKey } from '../object_keys.ts';
 import { checkRemovable } from '../versions/object_lock.ts';
 import { checkDeletePreconditions } from './preconditions.ts';
@@ -130,6 +130,7 @@ function told(
         ? change.row.mtimeMs
         : Math.max(Math.floor(context.clock()), newestMs + 1),
     growth: change.growth,
+    ...(removesCurrent(target, change) ? {} : { isUnlisted: true }),
     ...given({ origin: request.origin, foreign: request.foreign?.kind }),
   };
 }

@@ -65,7 +65,7 @@ async function propose(
   checkWritePreconditions(request.preconditions, target.current?.row);
   if (request.preconditions !== undefined) checkSameSince(upload.row, target);
   const object = assemble(context, { request, upload, parts });
-  const { conditions, operations, row, growth } = await replaceCurrent(context, target, {
+  const { conditions, operations, row, head, growth } = await replaceCurrent(context, target, {
     contentId,
     owner: upload.row.owner,
     acl: upload.row.acl,
@@ -113,6 +113,7 @@ async function propose(
         atMs: row.mtimeMs,
         ...shownVersionId(row),
         growth,
+        ...(head.versionId === row.versionId ? {} : { isUnlisted: true }),
         ...given({ origin: request.origin, foreign: request.foreign?.kind }),
       },
     ],

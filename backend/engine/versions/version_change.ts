@@ -25,6 +25,12 @@ export interface NewHead extends VersionChange {
   readonly head: VersionRow;
 }
 
+/** Returns whether a deletion removes or hides the version that a listing shows for the key. */
+export function removesCurrent({ current }: Target, change: VersionChange | NewHead): boolean {
+  if (current === undefined) return false;
+  return change.row.versionId === ('head' in change ? change.head : current.row).versionId;
+}
+
 /** Returns the operations that delete a row of `versions`. The content that it references becomes garbage. */
 export function dropVersion(context: EngineContext, target: Target, row: VersionRow): Operation[] {
   const bucket = target.bucket.row.name;
