@@ -11,6 +11,8 @@ export interface MinioAdminRequest extends Omit<SignedRequest, 'headers'> {
   /** Whether the client uses TLS, to this server or to a trusted proxy. */
   readonly isSecure: boolean;
   readonly tls?: TlsSession | undefined;
+  /** Whether it asks for metrics, with a token instead of a signature. */
+  readonly isScrape?: boolean;
   /** Absent until the API has asked for it. */
   readonly body?: Uint8Array;
 }

@@ -20,7 +20,8 @@ import { answerOf, HttpError } from '../http/errors.ts';
 import { auditedAs } from '../http/login.ts';
 import type { AdminOptions } from '../options.ts';
 import { invalidArgument, MinioCall } from './call.ts';
-import { logIn, type LoginOptions } from './login.ts';
+import { logIn } from './login.ts';
+import { metricsPages, type MetricsOptions } from './metrics/pages.ts';
 import { accessDenied, mayAdministerStore, type AdminRequest } from './rights.ts';
 import type { MinioRoute } from './route.ts';
 import { minioRoutes } from './routes.ts';
@@ -29,7 +30,7 @@ import { SealedBodies } from './sealed_bodies.ts';
 const maxBodyBytes = 256 * 1024;
 const maxCalls = 64;
 
-export type MinioAdminOptions = AdminOptions & LoginOptions;
+export type MinioAdminOptions = MetricsOptions;
 
 /** What is known of a request so far, for its answer and the audit log. */
 interface Progress {
@@ -46,10 +47,12 @@ export function minioAdminApi(options: MinioAdminOptions): MinioAdminApi {
 class Frame {
   readonly #options: MinioAdminOptions;
   readonly #bodies = new SealedBodies();
+  readonly #metrics: ReturnType<typeof metricsPages>;
   #calls = 0;
 
   constructor(options: MinioAdminOptions) {
     this.#options = options;
+    this.#metrics = metricsPages(options);
   }
 
   async answer(request: MinioAdminRequest): Promise<MinioAdminAnswer | BodyWanted> {
@@ -72,6 +75,7 @@ class Frame {
 
   async #serve(request: MinioAdminRequest, progress: Progress): Promise<MinioAdminAnswer | BodyWanted> {
     const options = this.#options;
+    if (request.isScrape === true) return this.#metrics(request);
     const { credential, signedAtMs, payload } = await logIn(request, options);
     progress.signer = { credential, signedAtMs };
     const { route, name } = findRoute(request);

@@ -4,7 +4,7 @@ import { AuthError } from '../../auth/errors.ts';
 import type { MinioAdminRequest } from '../../auth/minio_admin_api.ts';
 import type { Authenticated } from '../../auth/request.ts';
 import { parseAuthorizationHeader } from '../../auth/signature_claim.ts';
-import type { LoginThrottle } from '../../base/http/login_throttle.ts';
+import type { Login, LoginThrottle } from '../../base/http/login_throttle.ts';
 import { HttpError } from '../http/errors.ts';
 import { loggedKeyId, waitMessage } from '../http/login.ts';
 import type { AdminOptions } from '../options.ts';
@@ -32,13 +32,7 @@ export async function logIn(
   if (authorization === undefined) throw unsigned();
   const { accessKeyId, scope } = parseAuthorizationHeader(authorization);
   const login = { address: client ?? '', accessKeyId };
-  const requireTurn = (): void => {
-    const waitMs = throttle.waitMs(login);
-    if (waitMs === 0) return;
-    options.onFailedLogin?.('throttled');
-    throw new HttpError(waitMessage(waitMs), { code: 'SlowDown', status: 429 });
-  };
-  requireTurn();
+  requireTurn(login, options);
   const region = scope.region === '' ? '' : options.region;
   const caller = await authenticateCurrent(
     { ...request, headers },
@@ -48,7 +42,7 @@ export async function logIn(
     throw error;
   });
   // Other attempts may have failed in the meantime. Without this check, many guesses at once would all be answered.
-  requireTurn();
+  requireTurn(login, options);
   if (caller instanceof AuthError) {
     const exists = caller.code === 'SignatureDoesNotMatch';
     if (exists || caller.code === 'InvalidAccessKeyId') throttle.failed(login);
@@ -60,6 +54,14 @@ export async function logIn(
   if (caller.kind === 'anonymous') throw unsigned();
   throttle.succeeded(login);
   return caller;
+}
+
+/** @throws HttpError if the client must wait after wrong secrets */
+export function requireTurn(login: Login, options: LoginOptions): void {
+  const waitMs = options.loginThrottle.waitMs(login);
+  if (waitMs === 0) return;
+  options.onFailedLogin?.('throttled');
+  throw new HttpError(waitMessage(waitMs), { code: 'SlowDown', status: 429 });
 }
 
 function unsigned(): AuthError {

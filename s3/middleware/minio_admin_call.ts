@@ -16,8 +16,12 @@ export interface MinioAdminPort {
 }
 
 /** Lets MinIO's admin API answer. Neither body is sampled and the query isn't logged, because all can hold secrets. */
-export async function answerMinioAdminCall(exchange: Exchange, port: MinioAdminPort): Promise<Reply> {
-  exchange.operation = 'MinioAdmin';
+export async function answerMinioAdminCall(
+  exchange: Exchange,
+  port: MinioAdminPort,
+  operation: 'MinioAdmin' | 'MinioMetrics' = 'MinioAdmin',
+): Promise<Reply> {
+  exchange.operation = operation;
   exchange.query = Query.empty;
   const { status, headers, body, errorCode } = await relay(exchange, port).catch((error: unknown) => {
     if (!(error instanceof S3Error)) throw error;
@@ -37,6 +41,7 @@ async function relay(exchange: Exchange, { api, limitInFlight }: MinioAdminPort)
     ...exchange.target,
     headers: [...exchange.headers.map],
     client: exchange.remoteAddress,
+    isScrape: exchange.operation === 'MinioMetrics',
     isSecure: exchange.scheme === 'https',
     tls: exchange.tls,
   };

@@ -82,8 +82,10 @@ export function minioApi({
     if (method !== 'GET' && method !== 'HEAD') return undefined;
     if (
       /^(?:v2\/metrics|metrics\/v3|prometheus\/metrics)(?:\/|$)/.test(key) &&
-      !(await isForBucket(exchange))
+      ((admin !== undefined && hasBearerToken(exchange)) || !(await isForBucket(exchange)))
     ) {
+      if (admin !== undefined)
+        return answerer.answer(c, await answerMinioAdminCall(exchange, admin, 'MinioMetrics'));
       throw missing('metrics', '/metrics of the admin listener');
     }
     const check = checks.get(key);
@@ -122,6 +124,11 @@ function commandFor(path: string): string {
 
 function missing(theirs: string, ours: string): S3Error {
   return new S3Error('NotImplemented', `This is s3d, which doesn't have MinIO's ${theirs}. Use ${ours}`);
+}
+
+/** Returns whether the request has a token as a scrape does. No request for an object can. */
+function hasBearerToken({ headers }: Exchange): boolean {
+  return /^Bearer /i.test(headers.get('authorization') ?? '');
 }
 
 /** Returns whether the request is signed as `mc admin` does it. No request for an object can be. */

@@ -133,7 +133,7 @@ export async function startGateway(
   let minioApi: Promise<MinioAdminApi> | undefined;
   const minioAdmin: MinioAdminApi = async (request) => {
     minioApi ??= import('../../admin/minio/frame.ts').then(({ minioAdminApi }) =>
-      minioAdminApi({ ...adminOptions, credentials, clock }),
+      minioAdminApi({ ...adminOptions, credentials, clock, host }),
     );
     return (await minioApi)(request);
   };

@@ -107,6 +107,7 @@ export function openS3App(
 /** Returns what a request tells about clients. Probes and refused strangers must not slow repair down. */
 function servedRequest(request: RequestObservation): ServedRequest | undefined {
   const { operation, method, status, durationMs, firstByteMs = durationMs, receivedBytes } = request;
+  if (operation === 'MinioMetrics') return undefined;
   if (request.isSigned !== true && status < 500 && (operation === 'none' || status >= 400)) return undefined;
   const kind = method === 'GET' || method === 'HEAD' ? 'read' : 'write';
   return { kind, durationMs, latencyMs: receivedBytes > maxTimedBytes ? undefined : firstByteMs };

@@ -84,7 +84,9 @@ async function startOne(options: TestConfigOptions): Promise<Store & { server: S
   stack.defer(() => config.remove());
   const logFile = join(config.directory, 'server.log');
   const server = await ServerProcess.start({ name: 'store', args: ['-config', config.file], logFile });
-  stack.defer(async () => void (await server.kill('SIGKILL')));
+  stack.defer(async () => {
+    await server.kill('SIGKILL');
+  });
   return { url: server.url, keys: testKeys, server };
 }
 
