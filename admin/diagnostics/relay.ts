@@ -57,9 +57,9 @@ export async function chooseGateways(
     own: chosen.includes(own) ? { gateway: own.name } : undefined,
     peers: chosen
       .filter((report) => report !== own)
-      .map(({ name, adminUrl }) => ({
+      .map(({ name, adminUrl, relayUrl = adminUrl }) => ({
         name,
-        ask: (signal) => ask(adminUrl, { ...request, ca, signal }),
+        ask: (signal) => ask(relayUrl, { ...request, ca, signal }),
       })),
   };
 }

@@ -28,6 +28,8 @@ export interface Capacity {
 export interface GatewayReport {
   readonly name: string;
   readonly adminUrl: string;
+  /** Where other gateways ask it instead, if it has `[admin] relay_port`. */
+  readonly relayUrl?: string;
   readonly servesS3: boolean;
   /** Newest format version that the gateway reads. Absent before version 3. */
   readonly format?: number;

@@ -193,6 +193,7 @@ export const configSchema = z.strictObject({
         .boolean()
         .default(false)
         .describe('With `tls = false`, use no TLS beyond loopback either'),
+      relay_port: port.optional().describe('Port on which other gateways ask this one, always with TLS'),
       metrics_token_file: z.string().default('').describe('File with the bearer token for `/metrics`'),
       hosts: z
         .array(

@@ -23,6 +23,7 @@ function recordHistory(parts: FeatureGateway<undefined>): HistorySource {
   const listening = ['0.0.0.0', '::'].includes(config.host) ? hostname() : config.host;
   const host = (roles.isWholeStore ? undefined : roles.nodes[0]?.host) ?? listening;
   const admin = formatAddress(adminAddress({ ...config, host }));
+  const relayPort = config.admin.relay_port;
   const usages = sharedReading(parts.usages, { keepMs: ({ length }) => keepMsOfRows(length) });
   const recorder = new HistoryRecorder({
     state,
@@ -30,6 +31,7 @@ function recordHistory(parts: FeatureGateway<undefined>): HistorySource {
     gateway: {
       name: formatAddress({ host, port: config.port }),
       adminUrl: `${adminUsesTls(config) ? 'https' : 'http'}://${admin}`,
+      ...(relayPort !== undefined && { relayUrl: `https://${formatAddress({ host, port: relayPort })}` }),
       servesS3: !flags.shardsOnly,
       format: formatVersion,
     },

@@ -111,6 +111,7 @@ export async function startGateway(
   const gcDelayMs = (): number => context.settings.current.gc.delay;
   jobs.link('gc', { progress: metadataMetrics(registry, { state: engine.state, gcDelayMs, clock }) });
   const host = hostOf(roles, config);
+  const relayPort = config.admin.relay_port;
   const isAdminSecure = adminUsesTls(config);
   const certificate = isAdminSecure ? await identity.certificate(host) : undefined;
   const clients: { tls?: TlsIdentity; server?: Pick<S3Server, 'reloadCertificates'> } = {};
@@ -180,12 +181,13 @@ export async function startGateway(
       cluster: served.cluster,
     },
     jobs,
-    peerAuthorities: isAdminSecure
-      ? async () => [
-          (await identity.certificate(host)).ca,
-          ...(certificateFor === undefined ? [] : getCACertificates()),
-        ]
-      : undefined,
+    peerAuthorities:
+      isAdminSecure || relayPort !== undefined
+        ? async () => [
+            (await identity.certificate(host)).ca,
+            ...(certificateFor === undefined ? [] : getCACertificates()),
+          ]
+        : undefined,
     config: served.storedSettings,
     connections: connectionControl(
       served.storedSettings,
@@ -244,6 +246,18 @@ export async function startGateway(
     listenAny(adminAt, (host) => serveAdmin({ ...adminOptions, host })),
   );
   shutdown.add('admin listener', () => admin.close());
+  if (relayPort !== undefined) {
+    const relayAt = { host, bind: roles.nodes[0]?.bind ?? config.bind, port: relayPort };
+    const own = await identity.certificate(host);
+    const relay = await openListeners(
+      config,
+      [{ ...relayAt, name: 'relay', key: '[admin] relay_port', flag: false }],
+      () =>
+        listenAny(relayAt, (address) => admin.serveRelay({ host: address, port: relayPort, identity: own })),
+    );
+    shutdown.add('relay listener', () => relay.close());
+    onReload('relay listener', async () => relay.reloadCertificates(await identity.certificate(host)));
+  }
   shutdown.add('streams of diagnostics', async () => context.diagnostics?.close());
 
   const reloadCertificatesOf = (secured: readonly Pick<typeof admin, 'reloadCertificates'>[]): void => {

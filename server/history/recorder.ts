@@ -34,7 +34,7 @@ const lastWriteMs = 500;
 export interface RecorderOptions {
   readonly state: GlobalState;
   readonly logger: Logger;
-  readonly gateway: Pick<GatewayReport, 'name' | 'adminUrl' | 'servesS3' | 'format'>;
+  readonly gateway: Pick<GatewayReport, 'name' | 'adminUrl' | 'relayUrl' | 'servesS3' | 'format'>;
   /** Returns the totals since the process started. */
   readonly totals: () => Promise<Traffic>;
   readonly work: () => Promise<Pick<GatewayReport, 'jobs' | 'eventTargets'>>;

@@ -93,7 +93,10 @@ export function decodeReport({ value }: Row): GatewayReport | undefined {
     name: fields.text('name'),
     adminUrl: fields.text('adminUrl'),
     servesS3: fields.boolean('servesS3'),
-    ...given({ format: fields.optionalInteger('format') }),
+    ...given({
+      format: fields.optionalInteger('format'),
+      relayUrl: fields.has('relayUrl') ? fields.text('relayUrl') : undefined,
+    }),
     atMs: fields.integer('atMs'),
     // A later version may know more states of jobs. The gateway is then listed without its jobs.
     jobs: jobList.safeParse(fields.optionalArray('jobs')).data ?? [],

@@ -96,6 +96,7 @@ const subjects: Readonly<Record<string, readonly string[]>> = {
     'server/features/',
     'cmd/commands/access/',
   ],
+  server_cluster: [...setup, 'cmd/commands/server/', 'server/disks/', 'server/database/', 'admin/server.ts'],
   service_keys: [...identities, 'server/certificates/'],
   settings: ['server/config/', 'server/gateway/', 'admin/settings/', 'cmd/commands/settings/'],
   server_disks: ['cmd/commands/server/', 'cmd/commands/recover/', 'server/disks/', 'server/recovery_file/'],

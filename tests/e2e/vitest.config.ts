@@ -23,6 +23,7 @@ const faultTests = [
   'postgres/faults',
   'recover',
   'replica_moves',
+  'server_cluster',
   'three_machines',
 ].map((name) => `tests/e2e/${name}.test.ts`);
 const common = {

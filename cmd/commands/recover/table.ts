@@ -6,7 +6,7 @@ export const recoverCommands: readonly Command[] = [
     name: 'recover',
     summary: 'bring a stopped store back from its disks, from a backup, or to an earlier moment',
     details:
-      "It finds the newest metadata among the surviving database replicas and the archives, says what may be missing, and asks. If the config or cluster.secret is lost, it writes them again, for which it needs the recovery key. For a store of 's3d server', give all its folders with -disks, and set its variables. It deletes nothing, and can be interrupted and repeated.",
+      "It finds the newest metadata among the surviving database replicas and the archives, says what may be missing, and asks. If the config or cluster.secret is lost, it writes them again, for which it needs the recovery key. For a store of 's3d server', give all its folders or URLs with -disks, and set its variables. It deletes nothing, and can be interrupted and repeated.",
     flags: {
       disks: {
         value: 'A,B,...',

@@ -10,6 +10,7 @@ export type Tables = Readonly<Record<string, unknown>>;
 const reservedKeys = [
   ...['backend', 'base_path', 'host', 'bind', 'port', 'tls', 'auth', 'nodes', 'db', 'sets', 'rs', 'cluster'],
   ...['discovery', 'disks', 'buckets', 'metadata.path', 'metadata.engine', 'admin.port', 'admin.bind'],
+  'admin.relay_port',
 ];
 
 /** @throws UsageError */

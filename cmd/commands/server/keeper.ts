@@ -3,7 +3,6 @@ import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { WorkLoop } from '../../../base/async/work_loop.ts';
 import { messageOf } from '../../../base/text/error_causes.ts';
-import { makeIdentity } from '../../../server/certificates/cluster_identity.ts';
 import {
   copiedFiles,
   hasOwnMark,
@@ -16,6 +15,7 @@ import type { ProcessContext } from '../../../server/process/context.ts';
 import { foldersOnDisk } from '../setup/init/local_disks.ts';
 import { certificateCopies, type ClientCertificates } from './certs_dir.ts';
 import type { PreparedStore } from './prepared_store.ts';
+import { renewCertificates } from './renewal.ts';
 import type { RunFolder } from './run_folder.ts';
 import { stateFiles } from './state_files.ts';
 import { storeFileOf, type PlacedDisk } from './store.ts';
@@ -30,6 +30,7 @@ interface Kept {
 }
 
 const roundMs = 2000;
+const renewEveryMs = 60 * 60_000;
 
 /**
  * Keeps the files of a running `s3d server` current. A disk that was replaced or has come back gets the sealed secrets, so
@@ -43,6 +44,7 @@ export class Keeper {
   /** Disks with a call under way. One that hangs gets no second call. */
   readonly #busy = new Set<string>();
   readonly #warnings = new Map<string, string>();
+  #renewAtMs = performance.now() + renewEveryMs;
 
   constructor(context: ProcessContext, kept: Kept) {
     this.#context = context;
@@ -85,11 +87,16 @@ export class Keeper {
     const { run, store, certificates } = this.#kept;
     if (Object.keys(this.#files).some((name) => !existsSync(join(run.path, name)))) {
       run.write({ ...(await stateFiles(store.disks)), ...this.#files });
-      await makeIdentity(this.#context.config);
+      await renewCertificates(this.#context.config, Date.now());
       this.#context.logger.warn(
         { path: run.path },
         'files of the run folder were removed, and are written again',
       );
+    }
+    if (performance.now() >= this.#renewAtMs) {
+      // The listeners read their certificates again, as they do for the signal.
+      if (await renewCertificates(this.#context.config, Date.now())) process.emit('SIGHUP');
+      this.#renewAtMs = performance.now() + renewEveryMs;
     }
     const renewed = Object.entries(certificateCopies(certificates)).filter(
       ([name, text]) => this.#files[name] !== text,

@@ -5,6 +5,7 @@ import { identityFile } from '../../../s3db/replica/replica_identity.ts';
 import type { Config } from '../../../server/config/config.ts';
 import { movePort } from '../../../server/config/port_shift.ts';
 import { markNode, markReplica } from '../../../server/disks/marks.ts';
+import { UsageError } from '../../../server/errors.ts';
 import { counted } from '../../../base/text/counted.ts';
 import { machineDbPorts } from '../setup/init/config_text.ts';
 import { foldersOnDisk } from '../setup/init/local_disks.ts';
@@ -15,7 +16,14 @@ import { chooseCode } from './generated_config.ts';
 import { checkMinioDisks } from './minio_check.ts';
 import type { PreparedStore } from './prepared_store.ts';
 import { recoverSecrets } from './recovery_key.ts';
-import { databaseKey, makeSecretFiles, openSecrets, sealFor, type Secrets } from './secrets.ts';
+import {
+  clusterFileName,
+  databaseKey,
+  makeSecretFiles,
+  openSecrets,
+  sealFor,
+  type Secrets,
+} from './secrets.ts';
 import type { ServerSettings } from './settings.ts';
 import { openDisks, placeDisks, type PlacedDisk } from './store.ts';
 
@@ -35,6 +43,10 @@ export async function prepareMachine(
       files.length === 0
         ? await sealFor(await makeSecretFiles(), settings.passwords.root)
         : await openSecrets(files, settings.passwords, (key) => recoverSecrets(found, key));
+    if (clusterFileName in secrets.files)
+      throw new UsageError(
+        'these are disks of a cluster, and nothing was changed; start each host with the URLs of all',
+      );
     const disks = placeDisks(found);
     const common = { secrets, disks, count: disks.length, isFounding, lock, flags: [] };
     if (disks.length === 1) {
@@ -90,10 +102,10 @@ function disksLayout(
 /** Marks the folders of a new store. It can be repeated after a crash. */
 export async function markMembers(
   { nodes, db }: Pick<Config, 'nodes' | 'db'>,
-  store: Parameters<typeof markNode>[1],
+  { mayFound = true, ...store }: Parameters<typeof markNode>[1] & { readonly mayFound?: boolean },
 ): Promise<void> {
   for (const node of nodes) await markNode(node, store);
   for (const replica of db) {
-    if (!(await isThere(join(replica.path, identityFile)))) await markReplica(replica, { mayFound: true });
+    if (!(await isThere(join(replica.path, identityFile)))) await markReplica(replica, { mayFound });
   }
 }

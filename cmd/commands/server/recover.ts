@@ -2,12 +2,15 @@
 import { readdirSync, rmSync } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
+import { loadConfig } from '../../../server/config/load.ts';
 import { inTime } from '../../../server/disks/state_copies.ts';
 import { UsageError } from '../../../server/errors.ts';
 import type { Call } from '../../cli/call.ts';
 import { parseList } from '../setup/init/lists.ts';
+import { prepareHost } from './cluster/prepare_host.ts';
 import { runFiles } from './generated_config.ts';
 import { prepareMachine } from './machine.ts';
+import { renewCertificates } from './renewal.ts';
 import { RunFolder } from './run_folder.ts';
 import { runNames } from './running.ts';
 import { readSettings } from './settings.ts';
@@ -20,21 +23,34 @@ export async function withServerConfig(
   recover: (call: Call) => Promise<number>,
 ): Promise<number> {
   const listed = call.text('disks');
-  const paths = listed === undefined ? [] : parseList(listed, '-disks').map((path) => resolve(path));
+  const words = listed === undefined ? [] : parseList(listed, '-disks');
+  const isCluster = words.some((word) => /^https?:\/\//i.test(word));
+  const paths = isCluster ? [] : words.map((path) => resolve(path));
   const found = await Promise.allSettled(paths.map((path) => inTime(path, stat(join(path, ownFolder)))));
-  if (!found.some(({ status }) => status === 'fulfilled')) return recover(call);
+  if (!isCluster && !found.some(({ status }) => status === 'fulfilled')) return recover(call);
   const unused = ['config', 'base-path', 'secret-file'].find((flag) => call.has(flag));
   if (unused !== undefined)
     throw call.mistake(`-${unused}: the disks of 's3d server' need only its variables, with the password`);
-  const settings = { ...readSettings({ args: paths, env: call.env, text: () => undefined }), buckets: [] };
-  const { secrets, disks, layout, lock, isFounding } = await prepareMachine(settings, paths);
+  const settings = {
+    ...readSettings({ args: isCluster ? words : paths, env: call.env, text: () => undefined }),
+    buckets: [],
+  };
+  if (isCluster && settings.volumes.kind !== 'hosts')
+    throw call.mistake('-disks has URLs, but a variable names folders');
+  const { secrets, disks, count, layout, lock, isFounding } = await (isCluster &&
+  settings.volumes.kind === 'hosts'
+    ? prepareHost(settings, { volumes: settings.volumes.disks, say: call.output.note, mayJoin: false })
+    : prepareMachine(settings, paths));
   try {
     if (isFounding) throw new UsageError("this store has never served; 's3d server' finishes making it");
-    if (disks.length === 1)
+    if (count === 1)
       throw new UsageError(
         `a store in one folder has no second copy to recover from; restore ${ownFolder} from a snapshot`,
       );
-    const folder = RunFolder.create(call.env, { clusterId: secrets.clusterId, paths });
+    const folder = RunFolder.create(call.env, {
+      clusterId: secrets.clusterId,
+      paths: disks.map(({ path }) => path),
+    });
     const removeSecrets = (): void => removeAllButReports(folder);
     process.once('exit', removeSecrets);
     try {
@@ -42,7 +58,10 @@ export async function withServerConfig(
         ...(await stateFiles(disks)),
         ...runFiles(settings, { run: folder.path, secrets, disks, layout }),
       });
-      return await recover(call.without('disks').with('config', join(folder.path, runNames.config)));
+      const configFile = join(folder.path, runNames.config);
+      // The hosts of a cluster need their certificates to meet.
+      if (isCluster) await renewCertificates(await loadConfig(configFile), Date.now());
+      return await recover(call.without('disks').with('config', configFile));
     } finally {
       process.off('exit', removeSecrets);
       removeSecrets();

@@ -10,6 +10,8 @@ import { openSeal, sealSecrets, type Seal, type SecretFiles, type StoreFile } fr
 
 export const secretFileName = 'cluster.secret';
 export const authorityFiles = { cert: 'certs/ca.pem', key: 'certs/ca.key' } as const;
+/** Only the secrets of a cluster have this file. */
+export const clusterFileName = 'cluster.json';
 
 export interface Secrets {
   readonly clusterId: string;

@@ -13,6 +13,7 @@ import { runFiles } from './generated_config.ts';
 import { Keeper } from './keeper.ts';
 import { prepareMachine } from './machine.ts';
 import type { PreparedStore } from './prepared_store.ts';
+import { renewCertificates } from './renewal.ts';
 import { RunFolder } from './run_folder.ts';
 import { processMark, runNames } from './running.ts';
 import { readSettings, type ServerSettings } from './settings.ts';
@@ -40,10 +41,11 @@ export async function server(call: Call): Promise<number> {
   }
 }
 
-function prepare(settings: ServerSettings): Promise<PreparedStore> {
+async function prepare(settings: ServerSettings): Promise<PreparedStore> {
   const { volumes } = settings;
   if (volumes.kind === 'folders') return prepareMachine(settings, volumes.paths);
-  throw new UsageError("server: this version starts a cluster only with 's3d init -hosts'");
+  const { prepareHost } = await import('./cluster/prepare_host.ts');
+  return prepareHost(settings, { volumes: volumes.disks, say });
 }
 
 interface Start {
@@ -70,6 +72,7 @@ async function run({ env }: Call, { settings, store }: Start): Promise<number> {
   const config = await loadConfig(configFile, flags);
   await writeDisks(store, config);
   await confineTempFolder(store);
+  await renewCertificates(config, Date.now());
   if (!folder.isInMemory)
     say(
       `warning: the opened secrets are in ${folder.path}, which is on a disk; S3D_RUNTIME_DIR names a folder in memory`,
@@ -108,7 +111,9 @@ function startLines({ settings, store }: Start): string[] {
   const { passwords, certificates } = settings;
   const { madeKey } = secrets.seal;
   const lines = [
-    isFounding && `made a new store in ${disks.map(({ folder }) => folder).join(', ')}`,
+    isFounding &&
+      store.count === disks.length &&
+      `made a new store in ${disks.map(({ folder }) => folder).join(', ')}`,
     ...store.lines,
     ...disks.map(
       ({ path, hasOtherFiles }) =>

@@ -46,6 +46,8 @@ export interface ServerSettings {
   readonly accepts: { readonly unreadable: boolean; readonly noRoom: boolean };
   /** Tables that the operator adds to the config. */
   readonly extra: Tables;
+  /** Whether a host may rejoin its cluster with folders on the system disk. */
+  readonly allowsSystemDisk: boolean;
   readonly logLevel: string | undefined;
   /** What has no effect or is unsafe, for the first lines of the log. */
   readonly notices: readonly string[];
@@ -82,6 +84,7 @@ export function readSettings(line: Line): ServerSettings {
     masterKey: readMasterKey(variables),
     accepts: { unreadable: variables.isOn('ACCEPT_UNREADABLE'), noRoom: variables.isOn('ACCEPT_NO_ROOM') },
     extra: readExtraConfig(variables.get('EXTRA_CONFIG')),
+    allowsSystemDisk: variables.isOn('ALLOW_SYSTEM_DISK'),
     logLevel: variables.get('LOG_LEVEL')?.value,
   };
   // MinIO's unit for systemd puts this variable on the command line. MinIO itself doesn't read it either.

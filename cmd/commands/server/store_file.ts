@@ -94,9 +94,13 @@ export async function openSeal(
   const key = openSlot(seal.slot, await privateKeyOf(password, seal.slot));
   const header = `${clusterId} ${seal.generation}`;
   const plain = key && decrypt(Buffer.from(seal.sealed, 'base64'), { key, header });
+  return plain && parseSecretFiles(plain.toString());
+}
+
+export function parseSecretFiles(json: string): SecretFiles {
   // The names become paths.
   const name = z.string().regex(/^(?:\w+\/)?\w[\w.-]*$/);
-  return plain && z.record(name, z.string()).parse(JSON.parse(plain.toString()));
+  return z.record(name, z.string()).parse(JSON.parse(json));
 }
 
 function requireArgon2(): void {
