@@ -44,6 +44,8 @@ export interface S3AppOptions {
   readonly region: string;
   /** Whether signatures and new buckets may name another region. Default: false. */
   readonly anyRegion?: boolean;
+  /** Origins of web pages that may use buckets without CORS rules. Default: none. */
+  readonly corsOrigins?: readonly string[];
   /** Where signature version 2 is accepted. Default: `presigned`. */
   readonly olderSignatures?: Services['olderSignatures'];
   /** Whether the content type of an object that is sent without one is guessed. Default: false. */
@@ -110,7 +112,7 @@ export function createS3App(options: S3AppOptions): S3App {
     adminAccounts: options.adminAccounts ?? [],
     policies: accessPolicies(),
     signIn: options.signIn,
-    cors: new CorsRules(),
+    cors: new CorsRules(options.corsOrigins),
     region: options.region,
     anyRegion: options.anyRegion,
     olderSignatures: options.olderSignatures ?? 'presigned',

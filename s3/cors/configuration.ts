@@ -17,6 +17,14 @@ const maxRules = 100;
 const maxIdLength = 255;
 const methods: readonly string[] = ['GET', 'PUT', 'HEAD', 'POST', 'DELETE'];
 
+/** Returns a setting that lets pages of these origins send any request, and read the headers of its answer. */
+export function settingForOrigins(allowedOrigins: readonly string[]): string {
+  // Browsers don't expand `*` for requests with cookies, and uploads in parts need the ETag.
+  const exposeHeaders = ['ETag', 'Content-Range', 'x-amz-version-id', '*'];
+  const rule: CorsRule = { allowedOrigins, allowedMethods: methods, allowedHeaders: ['*'], exposeHeaders };
+  return JSON.stringify([rule]);
+}
+
 /**
  * Parses a `<CORSConfiguration>`.
  * @returns the text that is stored in the bucket's settings.

@@ -41,6 +41,18 @@ async function answer(
   ];
 }
 
+it("the store's origins count for a bucket until it has rules of its own", async () => {
+  const asking = (origin: string) => ({ origin, 'access-control-request-method': 'PUT' });
+  expect((await answer('OPTIONS', '/open/key', asking('https://a.example')))[0]).toBe(403);
+  s3 = await openHarness({ corsOrigins: ['https://*.example'] });
+  await s3.backend.addBucket('open', { owner: aliceOwner, public: true });
+  expect((await answer('OPTIONS', '/open/key', asking('https://a.example')))[1]).toBe('https://a.example');
+  expect((await answer('GET', '/open/key', { origin: 'https://a.example' }))[1]).toBe('https://a.example');
+  expect((await answer('OPTIONS', '/open/key', asking('https://a.test')))[0]).toBe(403);
+  await configure(rule(['PUT'], ['https://b.example']));
+  expect((await answer('OPTIONS', '/open/key', asking('https://a.example')))[0]).toBe(403);
+});
+
 describe('the CORS configuration of a bucket', () => {
   it('is set, given back and deleted by its owner alone', async () => {
     expect(await errorOf(await s3.send({ target: '/open?cors' }))).toBe('404 NoSuchCORSConfiguration');

@@ -45,7 +45,7 @@ async function corsSetting(call: Call): Promise<string | undefined> {
       authorize: () => undefined,
       signal: call.signal,
     });
-    return bucket.settings.get('cors');
+    return bucket.settings.get('cors') ?? call.services.cors.defaultSetting;
   } catch (error) {
     if (error instanceof BackendError && error.code === 'NoSuchBucket')
       throw forbidden(call, 'Bucket not found');

@@ -1,6 +1,6 @@
 import { makeRoom } from '../../base/make_room.ts';
 import { StepBudget } from '../../auth/step_budget.ts';
-import type { CorsRule } from './configuration.ts';
+import { settingForOrigins, type CorsRule } from './configuration.ts';
 
 /** Number of configurations whose compiled rules are kept. */
 const maxConfigurations = 512;
@@ -21,6 +21,12 @@ type CompiledRule = CorsRule & { readonly allowsHeader: HeaderTest };
 /** Compiles the `cors` settings of buckets once and not for every request. The oldest ones are dropped first. */
 export class CorsRules {
   readonly #compiled = new Map<string, readonly CompiledRule[]>();
+  /** The setting that counts for a bucket without one. */
+  readonly defaultSetting: string | undefined;
+
+  constructor(defaultOrigins: readonly string[] = []) {
+    this.defaultSetting = defaultOrigins.length === 0 ? undefined : settingForOrigins(defaultOrigins);
+  }
 
   /**
    * Returns the CORS response headers of the first rule that allows the origin, the method and all headers.

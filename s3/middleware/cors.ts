@@ -18,7 +18,7 @@ export async function crossOrigin(exchange: Exchange, options: CorsOptions): Pro
   const asked = crossOriginRequest(headers, method);
   if (asked === undefined || resource === undefined || resource.level === 'service' || method === 'OPTIONS')
     return;
-  const setting = await corsSetting(options.backend, { bucket: resource.bucket, signal });
+  const setting = await corsSetting(options, { bucket: resource.bucket, signal });
   if (setting !== undefined) exchange.answerHeaders = options.cors.answer(setting, asked) ?? {};
 }
 
@@ -27,12 +27,12 @@ export async function crossOrigin(exchange: Exchange, options: CorsOptions): Pro
  * undefined if the bucket can't be read.
  */
 async function corsSetting(
-  backend: Pick<Backend, 'headBucket'>,
+  { backend, cors }: CorsOptions,
   request: { readonly bucket: string; readonly signal: AbortSignal },
 ): Promise<string | undefined> {
   try {
     const bucket = await backend.headBucket({ ...request, authorize: () => undefined });
-    return bucket.settings.get('cors');
+    return bucket.settings.get('cors') ?? cors.defaultSetting;
   } catch (error) {
     // The operation will get the same error and report it to the client.
     if (error instanceof BackendError) return undefined;

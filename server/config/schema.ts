@@ -212,6 +212,11 @@ export const configSchema = z.strictObject({
   minio: z
     .strictObject({
       api: z.boolean().default(false).describe("Serve MinIO's admin API, events and metrics on the S3 port"),
+      cors_origins: z
+        .array(z.string().regex(/^[^*?\s]*(?:\*[^*?\s]*)?$/, "expected an origin with at most one '*'"))
+        .max(100)
+        .default([])
+        .describe('Origins of web pages that may use any bucket that has no CORS rules'),
       disks: z.array(name).max(1024).default([]).describe('Disks of a stopped MinIO to move in from'),
       key_file: z
         .string()

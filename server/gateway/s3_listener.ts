@@ -59,6 +59,7 @@ export function openS3App(
     adminAccounts: config.auth.filter(({ admin }) => admin).map((key) => key.account_id),
     region: config.region,
     anyRegion: config.any_region,
+    corsOrigins: config.minio.cors_origins,
     signIn: () => signInFacts(context.settings.current),
     olderSignatures: config.signature_v2,
     detectsContentType: config.objects.detect_content_type,
