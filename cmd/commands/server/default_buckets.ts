@@ -47,6 +47,12 @@ export function parseDefaultBuckets(given: Given | undefined): DefaultBucket[] {
   return buckets;
 }
 
+/** Adds a private bucket for each name that the list lacks. */
+export function withFolders(buckets: readonly DefaultBucket[], names: readonly string[]): DefaultBucket[] {
+  const missing = new Set(names).difference(new Set(buckets.map(({ name }) => name)));
+  return [...buckets, ...[...missing].map((name) => ({ name, rights: [] }))];
+}
+
 /** Returns a file for `[apply]` that declares the buckets. */
 export function declarationText(buckets: readonly DefaultBucket[]): string {
   const declared = buckets.map(

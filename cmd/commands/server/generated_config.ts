@@ -8,7 +8,7 @@ import { UsageError } from '../../../server/errors.ts';
 import { accountId } from '../setup/init/config_text.ts';
 import type { Code } from '../setup/init/plan.ts';
 import { certificateCopies, copyNames, mainCertificateKeys } from './certs_dir.ts';
-import { declarationText } from './default_buckets.ts';
+import { declarationText, withFolders } from './default_buckets.ts';
 import { mergeTables, type Tables } from './extra_config.ts';
 import { runNames } from './running.ts';
 import { secretFileName, type Secrets } from './secrets.ts';
@@ -53,13 +53,20 @@ export function runFiles(
   const { address, region, domain, masterKey, certificates } = settings;
   const minioDisks = disks.some(({ hasMinio }) => hasMinio) ? disks.map(({ path }) => path) : [];
   // These buckets come with their own policies when s3d moves in.
-  const buckets = settings.buckets.filter(
+  const named = settings.buckets.filter(
     ({ name }) => !disks.some(({ path, hasMinio }) => hasMinio && existsSync(join(path, name))),
   );
-  if (buckets.length > 0 && 'apply' in settings.extra)
+  if (named.length > 0 && 'apply' in settings.extra)
     throw new UsageError(
       'there are both default buckets and [apply]; declare the buckets in the file of [apply]',
     );
+  const buckets =
+    'apply' in settings.extra
+      ? []
+      : withFolders(
+          named,
+          disks.flatMap(({ bucketFolders }) => bucketFolders),
+        );
   const pairs = certificates.folders.map((_, at) => ({
     cert: join(run, copyNames(at).cert),
     key: join(run, copyNames(at).key),
@@ -78,7 +85,12 @@ export function runFiles(
     admin: { ...adminAddress(settings), plain_http: true },
     cluster: { secret_file: join(run, secretFileName), certs_dir: join(run, 'certs') },
     objects: { inline: '4KiB' },
-    minio: { api: true, disks: minioDisks, ...(masterKey && { key_file: join(run, 'minio.key') }) },
+    minio: {
+      api: true,
+      cors_origins: settings.corsOrigins,
+      disks: minioDisks,
+      ...(masterKey && { key_file: join(run, 'minio.key') }),
+    },
     ...(buckets.length > 0 && { apply: { file: join(run, 'buckets.json'), keep_buckets: true } }),
     ...(masterKey && {
       encryption: { key_file: join(run, 'encryption.keys'), at_rest: masterKey.encryptsAll },

@@ -25,7 +25,7 @@ async function isStored(folder: string, text: string): Promise<boolean> {
 test("starts with MinIO's line, keeps its secrets sealed, and changes its password", async () => {
   await using server = await FolderServer.create();
   const line = ['data', '--quiet', `--console-address=127.0.0.1:${server.port + 1}`];
-  await mkdir(server.path('data'));
+  await mkdir(server.path('data/by-mkdir'), { recursive: true });
   server.env = {
     ...server.env,
     MINIO_DEFAULT_BUCKETS: 'photos:download,other',
@@ -41,9 +41,13 @@ test("starts with MinIO's line, keeps its secrets sealed, and changes its passwo
   await s3.putObject(encrypted);
   const url = `http://127.0.0.1:${server.port}/photos/cat`;
   expect(await (await fetch(url)).text()).toBe('meow');
+  const forPage = await fetch(url, { method: 'HEAD', headers: { origin: 'https://app.example' } });
+  expect(forPage.headers.get('access-control-allow-origin')).toBe('*');
   await s3.deleteBucketPolicy({ Bucket: 'photos' });
 
-  expect((await server.run(['admin', 'bucket', 'list'])).stdout).toMatch(/other[^]*paris[^]*photos/);
+  expect((await server.run(['admin', 'bucket', 'list'])).stdout).toMatch(
+    /by-mkdir[^]*other[^]*paris[^]*photos/,
+  );
   expect(JSON.parse((await server.run(['env', '-json'], { PORT: '1' })).stdout)).toMatchObject({
     AWS_SECRET_ACCESS_KEY: rootKey.secretAccessKey,
     AWS_ENDPOINT_URL: `http://127.0.0.1:${server.port}`,
@@ -65,7 +69,7 @@ test("starts with MinIO's line, keeps its secrets sealed, and changes its passwo
   await rm(server.path('run', run), { recursive: true });
   await expect.poll(() => readdir(server.path('run', run)).catch(() => [])).toContain('process');
   await server.stop('SIGKILL');
-  expect(await readdir(server.path('data'))).toEqual(['.s3d.sys']);
+  expect(await readdir(server.path('data'))).toEqual(['.s3d.sys', 'by-mkdir']);
   for (const text of [secret, rootKey.secretAccessKey, 'PRIVATE KEY'])
     expect(await isStored(server.path('data'), text)).toBe(false);
   expect((await server.run(['env'])).code).toBe(78);

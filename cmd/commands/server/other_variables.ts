@@ -34,10 +34,6 @@ const rules: readonly Rule[] = [
   { name: /^ETCD_/, instead: 's3d keeps users and buckets in its own database', protects: always },
   { name: /^LAMBDA_/, instead: 's3d does not transform objects' },
   { name: /^API_ROOT_ACCESS$/, instead: "s3d can't turn its first key off", protects: isOff },
-  {
-    name: /^API_CORS_ALLOW_ORIGIN$/,
-    instead: "s3d allows only the origins in each bucket's CORS rules ('aws s3api put-bucket-cors')",
-  },
   { name: /^CONFIG$/, instead: 'give the folders and addresses on the command line', protects: always },
   { name: /^INTERFACE$/, instead: 'give the address of that interface with --address', protects: always },
   { name: /^WORM$/, instead: 's3d has object lock for each bucket', protects: (value) => !isOff(value) },

@@ -10,7 +10,7 @@ import { parseDefaultBuckets, type DefaultBucket } from './default_buckets.ts';
 import { readExtraConfig, type Tables } from './extra_config.ts';
 import { otherVariables } from './other_variables.ts';
 import { readPasswords, type Passwords } from './root_key.ts';
-import { Variables, type Given } from './variables.ts';
+import { isOff, Variables, type Given } from './variables.ts';
 import { parseVolumes, type Volumes } from './volumes.ts';
 
 export interface ListenAddress {
@@ -38,6 +38,8 @@ export interface ServerSettings {
   /** Undefined if clients may sign for any region. */
   readonly region: string | undefined;
   readonly domain: string | undefined;
+  /** Origins of web pages that may use buckets without CORS rules. */
+  readonly corsOrigins: readonly string[];
   /** Parity shards of the standard storage class. Undefined if the number of disks decides. */
   readonly parity: { readonly name: string; readonly shards: number } | undefined;
   readonly buckets: readonly DefaultBucket[];
@@ -79,6 +81,7 @@ export function readSettings(line: Line): ServerSettings {
     certificates: readCertificates(certsDir, { variables, notices, home: line.env['HOME'] }),
     region: variables.get('SITE_REGION', 'REGION', 'REGION_NAME')?.value,
     domain: parseDomain(variables.get('DOMAIN')),
+    corsOrigins: parseOrigins(variables.get('API_CORS_ALLOW_ORIGIN')),
     parity: parseParity(variables.get('STORAGE_CLASS_STANDARD')),
     buckets: parseDefaultBuckets(variables.get('DEFAULT_BUCKETS')),
     masterKey: readMasterKey(variables),
@@ -160,6 +163,12 @@ function parseDomain(given: Given | undefined): string | undefined {
   if (given?.value.includes(',') !== true) return given?.value;
   // Requests to the other domains would be read as paths, and so reach other buckets and keys.
   throw new UsageError(`${given.name}: s3d serves buckets below one domain only; keep one of them`);
+}
+
+/** MinIO has no CORS rules for buckets, and allows every origin by default. Web applications rely on that. */
+function parseOrigins(given: Given | undefined): string[] {
+  if (given === undefined) return ['*'];
+  return isOff(given.value) ? [] : given.value.split(/[,\s]+/).filter((origin) => origin !== '');
 }
 
 function parseParity(given: Given | undefined): ServerSettings['parity'] {

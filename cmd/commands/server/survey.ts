@@ -1,6 +1,7 @@
 /** Looks at the folders of `s3d server`. Nothing here writes. */
-import { access, constants, readdir, realpath, stat } from 'node:fs/promises';
+import { access, constants, opendir, readdir, realpath, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { isBucketName } from '../../../backend/engine/buckets/bucket_names.ts';
 import { NodeFileSystem } from '../../../base/files/node_file_system.ts';
 import { hasCode, unlessMissing } from '../../../base/system_errors.ts';
 import { messageOf } from '../../../base/text/error_causes.ts';
@@ -31,10 +32,14 @@ export interface Disk {
   readonly hasMinio: boolean;
   /** Whether it has files of neither s3d nor MinIO. */
   readonly hasOtherFiles: boolean;
+  /** Its empty folders. Scripts for MinIO make buckets by `mkdir` before the start. */
+  readonly bucketFolders: readonly string[];
 }
 
 /** What a start leaves in the own folder before it has written the store file. */
 const beforeStoreFile = ['lock', 'tmp', `${storeFileName}.tmp`];
+
+const maxBucketFolders = 100;
 
 /** Files that show a store of `s3d init`. On MinIO's disks, objects of such names are folders. */
 const configNames = [defaultConfigFile, 'cluster.toml'];
@@ -50,7 +55,13 @@ const otherSigns = [
 export async function surveyDisks(paths: readonly string[]): Promise<Disk[]> {
   const found = await Promise.all(
     paths.map(async (path) => {
-      const blank = { path, folder: join(path, ownFolder), hasMinio: false, hasOtherFiles: false };
+      const blank = {
+        path,
+        folder: join(path, ownFolder),
+        hasMinio: false,
+        hasOtherFiles: false,
+        bucketFolders: [],
+      };
       try {
         return await inTime(path, inspect({ ...blank, state: 'empty' }));
       } catch (error) {
@@ -78,11 +89,13 @@ async function inspect(blank: Disk): Promise<{ readonly disk: Disk; readonly rea
   if (names === undefined) return { disk: blank, realPath: path };
   const own = (await unlessMissing(readdir(folder))) ?? [];
   const hasMinio = names.includes('.minio.sys');
-  const hasOtherFiles = !hasMinio && names.some((name) => !name.startsWith('.') && name !== 'lost+found');
+  const others = hasMinio ? [] : names.filter((name) => !name.startsWith('.') && name !== 'lost+found');
+  const bucketFolders = await emptyFolders(path, others.filter(isBucketName).slice(0, maxBucketFolders));
+  const found = { ...blank, hasMinio, hasOtherFiles: others.length > bucketFolders.length, bucketFolders };
   const realPath = await realpath(path);
   if (own.every((name) => beforeStoreFile.includes(name))) {
     await refuseOtherLayout(path);
-    return { disk: { ...blank, hasMinio, hasOtherFiles }, realPath };
+    return { disk: found, realPath };
   }
   await access(folder, constants.W_OK);
   const read = await readStoreFile(folder);
@@ -90,7 +103,20 @@ async function inspect(blank: Disk): Promise<{ readonly disk: Disk; readonly rea
   const shards = join(folder, foldersOnDisk.node);
   const stamp = file === undefined ? await readStamp(new NodeFileSystem(), shards) : undefined;
   const member = file ?? (stamp && { clusterId: stamp.clusterId, position: stamp.nodeId });
-  return { disk: { ...blank, state: 'used', file, member, hasMinio, hasOtherFiles }, realPath };
+  return { disk: { ...found, state: 'used', file, member }, realPath };
+}
+
+async function emptyFolders(path: string, names: readonly string[]): Promise<string[]> {
+  const empty: string[] = [];
+  for (const name of names) {
+    try {
+      await using folder = await opendir(join(path, name));
+      if ((await folder.read()) === null) empty.push(name);
+    } catch (error) {
+      if (!hasCode(error, 'ENOENT', 'ENOTDIR', 'EACCES', 'ELOOP')) throw error;
+    }
+  }
+  return empty;
 }
 
 async function refuseOtherLayout(path: string): Promise<void> {
