@@ -13,7 +13,7 @@ const floors = {
   ],
   'backend/content': ['cache', 'checksums', 'compression', 'encryption', 'frames'],
   'backend/engine': [
-    ...['rows', 'versions', 'content', 'objects', 'uploads', 'buckets'],
+    ...['rows', 'versions', 'content', 'objects', 'uploads', 'watches', 'buckets'],
     ...['tiers', 'lifecycle', 'garbage', 'key_rotation'],
   ],
   'backend/distributed': [
@@ -37,7 +37,7 @@ const floors = {
   ],
   s3: [
     ...['xml', 'http', 'access', 'request', 'cors', 'lifecycle', 'website', 'replication', 'settings'],
-    ...['access_log', 'middleware', 'operations', 'watch', 'client'],
+    ...['access_log', 'middleware', 'operations', 'listen', 'watch', 'client'],
   ],
   's3/operations': ['buckets', 'objects', 'uploads'],
   iam: ['store', 'credentials', 'users', 'minio', 'providers', 'login', 'query', 'api', 'sts'],

@@ -29,7 +29,6 @@ function setUp(options: Parameters<typeof memoryDirectory>[0] = {}) {
   const write = (fields: object): void => void log.push(fields);
   const access = { configured: [root], clock: Date.now };
   const api = minioAdminApi({
-    host: 'localhost',
     ...{ directory, credentials, access, region: 'eu', clock: Date.now, view: {} },
     loginThrottle: new LoginThrottle(() => 0),
     logger: { info: write, warn: write, error: write },

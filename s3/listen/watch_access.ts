@@ -2,7 +2,6 @@ import { s3Arn } from '../../auth/policy/own_rights.ts';
 import type { Authorize, Bucket, ObjectMetadata } from '../../backend/backend.ts';
 import type { WatchedChange } from '../../backend/change_feed.ts';
 import { BackendError } from '../../backend/errors.ts';
-import { bytesEqual } from '../../s3db/key_bytes.ts';
 import {
   authorize,
   controlsAccess,
@@ -166,7 +165,7 @@ const unreadable: ReadonlySet<string> = new Set([
 ]);
 
 function isSame({ id }: Bucket, other: Uint8Array | undefined): boolean {
-  return id !== undefined && other !== undefined && bytesEqual(id, other);
+  return id !== undefined && other !== undefined && Buffer.compare(id, other) === 0;
 }
 
 /** Returns the time at which a presigned URL expires, or Infinity. */
