@@ -11,7 +11,7 @@ FROM built AS assembled
 RUN node_modules/node-linux-*/bin/node packaging/standalone/run.ts /image/usr/lib/s3d \
     && packaging/container/assemble.sh /image
 
-# The image has s3d, Node.js, their C libraries and BusyBox. It has no package manager and no set-user-ID program.
+# The image has s3d, Node.js, BusyBox, bash, curl and their libraries. It has no package manager and no set-user-ID program.
 FROM scratch
 LABEL org.opencontainers.image.title="s3d" \
       org.opencontainers.image.description="A distributed S3-compatible object store" \
@@ -27,7 +27,7 @@ ENV TMPDIR=/data
 USER 10001:10001
 WORKDIR /data
 VOLUME ["/data"]
-# S3, and the admin listener.
-EXPOSE 8443 9443
+# S3 and the admin listener, and S3 of `server`.
+EXPOSE 8443 9443 9000
 HEALTHCHECK --interval=10s --timeout=10s --start-period=2m CMD ["node", "/usr/lib/s3d/healthcheck.ts"]
 ENTRYPOINT ["s3d-entrypoint"]

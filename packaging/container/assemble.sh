@@ -9,7 +9,12 @@ chown _apt "$downloads"
 cd "$downloads"
 
 apt-get update -qq
-apt-get download -qq busybox gcc-12-base libatomic1 libc6 libgcc-s1 libstdc++6
+# Health checks that were written for MinIO's image call curl or bash.
+programs='bash busybox curl'
+# shellcheck disable=SC2086
+libraries=$(apt-cache depends --recurse --important $programs libatomic1 libstdc++6 | grep -E '^(lib|zlib|gcc)' | sort -u)
+# shellcheck disable=SC2086
+apt-get download -qq $programs $libraries
 mkdir -p "$image/var/lib/dpkg/status.d"
 for package in *.deb; do
   dpkg-deb --extract "$package" "$image"
@@ -18,21 +23,23 @@ for package in *.deb; do
 done
 
 cd "$image"
-rm -r "$downloads" usr/lib/*/gconv usr/share/man
+rm -r "$downloads" usr/lib/*/gconv usr/share/locale usr/share/man
 for applet in $(bin/busybox --list); do
   [ -e "bin/$applet" ] || ln -s busybox "bin/$applet"
 done
 
-mkdir -p usr/bin dev proc sys run
+mkdir -p usr/bin dev proc root sys run
 mkdir -m 1777 tmp
 cp /etc/os-release etc/os-release
 echo 'hosts: files dns' > etc/nsswitch.conf
-printf '%s\n' 'root:x:0:0::/:/bin/sh' 's3d:x:10001:10001::/nonexistent:/bin/false' > etc/passwd
+printf '%s\n' 'root:x:0:0::/root:/bin/sh' 's3d:x:10001:10001::/nonexistent:/bin/false' > etc/passwd
 printf '%s\n' 'root:x:0:' 's3d:x:10001:' > etc/group
 
 ln -s ../lib/s3d/bin/s3d usr/bin/s3d
 ln -s /usr/lib/s3d/node_modules/"$(basename usr/lib/s3d/node_modules/node-linux-*)"/bin/node usr/bin/node
 install -m 755 "$here/entrypoint.sh" usr/bin/s3d-entrypoint
+ln -s s3d-entrypoint usr/bin/minio
+install -m 755 "$here/mc.sh" usr/bin/mc
 install -m 755 "$here/compose_setup.sh" usr/bin/s3d-compose-setup
 install -m 644 "$here/healthcheck.ts" usr/lib/s3d/healthcheck.ts
 # The files of a checkout have the umask of whoever made it.

@@ -1,6 +1,18 @@
 #!/bin/sh
 # Runs s3d with the arguments of the container. A single store that has no config gets one first.
+# It is also the image's `minio`, which compose files call from a shell.
 set -eu
+
+[ "${1:-}" != minio ] || shift
+if [ "${1:-}" = server ]; then
+  # MinIO's image works in /, so `server data` means /data.
+  case " $* " in *' . '* | *' ./ '*) ;; *) [ "$PWD" != /data ] || cd / ;; esac
+  # MinIO would take a folder in /data for a bucket.
+  if [ "${TMPDIR:-}" = /data ] && [ -w /tmp ]; then export TMPDIR=/tmp; fi
+  # MinIO ran as root. Overlooking its certificates would turn TLS off.
+  if [ -e /root/.minio ]; then export HOME=/root; fi
+  exec s3d "$@"
+fi
 
 # Commands, the parts of a cluster, and servers whose config is named never get a new config.
 is_single_store() {
@@ -16,6 +28,12 @@ is_single_store() {
 }
 
 if is_single_store "$@" && [ ! -e config/server.toml ]; then
+  for folder in "$PWD" /bitnami/minio/data; do
+    if [ -e "$folder/.minio.sys" ] || [ -e "$folder/.s3d.sys" ]; then
+      echo "s3d: $folder has a store already; give the container the command: server $folder" >&2
+      exit 78
+    fi
+  done
   if [ ! -w . ]; then
     echo "s3d: user $(id -u) can't write to $PWD; mount a volume there, or give the folder to this user" >&2
     exit 78

@@ -65,6 +65,10 @@ const subjects: Readonly<Record<string, readonly string[]>> = {
     'docs/reference/metrics.md',
   ],
   packaging: [...installation, 'Dockerfile', '.dockerignore', 'compose*.yaml'],
+  'packaging/minio_compose': [
+    ...[...installation, 'Dockerfile', 'tests/e2e/packaging/minio.compose.yaml'],
+    ...['cmd/commands/server/', 'admin/minio/', 'backend/minio_disks/', 'backend/migration/'],
+  ],
   postgres: ['s3db/postgres/', 'backend/state/', 'server/database/', 'cmd/commands/database/'],
   proxies: ['base/http/', 'docs/deploy/network.md'],
   python_sdk: ['sdk/python/s3d_client/*.py', 'sdk/python/pyproject.toml', 'tests/e2e/clients/*.py', 'admin/'],

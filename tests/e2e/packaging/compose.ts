@@ -10,6 +10,7 @@ export interface Service {
   readonly volumes: { readonly source: string; readonly target: string }[];
   readonly ports?: { readonly host_ip?: string; readonly target: number }[];
   readonly read_only?: boolean;
+  readonly healthcheck?: { readonly test: string[] };
 }
 
 /** Returns the services of a compose file, as Docker Compose has checked and completed them. */

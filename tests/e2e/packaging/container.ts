@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { mkdtemp } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import type { ServerProcess } from '../../harness/server_process.ts';
+import { ServerProcess } from '../../harness/server_process.ts';
 import type { Image } from './dockerfile.ts';
 import { below, mountSystem, openNamespaces, run, type Environment, type Namespaces } from './namespaces.ts';
 import { startServer } from './store.ts';
@@ -18,7 +18,7 @@ interface ContainerOptions {
   readonly user?: string;
   /** Lines for `/etc/hosts`. */
   readonly hosts?: readonly string[];
-  /** Whether `/dev/shm` exists, with the limits that runtimes give it. Only the distributed backend uses it. */
+  /** Whether `/dev/shm` exists, with the limits that runtimes give it. The distributed backend and `s3d server` use it. */
   readonly hasSharedMemory?: boolean;
 }
 
@@ -71,6 +71,14 @@ export class Container {
   /** Starts s3d by the command, and waits until it is ready. */
   async start(...command: readonly string[]): Promise<ServerProcess> {
     const server = await startServer([...this.#prefix, ...command], this.logFile);
+    this.#servers.push(server);
+    return server;
+  }
+
+  /** Starts another program, without waiting for it. */
+  spawn(...words: readonly string[]): ServerProcess {
+    const [command = '', ...args] = [...this.#prefix, ...words];
+    const server = ServerProcess.spawn({ name: words.join(' '), command, args, logFile: this.logFile });
     this.#servers.push(server);
     return server;
   }
