@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { UserRefusedError } from '../store/user_refusals.ts';
 import { checkExport, type MinioExport } from './archive.ts';
+import { builtInPolicies } from './documents.ts';
 
 const folder = 'config/iam/';
 const maxBytes = 64 * 1024 * 1024;
@@ -39,15 +40,6 @@ const kinds: readonly Kind[] = [
   ['stsuser_mappings.json', /^policydb\/sts-users\/(.+)\.json$/s, (json) => mapping.parse(json)],
 ];
 
-/** The actions of the policies that MinIO has without storing them. */
-const builtIn = new Map([
-  ['readonly', ['s3:GetBucketLocation', 's3:GetObject']],
-  ['readwrite', ['s3:*']],
-  ['writeonly', ['s3:PutObject']],
-  ['diagnostics', ['admin:ServerInfo']],
-  ['consoleAdmin', ['admin:*', 's3:*']],
-]);
-
 /**
  * All files must be whole, because each can take rights away.
  * @throws UserRefusedError InvalidArgument, TooLarge; and what `objects` throws
@@ -76,20 +68,12 @@ export async function readStoredUsers(objects: SystemObjects): Promise<MinioExpo
   return withBuiltIn(checkExport(contents, refusal));
 }
 
+/** MinIO doesn't store the policies that it has from its start. */
 function withBuiltIn(stored: MinioExport): MinioExport {
   const policies = new Map(stored['policies.json']);
   const attached = [...stored['user_mappings.json'].values(), ...stored['group_mappings.json'].values()];
   for (const name of attached.flat()) {
-    const actions = builtIn.get(name);
-    if (actions === undefined || policies.has(name)) continue;
-    const Statement = [...Map.groupBy(actions, (action) => action.startsWith('s3:'))].map(
-      ([isS3, Action]) => ({
-        Effect: 'Allow',
-        Action,
-        ...(isS3 && { Resource: ['arn:aws:s3:::*'] }),
-      }),
-    );
-    policies.set(name, { Version: '2012-10-17', Statement });
+    if (!policies.has(name) && builtInPolicies.has(name)) policies.set(name, builtInPolicies.get(name));
   }
   return { ...stored, 'policies.json': policies };
 }

@@ -17,24 +17,26 @@ export const migration: Feature<MigrationWorker> = {
   worker: (engine, { context }) => new MigrationWorker(engine, roomOf(context)),
   warnings: (gateway) => {
     const { worker, engine } = gateway;
-    const read = sharedReading(() => worker.control.list(), healthReading);
-    const ofProgress = async (): Promise<Problem[]> => {
-      const statuses = await read();
+    const read = sharedReading(
+      () => Promise.all([worker.control.list(), disksViewOf(gateway)]),
+      healthReading,
+    );
+    const ofProgress = async (): Promise<readonly Problem[]> => {
+      const [statuses, disks] = (await read()) ?? [];
       if (statuses === undefined) return [unread('the state of migrations')];
+      const ofDisks = disks?.warnings ?? [];
       const stuck = statuses.filter(({ error, isPaused }) => error !== undefined && !isPaused);
-      if (stuck.length === 0) return [];
+      if (stuck.length === 0) return ofDisks;
       return [
         `the migration of ${counted(stuck.length, 'bucket')} does not advance; see 's3d admin migrate status'`,
+        ...ofDisks,
       ];
     };
     const ofPolicies = policyWarnings(engine);
-    const readDisks = sharedReading(async () => (await disksViewOf(gateway))?.warnings ?? [], healthReading);
-    const ofDisks = async (): Promise<readonly Problem[]> =>
-      (await readDisks()) ?? [unread("the state of a move from MinIO's disks")];
-    return async () => (await Promise.all([ofProgress(), ofPolicies(), ofDisks()])).flat();
+    return async () => (await Promise.all([ofProgress(), ofPolicies()])).flat();
   },
   suggestions: (gateway) => {
-    const read = sharedReading(() => disksViewOf(gateway));
+    const read = sharedReading(() => disksViewOf(gateway), { waitMs: 1000 });
     return async () => (await read())?.steps ?? [];
   },
   prepare: (admin, gateway) => moveInAtStart(gateway, { ...admin, ...portsOf(gateway) }),

@@ -74,7 +74,7 @@ export async function moveInAtStart(
   const root = config.auth.find(({ admin }) => admin) ?? config.auth[0];
   if (root === undefined)
     throw new UsageError(`${config.file}: minio.disks: the buckets need an [[auth]] to belong to`);
-  const { moveIn } = await import('../../admin/migration/move_in.ts');
+  const moveIn = await import('../../admin/migration/move_in.ts').then(({ moveIn }) => moveIn);
   const work = {
     ...{ ...ports, users, logger, source: remotes.disks, state: engine.state, rootUser: root.access_key_id },
     caller: configCaller(ports.s3, { accountId: root.account_id, displayName: root.name }),

@@ -61,9 +61,9 @@ async function partIn(folder: string): Promise<string> {
   );
 }
 
-async function flipBit(path: string): Promise<void> {
+async function flipBit(path: string, at = 100): Promise<void> {
   const bytes = await readFile(path);
-  bytes.writeUInt8(bytes.readUInt8(100) ^ 4, 100);
+  bytes.writeUInt8(bytes.readUInt8(at) ^ 4, at);
   await writeFile(path, bytes);
 }
 
@@ -84,12 +84,16 @@ test.each([1, 4, 12])('serves what MinIO served on %i disks, before and after th
   const original = await served(minio.client, buckets);
   await minio.stop();
   await using s3d = await ServerOnDisks.on(minio.paths, key);
-  await writeFile(join(s3d.directory, 'extra.toml'), 'gateways = 2');
+  await writeFile(join(s3d.directory, 'extra.toml'), `gateways = ${disks === 12 ? 1 : 2}`);
   await foundPaused(s3d, minio.paths);
+  const [lost = '', damaged = ''] = minio.paths;
+  const loseDisk = async (): Promise<void> => {
+    for (const name of ['.minio.sys', ...buckets])
+      await rm(join(lost, name), { recursive: true, force: true });
+  };
   if (disks > 1) {
-    const [lost = '', damaged = ''] = minio.paths;
-    for (const name of ['.minio.sys', ...buckets]) await rm(join(lost, name), { recursive: true });
-    await flipBit(await partIn(join(damaged, 'plain/size/1048576')));
+    await loseDisk();
+    await flipBit(await partIn(join(damaged, 'plain/parts')));
   }
   const fingerprint = await minio.fingerprint();
 
@@ -99,11 +103,16 @@ test.each([1, 4, 12])('serves what MinIO served on %i disks, before and after th
   expect(await s3d.migrate('status')).toMatch(/plain +minio:disks +copying +0 /);
 
   await s3d.admin('jobs', 'resume', 'migration');
-  await s3d.start();
+  // The kill meets the copying. Starts are slow, so each store takes only some of the steps.
+  if (disks === 1) await s3d.start();
   expect((await s3d.migrate('status', '-wait')).match(/minio:disks +verified/g)).toHaveLength(4);
   expect((await s3d.admin('health')).text).toContain(
     'the lifecycle rules of 1 bucket from MinIO delete nothing',
   );
+  const backUp = async (name: string): Promise<void> => {
+    if (disks === 4) expect(await s3d.admin('db', 'backup', name)).toMatchObject({ code: 0 });
+  };
+  await backUp('before');
   await s3d.migrate('finish');
   expect(await served(s3d.client, buckets)).toEqual(original);
   expect((await s3d.client.list('plain')).map(({ key }) => key)).toContain(hidden.key);
@@ -115,13 +124,21 @@ test.each([1, 4, 12])('serves what MinIO served on %i disks, before and after th
   await minio.restart();
   expect(await served(minio.client, buckets)).toEqual(original);
   await minio.stop();
+  if (disks === 12) return;
 
+  // MinIO has begun to heal it.
+  if (disks > 1) await loseDisk();
   await ageDisks(minio.paths);
   await s3d.start();
+  if (disks === 4)
+    expect((await s3d.admin('migrate', 'free', 'plain', '-yes')).text).toContain('Make a backup first');
+  await backUp('after');
   await s3d.migrate('free', '-all', '-yes');
   for (const path of minio.paths) expect(await readdir(path)).toEqual(['.s3d.sys']);
-  await s3d.start();
-  expect(s3d.process.stdout.join('\n')).not.toContain("MinIO's");
+  if (disks === 1) {
+    await s3d.start();
+    expect(s3d.process.stdout.join('\n')).not.toContain("MinIO's");
+  }
   expect(await served(s3d.client, buckets)).toEqual(original);
 });
 
@@ -277,4 +294,10 @@ test('copies bucket by bucket where there is room for only one', async () => {
   await s3d.migrate('finish', '-bucket', 'one');
   await s3d.migrate('free', 'one', '-yes');
   expect(await s3d.migrate('status', '-wait')).toMatch(/two +minio:disks +verified/);
+
+  await s3d.migrate('finish');
+  const copies = await readdir(join(disk, '.s3d.sys'), { recursive: true, withFileTypes: true });
+  for (const path of copies.map(({ parentPath, name }) => join(parentPath, name)))
+    if ((await stat(path)).size >= body.length) await flipBit(path, mebibyte);
+  expect((await s3d.admin('migrate', 'free', 'two', '-yes')).text).toContain("of bucket two can't be read");
 });

@@ -1,6 +1,8 @@
 /** Decides whether MinIO's files may be deleted, and deletes them. docs/internals/deletion.md has the conditions. */
 import { mapConcurrently } from '../../../base/async/concurrently.ts';
+import { systemClock } from '../../../base/time/clock.ts';
 import { bytesEqual } from '../../../s3db/key_bytes.ts';
+import { ObjectCache } from '../../content/cache/object_cache.ts';
 import { commit } from '../../engine/commit.ts';
 import type { EngineContext } from '../../engine/context.ts';
 import { getObject } from '../../engine/objects/get_object.ts';
@@ -162,6 +164,12 @@ async function checkCopies(
   const here = await findBucket(context, bucket);
   // Its owner has deleted the bucket since the finish.
   if (here === undefined || bucketId === undefined || !bytesEqual(here.row.id, bucketId)) return;
+  // A cache would answer for a copy that is damaged.
+  const cache = new ObjectCache({}, { logger: context.logger, clock: systemClock });
+  const strict = {
+    ...work,
+    context: { ...context, cache, integrity: { verifyObjects: true, mismatches: 0 } },
+  };
   let count = 0;
   const request = { table: 'versions', prefix: orderedPrefix(bucket, ''), limit: 250 } as const;
   for await (const { items } of scanPages(context.state, request)) {
@@ -170,7 +178,7 @@ async function checkCopies(
     const copies = versionsIn(bucket, items).filter(
       ({ row }) => row.isImported === true && row.deleteMarker !== true,
     );
-    await mapConcurrently(copies, readsAtOnce, (copy) => checkCopy(work, bucket, copy));
+    await mapConcurrently(copies, readsAtOnce, (copy) => checkCopy(strict, bucket, copy));
     count += copies.length;
   }
 }

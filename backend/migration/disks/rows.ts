@@ -4,6 +4,8 @@ import { arrayOf, boolean, number, oneOf, optional, text } from '../../state/fie
 import type { GlobalState } from '../../state/global_state.ts';
 import { defineRow, type ValueOf } from '../../state/row.ts';
 
+const maxNameLength = 63;
+
 export const diskStore = defineRow({
   key: 'migration:disks:store',
   kind: "MinIO's disks",
@@ -57,6 +59,8 @@ export function readDiskBuckets(state: GlobalState): Promise<DiskBucket[]> {
  * @throws BackendError ServiceUnavailable
  */
 export async function checkNotWaiting(state: GlobalState, bucket: string): Promise<void> {
+  // The name comes from a client, and a long one would make no valid key.
+  if (bucket.length > maxNameLength) return;
   if ((await diskBuckets.at(bucket).read(state))?.stage !== 'waiting') return;
   refuse(
     'ServiceUnavailable',

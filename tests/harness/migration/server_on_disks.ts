@@ -58,7 +58,9 @@ export class ServerOnDisks implements AsyncDisposable {
   async start(env: Variables = {}): Promise<void> {
     await this.kill();
     const logFile = join(this.directory, 'log');
-    const options = { name: 's3d', args: this.#args, env: { ...this.#env, ...env }, logFile };
+    // The first start reads the metadata of all objects, of which a benchmark has many.
+    const readyMs = 3_600_000;
+    const options = { name: 's3d', args: this.#args, env: { ...this.#env, ...env }, logFile, readyMs };
     this.#server = await ServerProcess.start(options).catch(async (cause: unknown) => {
       throw new Error(await readFile(logFile, 'utf8'), { cause });
     });

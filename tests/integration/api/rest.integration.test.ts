@@ -1,5 +1,5 @@
 /** The admin listener of a real cluster. `CheckedClient` holds every answer against the OpenAPI document. */
-import { mkdir, rename } from 'node:fs/promises';
+import { mkdir, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import aws4 from 'aws4';
 import { afterAll, beforeAll, describe, expect, it, vi, onTestFinished } from 'vitest';
@@ -274,6 +274,24 @@ describe('the OpenAPI document', () => {
     for (const part of ['report', 'compare', 'lifecycle-preview']) await ok(`GET /migrations/moved/${part}`);
     await ok('POST /migrations/moved/finish', { json: {} });
     await ok('DELETE /remotes/old');
+  });
+
+  it("describes the freeing of MinIO's disks", async () => {
+    const disk = join(store.config.directory, 'minio');
+    const id = '11111111-1111-4111-8111-111111111111';
+    const xl = { version: '3', this: id, sets: [[id]], distributionAlgo: 'SIPMOD+PARITY' };
+    await mkdir(join(disk, '.minio.sys'), { recursive: true });
+    await writeFile(
+      join(disk, '.minio.sys/format.json'),
+      JSON.stringify({ version: '1', format: 'xl-single', id, xl }),
+    );
+    const local = await startAdminStore('filesystem', `[minio]\ndisks = ["${disk}"]`);
+    onTestFinished(() => local.stop());
+    const client = new CheckedClient(local);
+    onTestFinished(() => client.close());
+    expect((await client.send('GET /migrations')).json).toHaveProperty('minio_disks.buckets', []);
+    expect((await client.send('POST /migrations/free', { json: { bucket: null } })).status).toBe(200);
+    api.untried.delete('freeMinioDisks');
   });
 
   it('describes users and keys', async () => {
