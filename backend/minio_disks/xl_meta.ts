@@ -4,7 +4,7 @@ import { damaged, UnreadableError } from './errors.ts';
 import type { Hashes } from './hashes.ts';
 import { bytesOf, Cursor, decodeFields, fieldsOf, integerOf, listOf, type Fields } from './message_pack.ts';
 
-export const maxMetadataBytes = 64 * 1024 ** 2;
+const maxMetadataBytes = 64 * 1024 ** 2;
 const maxVersions = 100_000;
 const maxParts = 10_000;
 const maxBlockBytes = 16 * 1024 ** 2;

@@ -198,6 +198,7 @@ describe.each([
   if (hasPools)
     it('refuses a part of the disks', async () => {
       await expect(open(minio.paths.slice(0, 12))).rejects.toThrow('only 1 of its 2 pools are here');
+      await expect(open(minio.paths.slice(12))).rejects.toThrow('only 1 of its 2 pools are here');
       await expect(open(minio.paths.slice(3))).rejects.toThrow(
         "only 1 of the 4 disks of one of MinIO's erasure sets",
       );
