@@ -95,7 +95,7 @@ function answerExisting(context: EngineContext, request: CreateBucketRequest, ro
 export async function ensureBucket(context: EngineContext, configured: ConfiguredBucket): Promise<void> {
   checkBucketName(configured.name);
   const key = bucketKey(configured.name);
-  await commit(context, async () => {
+  await commit(context, async (round) => {
     const existing = await findBucket(context, configured.name);
     if (existing !== undefined && existing.row.owner.id !== configured.owner.id) {
       refuse(
@@ -103,17 +103,22 @@ export async function ensureBucket(context: EngineContext, configured: Configure
         `The bucket ${configured.name} of the configuration belongs to another account.`,
       );
     }
-    const row =
-      existing === undefined
-        ? newBucket(context, { ...configured, region: context.region })
-        : { ...existing.row, public: configured.public };
-    const same = existing !== undefined && existing.row.public === configured.public;
+    if (existing === undefined) {
+      const empty = newBucket(context, { ...configured, region: context.region });
+      const marks = await marksOfNewBucket(context, empty, round);
+      const { places, operations } = changeSettings(empty, [marks.setting]);
+      const value = encodeBucket({ ...empty, settingPlaces: places });
+      return {
+        conditions: [...(await nothingThere(context, configured.name)), ...marks.conditions],
+        operations: [...operations, ...marks.operations, { type: 'put', table: 'buckets', key, value }],
+        result: undefined,
+      };
+    }
+    const value = encodeBucket({ ...existing.row, public: configured.public });
+    const same = existing.row.public === configured.public;
     return {
-      conditions:
-        existing === undefined
-          ? await nothingThere(context, configured.name)
-          : [rowUnchanged('buckets', key, existing)],
-      operations: same ? [] : [{ type: 'put' as const, table: 'buckets', key, value: encodeBucket(row) }],
+      conditions: [rowUnchanged('buckets', key, existing)],
+      operations: same ? [] : [{ type: 'put' as const, table: 'buckets', key, value }],
       result: undefined,
     };
   });

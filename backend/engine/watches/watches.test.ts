@@ -115,6 +115,14 @@ it('reports only what was committed, in order, to each gateway', async () => {
   for (const changes of both) expect(await next(changes, 20)).toEqual(expected);
 });
 
+it('follows a bucket that the config of another gateway creates', async () => {
+  const changes = await watch(await gateway(), { account: owner.id });
+  await gateway({}, { buckets: [{ name: 'two', owner, public: false }] });
+  expect(await isMarked('two')).toBe(true);
+  await put('a', 'two');
+  expect(await next(changes, 2)).toEqual(['BucketCreated:* two/', 'ObjectCreated:Put two/a']);
+});
+
 it("follows an account's buckets, also one whose creation was on its way", async () => {
   const watches = await gateway();
   const holding = holdBatch();
