@@ -13,6 +13,7 @@ import { BackendError } from '../backend/errors.ts';
 import type { CredentialStore } from '../auth/credentials.ts';
 import { evaluateAccess } from '../auth/policy/access.ts';
 import type { AccessAnswer } from '../auth/policy/answer.ts';
+import { keyValues } from '../auth/policy/condition_keys.ts';
 import { isRoot } from '../auth/policy/identity.ts';
 import { s3Arn } from '../auth/policy/own_rights.ts';
 import { hasDocuments, isUnrestricted } from '../auth/policy/reach.ts';
@@ -290,7 +291,7 @@ export function requireGrant(call: AccessCall, action: string, bucket: string): 
  * Returns whether the caller's own policies allow an action on a resource that has no policy.
  * @throws S3Error AccessDenied for an anonymous caller
  */
-export function hasOwnRight(call: AccessCall, action: string, resource: string): boolean {
+function hasOwnRight(call: AccessCall, action: string, resource: string): boolean {
   return ownDecision(call, { action, resource, owner: signedOwner(call) }) === 'allowed';
 }
 
@@ -302,16 +303,19 @@ export function ownDecision(
     readonly resource: string;
     readonly owner: Owner;
     readonly facts?: BucketFacts;
+    /** Value of `minio:action`. */
+    readonly minioAction?: string;
   },
 ): AccessAnswer['decision'] {
-  const { action, resource, owner, facts = {} } = asked;
+  const { action, resource, owner, facts = {}, minioAction } = asked;
+  const values = conditionValues(call, { action, bucket: { owner }, bucketFacts: facts });
   return evaluateAccess({
     credential: call.caller.kind === 'signed' ? call.caller.credential : undefined,
     action,
     resource,
     resourceAccount: owner.id,
     steps: policySteps(call.access),
-    values: conditionValues(call, { action, bucket: { owner }, bucketFacts: facts }),
+    values: minioAction === undefined ? values : (key) => keyValues({ minioAction })(key) ?? values(key),
   }).decision;
 }
 

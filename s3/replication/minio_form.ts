@@ -23,6 +23,15 @@ export function readTargetArn(arn: string): Target | undefined {
   return remote === undefined || destination === undefined ? undefined : { remote, destination };
 }
 
+/** Returns how the names of the remotes begin that MinIO's admin API makes for a bucket. 12 hex digits follow. */
+export function targetRemotePrefix(bucket: string): string {
+  return `mc-${bucket.slice(0, 40)}-`;
+}
+
+export function isTargetRemoteOf(bucket: string, remote: string): boolean {
+  return remote.replace(/[0-9a-f]{12}$/, '') === targetRemotePrefix(bucket) && !remote.endsWith('-');
+}
+
 export function hasMinioForm(document: XmlElement): boolean {
   return document.all('Rule').some((rule) => arnOf(rule).startsWith('arn:minio:'));
 }

@@ -12,6 +12,8 @@ const on = '<Status>Enabled</Status>';
 const off = '<Status>Disabled</Status>';
 const tag = '<Tag><Key>k</Key><Value>v</Value></Tag>';
 const role = '<Role>arn:s3d:remote:::far</Role>';
+const ownRemote = `mc-of-${alice.displayName}-0123456789ab`;
+const otherRemote = `mc-of-${alice.displayName}-2-0123456789ab`;
 const requireFormat = vi.fn(async () => undefined);
 
 let s3: Harness<Backend>;
@@ -24,8 +26,9 @@ beforeEach(async () => {
     backend: fixture.engine,
     credentials: { find: async () => caller },
     adminAccounts: [alice.accountId],
+    minioReplication: { status: async () => [], check: async () => undefined },
   });
-  remotes.stores.set('far', s3);
+  for (const name of ['far', ownRemote, otherRemote]) remotes.stores.set(name, s3);
   await send('PUT', '');
   await setVersioning('Enabled');
   return () => fixture.close();
@@ -144,6 +147,24 @@ test("a bucket's owner needs iam:PassRole on the remote, in an administrator's a
   expect(await put(rule(''))).toBe('AccessDenied');
   caller = bob;
   expect(await put(rule(''))).toBe('');
+});
+
+test("MinIO's right to set targets passes only the remote that mc has made for the bucket", async () => {
+  const Condition = { StringLike: { 'minio:action': 'admin:*' } };
+  const allow = { Effect: 'Allow', Action: 'iam:*', Resource: '*', Condition };
+  const putWith = (remote: string, ...Statement: object[]): Promise<string> => {
+    const rights = JSON.stringify({ Statement });
+    caller = { ...alice, admin: false, policies: [{ source: 'test', rights }] };
+    return put(rule('').replace('arn:aws:s3:::', `arn:minio:replication::${remote}:`), '');
+  };
+  expect([
+    await putWith('far', allow),
+    await putWith(otherRemote, allow),
+    await putWith(ownRemote, { ...allow, Condition: { StringLike: { 'minio:action': 'admin:Get*' } } }),
+    await putWith(ownRemote, allow, { Effect: 'Deny', Action: 'iam:PassRole', Resource: '*' }),
+    await putWith(ownRemote, allow, { Effect: 'Deny', Action: 'admin:SetBucketTarget', Resource: '*' }),
+  ]).toEqual(Array(5).fill('AccessDenied'));
+  expect(await putWith(ownRemote, allow)).toBe('');
 });
 
 test.each([

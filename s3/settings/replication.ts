@@ -1,9 +1,15 @@
 import type { Bucket } from '../../backend/backend.ts';
 import { replicationOf, type ReplicationConfiguration } from '../../backend/replication_configuration.ts';
-import { hasOwnRight } from '../authorization.ts';
+import { ownDecision } from '../authorization.ts';
 import { S3Error } from '../errors.ts';
 import type { Call } from '../exchange.ts';
-import { hasMinioForm, minioFormXml, readMinioForm, withKeptKeys } from '../replication/minio_form.ts';
+import {
+  hasMinioForm,
+  isTargetRemoteOf,
+  minioFormXml,
+  readMinioForm,
+  withKeptKeys,
+} from '../replication/minio_form.ts';
 import { readReplicationConfiguration } from '../replication/read_configuration.ts';
 import { remoteArn, replicationConfigurationXml } from '../replication/write_configuration.ts';
 import { tags } from '../xml/documents.ts';
@@ -69,7 +75,8 @@ function readBucketReplication(document: XmlElement, call: Call): (bucket: Bucke
       : undefined;
   const configuration = ofMinio?.configuration ?? readReplicationConfiguration(document);
   const arn = remoteArn(configuration.remote);
-  if (!mayUseRemote(call, arn)) {
+  const isOwnTarget = ofMinio !== undefined && isTargetRemoteOf(call.bucket, configuration.remote);
+  if (!mayUseRemote(call, { arn, isOwnTarget })) {
     throw new S3Error(
       'AccessDenied',
       `Only administrators, and users of their account with iam:PassRole on ${arn}, may use this remote.`,
@@ -96,10 +103,21 @@ function readBucketReplication(document: XmlElement, call: Call): (bucket: Bucke
 
 /**
  * Rules write wherever the remote's key can. As in AWS, `iam:PassRole` doesn't cross accounts: a tenant who manages the
- * users of its own account could grant it to itself.
+ * users of its own account could grant it to itself. Whoever may set a bucket's targets in MinIO's API may also use them.
  */
-function mayUseRemote(call: Call, arn: string): boolean {
+function mayUseRemote(
+  call: Call,
+  { arn, isOwnTarget }: { readonly arn: string; readonly isOwnTarget: boolean },
+): boolean {
   if (call.caller.kind === 'anonymous') return false;
   const { admin, accountId } = call.caller.credential;
-  return (admin || call.services.adminAccounts.includes(accountId)) && hasOwnRight(call, 'iam:PassRole', arn);
+  if (!admin && !call.services.adminAccounts.includes(accountId)) return false;
+  const asked = { action: 'iam:PassRole', resource: arn, owner: call.caller.owner };
+  const decision = ownDecision(call, asked);
+  if (decision !== 'implicitDeny' || !isOwnTarget) return decision === 'allowed';
+  const minioAction = 'admin:SetBucketTarget';
+  return (
+    ownDecision(call, { ...asked, action: minioAction, resource: '*' }) !== 'explicitDeny' &&
+    ownDecision(call, { ...asked, minioAction }) === 'allowed'
+  );
 }

@@ -6,19 +6,11 @@ import { RemoteError } from '../../../backend/remotes/remote.ts';
 import { openDestination } from '../../../backend/replication/destination.ts';
 import { replicationOf, type Route } from '../../../backend/replication_configuration.ts';
 import { given } from '../../../base/given.ts';
-import { readTargetArn, targetArn } from '../../../s3/replication/minio_form.ts';
+import { readTargetArn, targetArn, targetRemotePrefix } from '../../../s3/replication/minio_form.ts';
 import { HttpError } from '../../http/errors.ts';
 import type { RemoteFields } from '../../remotes/api.ts';
 import { atRemote, badRequest, unsupported } from './refusals.ts';
-import {
-  checkedFields,
-  fits,
-  namedByHand,
-  ownPrefix,
-  releaseRemote,
-  storeRemote,
-  type RemotePorts,
-} from './remotes.ts';
+import { checkedFields, fits, namedByHand, releaseRemote, storeRemote, type RemotePorts } from './remotes.ts';
 
 /** s3d looks at each destination once a minute, which is also mc's default. */
 const healthCheckNs = 60e9;
@@ -114,7 +106,7 @@ async function remoteFor(
     // Another endpoint or key gives another name, so that a rule never comes to lead where its author didn't mean.
     const identity = JSON.stringify([source.name, fields.endpoint, fields.access_key_id]);
     const hash = createHash('sha256').update(identity).digest('hex').slice(0, 12);
-    return (await namedByHand(ports, fields)) ?? `${ownPrefix}${source.name.slice(0, 40)}-${hash}`;
+    return (await namedByHand(ports, fields)) ?? targetRemotePrefix(source.name) + hash;
   }
   const remote = await ports.control.find(present);
   if (remote === undefined || fits(remote, fields)) return present;
