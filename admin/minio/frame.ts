@@ -62,6 +62,9 @@ class Frame {
     const answer = await this.#serve(request, progress).catch((error: unknown) => {
       const refusal = refusalOf(error, { isForAnybody: progress.signer?.credential.admin !== true });
       if (refusal.status === 500) logger.error({ err: error, requestId, path }, 'admin request failed');
+      // For some routes, mc discards the answer before it reads the sentence.
+      if (refusal.status === 501 && progress.signer !== undefined)
+        logger.info({ requestId, path, reason: refusal.message }, "refused a call of MinIO's admin API");
       return minioRefusal(refusal, request);
     });
     const { signer, call } = progress;

@@ -119,6 +119,7 @@ export function missingAdminRoute(path: string): S3Error {
 }
 
 function commandFor(path: string): string {
+  if (path.endsWith('/service')) return 'the service manager or container runtime that runs s3d';
   return `'${commands.find(([word]) => word.test(path))?.[1] ?? 's3d help'}'`;
 }
 

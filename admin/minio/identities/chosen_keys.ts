@@ -19,7 +19,8 @@ export function checkPair({ options }: MinioCall, pair: NewKey): void {
   if (isExampleKey(pair) && !isOpen)
     throw refusal(
       'XMinioAdminInvalidSecretKey',
-      'This secret key is well known, or is the access key; choose another',
+      'This secret key is well known, or is the access key. Put another (openssl rand -hex 20) into this command and into the applications that use it. ' +
+        'Only a store for tests takes it: one whose root password is well known too, which s3d server accepts with S3D_ALLOW_WELL_KNOWN_PASSWORD=on',
     );
 }
 
