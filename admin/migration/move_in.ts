@@ -105,7 +105,7 @@ async function moveUsers(work: MoveIn): Promise<void> {
   let lines: string[] = [];
   try {
     const { user, differences, warnings } = await importExport(await readStoredUsers(source.system), {
-      ...{ directory, signIn, rootUser, overwrite: false, isDryRun: false },
+      ...{ directory, signIn, rootUser, isRootOfConfig: true, overwrite: false, isDryRun: false },
       withAdmin: work.withAdmin,
       actor: { principal: 'the config', action: 'user import' },
       accountId: work.caller.credential.accountId,

@@ -25,9 +25,10 @@ const native = (...statements: object[]): string =>
 const keysOf = (name: string): NewKey => ({ accessKeyId: name, secretAccessKey: `secret-of-${name}` });
 
 function setUp(options: Parameters<typeof memoryDirectory>[0] = {}) {
-  const { directory, credentials, log } = memoryDirectory({ ...options, configured: [root] });
+  const { configured = [root] } = options;
+  const { directory, credentials, log, state } = memoryDirectory({ ...options, configured });
   const write = (fields: object): void => void log.push(fields);
-  const access = { configured: [root], clock: Date.now };
+  const access = { configured, clock: Date.now };
   const api = minioAdminApi({
     ...{ directory, credentials, access, region: 'eu', clock: Date.now, view: {} },
     loginThrottle: new LoginThrottle(() => 0),
@@ -96,7 +97,7 @@ function setUp(options: Parameters<typeof memoryDirectory>[0] = {}) {
     }).decision;
   const administers = async (id: string, action = 'admin:ServerInfo'): Promise<boolean> =>
     mayAdministerStore({ credential: await credentialOf(id), action, values: () => undefined }, { access });
-  return { directory, log, send, call, addUser, give, edit, user, decide, administers };
+  return { directory, state, log, send, call, addUser, give, edit, user, decide, administers };
 }
 
 describe('the frame', () => {
@@ -134,13 +135,21 @@ describe('the frame', () => {
   });
 
   it('refuses a well-known secret', async () => {
-    const answer = await setUp().call(root, 'PUT add-user?accessKey=ann', { secretKey: 'minio123' });
-    expect(answer).toBe('XMinioAdminInvalidSecretKey');
+    const json = { secretKey: 'minio123' };
+    const { code, text } = await setUp().send(root, 'PUT add-user?accessKey=ann', { json });
+    expect(code).toBe('XMinioAdminInvalidSecretKey');
+    expect(text).toMatch(/openssl rand.*S3D_ALLOW_WELL_KNOWN_PASSWORD=on/);
   });
 
-  it('names a command for a route that it lacks', async () => {
-    const { code, text } = await setUp().send(root, 'POST heal/');
-    expect([code, text]).toEqual(['NotImplemented', expect.stringContaining("'s3d admin heal'")]);
+  it.each([
+    ['POST heal/', "'s3d admin heal'"],
+    ['GET export-iam', "'s3d admin user'"],
+    ['POST service', 'the service manager'],
+  ])('names a way for %s, which it lacks, also in the log', async (line, way) => {
+    const { send, log } = setUp();
+    const { code, text } = await send(root, line);
+    expect([code, text]).toEqual(['NotImplemented', expect.stringContaining(way)]);
+    expect(JSON.stringify(log)).toContain(way);
   });
 });
 
@@ -284,6 +293,56 @@ describe('rights', () => {
     });
     expect(await call(root, 'PUT update-group-members', { group: 'staff' })).toBe('ok');
     expect(await call(root, 'PUT set-group-status?group=staff&status=disabled')).toBe('ServiceUnavailable');
+  });
+});
+
+describe('the service accounts of a key of the config', () => {
+  const job = { accessKey: 'job', secretKey: 'secret-of-job' };
+
+  it('work only while that key is an administrator in the config', async () => {
+    const { call, state } = setUp();
+    expect(await call(root, 'PUT add-service-account', job)).toBe('ok');
+    const worksWith = async (key: Partial<Credential>): Promise<boolean> => {
+      const { credentials } = memoryDirectory({ state, configured: [{ ...root, ...key }] });
+      return (await credentials.find('job')) !== undefined;
+    };
+    const keys = [{ secretAccessKey: 'new' }, { accessKeyId: 'new' }, { admin: false }, { accountId: '222' }];
+    expect(await Promise.all(keys.map(worksWith))).toEqual([true, false, false, false]);
+
+    const renamed = { ...root, accessKeyId: 'new' };
+    const later = setUp({ state, configured: [renamed] });
+    expect([
+      await later.addUser(renamed, 'root'),
+      await later.call(renamed, 'DELETE remove-user?accessKey=root'),
+      await later.addUser(renamed, 'root'),
+    ]).toEqual(['XMinioAdminInvalidArgument', 'ok', 'ok']);
+  });
+
+  it("don't make that key look like a user that can be disabled or limited", async () => {
+    const { call, give } = setUp();
+    await call(root, 'PUT add-service-account', job);
+    expect([
+      await call(root, 'PUT set-user-status?accessKey=root&status=disabled'),
+      await call(root, 'DELETE remove-user?accessKey=root'),
+      await give(root, 'root', 'readonly'),
+      await call(root, 'PUT update-group-members', { group: 'staff', members: ['root'] }),
+      await call(root, 'GET user-info?accessKey=root'),
+    ]).toEqual(Array(5).fill('XMinioAdminInvalidArgument'));
+  });
+
+  it('are changed only by administrators and by each other', async () => {
+    const { call, user } = setUp();
+    await call(root, 'PUT add-service-account', job);
+    const keys = policy({ Effect: 'Allow', Action: ['admin:*ServiceAccount'] });
+    await call(root, 'PUT add-canned-policy?name=keys', keys);
+    const desk = await user('desk', { policies: 'keys' });
+    expect([
+      await call(desk, 'PUT add-service-account', { targetUser: 'root' }),
+      await call(desk, 'POST update-service-account?accessKey=job', { newSecretKey: 'secret-of-desk' }),
+      await call(desk, 'DELETE delete-service-account?accessKey=job'),
+    ]).toEqual(Array(3).fill('AccessDenied'));
+    expect(await call(keysOf('job'), 'PUT add-service-account', {})).toBe('ok');
+    expect(await call(root, 'DELETE delete-service-account?accessKey=job')).toBe('ok');
   });
 });
 

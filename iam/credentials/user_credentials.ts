@@ -3,6 +3,7 @@ import { BackendError } from '../../backend/errors.ts';
 import { makeRoom } from '../../base/make_room.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
 import type { DirectoryView, KeyHolder } from '../store/directory.ts';
+import { isOfConfigKey } from '../store/entities.ts';
 import { holdingsOf } from '../store/entity_rows.ts';
 import { isPossibleKeyId } from '../store/key_pair.ts';
 import { importableKeyId } from '../store/path_names.ts';
@@ -237,6 +238,10 @@ export class UserCredentials implements CredentialStore, AccountDirectory {
     if (rights === undefined) return undefined;
     const { external, accountId } = holder.user;
     if (external !== undefined && !this.#options.hasProvider(external.provider, accountId)) return undefined;
+    if (isOfConfigKey(holder.user)) {
+      const parent = await this.#options.configured.credentials.find(holder.user.name);
+      if (parent?.admin !== true || parent.accountId !== accountId) return undefined;
+    }
     const { accessKeyId, sealedSecret } = holder.key;
     const secretAccessKey = this.#options.sealer.open(Buffer.from(sealedSecret, 'base64'), accessKeyId);
     const incarnation = `${holder.user.id}/${holder.key.createdMs}`;

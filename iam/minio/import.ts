@@ -21,6 +21,8 @@ export interface MinioImportOptions {
   readonly accountId: string;
   /** Name of MinIO's root user, whose service accounts are left out without it. */
   readonly rootUser?: string | undefined;
+  /** Whether that name is the ID of a key of the config. */
+  readonly isRootOfConfig?: boolean | undefined;
   readonly signIn?: SignInFacts | undefined;
   /** Whether the store serves MinIO's admin API. Only then do policies keep their `admin:` actions. */
   readonly withAdmin?: boolean | undefined;
@@ -55,13 +57,13 @@ export async function importMinio(zip: Uint8Array, options: MinioImportOptions):
 
 /** Does what `importMinio` does, with an export that has been read. */
 export function importExport(source: MinioExport, options: MinioImportOptions): Promise<MinioOutcome> {
-  const { directory, actor, rootUser, withAdmin, isDryRun } = options;
+  const { directory, actor, rootUser, isRootOfConfig, withAdmin, isDryRun } = options;
   let plan: Plan | undefined;
   return directory.change(
     actor,
     (change) =>
       new Importer(change, options).run(
-        (plan ??= planImport(source, { rootUser, withAdmin, nowMs: change.nowMs })),
+        (plan ??= planImport(source, { rootUser, isRootOfConfig, withAdmin, nowMs: change.nowMs })),
       ),
     { isDryRun, isLarge: true, mayHaveParts: true },
   );

@@ -5,7 +5,7 @@ import { isExampleKey } from '../../auth/example_keys.ts';
 import { checkDocument } from '../../auth/policy/access.ts';
 import { given } from '../../base/given.ts';
 import { isValidName, limits } from '../store/checks.ts';
-import type { KeyTerms } from '../store/entities.ts';
+import { ofConfigKeyPolicyName, type KeyTerms } from '../store/entities.ts';
 import type { NewKey } from '../store/key_pair.ts';
 import { importableKeyId, importableSecret, isDotSegment } from '../store/path_names.ts';
 import type { MinioExport, ServiceAccount } from './archive.ts';
@@ -50,6 +50,8 @@ export interface Plan {
 export interface PlanOptions {
   /** Name of MinIO's root user. The export doesn't tell it from a former root user, whose keys have no rights. */
   readonly rootUser?: string | undefined;
+  /** Whether that name is the ID of a key of the config. Then its service accounts end with that key. */
+  readonly isRootOfConfig?: boolean | undefined;
   readonly nowMs: number;
   /** Whether policies are kept as MinIO's admin API keeps them: with their `admin:` actions and their originals. */
   readonly withAdmin?: boolean | undefined;
@@ -70,7 +72,7 @@ const rootPolicy = { Statement: [{ Effect: 'Allow', Action: 's3:*', Resource: '*
 /** MinIO copies these claims of an OIDC provider, a directory or a certificate into a person's service accounts. */
 const externalClaims = ['sub', 'iss', 'roleArn', 'ldapUser'];
 /** Name of the inline policy of the user that holds the root user's service accounts. */
-export const rootPolicyName = 'minio-root';
+const rootPolicyName = 'minio-root';
 /** Description of a service account that has none. */
 export const unnamedKey = 'service account from MinIO';
 const maxDescriptionLength = 256;
@@ -244,12 +246,12 @@ class Planner {
     const ownKeys = isIncomplete ? [] : this.#ownKeys(name, inGroups);
     const ofRoot = this.#options.withAdmin === true ? builtInPolicies.get('consoleAdmin') : rootPolicy;
     const rootDocument = own === undefined ? this.#translate(ofRoot).document : undefined;
+    const rootName = this.#options.isRootOfConfig === true ? ofConfigKeyPolicyName : rootPolicyName;
     return {
       name,
       disabled: lostGroup !== undefined || (own !== undefined && own.status !== 'enabled'),
       policies: isIncomplete ? [] : namesOf(policies),
-      inlinePolicies:
-        rootDocument === undefined ? ownKeys : [{ name: rootPolicyName, document: rootDocument }],
+      inlinePolicies: rootDocument === undefined ? ownKeys : [{ name: rootName, document: rootDocument }],
       groups: isIncomplete ? [] : namesOf(groups),
       keys: [...plainKeys, ...serviceKeys],
     };

@@ -76,6 +76,13 @@ const user = record({
   external: externalIdentity.optional(),
 });
 
+/** Name of the inline policy of a user whose keys work only while the config has an administrator's key with its name as ID. */
+export const ofConfigKeyPolicyName = 'minio-root-of-config';
+
+export function isOfConfigKey({ inlinePolicies }: Pick<User, 'inlinePolicies'>): boolean {
+  return inlinePolicies.some(({ name }) => name === ofConfigKeyPolicyName);
+}
+
 const group = record({
   ...policyHolder,
   /** Denies the members everything. An enabled group lacks the field, so that versions before format 8 can read it. */

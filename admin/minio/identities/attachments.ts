@@ -9,6 +9,7 @@ import { withVersion } from '../../../iam/store/policy_versions.ts';
 import { invalidArgument, type MinioCall } from '../call.ts';
 import type { MinioRoute } from '../route.ts';
 import { noSuch, policyNames, refusal, Scope, timeOf, unlessEmpty } from './entities.ts';
+import { refuseConfigKey } from './key_owners.ts';
 import { findPolicy, policyArnOf } from './policies.ts';
 
 const maxPolicies = 100;
@@ -111,6 +112,7 @@ async function edit(call: MinioCall, { kind, name, verb, policies }: Edit): Prom
       scope.authorize({ kind, name, entity }, [`Detach${word}Policy`]);
     if (entity === undefined) throw noSuch(kind);
     if ('keys' in entity) refuseProtectedUser(iam.credential, { user: entity, action: 'AttachUserPolicy' });
+    if ('keys' in entity && verb !== 'detach') refuseConfigKey(call, entity);
     if (verb !== 'detach')
       for (const policy of arns.values()) await requireStored(scope, { change, name: policy });
     const attachedPolicies = [...new Set([...held, ...attached])].filter((arn) => !detached.includes(arn));

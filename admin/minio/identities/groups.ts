@@ -14,6 +14,7 @@ import {
   statusOf,
   timeOf,
 } from './entities.ts';
+import { refuseConfigKey } from './key_owners.ts';
 
 const membersEdit = z.strictObject({
   group: z.string(),
@@ -61,6 +62,7 @@ async function updateMembers(call: MinioCall): Promise<void> {
       const user = await scope.find({ kind: 'user', name: member });
       if (user === undefined) throw noSuch('user');
       refuseProtectedUser(iam.credential, { user, action });
+      if (!isRemove) refuseConfigKey(call, user);
       await change.update(nameOf('user', user), ({ groups }) => ({
         groups: isRemove ? groups.filter((group) => group !== name) : [...new Set([...groups, name])],
       }));

@@ -3,11 +3,12 @@
  * with the key's ID as its name holds them, as after an import.
  */
 import type { Credential } from '../../../auth/credentials.ts';
+import { isOwnUser } from '../../../iam/api/escalation.ts';
 import { ownUser } from '../../../iam/credentials/rights.ts';
 import { builtInPolicies, keepPolicy } from '../../../iam/minio/documents.ts';
-import { problemOf, rootPolicyName } from '../../../iam/minio/plan.ts';
+import { problemOf } from '../../../iam/minio/plan.ts';
 import type { DirectoryChange } from '../../../iam/store/directory.ts';
-import type { User } from '../../../iam/store/entities.ts';
+import { isOfConfigKey, ofConfigKeyPolicyName, type User } from '../../../iam/store/entities.ts';
 import { isGrantedThroughout } from '../../../auth/policy/reach.ts';
 import { invalidArgument, type MinioCall } from '../call.ts';
 import { accessDenied } from '../rights.ts';
@@ -22,8 +23,20 @@ export interface Owner {
 
 /** Returns the ID of the key of the config whose service accounts a user holds. */
 export function configKeyOf(call: MinioCall, user: User): string | undefined {
-  if (!user.inlinePolicies.some(({ name }) => name === rootPolicyName)) return undefined;
+  if (!isOfConfigKey(user)) return undefined;
   return configKeys(call).find(({ accessKeyId }) => accessKeyId === user.name)?.accessKeyId;
+}
+
+/** Refuses to treat a key of the config as a user. A change would seem to bind that key, and bind only its service accounts. */
+export function refuseConfigKey(call: MinioCall, user: User): void {
+  if (configKeyOf(call, user) !== undefined)
+    throw invalidArgument("This is an administrator's key in the config, and not a user; change it there");
+}
+
+/** Keeps the service accounts of a key of the config from callers who may only manage those of users. */
+export function refuseOthersThanHolder({ credential }: Scope['iam'], user: User): void {
+  if (isOfConfigKey(user) && !credential.admin && !isOwnUser(credential, user))
+    throw accessDenied('of an administrator');
 }
 
 /** Returns the administrators' keys in the config that belong to the caller's account. */
@@ -59,7 +72,7 @@ export function createHolder(
       'This key of the config has limited grants, which its service accounts would exceed; add a user for them',
     );
   const { document } = keepPolicy(builtInPolicies.get('consoleAdmin'), { problemOf });
-  const fields = { inlinePolicies: [{ name: rootPolicyName, document }] };
+  const fields = { inlinePolicies: [{ name: ofConfigKeyPolicyName, document }] };
   // The key's own user may have this name.
   return change.create({ kind: 'user', accountId: key.accountId, name }, fields, { hasOlderRules: true });
 }

@@ -12,7 +12,7 @@ import type { MinioRoute } from '../route.ts';
 import { effectivePolicy } from './account.ts';
 import { checkPair, requireFreeId, takenId } from './chosen_keys.ts';
 import { noSuch, Scope, timeOf, unlessEmpty } from './entities.ts';
-import { configKeys, createHolder, findOwner } from './key_owners.ts';
+import { configKeys, createHolder, findOwner, refuseOthersThanHolder } from './key_owners.ts';
 import { descriptionOf, expiryField, joinedPolicy, keyPolicyOf, labelOf, nameField } from './key_terms.ts';
 
 const text = z.string().nullish();
@@ -95,6 +95,7 @@ async function addKey(call: MinioCall): Promise<object> {
     const owner = await findOwner(call, { scope, name: asked.targetUser ?? '', action: 'CreateAccessKey' });
     const user = owner.user ?? (await createHolder(call, { scope, change, name: owner.name }));
     refuseProtectedUser(iam.credential, { user, action: 'CreateAccessKey' });
+    refuseOthersThanHolder(iam, user);
     refuseWidening(iam.credential, user);
     const random = change.makeKey().pair;
     const pair = {
@@ -133,6 +134,7 @@ async function updateKey(call: MinioCall): Promise<void> {
     if (isNew) scope.authorize({ kind: 'user', name: user.name, entity: user }, ['CreateAccessKey']);
     if (isNew || (key.disabled && !disabled)) refuseWidening(iam.credential, user);
     refuseProtectedUser(iam.credential, { user, action: isNew ? 'CreateAccessKey' : 'UpdateAccessKey' });
+    refuseOthersThanHolder(iam, user);
     refusePastExpiry(terms, change.nowMs);
     const pair = newSecretKey ? { accessKeyId, secretAccessKey: newSecretKey } : undefined;
     if (pair !== undefined) checkPair(call, pair);
@@ -155,6 +157,7 @@ async function deleteKey(call: MinioCall): Promise<void> {
   call.subject = await iam.change(async (change) => {
     const { user, key } = await findKey(call, { scope: new Scope(iam, change), action: 'DeleteAccessKey' });
     refuseProtectedUser(iam.credential, { user, action: 'DeleteAccessKey' });
+    refuseOthersThanHolder(iam, user);
     const refusal = ownDeletionRefusal(iam.credential, { user, key });
     if (refusal !== undefined && isOwnUser(iam.credential, user))
       throw new QueryError('AccessDenied', `Cannot delete the key: ${refusal}.`);

@@ -4,7 +4,7 @@ import { isOwnUser, refuseProtectedUser, refuseWidening } from '../../../iam/api
 import { ownUser } from '../../../iam/credentials/rights.ts';
 import { ownKeysPolicy } from '../../../iam/minio/own_keys.ts';
 import type { DirectoryChange } from '../../../iam/store/directory.ts';
-import { nameOf, type User } from '../../../iam/store/entities.ts';
+import { isOfConfigKey, nameOf, type User } from '../../../iam/store/entities.ts';
 import type { NewKey } from '../../../iam/store/key_pair.ts';
 import { invalidArgument, type MinioCall } from '../call.ts';
 import type { MinioRoute } from '../route.ts';
@@ -18,7 +18,7 @@ import {
   timeOf,
   unlessEmpty,
 } from './entities.ts';
-import { configKeyOf } from './key_owners.ts';
+import { configKeyOf, refuseConfigKey } from './key_owners.ts';
 
 const newUser = z.strictObject({
   secretKey: z.string(),
@@ -92,6 +92,8 @@ async function addUser(call: MinioCall): Promise<void> {
       await change.create({ kind: 'user', accountId: iam.accountId, name }, fields);
       return;
     }
+    if (isOfConfigKey(user))
+      throw invalidArgument('This user holds the service accounts of a former root user; remove it first');
     if (user.disabled !== disabled) scope.authorize(named, switching);
     if (old?.disabled === true) scope.authorize(named, ['UpdateAccessKey']);
     refuseProtectedUser(iam.credential, { user, action: 'CreateAccessKey' });
@@ -119,7 +121,11 @@ async function userInfo(call: MinioCall): Promise<object> {
   const scope = new Scope(call.iam());
   const actions = ['GetUser', 'ListAttachedUserPolicies', 'ListGroupsForUser'];
   const own = await ownUser(scope.view, call.credential);
-  if (own?.name !== name) return describe(await scope.get({ kind: 'user', name }, actions));
+  if (own?.name !== name) {
+    const user = await scope.get({ kind: 'user', name }, actions);
+    refuseConfigKey(call, user);
+    return describe(user);
+  }
   new Scope(scope.iam.withOwnAccess()).authorize({ kind: 'user', name, entity: own }, actions);
   return describe(own);
 }
@@ -148,6 +154,7 @@ async function setStatus(call: MinioCall): Promise<void> {
     const user = await scope.get({ kind: 'user', name }, switching);
     // A person of a provider is disabled through the user that holds its keys, which needs `s3d admin`.
     refuseProtectedUser(iam.credential, { user, action: 'UpdateUser' });
+    refuseConfigKey(call, user);
     refuseSelf(scope, user);
     await change.update(nameOf('user', user), () => ({ disabled }));
   });
@@ -163,6 +170,7 @@ async function removeUser(call: MinioCall): Promise<void> {
     scope.authorize({ kind: 'user', name, entity: user }, actionsToEmpty('User', user));
     for (const group of user.groups) await scope.get({ kind: 'group', name: group }, ['RemoveUserFromGroup']);
     refuseProtectedUser(iam.credential, { user, action: 'DeleteUser' });
+    refuseConfigKey(call, user);
     refuseSelf(scope, user);
     // Removing the row of a disabled person would let the person in again.
     if (user.external !== undefined && user.disabled)
