@@ -102,7 +102,13 @@ async function fillStore(directory: string, backend: Backend): Promise<CleanStor
       policy,
     });
     const profiles = [{ name: 'web', account_id: '111111111111' }];
-    await store.admin('POST', '/users/import', { version: 2, users: [], instance_profiles: profiles });
+    const groups = [{ name: 'former', account_id: '111111111111', disabled: true }];
+    await store.admin('POST', '/users/import', {
+      version: 2,
+      users: [],
+      groups,
+      instance_profiles: profiles,
+    });
     const answers = await giveOrders(store, backend);
     await store.admin('PUT', quotaPath, { max_bytes: 1 << 30, max_objects: 1000 });
     const seen = await observe(store);
@@ -113,7 +119,7 @@ async function fillStore(directory: string, backend: Backend): Promise<CleanStor
       end: 'stopped',
       seen: withoutFileTimes(seen),
       users: await store.admin('GET', '/users'),
-      exported: { instance_profiles: profiles },
+      exported: { groups, instance_profiles: profiles },
       quota: await store.admin('GET', quotaPath),
       reader,
       serviceKey,
