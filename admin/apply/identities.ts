@@ -135,7 +135,11 @@ class Identities implements IdentityOutcome {
     return { ...fields, ...withVersion(old, { document, createdMs: this.#change.nowMs }) };
   }
 
-  async #holder(declared: DeclaredGroup, old: Group | undefined, subject: Subject): Promise<Partial<Group>> {
+  async #holder(
+    declared: DeclaredGroup,
+    old: Group | undefined,
+    subject: Subject,
+  ): Promise<Partial<Omit<Group, 'disabled'>>> {
     const attached: string[] = [];
     for (const [index, name] of declared.policies.entries())
       attached.push(await this.#policyArn(name, below(subject.place, 'policies', index)));

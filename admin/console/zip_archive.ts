@@ -65,7 +65,7 @@ export async function zipEntries(
 export async function zipOf(
   source: Pick<ZipSource, 'content'>,
   entries: readonly ZipEntry[],
-): Promise<Required<ReplyStream>> {
+): Promise<ReplyStream & { readonly sizeBytes: number }> {
   const { makeZip, predictLength } = await import('client-zip');
   const described = entries.map((entry) => {
     const lastModified = new Date(Math.min(Math.max(entry.modified.getTime(), firstDateMs), lastDateMs));

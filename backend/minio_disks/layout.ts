@@ -39,7 +39,7 @@ export interface Layout {
 }
 
 export const severalHostsAdvice =
-  "If MinIO ran on several hosts, mount all of their disks here, or keep it running and move in with 's3d migrate'";
+  "If MinIO ran on several hosts, mount all of their disks here, or keep it running and move in with 's3d admin migrate'";
 
 /** @throws MinioDisksError */
 export async function readLayout(paths: readonly string[], timeoutMs: number): Promise<Layout> {
@@ -92,7 +92,7 @@ async function readFormat(path: string, timeoutMs: number): Promise<Formatted | 
     return `${path} has no readable ${formatFile} (${messageOf(error)})`;
   }
   if (z.object({ format: z.literal('fs') }).safeParse(json).success) {
-    const advice = "Keep that MinIO running, and move in with 's3d migrate'";
+    const advice = "Keep that MinIO running, and move in with 's3d admin migrate'";
     throw new MinioDisksError(
       'FsMode',
       `${path} was written in MinIO's old FS mode, which s3d doesn't read. ${advice}`,

@@ -33,7 +33,7 @@ export const tagRule = {
   pattern: /^[\p{L}\p{Z}\p{N}_.:/=+\-@]*$/u,
 } as const;
 
-type AnyEntity = Partial<User & Entities['role'] & ManagedPolicy & OidcProvider>;
+type AnyEntity = Partial<Omit<User, 'disabled'> & Entities['role'] & ManagedPolicy & OidcProvider>;
 
 /** @throws UserRefusedError InvalidArgument, MalformedPolicy, LimitExceeded, TooManyKeys */
 export function checkEntity(

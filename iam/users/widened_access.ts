@@ -12,7 +12,7 @@ import type {
   User,
 } from '../store/entities.ts';
 
-type AnyEntity = Partial<User & Role & ManagedPolicy & OidcProvider>;
+type AnyEntity = Partial<Omit<User, 'disabled'> & Entities['group'] & Role & ManagedPolicy & OidcProvider>;
 
 /** Documents aren't compared by their meaning. Any that comes may allow more, and any that goes may have denied something. */
 export function widenedAccess(

@@ -20,9 +20,9 @@ function ask(url: string, otherUrl?: () => string | undefined): void {
     response.pipe(process.stdout);
   }).on('error', (error) => {
     const next = signal.aborted ? undefined : otherUrl?.();
-    if (next !== undefined) return ask(next);
-    process.stdout.write(`${url}: ${error.message}\n`);
     process.exitCode = 1;
+    if (next === undefined) process.stdout.write(`${url}: ${error.message}\n`);
+    else ask(next);
   });
 }
 

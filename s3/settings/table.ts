@@ -2,9 +2,9 @@ import type { BucketSetting } from '../../backend/backend.ts';
 import { bucketAcl } from './acl.ts';
 import { cors } from './cors.ts';
 import { encryption } from './encryption.ts';
+import { migration, watch } from './internal.ts';
 import { lifecycle } from './lifecycle.ts';
 import { logging } from './logging.ts';
-import { migration } from './migration.ts';
 import { notification } from './notification.ts';
 import { objectLock } from './object_lock.ts';
 import { ownership } from './ownership.ts';
@@ -38,6 +38,7 @@ export const settingTable: Readonly<Record<BucketSetting, ServedSetting | LocalS
   policy,
   quota,
   migration,
+  watch,
 };
 
 export const servedSettings = Object.values(settingTable).filter((setting) => 'subresource' in setting);
