@@ -33,6 +33,14 @@ export async function checkMinioDisks(
   try {
     const disks = await MinioDisks.open(paths, { kmsKey: masterKey && `${masterKey.id}:${masterKey.key}` });
     say("found MinIO's disks; checking what they hold");
+    // The store would lie in their mount points too. It outlives only one of these being covered by its disk.
+    if (Math.min(disks.missingDisks, disks.unused.length) > 1 && !accepts.missingDisks)
+      throw refusal(
+        `${disks.missingDisks} of MinIO's disks are missing:`,
+        ...disks.unused.map((line) => `  ${line}`),
+        'mount them first, because later they would hide what s3d has written into these folders',
+        'if the folders are new disks, set S3D_ACCEPT_MISSING_DISKS=on',
+      );
     for (const line of disks.unused) say(`warning: ${line}, so it counts as a missing disk`);
     const { buckets, unreadable } = await surveyAloud(disks);
     const sum = (field: 'versions' | 'bytes'): number => buckets.reduce((all, one) => all + one[field], 0);

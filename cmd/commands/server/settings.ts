@@ -45,7 +45,7 @@ export interface ServerSettings {
   readonly buckets: readonly DefaultBucket[];
   readonly masterKey: MasterKey | undefined;
   /** What the operator accepts about a move from MinIO's disks. */
-  readonly accepts: { readonly unreadable: boolean; readonly noRoom: boolean };
+  readonly accepts: Readonly<Record<'unreadable' | 'noRoom' | 'missingDisks', boolean>>;
   /** Tables that the operator adds to the config. */
   readonly extra: Tables;
   /** Whether a host may rejoin its cluster with folders on the system disk. */
@@ -85,7 +85,11 @@ export function readSettings(line: Line): ServerSettings {
     parity: parseParity(variables.get('STORAGE_CLASS_STANDARD')),
     buckets: parseDefaultBuckets(variables.get('DEFAULT_BUCKETS')),
     masterKey: readMasterKey(variables),
-    accepts: { unreadable: variables.isOn('ACCEPT_UNREADABLE'), noRoom: variables.isOn('ACCEPT_NO_ROOM') },
+    accepts: {
+      unreadable: variables.isOn('ACCEPT_UNREADABLE'),
+      noRoom: variables.isOn('ACCEPT_NO_ROOM'),
+      missingDisks: variables.isOn('ACCEPT_MISSING_DISKS'),
+    },
     extra: readExtraConfig(variables.get('EXTRA_CONFIG')),
     allowsSystemDisk: variables.isOn('ALLOW_SYSTEM_DISK'),
     logLevel: variables.get('LOG_LEVEL')?.value,
