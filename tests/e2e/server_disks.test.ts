@@ -1,7 +1,8 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { copyFile, mkdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
+import { copyFile, cp, mkdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { expect, test } from 'vitest';
+import { formatDisks } from '../../backend/minio_disks/testing/written_disks.ts';
 import { FolderServer, rootKey } from '../harness/folder_server.ts';
 
 const object = { Bucket: 'photos', Key: 'cat' };
@@ -74,4 +75,20 @@ test('a first start that was cut off is finished by the next', async () => {
   await server.client().createBucket({ Bucket: object.Bucket });
   const [clusterId = '?'] = /"clusterId":"\w+"/.exec(await readFile(server.path('first'), 'utf8')) ?? [];
   expect(await readFile(server.path('d2/.s3d.sys/store.json'), 'utf8')).toContain(clusterId);
+});
+
+test('moves in from a disk of MinIO that was there at the first start, and not from one that came later', async () => {
+  const [minio = ''] = formatDisks(1);
+  for (const isFirst of [false, true]) {
+    await using server = await FolderServer.create();
+    const addMinio = (): Promise<void> => cp(minio, server.path('d2'), { recursive: true });
+    if (isFirst) await addMinio();
+    await server.start(['d1', 'd2']);
+    await addMinio();
+    const printed = await server.start(['d1', 'd2']);
+    const { Buckets = [] } = await server.client().listBuckets();
+    expect(Buckets.map(({ Name }) => Name)).toEqual(isFirst ? ['old'] : []);
+    expect(printed.includes('d2 has files of a MinIO')).toBe(!isFirst);
+    expect(printed).not.toContain("lacks MinIO's disks");
+  }
 });

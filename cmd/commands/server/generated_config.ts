@@ -41,6 +41,8 @@ interface Store {
   readonly run: string;
   readonly secrets: Secrets;
   readonly disks: readonly Disk[];
+  /** Whether files of MinIO on the disks move in. */
+  readonly besideMinio: boolean;
   /** The keys that say where the data is. They replace those from the settings. */
   readonly layout: Tables;
 }
@@ -48,13 +50,14 @@ interface Store {
 /** Returns all files of the run folder by their names. The config is the last one. */
 export function runFiles(
   settings: ServerSettings,
-  { run, secrets, disks, layout }: Store,
+  { run, secrets, disks, layout, besideMinio }: Store,
 ): Record<string, string> {
   const { address, region, domain, masterKey, certificates } = settings;
-  const minioDisks = disks.some(({ hasMinio }) => hasMinio) ? disks.map(({ path }) => path) : [];
+  const ofMinio = disks.filter(({ hasMinio }) => besideMinio && hasMinio);
+  const minioDisks = ofMinio.length > 0 ? disks.map(({ path }) => path) : [];
   // These buckets come with their own policies when s3d moves in.
   const named = settings.buckets.filter(
-    ({ name }) => !disks.some(({ path, hasMinio }) => hasMinio && existsSync(join(path, name))),
+    ({ name }) => !ofMinio.some(({ path }) => existsSync(join(path, name))),
   );
   if (named.length > 0 && 'apply' in settings.extra)
     throw new UsageError(

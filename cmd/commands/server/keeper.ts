@@ -112,11 +112,13 @@ export class Keeper {
   ): Promise<
     { readonly folder: string; readonly copies: Awaited<ReturnType<typeof readStateCopy>>[] } | undefined
   > {
-    const { secrets, count } = this.#kept.store;
+    const { store } = this.#kept;
     const { folder, position } = disk;
-    if (!(await hasOwnMark({ id: position, path: join(folder, foldersOnDisk.node) }, secrets.clusterId)))
+    if (
+      !(await hasOwnMark({ id: position, path: join(folder, foldersOnDisk.node) }, store.secrets.clusterId))
+    )
       return undefined;
-    const wanted = storeFileOf(disk, { secrets, count, isFounded: true });
+    const wanted = storeFileOf(disk, { ...store, isFounded: true });
     const found = await readStoreFile(folder);
     if (typeof found === 'object' && found.seal.generation > wanted.seal.generation)
       throw new Error(

@@ -37,7 +37,7 @@ export async function prepareMachine(
     usual: machineCode(paths.map((path) => ({ path }))),
   });
   await checkMinioDisks(settings, { paths, code });
-  const { disks: found, files, isFounding, lock } = await openDisks(paths);
+  const { disks: found, files, isFounding, besideMinio, lock } = await openDisks(paths);
   try {
     const secrets =
       files.length === 0
@@ -48,7 +48,7 @@ export async function prepareMachine(
         'these are disks of a cluster, and nothing was changed; start each host with the URLs of all',
       );
     const disks = placeDisks(found);
-    const common = { secrets, disks, count: disks.length, isFounding, lock, flags: [] };
+    const common = { secrets, disks, count: disks.length, isFounding, besideMinio, lock, flags: [] };
     if (disks.length === 1) {
       const layout = { backend: 'filesystem', base_path: disks[0]?.folder };
       return { ...common, layout, lines: [], mark: () => Promise.resolve() };

@@ -13,6 +13,8 @@ export interface PreparedStore {
   readonly count: number;
   /** Whether all of `disks` are to get their store file and their marks now. */
   readonly isFounding: boolean;
+  /** Whether files of MinIO on the disks move in. */
+  readonly besideMinio: boolean;
   /** The locks of `claimDisks`. */
   readonly lock: DirectoryLock;
   /** The keys of the config that say where the data is. */

@@ -37,7 +37,7 @@ export async function withServerConfig(
   };
   if (isCluster && settings.volumes.kind !== 'hosts')
     throw call.mistake('-disks has URLs, but a variable names folders');
-  const { secrets, disks, count, layout, lock, isFounding } = await (isCluster &&
+  const { secrets, disks, count, layout, lock, isFounding, besideMinio } = await (isCluster &&
   settings.volumes.kind === 'hosts'
     ? prepareHost(settings, { volumes: settings.volumes.disks, say: call.output.note, mayJoin: false })
     : prepareMachine(settings, paths));
@@ -56,7 +56,7 @@ export async function withServerConfig(
     try {
       folder.write({
         ...(await stateFiles(disks)),
-        ...runFiles(settings, { run: folder.path, secrets, disks, layout }),
+        ...runFiles(settings, { run: folder.path, secrets, disks, layout, besideMinio }),
       });
       const configFile = join(folder.path, runNames.config);
       // The hosts of a cluster need their certificates to meet.

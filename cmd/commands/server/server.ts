@@ -54,7 +54,7 @@ interface Start {
 }
 
 async function run({ env }: Call, { settings, store }: Start): Promise<number> {
-  const { secrets, disks, layout } = store;
+  const { secrets, disks } = store;
   const folder = RunFolder.create(env, {
     clusterId: secrets.clusterId,
     paths: disks.map(({ path }) => path),
@@ -62,7 +62,7 @@ async function run({ env }: Call, { settings, store }: Start): Promise<number> {
   // A second signal ends the process without unwinding.
   process.once('exit', () => folder.remove());
   const files = {
-    ...runFiles(settings, { run: folder.path, secrets, disks, layout }),
+    ...runFiles(settings, { ...store, run: folder.path }),
     [runNames.process]: processMark(process.pid) ?? '',
   };
   folder.write({ ...(await stateFiles(disks)), ...files });
@@ -90,18 +90,18 @@ async function run({ env }: Call, { settings, store }: Start): Promise<number> {
 
 /** Founds the store, or brings the store files up to date. After a crash at any step, the same line goes on. */
 async function writeDisks(store: PreparedStore, config: Config): Promise<void> {
-  const { secrets, count, disks } = store;
+  const { secrets, disks } = store;
   const require = (problems: readonly string[]): void => {
     if (problems.length > 0) throw new UsageError(problems.join('\n'), { kind: 'unavailable' });
   };
   if (store.isFounding) {
-    require(await saveStoreFiles(disks, { secrets, count, isFounded: false }));
+    require(await saveStoreFiles(disks, { ...store, isFounded: false }));
     await store.mark(config);
-    require(await saveStoreFiles(disks, { secrets, count, isFounded: true }));
+    require(await saveStoreFiles(disks, { ...store, isFounded: true }));
     return;
   }
   const members = disks.filter(({ member }) => member !== undefined);
-  const problems = await saveStoreFiles(members, { secrets, count, isFounded: true });
+  const problems = await saveStoreFiles(members, { ...store, isFounded: true });
   if (secrets.isResealed && problems.length >= members.length / 2) require(problems);
   for (const problem of problems) say(`warning: ${problem}`);
 }
@@ -126,6 +126,12 @@ function startLines({ settings, store }: Start): string[] {
         !isFounding &&
         state === 'empty' &&
         `warning: ${path} is empty; mount its disk, or if it is a new one, run: s3d disk replace ${shellQuote(path)}`,
+    ),
+    ...disks.map(
+      ({ path, hasMinio }) =>
+        hasMinio &&
+        !store.besideMinio &&
+        `warning: ${path} has files of a MinIO that this store was not made beside; they are left alone, and are not served`,
     ),
     certificates.folders.length === 0
       ? 'there is no certificate, so clients and the console use plain HTTP; for HTTPS, put public.crt and private.key into the folder of --certs-dir'

@@ -21,6 +21,8 @@ export interface ClaimedDisks {
   readonly files: readonly StoreFile[];
   /** Whether the store has never served, so that empty disks are new ones rather than missing ones. */
   readonly isFounding: boolean;
+  /** Whether files of MinIO on the disks are the store's to move in. A spare disk may have those of any former MinIO. */
+  readonly besideMinio: boolean;
   readonly lock: DirectoryLock;
 }
 
@@ -57,7 +59,12 @@ function judge(disks: readonly Disk[], count: number): Omit<ClaimedDisks, 'lock'
       ].join('\n'),
     );
   }
-  if (files.some(({ isFounded }) => isFounded)) return { disks, files, isFounding: false };
+  const ofMinio = disks.filter(({ hasMinio }) => hasMinio).length;
+  if (files.some(({ isFounded }) => isFounded)) {
+    // Most disks have such files if a MinIO was started on the store's folders.
+    const besideMinio = files.some((file) => file.besideMinio) || 2 * ofMinio > count;
+    return { disks, files, isFounding: false, besideMinio };
+  }
   const failed = disks.find(({ state }) => state === 'failed');
   if (failed !== undefined) {
     throw new UsageError(
@@ -73,7 +80,7 @@ function judge(disks: readonly Disk[], count: number): Omit<ClaimedDisks, 'lock'
       `${remains.folder} has the remains of a store, but no disk has a ${storeFileName} that can be read; mount the other disks or put back a copy of that file, or move the folder away to begin again`,
     );
   }
-  return { disks, files, isFounding: true };
+  return { disks, files, isFounding: true, besideMinio: ofMinio > 0 };
 }
 
 /**
@@ -102,9 +109,23 @@ export function storeFileOf(
     secrets,
     count,
     isFounded,
-  }: { readonly secrets: Secrets; readonly count: number; readonly isFounded: boolean },
+    besideMinio = false,
+  }: {
+    readonly secrets: Secrets;
+    readonly count: number;
+    readonly isFounded: boolean;
+    readonly besideMinio?: boolean;
+  },
 ): StoreFile {
-  return { version: 1, clusterId: secrets.clusterId, disks: count, position, isFounded, seal: secrets.seal };
+  return {
+    version: 1,
+    clusterId: secrets.clusterId,
+    disks: count,
+    position,
+    isFounded,
+    ...(besideMinio && { besideMinio }),
+    seal: secrets.seal,
+  };
 }
 
 /**

@@ -37,6 +37,8 @@ const storeFileSchema = z.object({
   position: z.int().min(0),
   /** False until all disks have their marks. Until then, the store has never served. */
   isFounded: z.boolean(),
+  /** Whether the store was made beside files of MinIO. */
+  besideMinio: z.literal(true).optional(),
   seal: sealSchema,
 });
 

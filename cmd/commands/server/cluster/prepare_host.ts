@@ -133,6 +133,7 @@ async function joinCluster(
     disks,
     count: nodeCount(plan),
     isFounding,
+    besideMinio: false,
     lock,
     layout: layoutOf(plan, { ...start, disks, secrets }),
     flags: [`--node-host=${own.host}`],
@@ -157,7 +158,7 @@ async function joinCluster(
 
 function refuseMinioDisks(disks: readonly Disk[]): void {
   const taken = disks.find(({ hasMinio }) => hasMinio);
-  if (taken === undefined) return;
+  if (taken === undefined || disks.some(({ file }) => file?.isFounded === true)) return;
   throw new UsageError(
     `${taken.path} holds data of MinIO, which a cluster of several hosts can't move in from its disks, and nothing was changed; keep MinIO running, start s3d on other folders and ports, and copy with 's3d admin migrate' (docs/use/migrate.md)`,
   );
