@@ -1,16 +1,25 @@
 /** Finds out whether a MinIO uses its disks. MinIO takes no lock, so no answer here is certain. */
 import { readdir, readFile, readlink, stat } from 'node:fs/promises';
 import { basename, join, resolve } from 'node:path';
-import { unlessMissing } from '../../../base/system_errors.ts';
+import { hasCode, isNoDescriptor, unlessMissing } from '../../../base/system_errors.ts';
 
 export const systemFolder = '.minio.sys';
+
+/** Waits for a call on a disk. Resolves with undefined if the path is missing, or if the disk has failed in any way. */
+export async function unlessLost<T>(call: Promise<T>): Promise<T | undefined> {
+  try {
+    return await call;
+  } catch (error) {
+    const isOfSystem = error instanceof Error && 'syscall' in error;
+    if (!isOfSystem || isNoDescriptor(error) || hasCode(error, 'ENOMEM')) throw error;
+    return undefined;
+  }
+}
 
 /** Returns when MinIO last changed its folder for temporary files. It does so at its start, and about once a minute. */
 export async function lastUseMs(disks: readonly string[]): Promise<number> {
   const times = await Promise.all(
-    disks.map(
-      async (disk) => (await unlessMissing(stat(join(disk, systemFolder, 'tmp')), 'EIO'))?.mtimeMs ?? 0,
-    ),
+    disks.map(async (disk) => (await unlessLost(stat(join(disk, systemFolder, 'tmp'))))?.mtimeMs ?? 0),
   );
   return Math.max(0, ...times);
 }
@@ -21,7 +30,7 @@ export async function runningMinio(disks: readonly string[]): Promise<number | u
     unlessMissing(call, 'ESRCH', 'EACCES', 'EPERM', 'ENOTDIR');
   const identities = new Set<string | undefined>();
   const identityOf = async (path: string): Promise<string | undefined> => {
-    const found = await ofProcess(stat(path));
+    const found = await unlessLost(stat(path));
     return found && `${found.dev}:${found.ino}`;
   };
   for (const disk of disks) identities.add(await identityOf(disk));

@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import { syncDirectory } from '../../../base/files/durable_files.ts';
 import { succeeds, unlessMissing } from '../../../base/system_errors.ts';
 import { refuseState } from '../start_plan.ts';
-import { systemFolder } from './activity.ts';
+import { systemFolder, unlessLost } from './activity.ts';
 
 /** A bucket's folder moves here before it is emptied. It stays as a mark, which outlasts any restore of our metadata. */
 const freedFolder = join(systemFolder, 's3d-freed');
@@ -19,18 +19,16 @@ interface Walk {
 /** Returns the buckets whose freeing has begun on any disk. */
 export async function freedBuckets(disks: readonly string[]): Promise<ReadonlySet<string>> {
   const names = await Promise.all(
-    disks.map(
-      async (disk) =>
-        (await unlessMissing(readdir(join(disk, freedFolder)), 'EIO', 'EACCES', 'ENOTDIR')) ?? [],
-    ),
+    disks.map(async (disk) => (await unlessLost(readdir(join(disk, freedFolder)))) ?? []),
   );
   return new Set(names.flat());
 }
 
-/** Returns the disks that MinIO has formatted. A folder that is not mounted, or a new disk, has nothing to free. */
+/** Returns the disks that MinIO has formatted. A folder that is not mounted, or a new or dead disk, has nothing to free. */
 export async function formattedDisks(disks: readonly string[]): Promise<string[]> {
   const found: string[] = [];
-  for (const disk of disks) if (await exists(join(disk, systemFolder))) found.push(await realpath(disk));
+  for (const disk of disks)
+    if ((await unlessLost(lstat(join(disk, systemFolder)))) !== undefined) found.push(await realpath(disk));
   return found;
 }
 

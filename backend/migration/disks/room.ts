@@ -1,9 +1,9 @@
 import { stat } from 'node:fs/promises';
 import { reusedFor } from '../../../base/async/reused_for.ts';
 import { diskOf, type Disk } from '../../../base/files/free_space.ts';
-import { hasCode } from '../../../base/system_errors.ts';
 import { readableBytes } from '../../../base/text/byte_sizes.ts';
 import type { Amount } from '../rows.ts';
+import { unlessLost } from './activity.ts';
 
 /** What stays free on each file system, for clients and the metadata: this share of it, but at most these bytes. */
 const reserve = { share: 0.1, bytes: 4 * 1024 ** 3 };
@@ -34,13 +34,9 @@ export async function roomBytes(
 ): Promise<number> {
   const byDevice = new Map<number, { readonly folder: string; readonly count: number }>();
   for (const folder of folders) {
-    try {
-      const { dev } = await stat(folder);
-      byDevice.set(dev, { folder, count: (byDevice.get(dev)?.count ?? 0) + 1 });
-    } catch (error) {
-      // A failed disk gets no content.
-      if (!hasCode(error, 'ENOENT', 'EIO', 'EACCES')) throw error;
-    }
+    // A failed disk gets no content.
+    const dev = (await unlessLost(stat(folder)))?.dev;
+    if (dev !== undefined) byDevice.set(dev, { folder, count: (byDevice.get(dev)?.count ?? 0) + 1 });
   }
   let fitting = Infinity;
   for (const { folder, count } of byDevice.values()) {
