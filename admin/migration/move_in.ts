@@ -97,7 +97,10 @@ async function setWaiting(state: GlobalState, bucket: string, reason?: string): 
   await tryBatch(state, { conditions: [row.unchanged(before)], operations: [change] });
 }
 
-/** A failure is final too: once clients were served, a second attempt could undo what an administrator has revoked. */
+/**
+ * A failure is final too: once clients were served, a second attempt could undo what an administrator has revoked. An outage
+ * is thrown, so that nobody is served before the next attempt.
+ */
 async function moveUsers(work: MoveIn): Promise<void> {
   const { source, users, directory, signIn, rootUser, logger } = work;
   if ((await diskUsers.read(users)) !== undefined) return;
@@ -115,7 +118,8 @@ async function moveUsers(work: MoveIn): Promise<void> {
     for (const line of lines) logger.warn({}, `from MinIO: ${line}`);
   } catch (error) {
     const isFinal =
-      error instanceof RemoteError || (error instanceof UserRefusedError && error.code !== 'Busy');
+      (error instanceof RemoteError && !error.isTransient) ||
+      (error instanceof UserRefusedError && error.code !== 'Busy');
     if (!isFinal) throw error;
     failure = error.message.slice(0, maxNoteLength);
   }
