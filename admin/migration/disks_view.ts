@@ -1,7 +1,7 @@
 /** What is left to do after a move from MinIO's disks, for the start, `health` and `migrate status`. */
 import type { MigrationStatus } from '../../backend/migration/control.ts';
 import { lastUseMs, runningMinio } from '../../backend/migration/disks/activity.ts';
-import { formattedDisks } from '../../backend/migration/disks/folders.ts';
+import { formattedDisks, returnedFolders } from '../../backend/migration/disks/folders.ts';
 import { diskStore, diskUsers, readDiskBuckets } from '../../backend/migration/disks/rows.ts';
 import type { DiskSource } from '../../backend/migration/disks/source.ts';
 import { disksRemote, RemoteError } from '../../backend/remotes/remote.ts';
@@ -40,7 +40,9 @@ export async function viewDisks(ports: ViewPorts): Promise<MinioDisksView | unde
   const open = moves.filter(({ state }) => state !== 'finished');
   const imported = await diskUsers.read(users);
   const waiting = buckets.filter(({ stage }) => stage === 'waiting');
-  const isDone = buckets.every(({ stage }) => stage === 'freed');
+  const freed = buckets.filter(({ stage }) => stage === 'freed').map(({ bucket }) => bucket);
+  const returned = await returnedFolders(source?.paths ?? [], freed);
+  const isDone = freed.length === buckets.length && returned.length === 0;
   const inState = (wanted: MigrationStatus['state']): MigrationStatus[] =>
     moves.filter(({ state }) => state === wanted);
   const some = (list: readonly unknown[], line: (count: string) => string): string[] =>
@@ -50,6 +52,11 @@ export async function viewDisks(ports: ViewPorts): Promise<MinioDisksView | unde
 
   const warnings = [
     ...some(waiting, (count) => `${count} on MinIO's disks could not move in, so clients get 503; ${status}`),
+    ...some(
+      returned,
+      (count) =>
+        `MinIO's disks again have files of ${count} after the freeing, which are not served; ${status}`,
+    ),
     ...some(
       inState('different'),
       (count) => `the verification of ${count} from MinIO's disks has failed; ${status}`,
@@ -67,6 +74,10 @@ export async function viewDisks(ports: ViewPorts): Promise<MinioDisksView | unde
       : await sourceWarnings(source, { usedMs: store.usedMs, moves })),
   ];
   const steps = [
+    ...returned.map((problem) => ({
+      problem,
+      remedy: 'fetch with MinIO what you need of it, and remove it by hand from each disk',
+    })),
     ...waiting.map(({ bucket, reason = '' }) => ({
       problem: `bucket ${bucket} could not move in: ${reason}`,
       remedy: `remove the cause, and run 's3d admin migrate start ${disksRemote} -bucket ${bucket}'`,

@@ -41,6 +41,21 @@ export async function bucketFolders(disks: readonly string[]): Promise<string[]>
     .map(({ parentPath, name }) => join(parentPath, name));
 }
 
+/** Returns a line for each of these freed buckets whose folder a disk has again. */
+export async function returnedFolders(
+  disks: readonly string[],
+  buckets: readonly string[],
+): Promise<string[]> {
+  if (buckets.length === 0) return [];
+  const names = await Promise.all(disks.map(async (disk) => new Set(await unlessLost(readdir(disk)))));
+  return buckets.flatMap((bucket) => {
+    const disk = disks.find((_, at) => names[at]?.has(bucket));
+    return disk === undefined
+      ? []
+      : `${join(disk, bucket)} is there although the bucket was freed, because its disk was away or MinIO has made it again`;
+  });
+}
+
 export async function isInPlace(disks: readonly string[], bucket: string): Promise<boolean> {
   return (await Promise.all(disks.map((disk) => exists(join(disk, bucket))))).includes(true);
 }

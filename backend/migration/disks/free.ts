@@ -25,6 +25,7 @@ import {
   freedBuckets,
   isInPlace,
   removeSystemFolders,
+  returnedFolders,
   setAside,
 } from './folders.ts';
 import { diskBuckets, diskStore, diskUsers, readDiskBuckets } from './rows.ts';
@@ -54,7 +55,11 @@ export async function freeBucket(work: FreeWork, bucket: string): Promise<void> 
   const before = await own.find(context.state);
   if (before === undefined || before.row.stage === 'waiting')
     refuseState(`Bucket ${bucket} has not moved in from MinIO's disks.`);
-  if (before.row.stage === 'freed') return;
+  if (before.row.stage === 'freed') {
+    const [returned] = await returnedFolders(source.paths, [bucket]);
+    if (returned !== undefined) refuseState(`${returned}. s3d neither serves nor deletes it.`);
+    return;
+  }
   const { paths: disks } = await source.open();
 
   let { usedMs } = before.row;
