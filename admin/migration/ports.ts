@@ -8,6 +8,8 @@ export interface DisksPorts {
   readonly viewDisks: () => Promise<MinioDisksView | undefined>;
   /** Absent unless this gateway has MinIO's disks. */
   readonly freeing: Pick<Freeing, 'advance'> | undefined;
+  /** Returns when MinIO last used its disks. Without it, that is not checked. */
+  readonly minioUsedMs?: () => Promise<number>;
 }
 
 export interface MigrationPorts {

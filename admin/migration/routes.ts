@@ -2,6 +2,7 @@ import type { Hono } from 'hono';
 import type { Owner } from '../../backend/backend.ts';
 import { decodeLifecycle } from '../../backend/lifecycle/rules.ts';
 import type { MigrationStatus } from '../../backend/migration/control.ts';
+import { refuseState } from '../../backend/migration/start_plan.ts';
 import { mapConcurrently } from '../../base/async/concurrently.ts';
 import { requestClient } from '../../base/http/request_client.ts';
 import { ControlRefusedError } from '../http/refused_error.ts';
@@ -95,7 +96,14 @@ export function migrationRoutes(
   router.serve('POST /migrations/{bucket}/finish', async ({ path: { bucket }, body }, c) => {
     c.set('subject', body);
     const startsLifecycle = body.lifecycle === 'start';
-    if ((await control.status(bucket))?.lifecycle !== undefined) {
+    const status = await control.status(bucket);
+    // Its newer objects are served until now, and would vanish.
+    if (
+      status?.state !== 'finished' &&
+      (status?.proof?.sinceMs ?? Infinity) < ((await ports.minioUsedMs?.()) ?? 0)
+    )
+      refuseState(`MinIO has run on its disks since bucket ${bucket} was verified. Verify it again.`);
+    if (status?.lifecycle !== undefined) {
       if (body.lifecycle === undefined)
         throw new ControlRefusedError(
           'InvalidArgument',

@@ -3,6 +3,7 @@ import type { MigrationPorts } from '../../admin/migration/ports.ts';
 import { migrationRoutes } from '../../admin/migration/routes.ts';
 import { sseFor } from '../../backend/engine/content/protection.ts';
 import { migrationUses } from '../../backend/migration/control.ts';
+import { lastUseMs } from '../../backend/migration/disks/activity.ts';
 import { recordChange } from '../../backend/migration/tombstones.ts';
 import { MigrationWorker } from '../../backend/migration/worker.ts';
 import { counted } from '../../base/text/counted.ts';
@@ -45,6 +46,7 @@ export const migration: Feature<MigrationWorker> = {
       ...portsOf(gateway),
       viewDisks: () => disksViewOf(gateway),
       freeing: openFreeing(gateway),
+      minioUsedMs: () => lastUseMs(gateway.remotes.disks?.paths ?? []),
     }),
   remoteUses: migrationUses,
 };

@@ -211,6 +211,7 @@ test('brings the users, never brings back what was deleted, and frees nothing th
   expect(await refusal('gone', '-yes')).toContain('MinIO is running');
   await minio.stop();
   expect(await s3d.migrate('status')).toContain('MinIO has run on its disks since');
+  expect((await s3d.admin('migrate', 'finish', '-bucket', 'late')).text).toContain('Verify it again');
   expect(await rights()).toContain('bob 403 403');
   expect([await statusOf(s3d.client, 'gone'), await statusOf(s3d.client, 'late', 'a')]).toEqual([404, 404]);
   for (const bucket of ['late', 'new']) expect(await textOf(s3d.client, bucket, 'c')).toBe('c');
