@@ -11,6 +11,8 @@ import { SortedNames, type SortOptions } from './sorted_names.ts';
 /** MinIO stores the key `a/` in the folder `a__XLDIR__`. */
 const slashSuffix = '__XLDIR__';
 
+/** A little more than a page of a listing. */
+const keyCacheKeys = 1100;
 const keyCacheBytes = 48 * 1024 ** 2;
 const keyCacheMs = 30_000;
 const folderCacheBytes = 32 * 1024 ** 2;
@@ -47,7 +49,11 @@ export class KeySpace {
   readonly #pools: readonly ((name: string) => ErasureSet | undefined)[];
   readonly #sorting: SortOptions;
   /** Lets a copy use what the listing before it has read. Listings don't rely on it. */
-  readonly #keys = new LRUCache<string, FoundKey>({ maxSize: keyCacheBytes, ttl: keyCacheMs });
+  readonly #keys = new LRUCache<string, FoundKey>({
+    max: keyCacheKeys,
+    maxSize: keyCacheBytes,
+    ttl: keyCacheMs,
+  });
   readonly #folders = new LRUCache<string, { stamp: string; names: SortedNames }>({
     maxSize: folderCacheBytes,
     ttl: folderCacheMs,
