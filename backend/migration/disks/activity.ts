@@ -1,14 +1,33 @@
 /** Finds out whether a MinIO uses its disks. MinIO takes no lock, so no answer here is certain. */
 import { readdir, readFile, readlink, stat } from 'node:fs/promises';
 import { basename, join, resolve } from 'node:path';
+import { withTimeout } from '../../../base/async/waiting.ts';
 import { hasCode, isNoDescriptor, unlessMissing } from '../../../base/system_errors.ts';
 
 export const systemFolder = '.minio.sys';
 
-/** Waits for a call on a disk. Resolves with undefined if the path is missing, or if the disk has failed in any way. */
-export async function unlessLost<T>(call: Promise<T>): Promise<T | undefined> {
+const answerMs = 10_000;
+/** Disks with a call that is overdue. It holds a thread of the whole process's pool, so they get no further one. */
+const hanging = new Set<string>();
+
+export function isHanging(disk: string): boolean {
+  return hanging.has(disk);
+}
+
+/** Makes a call on a disk. Resolves with undefined if the path is missing, or if the disk has failed or hangs. */
+export async function unlessLost<T>(
+  disk: string,
+  call: () => Promise<T>,
+  ms = answerMs,
+): Promise<T | undefined> {
+  if (hanging.has(disk)) return undefined;
+  const answer = call();
+  const late = (): undefined => {
+    hanging.add(disk);
+    void Promise.allSettled([answer]).then(() => hanging.delete(disk));
+  };
   try {
-    return await call;
+    return await withTimeout(answer, { ms, late });
   } catch (error) {
     const isOfSystem = error instanceof Error && 'syscall' in error;
     if (!isOfSystem || isNoDescriptor(error) || hasCode(error, 'ENOMEM')) throw error;
@@ -19,7 +38,9 @@ export async function unlessLost<T>(call: Promise<T>): Promise<T | undefined> {
 /** Returns when MinIO last changed its folder for temporary files. It does so at its start, and about once a minute. */
 export async function lastUseMs(disks: readonly string[]): Promise<number> {
   const times = await Promise.all(
-    disks.map(async (disk) => (await unlessLost(stat(join(disk, systemFolder, 'tmp'))))?.mtimeMs ?? 0),
+    disks.map(
+      async (disk) => (await unlessLost(disk, () => stat(join(disk, systemFolder, 'tmp'))))?.mtimeMs ?? 0,
+    ),
   );
   return Math.max(0, ...times);
 }
@@ -30,7 +51,7 @@ export async function runningMinio(disks: readonly string[]): Promise<number | u
     unlessMissing(call, 'ESRCH', 'EACCES', 'EPERM', 'ENOTDIR');
   const identities = new Set<string | undefined>();
   const identityOf = async (path: string): Promise<string | undefined> => {
-    const found = await unlessLost(stat(path));
+    const found = await unlessLost(path, () => stat(path));
     return found && `${found.dev}:${found.ino}`;
   };
   for (const disk of disks) identities.add(await identityOf(disk));

@@ -19,7 +19,7 @@ interface Walk {
 /** Returns the buckets whose freeing has begun on any disk. */
 export async function freedBuckets(disks: readonly string[]): Promise<ReadonlySet<string>> {
   const names = await Promise.all(
-    disks.map(async (disk) => (await unlessLost(readdir(join(disk, freedFolder)))) ?? []),
+    disks.map(async (disk) => (await unlessLost(disk, () => readdir(join(disk, freedFolder)))) ?? []),
   );
   return new Set(names.flat());
 }
@@ -28,7 +28,8 @@ export async function freedBuckets(disks: readonly string[]): Promise<ReadonlySe
 export async function formattedDisks(disks: readonly string[]): Promise<string[]> {
   const found: string[] = [];
   for (const disk of disks)
-    if ((await unlessLost(lstat(join(disk, systemFolder)))) !== undefined) found.push(await realpath(disk));
+    if ((await unlessLost(disk, () => lstat(join(disk, systemFolder)))) !== undefined)
+      found.push(await realpath(disk));
   return found;
 }
 
@@ -47,7 +48,9 @@ export async function returnedFolders(
   buckets: readonly string[],
 ): Promise<string[]> {
   if (buckets.length === 0) return [];
-  const names = await Promise.all(disks.map(async (disk) => new Set(await unlessLost(readdir(disk)))));
+  const names = await Promise.all(
+    disks.map(async (disk) => new Set(await unlessLost(disk, () => readdir(disk)))),
+  );
   return buckets.flatMap((bucket) => {
     const disk = disks.find((_, at) => names[at]?.has(bucket));
     return disk === undefined

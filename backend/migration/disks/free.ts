@@ -15,7 +15,7 @@ import { scanPages } from '../../state/state_rows.ts';
 import { migrationRows, type MigrationRow, type Proof } from '../rows.ts';
 import { listHistories, maxPageKeys } from '../source.ts';
 import { refuseState } from '../start_plan.ts';
-import { lastUseMs, runningMinio } from './activity.ts';
+import { isHanging, lastUseMs, runningMinio } from './activity.ts';
 import { emptyDigest, withHistories } from './digest.ts';
 import {
   bucketFolders,
@@ -213,6 +213,8 @@ async function checkCopy(
 async function requireQuiet(work: FreeWork, expectedMs?: number): Promise<number> {
   await requireNoProcess(work);
   const usedMs = await lastUseMs(work.source.paths);
+  const silent = work.source.paths.find(isHanging);
+  if (silent !== undefined) refuseState(`${silent} does not answer, so MinIO may be using it.`);
   if (expectedMs !== undefined && usedMs !== expectedMs)
     refuseState('MinIO has used its disks since they were checked, so its files stay.');
   const leftMs = usedMs + quietMs - work.context.clock();

@@ -35,7 +35,7 @@ export async function roomBytes(
   const byDevice = new Map<number, { readonly folder: string; readonly count: number }>();
   for (const folder of folders) {
     // A failed disk gets no content.
-    const dev = (await unlessLost(stat(folder)))?.dev;
+    const dev = (await unlessLost(folder, () => stat(folder)))?.dev;
     if (dev !== undefined) byDevice.set(dev, { folder, count: (byDevice.get(dev)?.count ?? 0) + 1 });
   }
   let fitting = Infinity;
