@@ -34,6 +34,8 @@ export interface MoveIn extends MigrationPorts {
   readonly rootUser: string;
   /** Whether policies keep their `admin:` actions, for MinIO's admin API. Default: false. */
   readonly withAdmin?: boolean;
+  /** Whether keys with well-known secrets are kept. Default: false. */
+  readonly allowsExampleKeys?: boolean;
   readonly logger: Logger;
 }
 
@@ -110,6 +112,7 @@ async function moveUsers(work: MoveIn): Promise<void> {
     const { user, differences, warnings } = await importExport(await readStoredUsers(source.system), {
       ...{ directory, signIn, rootUser, isRootOfConfig: true, overwrite: false, isDryRun: false },
       withAdmin: work.withAdmin,
+      allowsExampleKeys: work.allowsExampleKeys,
       actor: { principal: 'the config', action: 'user import' },
       accountId: work.caller.credential.accountId,
     });

@@ -143,6 +143,13 @@ describe('importMinio', () => {
     }
   });
 
+  it('keeps a key with a well-known secret for a store that is open anyway', async () => {
+    const { run } = setUp();
+    const users = { weak: { ...user, secretKey: 'minioadmin' } };
+    expect(reasons(await run({ users }, { allowsExampleKeys: true }))).not.toContain('easy to guess');
+    expect(reasons(await run({ users }))).toContain('easy to guess');
+  });
+
   it('lists what it leaves out', async () => {
     const { run, reads } = setUp();
     const outcome = await run({

@@ -26,6 +26,8 @@ export interface MinioImportOptions {
   readonly signIn?: SignInFacts | undefined;
   /** Whether the store serves MinIO's admin API. Only then do policies keep their `admin:` actions. */
   readonly withAdmin?: boolean | undefined;
+  /** Whether keys with well-known secrets are kept. */
+  readonly allowsExampleKeys?: boolean | undefined;
   readonly overwrite: boolean;
   readonly isDryRun: boolean;
 }
@@ -57,13 +59,19 @@ export async function importMinio(zip: Uint8Array, options: MinioImportOptions):
 
 /** Does what `importMinio` does, with an export that has been read. */
 export function importExport(source: MinioExport, options: MinioImportOptions): Promise<MinioOutcome> {
-  const { directory, actor, rootUser, isRootOfConfig, withAdmin, isDryRun } = options;
+  const { directory, actor, rootUser, isRootOfConfig, withAdmin, allowsExampleKeys, isDryRun } = options;
   let plan: Plan | undefined;
   return directory.change(
     actor,
     (change) =>
       new Importer(change, options).run(
-        (plan ??= planImport(source, { rootUser, isRootOfConfig, withAdmin, nowMs: change.nowMs })),
+        (plan ??= planImport(source, {
+          rootUser,
+          isRootOfConfig,
+          withAdmin,
+          allowsExampleKeys,
+          nowMs: change.nowMs,
+        })),
       ),
     { isDryRun, isLarge: true, mayHaveParts: true },
   );

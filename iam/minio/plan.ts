@@ -55,6 +55,8 @@ export interface PlanOptions {
   readonly nowMs: number;
   /** Whether policies are kept as MinIO's admin API keeps them: with their `admin:` actions and their originals. */
   readonly withAdmin?: boolean | undefined;
+  /** Whether keys with well-known secrets are kept. */
+  readonly allowsExampleKeys?: boolean | undefined;
 }
 
 /** A policy or a group, by its name in s3d. */
@@ -323,7 +325,8 @@ class Planner {
     if (!importableKeyId.test(key.accessKeyId)) problem = 'an ID has 3 to 128 letters, digits and _.@+-';
     else if (!importableSecret.test(key.secretAccessKey))
       problem = 'a secret has 8 to 256 characters, and no control characters';
-    else if (isExampleKey(key)) problem = 'its secret is easy to guess';
+    else if (isExampleKey(key) && this.#options.allowsExampleKeys !== true)
+      problem = 'its secret is easy to guess';
     if (problem === undefined) return [key];
     this.#note(
       { kind: 'key', name: key.accessKeyId },

@@ -1,4 +1,5 @@
 /** The part of the feature `migration` that `[minio] disks` of the config turns on. */
+import { isExampleKey } from '../../auth/example_keys.ts';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { configCaller } from '../../admin/apply/config_caller.ts';
 import type { MinioDisksView } from '../../admin/migration/api.ts';
@@ -80,6 +81,11 @@ export async function moveInAtStart(
     caller: configCaller(ports.s3, { accountId: root.account_id, displayName: root.name }),
     signIn: signInFacts(settings.current),
     withAdmin: config.minio.api,
+    // Such a store is open to everybody anyway, as those for development are.
+    allowsExampleKeys: isExampleKey({
+      accessKeyId: root.access_key_id,
+      secretAccessKey: root.secret_access_key,
+    }),
   };
   for (let attempt = 0, failures = 0; ; attempt++) {
     try {
