@@ -131,9 +131,17 @@ async function sourceWarnings(
     return ["MinIO's disks can't be read, so clients get 503 for what has not arrived; the log says why"];
   }
   const lastMs = await lastUseMs(source.paths);
-  if (lastMs <= usedMs || moves.every(({ proof }) => (proof?.sinceMs ?? 0) > lastMs)) return [];
+  const stale = moves.filter(({ proof }) => (proof?.sinceMs ?? 0) <= lastMs);
+  if (lastMs <= usedMs || stale.length === 0) return [];
+  const remedies = new Set(
+    stale.map(({ state }) =>
+      state === 'finished'
+        ? `'s3d admin migrate start ${disksRemote} -bucket NAME -continue' if it has changed a finished bucket`
+        : "'s3d admin migrate verify'",
+    ),
+  );
   return [
-    "MinIO has run on its disks since s3d moved in; stop it, and fetch its new objects with 's3d admin migrate verify'. " +
+    `MinIO has run on its disks since s3d moved in; stop it, and fetch its new objects with ${[...remedies].sort().reverse().join(', and with ')}. ` +
       'What it has deleted, and its changes of users, settings, tags and locks, are not carried over',
   ];
 }

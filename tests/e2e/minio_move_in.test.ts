@@ -210,7 +210,9 @@ test('brings the users, never brings back what was deleted, and frees nothing th
   expect(s3d.process.stdout.join('\n')).toContain('MinIO is running on the disks');
   expect(await refusal('gone', '-yes')).toContain('MinIO is running');
   await minio.stop();
-  expect(await s3d.migrate('status')).toContain('MinIO has run on its disks since');
+  expect(await s3d.migrate('status')).toMatch(
+    /MinIO has run on its disks since.*migrate verify', and with .* -continue' if it has changed a finished/,
+  );
   expect((await s3d.admin('migrate', 'finish', '-bucket', 'late')).text).toContain('Verify it again');
   expect(await rights()).toContain('bob 403 403');
   expect([await statusOf(s3d.client, 'gone'), await statusOf(s3d.client, 'late', 'a')]).toEqual([404, 404]);
