@@ -24,6 +24,6 @@ export async function checkNoKeysNeeded(options: {
     'lacks-key',
     'encryption',
     `no keys are configured, and stored content needs ${ids}; give the key file of the other gateways as ` +
-      `encryption.key_file (at_rest = false ends the encryption of new content)`,
+      `encryption.key_file (at_rest = false ends the encryption of new content). For 's3d server', set MINIO_KMS_SECRET_KEY as before`,
   );
 }

@@ -47,7 +47,7 @@ export function failedCall(url: URL, cause: unknown): UsageError {
   const { message = '', code = 'no answer' } = cause as Partial<NodeJS.ErrnoException>;
   const hint = /SELF_SIGNED|UNABLE_TO_(?:GET_ISSUER|VERIFY)/.test(code)
     ? "-tls-ca or AWS_CA_BUNDLE must name the store's certs/ca.pem"
-    : 'is s3d running there? Use -url to try another address';
+    : 'is s3d running there? Use -url to try another address, such as that of --console-address';
   const text = `the admin listener at ${url.href} can't be reached: ${message === '' ? code : message}; ${hint}`;
   return new UsageError(text, { kind: 'unreachable', cause });
 }
