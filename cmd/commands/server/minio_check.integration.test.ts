@@ -18,3 +18,14 @@ test('no store is made in two mount points whose disks may come back', async () 
   await expect(check()).rejects.toThrow(/2 of MinIO's disks are missing.*S3D_ACCEPT_MISSING_DISKS/s);
   await check({ S3D_ACCEPT_MISSING_DISKS: 'on' });
 });
+
+test('no store is made on a line that leaves out a disk', async () => {
+  const paths = formatDisks(4).slice(0, 3);
+  const check = (env = {}): Promise<void> =>
+    checkMinioDisks(readSettings({ args: paths, env, text: () => undefined }), {
+      paths,
+      code: { data: 1, parity: 2 },
+    });
+  await expect(check()).rejects.toThrow('MinIO has 4 disks, but the line names only 3');
+  await check({ S3D_ACCEPT_MISSING_DISKS: 'on' });
+});
