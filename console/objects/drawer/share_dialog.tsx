@@ -6,8 +6,7 @@ import { encodePath } from '../../api/url_path.ts';
 import type { Session } from '../../api/session.ts';
 import { LoadedPublicNotice } from '../../buckets/marks.tsx';
 import { isBelowAny, useBucket } from '../../buckets/summary.ts';
-import { Code } from '../../ui/code.tsx';
-import { copyText } from '../../ui/code.tsx';
+import { Code, copyText } from '../../ui/code.tsx';
 import { Dialog, Form } from '../../ui/dialog.tsx';
 import { readableTime } from '../../ui/format.ts';
 
