@@ -46,6 +46,7 @@ describe('who asks for the config of a cluster', () => {
         host: '127.0.0.1',
         region: 'r',
         file: join(directory, 'c.toml'),
+        admin: {},
         db: [],
         discovery: { seeds: [] },
       },
