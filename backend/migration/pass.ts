@@ -156,7 +156,8 @@ export class Pass {
   /** Finds keys that the listing of versions has skipped. */
   async *#walkObjects(transfer: Transfer): AsyncGenerator<void> {
     const { source } = transfer;
-    for (;;) {
+    // On MinIO's disks, both listings are the same walk through the folders.
+    while (this.#row.remote !== disksRemote) {
       const page = await source.bucket.listObjects({
         keyMarker: this.#row.cursor,
         maxKeys: maxPageKeys,
