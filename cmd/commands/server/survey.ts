@@ -103,7 +103,12 @@ async function inspect(blank: Disk): Promise<{ readonly disk: Disk; readonly rea
   const shards = join(folder, foldersOnDisk.node);
   const stamp = file === undefined ? await readStamp(new NodeFileSystem(), shards) : undefined;
   const member = file ?? (stamp && { clusterId: stamp.clusterId, position: stamp.nodeId });
-  return { disk: { ...found, state: 'used', file, member }, realPath };
+  // MinIO's empty buckets look the same if its system folder is gone. They come only by a migration.
+  const isOfMinio = file?.besideMinio === true;
+  return {
+    disk: { ...found, state: 'used', file, member, ...(isOfMinio && { bucketFolders: [] }) },
+    realPath,
+  };
 }
 
 async function emptyFolders(path: string, names: readonly string[]): Promise<string[]> {
