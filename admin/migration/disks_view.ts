@@ -1,4 +1,4 @@
-/** What is left to do after a move from MinIO's disks, for the start, `health` and `migrate status`. */
+/** Warnings and remaining steps of a move from MinIO's disks, for the start, `health` and `migrate status`. */
 import type { MigrationStatus } from '../../backend/migration/control.ts';
 import { lastUseMs, runningMinio } from '../../backend/migration/disks/activity.ts';
 import { formattedDisks, returnedFolders } from '../../backend/migration/disks/folders.ts';

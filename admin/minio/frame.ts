@@ -32,7 +32,7 @@ const maxCalls = 64;
 
 export type MinioAdminOptions = MetricsOptions;
 
-/** What is known of a request so far, for its answer and the audit log. */
+/** Signer and call of a request, set as they become known. The answer and the audit log use them. */
 interface Progress {
   signer?: MinioAdminAnswer['signer'];
   call?: MinioCall;

@@ -123,7 +123,7 @@ function isContained(some: DiskVersion['metadata'], all: DiskVersion['metadata']
   return true;
 }
 
-/** Of two versions with the same time, MinIO takes an object for newer than a marker. */
+/** Sorts versions by time, newest first. At equal times, an object comes before a delete marker, as in MinIO. */
 export function newestFirst(a: DiskVersion, b: DiskVersion): number {
   return Number(b.mtimeNs - a.mtimeNs) || Number(a.kind === 'marker') - Number(b.kind === 'marker');
 }

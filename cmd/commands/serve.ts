@@ -48,7 +48,7 @@ const closeMs = 30_000;
 /** Maximum time that the process may continue to run after all parts were closed. */
 const exitMs = 3000;
 
-/** What a command that has generated the config adds to the start. */
+/** Options for a command that generates the config, such as `s3d server`. */
 interface ServeOptions {
   /** Whether commands find the config without a flag. */
   readonly isConfigFound?: boolean;

@@ -228,7 +228,7 @@ async function listKeysOfMany(call: MinioCall): Promise<object> {
   return Object.fromEntries(listed);
 }
 
-/** Those who may not do the action on every user don't learn whether a key exists. */
+/** Finds an access key. Only a caller that may do the action on every user is told that the key doesn't exist. */
 async function findKey(
   call: MinioCall,
   { scope, action }: { readonly scope: Scope; readonly action: string },

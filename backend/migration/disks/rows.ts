@@ -28,7 +28,7 @@ export const diskUsers = defineRow({
   fields: {
     /** Why the users were not imported. */
     failure: optional(text),
-    /** What was not carried over as it was. */
+    /** Differences of the import: one line for each identity or policy that was changed or left out. */
     notes: arrayOf(text),
   },
 });

@@ -48,7 +48,7 @@ export class DiskSource {
   }
 
   async bucket(name: string): Promise<RemoteBucket> {
-    // What is left of it would pass for the whole bucket.
+    // A partly deleted bucket would look complete, so none is read once its freeing has begun.
     if ((await this.#freed()).has(name))
       throw new RemoteError(`bucket ${name} has been freed on MinIO's disks`, {
         code: 'Freed',

@@ -4,7 +4,7 @@ import type { Tables } from './extra_config.ts';
 import type { Secrets } from './secrets.ts';
 import type { PlacedDisk } from './store.ts';
 
-/** What a start has found out about its store: on one machine from the disks, in a cluster also from the other hosts. */
+/** Secrets, disks and layout of the store that is about to start. */
 export interface PreparedStore {
   readonly secrets: Secrets;
   /** The disks of this machine. */

@@ -36,7 +36,7 @@ export interface Disk {
   readonly bucketFolders: readonly string[];
 }
 
-/** What a start leaves in the own folder before it has written the store file. */
+/** Entries that `.s3d.sys` can have before the store file is written. */
 const beforeStoreFile = ['lock', 'tmp', `${storeFileName}.tmp`];
 
 const maxBucketFolders = 100;

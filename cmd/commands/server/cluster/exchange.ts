@@ -13,7 +13,7 @@ import { hexBytes } from '../../../../server/recovery_file/slots.ts';
 import { messageOf } from '../../../../transport/errors.ts';
 import { listenAny } from '../../../../transport/listen_any.ts';
 
-/** What a host shows to the others. */
+/** Identity of a host in the exchange: its name, its settings and its key. */
 export interface Member {
   /** Its name in the line, and the names of all hosts. */
   readonly host: string;
@@ -30,7 +30,7 @@ const standingSchema = z.object({
   /** The cluster's secrets, if it has them on its disks. */
   secrets: z.string().optional(),
 });
-/** What a host tells one that has proved itself. */
+/** State of a host's disks, and its secrets. Only an authenticated host gets it. */
 export type Standing = z.output<typeof standingSchema>;
 
 /** Why a host gave no standing. `differs` has what is different on the two hosts. */

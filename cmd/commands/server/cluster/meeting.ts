@@ -2,7 +2,7 @@ import { UsageError } from '../../../../server/errors.ts';
 import type { NoStanding, Standing } from './exchange.ts';
 import { waitFor, type Patience } from './waiting.ts';
 
-/** What a host that isn't a member yet has learned from the others. */
+/** Result of the exchange for a host that isn't a member yet. */
 export interface Outcome {
   /** The cluster's secrets; undefined if this host is to make them. */
   readonly secrets: string | undefined;
