@@ -1,12 +1,10 @@
 /** The figures behind MinIO's metrics. What is unknown is undefined, or has no sample. */
-import { BackendError } from '../../../backend/errors.ts';
-import { withTimeout } from '../../../base/async/waiting.ts';
-import { UnavailableError } from '../../../s3db/errors.ts';
 import type { Capacity } from '../../cluster/api.ts';
 import { describeDisks } from '../../cluster/capacity.ts';
 import { examine } from '../../cluster/examination.ts';
 import type { AdminOptions } from '../../options.ts';
 import { drivesOf, type Drive } from '../operations/drives.ts';
+import { unlessAway } from '../operations/unless_away.ts';
 import { dataUsage } from '../operations/usage.ts';
 
 /** Prometheus gives a scrape ten seconds. */
@@ -32,8 +30,8 @@ export async function readStore(options: AdminOptions): Promise<StoreFigures> {
   const code = maintenance?.cluster?.code;
   const [examination, disks, usage] = await Promise.all([
     examine(view),
-    unlessAway(describeDisks(view, code)),
-    unlessAway(dataUsage(options)),
+    unlessAway(describeDisks(view, code), readMs),
+    unlessAway(dataUsage(options), readMs),
   ]);
   const { writable, write_obstacles: obstacles = [] } = examination.health;
   const drives = drivesOf(examination, code !== undefined);
@@ -49,14 +47,4 @@ export async function readStore(options: AdminOptions): Promise<StoreFigures> {
 /** Returns the series of one of s3d's own metrics, as the main thread counts them for all threads. */
 export async function readOwn({ registry }: AdminOptions, name: string): Promise<readonly OwnSample[]> {
   return (await registry.getSingleMetric(name)?.get())?.values ?? [];
-}
-
-/** The other figures matter most while the database is away. */
-function unlessAway<T>(reading: Promise<T>): Promise<T | undefined> {
-  const known = reading.catch((error: unknown) => {
-    const isAway = error instanceof BackendError && error.code === 'ServiceUnavailable';
-    if (isAway || error instanceof UnavailableError) return undefined;
-    throw error;
-  });
-  return withTimeout(known, { ms: readMs, late: () => undefined });
 }

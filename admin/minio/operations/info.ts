@@ -1,10 +1,8 @@
-import { BackendError } from '../../../backend/errors.ts';
-import { withTimeout } from '../../../base/async/waiting.ts';
 import { formatAddress } from '../../../base/http/address.ts';
-import { UnavailableError } from '../../../s3db/errors.ts';
 import { examine, type Examination } from '../../cluster/examination.ts';
 import type { AdminOptions } from '../../options.ts';
 import { drivesOf, type Drive } from './drives.ts';
+import { unlessAway } from './unless_away.ts';
 import { dataUsage } from './usage.ts';
 
 const usageMs = 3000;
@@ -123,12 +121,7 @@ function describeDrives({ data, parity, drives }: Layout): object[] {
 
 /** The state of the drives matters most while the database is away, so then only these fields say that it is. */
 async function usageFields(options: AdminOptions): Promise<object> {
-  const reading = dataUsage(options).catch((error: unknown) => {
-    const isAway = error instanceof BackendError && error.code === 'ServiceUnavailable';
-    if (isAway || error instanceof UnavailableError) return undefined;
-    throw error;
-  });
-  const usage = await withTimeout(reading, { ms: usageMs, late: () => undefined });
+  const usage = await unlessAway(dataUsage(options), usageMs);
   if (usage === undefined) {
     const unknown = { error: 'the metadata database does not answer' };
     return { buckets: unknown, objects: unknown, versions: unknown, usage: unknown };
