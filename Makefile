@@ -177,6 +177,10 @@ build: $(WASM) ## dist/, as the package holds it
 deb: build ## the Debian package, in artifacts/; needs build-essential and debhelper
 	node packaging/deb/run.ts artifacts
 
+.PHONY: image
+image: $(WASM) $(INSTALLED) ## the container image as an OCI archive, artifacts/s3d.oci.tar, without Docker (as root, on Debian 12)
+	node packaging/image/run.ts artifacts/s3d.oci.tar
+
 sdk: $(INSTALLED) ## generate sdk/openapi.json, both SDKs and the REST reference from admin/*/api.ts
 	node sdk/generator/run.ts
 

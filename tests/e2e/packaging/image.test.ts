@@ -30,7 +30,7 @@ test('the image is smaller than 250 MB, and has no set-user-ID program', async (
 test('the build gets all sources, and no data or config', async () => {
   const { include } = JSON.parse(await readFile('tsconfig.json', 'utf8')) as { include: string[] };
   const sources = include.filter((name) => !['tests', '*.config.ts'].includes(name));
-  const context = await contextEntries();
+  const context = contextEntries();
   expect(context).toEqual(expect.arrayContaining(sources));
   expect(context.filter((name) => ['data', 'config', 'cluster.toml', '.git'].includes(name))).toEqual([]);
 });
