@@ -37,6 +37,8 @@ const keeper = `
     case $group in /sys/fs/cgroup/cpuset/*)
       for file in cpuset.cpus cpuset.mems; do cat "$group/../$file" > "$group/$file"; done
     esac
+    # By default, all programs of the box together would get as much processor time as one process outside.
+    if [ -e "$group/cpu.shares" ]; then echo 4096 > "$group/cpu.shares"; fi
   done
   sh -ec '${joinGroups}
     echo $$
