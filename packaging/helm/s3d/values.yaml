@@ -15,7 +15,8 @@ rs:
   parity: 2
 
 # Further settings, as in docs/reference/configuration.md. The chart sets version, region, host, port, base_path, [rs], [cluster],
-# [[db]], [[nodes]] and the first [[auth]]. This text is stored in a ConfigMap, so it must have no secrets.
+# [[nodes]], the first [[auth]], and [[db]] or, with PostgreSQL, [metadata]. This text is stored in a ConfigMap, so it must have
+# no secrets.
 config: |
   [objects]
   inline = "4KiB"
@@ -23,6 +24,19 @@ config: |
 # Name of a Secret of yours, whose files the nodes see in /etc/s3d/extra: an encryption key file or a metrics token.
 # The databases see only the file that metrics_token_file names.
 extraSecret: ''
+
+# Buckets by name, each with the settings of docs/reference/apply.md, or {} for none. A bucket or a setting that you remove
+# here stays in the store.
+#   photos: { versioning: Enabled }
+#   reports: {}
+buckets: {}
+
+# Users by name. Each gets the Secret s3d-user-NAME for `envFrom`, here and in its further namespaces. The policy is an IAM
+# document, the short form, or a list of short forms. A user that you remove here is deleted, with all its keys.
+#   shop:
+#     policy: { bucket: photos, prefix: shop/, access: write }
+#     namespaces: [shop]
+users: {}
 
 # Each node is a shard node and a gateway.
 nodes:
@@ -35,7 +49,8 @@ nodes:
     size: 100Gi
     # Default: the default class of the cluster.
     className: ''
-  # A pod plans its threads and buffers with its limits, or else with its requests.
+  # A pod plans its threads and buffers with the limits that you set, or else with its requests. If you set no limits and keep
+  # the request for memory, its memory is limited to twice that. `limits: {}` sets none. A limit of CPU would only delay answers.
   resources:
     requests:
       cpu: 500m
@@ -55,6 +70,7 @@ databases:
   objects: 10000000
   storage:
     className: ''
+  # As for the nodes.
   resources:
     requests:
       cpu: 250m
@@ -64,6 +80,21 @@ databases:
   nodeSelector: {}
   tolerations: []
   podAnnotations: {}
+
+# Keeps the metadata in a PostgreSQL server of yours, as docs/deploy/postgres.md describes. Then there are no database pods.
+# Set url, secret or both.
+postgres:
+  # Without a password, such as postgres://s3d@HOST:5432/s3d
+  url: ''
+  # Name of a Secret of yours. It has the password if url is set, and else the whole URL.
+  secret: ''
+  # Default: password if url is set, and else url.
+  secretKey: ''
+  # Name of a Secret with the server's CA. Default: the public CAs.
+  caSecret: ''
+  caKey: ca.crt
+  # A store that exists refuses another engine unless this is true. First move the metadata.
+  allowEngineChange: false
 
 updates:
   # A pod that is to be replaced keeps running until the others of its role are up and repair is done, for at most this
@@ -83,8 +114,21 @@ secrets:
 certificates:
   # Further DNS names and IP addresses by which clients reach S3.
   names: []
-  # Raise this number to issue new certificates from the same CA. They are valid for two years.
+  # Raise this number to give all pods new keys and certificates from the same CA, which restarts them.
   generation: 1
+
+# Certificates are valid for two years. A CronJob renews them, and the pods load them without a restart.
+renewal:
+  # false: you have certificates from a CA of your own, or may not create a Role.
+  enabled: true
+  schedule: 17 3 * * *
+  daysBefore: 180
+
+# The pods that renew certificates and apply buckets and users. They have the nodeSelector and tolerations of the nodes.
+jobs:
+  # Default: requests of 50m and 128Mi, and a limit of 512Mi.
+  resources: {}
+  podAnnotations: {}
 
 clusterDomain: cluster.local
 

@@ -32,6 +32,11 @@ test.each([
   ['databases.replicas=2', 'replicas'],
   ['nodes.replica=6', 'replica'],
   ['nodes.storage.size=100', 'size'],
+  ['postgres.url=postgres://s3d:secret@db.test/s3d', 'must have no password'],
+  ['postgres.caSecret=ca', 'needs postgres.url or postgres.secret'],
+  ['users.shop.namespaces={shop}', 'policy'],
+  ['users.Shop.policy.bucket=photos', 'Shop'],
+  ['buckets.logs.lifecycle.Rules[0].Filter.Prefix=2024', 'put the value in quotes'],
 ])('%s is refused', async (value, message) => {
   const refusal = run([helm, 'template', ...chart, `--set=${value}`]);
   await expect(refusal).rejects.toMatchObject({ stderr: expect.stringContaining(message) as string });
@@ -58,12 +63,60 @@ test.each([
   expect(sources('S3D_CORES')).toEqual(['requests.cpu', 'requests.cpu']);
 });
 
+test.each([
+  [{}, ['1Gi', '2Gi']],
+  [{ requests: { cpu: 2 } }, ['1Gi', '2Gi']],
+  [{ requests: { memory: '8Gi' } }, ['1Gi']],
+  [{ limits: {} }, ['1Gi']],
+  [{ limits: { memory: '4Gi' } }, ['1Gi', '4Gi']],
+])('with the resources %j for nodes, the limits of memory are %j', async (resources, limits) => {
+  const args = [
+    '--show-only=templates/statefulsets.yaml',
+    `--set-json=nodes.resources=${JSON.stringify(resources)}`,
+  ];
+  const text = await run([helm, 'template', ...chart, ...args]);
+  expect(text.match(/(?<=limits:\n +memory: )\w+/g)).toEqual(limits);
+});
+
 test('both roles hold their pods for updates.maxHoldSeconds, also with the values of an earlier chart', async () => {
   const render = (value: string) => run([helm, 'template', ...chart, `--set=${value}`]);
   const held = await render('updates=null');
   expect(held.match(/\[timeout, "86400", sh, \/etc\/s3d\/chart\/stop.sh/g)).toHaveLength(2);
   expect(held.match(/terminationGracePeriodSeconds: 86445\n/g)).toHaveLength(2);
   expect(await render('updates.maxHoldSeconds=0')).not.toContain('preStop');
+});
+
+test('values that an earlier chart lacked have the same defaults when they are absent', async () => {
+  const render = async (...args: string[]) =>
+    (await run([helm, 'template', ...chart, '--set=secrets.create=false', ...args])).replace(
+      /-apply-\w+/,
+      '',
+    );
+  expect(await render('--set=postgres=null,buckets=null,users=null,renewal=null,jobs=null')).toBe(
+    await render(),
+  );
+});
+
+test('with PostgreSQL, nothing is made for databases', async () => {
+  const text = await run([helm, 'template', 's3d', ...chart, '--set=postgres.secret=login']);
+  expect(text).toContain('engine = "postgres"');
+  expect(text).toContain('{ name: "login", items: [{ key: "url", path: url }] }');
+  expect(text).not.toMatch(/s3d-db|^ *\[\[db]]/m);
+});
+
+test('only the CronJob sees the key of the CA, and it sees no key of a pod', async () => {
+  const objects = (await run([helm, 'template', 's3d', ...chart])).split('\n---\n');
+  const [renewal, ...others] = objects.filter((text) => text.includes('secretName: s3d-ca'));
+  expect(others).toEqual([]);
+  expect(renewal).toContain('kind: CronJob');
+  expect(renewal?.match(/(?<=\{ key: s3d-\w+-\d\.)\w+/g)).toEqual(Array(8).fill('pem'));
+});
+
+test('users, buckets and the settings of the renewal restart no server', async () => {
+  const render = (...args: string[]) =>
+    run([helm, 'template', ...chart, '--show-only=templates/statefulsets.yaml', ...args]);
+  const values = 'buckets.photos.versioning=Enabled,users.shop.policy.bucket=photos,renewal.daysBefore=30';
+  expect(await render(`--set=${values}`)).toBe(await render());
 });
 
 test.each([

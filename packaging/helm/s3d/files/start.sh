@@ -6,12 +6,11 @@ host=$2
 ordinal=${POD_NAME##*-}
 keys=/etc/s3d/keys
 
-# The config gets its secrets here, in memory, so that the ConfigMap has none. The last table of cluster.toml is [[db]].
+# The config gets its secrets here, in memory, so that the ConfigMap has none.
 umask 077
-db_secret=$(cat $keys/db-secret)
 {
   cat /etc/s3d/chart/cluster.toml
-  printf "\nsecret_access_key = '%s'\n" "$db_secret"
+  sh /etc/s3d/chart/metadata.sh
 } > "$S3D_CONFIG"
 if [ "$role" = node ]; then
   access_key_id=$(cat $keys/access-key-id)
@@ -23,8 +22,8 @@ fi
 # The server and `s3d admin` both look for certificates below the base path. Links keep the key off the data volume.
 mkdir -p /data/certs
 ln -sf /etc/s3d/tls/ca.pem /data/certs/ca.pem
-ln -sf /etc/s3d/tls/host.pem "/data/certs/$host.pem"
 ln -sf /etc/s3d/tls/host.key "/data/certs/$host.key"
+sh /etc/s3d/chart/certificate.sh "/data/certs/$host.pem" $$
 
 if [ "$role" = db ]; then exec s3d -db -db-node $((ordinal + 1)); fi
 exec s3d -node "$ordinal"

@@ -6,5 +6,11 @@ metadata:
   labels: {{- include "s3d.labels" . | nindent 4 }}
 data:
   cluster.toml: | {{- include "s3d.config" . | nindent 4 }}
-  start.sh: | {{- .Files.Get "files/start.sh" | nindent 4 }}
-  stop.sh: | {{- .Files.Get "files/stop.sh" | nindent 4 }}
+  declaration.json: {{ include "s3d.declaration" . | quote }}
+  {{- with (default dict .Values.postgres).url }}
+  postgres-url: {{ quote . }}
+  {{- end }}
+  {{- if (default dict .Values.postgres).allowEngineChange }}
+  allow-engine-change: 'true'
+  {{- end }}
+  {{- (.Files.Glob "files/*").AsConfig | nindent 2 }}

@@ -1,4 +1,4 @@
-{{- range $role := list "db" "node" }}
+{{- range $role := include "s3d.roles" . | splitList " " }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget

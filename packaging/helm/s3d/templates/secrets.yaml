@@ -39,7 +39,8 @@ cluster.secret. So the Secrets outlive the release, and Kubernetes refuses to ch
   {{- $kept = $issued.data -}}
 {{- end -}}
 {{- $tls := dict "ca.pem" (index $authority "ca.pem") -}}
-{{- range $role, $values := dict "db" .Values.databases "node" .Values.nodes -}}
+{{- range $role := include "s3d.roles" . | splitList " " -}}
+  {{- $values := ternary $.Values.databases $.Values.nodes (eq $role "db") -}}
   {{- range $ordinal := until (int $values.replicas) -}}
     {{- $pod := printf "%s-%s-%d" $name $role $ordinal -}}
     {{- $certFile := printf "%s.pem" $pod -}}
@@ -81,5 +82,27 @@ metadata:
     {{- end }}
 immutable: {{ ne $suffix "tls" }}
 data: {{- toYaml $data | nindent 2 }}
+{{- end }}
+
+{{- /* These go with their user, so that a user who is declared again doesn't get a revoked key back. */}}
+{{- range $user, $values := include "s3d.users" . | fromJson }}
+{{- $secret := printf "%s-user-%s" $name $user }}
+{{- $key := dig "data" "AWS_SECRET_ACCESS_KEY" (randAlphaNum 40 | b64enc) (lookup "v1" "Secret" $namespace $secret) }}
+{{- range prepend (default list $values.namespaces) $namespace | uniq }}
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  name: {{ $secret }}
+  namespace: {{ quote . }}
+  labels: {{- include "s3d.labels" $ | nindent 4 }}
+data:
+  AWS_ACCESS_KEY_ID: {{ printf "%s-%s" $name $user | b64enc | quote }}
+  AWS_SECRET_ACCESS_KEY: {{ quote $key }}
+  AWS_ENDPOINT_URL: {{ printf "https://%s.%s.svc:%d" $name $namespace (int $.Values.service.port) | b64enc | quote }}
+  AWS_REGION: {{ b64enc $.Values.region | quote }}
+  AWS_DEFAULT_REGION: {{ b64enc $.Values.region | quote }}
+  ca.pem: {{ index $authority "ca.pem" | quote }}
+{{- end }}
 {{- end }}
 {{- end }}

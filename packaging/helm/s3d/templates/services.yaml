@@ -22,7 +22,8 @@ spec:
   selector: {{- include "s3d.selector" (dict "root" . "role" "node") | nindent 4 }}
   ports:
     - { name: admin, port: 9443, targetPort: admin, appProtocol: https }
-{{- range $role, $port := dict "db" 6660 "node" 9990 }}
+{{- range $role := include "s3d.roles" . | splitList " " }}
+{{- $port := get (dict "db" 6660 "node" 9990) $role }}
 ---
 # Gives each pod its DNS name. Pods need these names to become ready.
 apiVersion: v1

@@ -1,10 +1,18 @@
 {{- $name := include "s3d.name" . -}}
-{{- /* `helm upgrade --reuse-values` brings no value that an earlier chart lacked. */ -}}
+{{- $postgres := default dict .Values.postgres -}}
+{{- $engine := include "s3d.engine" . -}}
 {{- $holdSeconds := int (dig "maxHoldSeconds" 86400 (default dict .Values.updates)) -}}
 {{- $databaseGi := add 5 (int (ceil (divf (mulf (default 10000000 .Values.databases.objects) 1536) 1073741824))) -}}
 {{- $stopSeconds := 45 -}}
 {{- $tokenFile := regexFind `(?m)^[^#\n]*metrics_token_file\s*=\s*["']/etc/s3d/extra/[\w.-]+` .Values.config | regexFind `[\w.-]+$` -}}
-{{- range $role, $values := dict "db" .Values.databases "node" .Values.nodes }}
+{{- range $role := include "s3d.roles" . | splitList " " }}
+{{- $values := ternary $.Values.databases $.Values.nodes (eq $role "db") }}
+{{- /* The limits were measured with the default requests. In values.yaml, they would also bind those who request more. */}}
+{{- $resources := $values.resources }}
+{{- $measured := get (dict "db" (list "512Mi" "1Gi") "node" (list "1Gi" "2Gi")) $role }}
+{{- if and (not (hasKey $resources "limits")) (eq (toString (default dict $resources.requests).memory) (first $measured)) }}
+{{- $resources = merge (dict "limits" (dict "memory" (last $measured))) $resources }}
+{{- end }}
 {{- $of := dict "root" $ "role" $role }}
 {{- $selector := include "s3d.selector" $of }}
 {{- $hasExtraSecret := and (or (eq $role "node") $tokenFile) $.Values.extraSecret }}
@@ -18,6 +26,7 @@ metadata:
   annotations:
     s3d/replicas: {{ $values.replicas | quote }}
     s3d/cluster-domain: {{ $.Values.clusterDomain | quote }}
+    s3d/engine: {{ $engine }}
 spec:
   serviceName: {{ $name }}-{{ $role }}
   replicas: {{ $values.replicas }}
@@ -30,25 +39,12 @@ spec:
     metadata:
       labels: {{- $selector | nindent 8 }}
       annotations:
-        # Pods read their config and certificates only when they start, so a change must replace them.
-        s3d/checksum: {{ print (include "s3d.config" $) ($.Files.Get "files/start.sh") (toJson $.Values.certificates) | sha256sum | quote }}
+        # Pods read their config and keys only when they start, so a change must replace them.
+        s3d/checksum: {{ print (include "s3d.config" $) ($.Files.Get "files/start.sh") ($.Files.Get "files/metadata.sh") ($.Files.Get "files/certificate.sh") (toJson $.Values.certificates) (default "" $postgres.url) | sha256sum | quote }}
         {{- with $values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
-      automountServiceAccountToken: false
-      # A Service with the name s3d would set S3D_PORT.
-      enableServiceLinks: false
+      {{- include "s3d.pod" $ | nindent 6 }}
       terminationGracePeriodSeconds: {{ add $holdSeconds $stopSeconds }}
-      securityContext:
-        runAsNonRoot: true
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: { type: RuntimeDefault }
-        {{- with $.Values.podUser }}{{ toYaml . | nindent 8 }}{{ end }}
-      {{- with $.Values.image.pullSecrets }}
-      imagePullSecrets:
-        {{- range . }}
-        - name: {{ quote . }}
-        {{- end }}
-      {{- end }}
       nodeSelector: {{- toYaml $values.nodeSelector | nindent 8 }}
       tolerations: {{- toYaml $values.tolerations | nindent 8 }}
       affinity:
@@ -68,8 +64,7 @@ spec:
           {{- end }}
       containers:
         - name: s3d
-          image: {{ printf "%s:%s" $.Values.image.repository (default $.Chart.AppVersion $.Values.image.tag) | quote }}
-          imagePullPolicy: {{ $.Values.image.pullPolicy }}
+          {{- include "s3d.container" $ | nindent 10 }}
           command: [sh, /etc/s3d/chart/start.sh, {{ $role }}, '$(POD_NAME).{{ include "s3d.domain" $of }}']
           {{- if $holdSeconds }}
           lifecycle:
@@ -86,11 +81,7 @@ spec:
             - name: {{ $variable }}
               valueFrom: { resourceFieldRef: { resource: {{ if get (default dict $values.resources.limits) $resource }}limits{{ else }}requests{{ end }}.{{ $resource }}, divisor: "1" } }
             {{- end }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: { drop: [ALL] }
-          resources: {{- toYaml $values.resources | nindent 12 }}
+          resources: {{- toYaml $resources | nindent 12 }}
           {{- if eq $role "db" }}
           ports:
             - { name: db, containerPort: 6660 }
@@ -120,12 +111,18 @@ spec:
             - { name: tls, mountPath: /etc/s3d/tls/ca.pem, subPath: ca.pem, readOnly: true }
             - { name: tls, mountPath: /etc/s3d/tls/host.pem, subPathExpr: '$(POD_NAME).pem', readOnly: true }
             - { name: tls, mountPath: /etc/s3d/tls/host.key, subPathExpr: '$(POD_NAME).key', readOnly: true }
+            # Kubernetes never updates a mount with a subPath. This one has no keys, so it needs none.
+            - { name: renewed, mountPath: /etc/s3d/renewed, readOnly: true }
+            {{- if eq $engine "postgres" }}
+            - { name: postgres, mountPath: /etc/s3d/postgres, readOnly: true }
+            {{- end }}
             {{- if $hasExtraSecret }}
             - { name: extra, mountPath: /etc/s3d/extra, readOnly: true }
             {{- end }}
       volumes:
         - { name: run, emptyDir: { medium: Memory, sizeLimit: 4Mi } }
         - { name: chart, configMap: { name: {{ $name }} } }
+        - { name: renewed, configMap: { name: {{ $name }}-renewed, optional: true } }
         # 288 is the mode 0440.
         - { name: tls, secret: { secretName: {{ $name }}-tls, defaultMode: 288 } }
         - name: keys
@@ -137,6 +134,22 @@ spec:
               - { key: cluster.secret, path: cluster.secret }
               - { key: db-secret, path: db-secret }
             {{- end }}
+        {{- if eq $engine "postgres" }}
+        - name: postgres
+          projected:
+            defaultMode: 288
+            sources:
+              {{- if $postgres.url }}
+              - configMap: { name: {{ $name }}, items: [{ key: postgres-url, path: url }] }
+              {{- end }}
+              {{- with $postgres.secret }}
+              {{- $file := ternary "url" "password" (empty $postgres.url) }}
+              - secret: { name: {{ quote . }}, items: [{ key: {{ default $file $postgres.secretKey | quote }}, path: {{ $file }} }] }
+              {{- end }}
+              {{- with $postgres.caSecret }}
+              - secret: { name: {{ quote . }}, items: [{ key: {{ default "ca.crt" $postgres.caKey | quote }}, path: ca.pem }] }
+              {{- end }}
+        {{- end }}
         {{- if $hasExtraSecret }}
         - name: extra
           secret:
