@@ -5,11 +5,10 @@ WORKDIR /src
 COPY package.json package-lock.json .npmrc ./
 RUN npm ci
 COPY . .
-RUN npm run build
+RUN node_modules/node-linux-*/bin/node packaging/binary/run.ts --licenses /licenses.txt /image/usr/bin/s3d
 
 FROM built AS assembled
-RUN node_modules/node-linux-*/bin/node packaging/standalone/run.ts /image/usr/lib/s3d \
-    && packaging/container/assemble.sh /image
+RUN install -D -m 644 /licenses.txt /image/usr/share/doc/s3d/licenses.txt && packaging/container/assemble.sh /image
 
 # The image has s3d, Node.js, BusyBox, bash, curl and their libraries. It has no package manager and no set-user-ID program.
 FROM scratch

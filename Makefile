@@ -8,6 +8,7 @@ export PATH := $(CURDIR)/node_modules/.bin:$(subst $(EMPTY) $(EMPTY),:,$(NODE_PA
 CLUSTER_CONFIG ?= cluster.toml
 SEED ?=
 SHORT ?=
+ARCH =
 BACKEND ?= filesystem
 CAMPAIGN_MINUTES ?= 5
 CAMPAIGN_OPTIONS ?=
@@ -169,12 +170,15 @@ stores: $(WASM) ## small stores as this version leaves them, for tests of later 
 	node tests/compatibility/make.ts $(TO)
 
 ##@ Build
-.PHONY: build deb sdk site sbom clean
+.PHONY: build binary deb sdk site sbom clean
 
 build: $(WASM) ## dist/, as the package holds it
 	npm run --silent build
 
-deb: build ## the Debian package, in artifacts/; needs build-essential and debhelper
+binary: $(WASM) $(INSTALLED) ## the single executable for Linux, artifacts/s3d; ARCH=x64 or arm64
+	node packaging/binary/run.ts $(addprefix --arch ,$(ARCH)) artifacts/s3d
+
+deb: $(WASM) $(INSTALLED) ## the Debian package, in artifacts/; needs build-essential and debhelper
 	node packaging/deb/run.ts artifacts
 
 .PHONY: image

@@ -2,7 +2,7 @@
  * The only module that uses `node:ffi`, which is experimental. Its calls save CPU time and memory, and every caller works
  * without them: on Node.js 24, on other systems than Linux with glibc, and with `S3D_NATIVE=off`.
  */
-import { constants } from 'node:fs';
+import { constants, writeFileSync } from 'node:fs';
 
 export interface Native {
   addressOf(bytes: Uint8Array): bigint;
@@ -18,6 +18,10 @@ export interface Native {
   readCachedFile(path: string, target: Uint8Array, position: number): boolean;
   /** Gives the free memory of the C library's heap back to the system. */
   trimHeap(): void;
+  /** Returns the descriptor of a new file in memory with these bytes, which nobody can change, or undefined. */
+  sealedFile(name: string, bytes: Uint8Array): number | undefined;
+  /** Keeps a descriptor open when the process replaces its program. */
+  keepOnExec(descriptor: number): void;
 }
 
 const signatures = {
@@ -26,6 +30,7 @@ const signatures = {
   getpagesize: { arguments: [], return: 'i32' },
   madvise: { arguments: ['pointer', 'u64', 'i32'], return: 'i32' },
   malloc_trim: { arguments: ['u64'], return: 'i32' },
+  memfd_create: { arguments: ['pointer', 'u32'], return: 'i32' },
   preadv2: { arguments: ['i32', 'pointer', 'i32', 'i64', 'i32'], return: 'i32' },
   syscall: { arguments: ['i64', 'i32', 'pointer', 'pointer', 'u64'], return: 'i32' },
 };
@@ -45,8 +50,13 @@ interface Ffi {
 const SYS_OPENAT2 = 437n;
 const SYS_CACHESTAT = 451n;
 const AT_FDCWD = -100;
+const F_ADD_SEALS = 1033;
+const F_SETFD = 2;
 const F_SETFL = 4;
+const ALL_SEALS = 0xf;
 const MADV_DONTNEED = 4;
+const MFD_CLOEXEC = 1;
+const MFD_ALLOW_SEALING = 2;
 const O_CLOEXEC = 0o2000000;
 const RESOLVE_CACHED = 0x20n;
 const RWF_NOWAIT = 8;
@@ -105,5 +115,18 @@ function callsOf(ffi: Ffi, libc: Libc): Native {
       }
     },
     trimHeap: () => void libc.malloc_trim(0n),
+    sealedFile: (name, bytes) => {
+      const descriptor = libc.memfd_create(name, MFD_CLOEXEC | MFD_ALLOW_SEALING);
+      if (descriptor < 0) return undefined;
+      try {
+        writeFileSync(descriptor, bytes);
+        if (libc.fcntl(descriptor, F_ADD_SEALS, ALL_SEALS) === 0) return descriptor;
+      } catch {
+        // Memory or the size of files is limited. The caller has another way.
+      }
+      libc.close(descriptor);
+      return undefined;
+    },
+    keepOnExec: (descriptor) => void libc.fcntl(descriptor, F_SETFD, 0),
   };
 }

@@ -4,6 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { copyFileSync, globSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { isBuiltin } from 'node:module';
 import { basename, join } from 'node:path';
 import { build } from 'esbuild';
 import { bundleConsole } from '../admin/console/bundle.ts';
@@ -40,11 +41,17 @@ const bundled = [
   ],
 ];
 
+/** Libraries in CommonJS need `require` for the modules of Node.js. */
+export const requireBanner = {
+  js: "import { createRequire as requireFrom } from 'node:module'; const require = requireFrom(import.meta.url);",
+};
+
 /**
  * Writes the bundle, with its WebAssembly and the console.
  * @param folder two levels below the root of the installation, where the program looks for `package.json` and `bin/s3d`
+ * @returns what the bundle imports from `node_modules`
  */
-export async function writeBundle(folder: string): Promise<void> {
+export async function writeBundle(folder: string): Promise<string[]> {
   const { outputFiles, metafile } = await build({
     absWorkingDir: root,
     entryPoints,
@@ -55,10 +62,7 @@ export async function writeBundle(folder: string): Promise<void> {
     format: 'esm',
     platform: 'node',
     target: 'node24',
-    // Libraries in CommonJS need it for the modules of Node.js.
-    banner: {
-      js: "import { createRequire as requireFrom } from 'node:module'; const require = requireFrom(import.meta.url);",
-    },
+    banner: requireBanner,
     legalComments: 'none',
     sourcemap: 'linked',
     sourcesContent: false,
@@ -78,6 +82,12 @@ export async function writeBundle(folder: string): Promise<void> {
     copyFileSync(join(root, file), join(folder, basename(file)));
   for (const [name, text] of await bundleConsole()) writeFileSync(join(folder, 'console', name), text);
   writeFileSync(join(folder, 'licenses.txt'), licensesOf(Object.keys(metafile.inputs)));
+  const imports = Object.values(metafile.outputs).flatMap((output) => output.imports);
+  return [
+    ...new Set(
+      imports.filter(({ external, path }) => external === true && !isBuiltin(path)).map(({ path }) => path),
+    ),
+  ];
 }
 
 function declaredPackages(): string[] {
@@ -88,7 +98,7 @@ function declaredPackages(): string[] {
 }
 
 /** Returns the notices of the packages that the files belong to, which must stay with every copy of their code. */
-function licensesOf(files: readonly string[]): string {
+export function licensesOf(files: readonly string[]): string {
   const packages = files.flatMap((file) => /^(?:node_modules\/(?:@[^/]+\/)?[^/]+\/)+/.exec(file)?.[0] ?? []);
   const notices = [...new Set(packages)].toSorted().map((folder) => {
     const read = (name: string): string => readFileSync(join(root, folder, name), 'utf8');

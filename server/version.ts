@@ -1,12 +1,12 @@
-import { readFile } from 'node:fs/promises';
+import { readProgramFile } from '../base/program_files.ts';
 import { unlessMissing } from '../base/system_errors.ts';
 
 /** Returns the version of this installation. */
 export async function readVersion(): Promise<string> {
   // The first path is for the sources, where this file is in server/; the second for the bundle.
   for (const path of ['../package.json', '../../package.json']) {
-    const text = await unlessMissing(readFile(new URL(path, import.meta.url), 'utf8'));
-    if (text !== undefined) return (JSON.parse(text) as { version: string }).version;
+    const bytes = await unlessMissing(readProgramFile(new URL(path, import.meta.url)));
+    if (bytes !== undefined) return (JSON.parse(bytes.toString()) as { version: string }).version;
   }
   throw new Error('package.json was not found beside the program');
 }

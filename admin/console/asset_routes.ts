@@ -1,8 +1,8 @@
-import { readdir, readFile } from 'node:fs/promises';
 import { extname } from 'node:path';
 import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
 import { Hono, type Context } from 'hono';
+import { listProgramFiles, readProgramFile } from '../../base/program_files.ts';
 import type { AdminEnv } from '../options.ts';
 
 const contentTypes: Readonly<Record<string, string>> = {
@@ -71,6 +71,7 @@ async function readFiles(): Promise<Map<string, string>> {
   if (import.meta.url.endsWith('.ts')) return (await import('./bundle.ts')).bundleConsole();
   const folder = new URL('./console/', import.meta.url);
   const files = new Map<string, string>();
-  for (const name of await readdir(folder)) files.set(name, await readFile(new URL(name, folder), 'utf8'));
+  for (const name of await listProgramFiles(folder))
+    files.set(name, String(await readProgramFile(new URL(name, folder))));
   return files;
 }

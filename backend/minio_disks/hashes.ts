@@ -1,5 +1,5 @@
-import { readFile } from 'node:fs/promises';
 import { createXXHash64, type IHasher } from 'hash-wasm';
+import { readProgramFile } from '../../base/program_files.ts';
 import { webAssembly } from '../../base/bytes/webassembly.ts';
 import { MinioDisksError } from './errors.ts';
 
@@ -35,7 +35,7 @@ export class Hashes {
   }
 
   static async load(): Promise<Hashes> {
-    const bytes = await readFile(new URL('./minio_hashes_simd.wasm', import.meta.url));
+    const bytes = await readProgramFile(new URL('./minio_hashes_simd.wasm', import.meta.url));
     if (!webAssembly.validate(bytes))
       throw new MinioDisksError('Unsupported', "reading MinIO's disks needs a processor with SSE4.1 or NEON");
     const { exports } = new webAssembly.Instance(await webAssembly.compile(bytes), {});

@@ -1,4 +1,5 @@
-import { Worker } from 'node:worker_threads';
+import type { Worker } from 'node:worker_threads';
+import { startThread } from '../../base/program_files.ts';
 import type { Disk } from './disk.ts';
 import { firstReadBytes } from './key_file.ts';
 import type { Peek, PeekRequest } from './peek_thread.ts';
@@ -83,7 +84,7 @@ class Peeker {
   }
 
   #start(): Worker {
-    const worker = new Worker(new URL(program, import.meta.url), {
+    const worker = startThread(new URL(program, import.meta.url), {
       name: 'minio-disks',
       // Options of the main program are not for this one.
       execArgv: ['--disable-warning=ExperimentalWarning'],

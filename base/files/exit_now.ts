@@ -6,7 +6,8 @@
 export function exitNow(code = process.exitCode): never {
   // This listener is the last one, so the others have run.
   process.once('exit', (status) => {
-    process.execve?.(process.execPath, [process.execPath, '--eval', `process.exit(${status})`], {});
+    // The single executable acts as Node.js under this name.
+    process.execve?.(process.execPath, ['node', '--eval', `process.exit(${status})`], {});
   });
   process.exit(code);
 }

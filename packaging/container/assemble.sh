@@ -1,5 +1,5 @@
 #!/bin/sh
-# Completes the root file system of the image in the folder $1, which already has s3d in usr/lib/s3d. The folders for
+# Completes the root file system of the image in the folder $1, which already has usr/bin/s3d. The folders for
 # volumes are made in /mount-points. This runs in a build stage of the Dockerfile, on Debian.
 set -eu
 image=$1
@@ -12,7 +12,7 @@ apt-get update -qq
 # Health checks that were written for MinIO's image call curl or bash.
 programs='bash busybox curl'
 # shellcheck disable=SC2086
-libraries=$(apt-cache depends --recurse --important $programs libatomic1 libstdc++6 | grep -E '^(lib|zlib|gcc)' | sort -u)
+libraries=$(apt-cache depends --recurse --important $programs libstdc++6 | grep -E '^(lib|zlib|gcc)' | sort -u)
 # shellcheck disable=SC2086
 apt-get download -qq $programs $libraries
 mkdir -p "$image/var/lib/dpkg/status.d"
@@ -28,22 +28,23 @@ for applet in $(bin/busybox --list); do
   [ -e "bin/$applet" ] || ln -s busybox "bin/$applet"
 done
 
-mkdir -p usr/bin dev proc root sys run
+mkdir -p usr/lib/s3d/bin dev proc root sys run
 mkdir -m 1777 tmp
 cp /etc/os-release etc/os-release
 echo 'hosts: files dns' > etc/nsswitch.conf
 printf '%s\n' 'root:x:0:0::/root:/bin/sh' 's3d:x:10001:10001::/nonexistent:/bin/false' > etc/passwd
 printf '%s\n' 'root:x:0:' 's3d:x:10001:' > etc/group
 
-ln -s ../lib/s3d/bin/s3d usr/bin/s3d
-ln -s /usr/lib/s3d/node_modules/"$(basename usr/lib/s3d/node_modules/node-linux-*)"/bin/node usr/bin/node
+chmod 755 usr/bin/s3d
+# The executable acts as Node.js under this name.
+ln -s s3d usr/bin/node
+# Earlier images had the program here.
+ln -s ../../../bin/s3d usr/lib/s3d/bin/s3d
 install -m 755 "$here/entrypoint.sh" usr/bin/s3d-entrypoint
 ln -s s3d-entrypoint usr/bin/minio
 install -m 755 "$here/mc.sh" usr/bin/mc
 install -m 755 "$here/compose_setup.sh" usr/bin/s3d-compose-setup
 install -m 644 "$here/healthcheck.ts" usr/lib/s3d/healthcheck.ts
-# The files of a checkout have the umask of whoever made it.
-chmod -R u=rwX,go=rX usr/lib/s3d
 
 mkdir -p /mount-points/data
 for node in 0 1 2 3 4; do mkdir -p "/mount-points/nodes/node$node"; done

@@ -1,9 +1,9 @@
-/** `make deb` builds the Debian package from `dist/` with dpkg-buildpackage. The argument is the folder for the result. */
+/** `make deb` builds the Debian package from the single executable with dpkg-buildpackage. The argument is the folder for the result. */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { cpSync, globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { hostname, tmpdir, userInfo } from 'node:os';
 import { join, resolve } from 'node:path';
-import { copyStandaloneTree } from '../standalone/tree.ts';
+import { buildBinary } from '../binary/build.ts';
 
 const root = join(import.meta.dirname, '../..');
 
@@ -20,8 +20,9 @@ function maintainer(): string {
 }
 
 /** Writes the source package: `debian/`, and the files that it installs. */
-function writeSource(source: string): void {
-  copyStandaloneTree(join(source, 's3d'));
+async function writeSource(source: string): Promise<void> {
+  const arch = process.arch === 'arm64' ? 'arm64' : 'x64';
+  await buildBinary({ arch, file: join(source, 'program/s3d'), licenses: join(source, 'licenses.txt') });
   cpSync(join(import.meta.dirname, 'debian'), join(source, 'debian'), { recursive: true });
   for (const path of ['packaging/systemd', 'docs', 'cluster.toml', 'CHANGELOG.md'])
     cpSync(join(root, path), join(source, path), { recursive: true });
@@ -47,7 +48,7 @@ const output = resolve(process.argv[2] ?? 'artifacts');
 const work = mkdtempSync(join(tmpdir(), 's3d-deb-'));
 try {
   const source = join(work, 'source');
-  writeSource(source);
+  await writeSource(source);
   execFileSync('dpkg-buildpackage', ['--build=binary', '--no-sign'], {
     cwd: source,
     stdio: ['ignore', process.stderr, process.stderr],

@@ -1,5 +1,6 @@
 import { accessSync, constants, existsSync, realpathSync } from 'node:fs';
 import { delimiter, dirname, join, resolve } from 'node:path';
+import { isSea } from 'node:sea';
 import { fileURLToPath } from 'node:url';
 import { inText, shellQuote } from '../../base/text/shell_quote.ts';
 import { givenValue } from './arguments.ts';
@@ -10,7 +11,7 @@ export { inText, shellQuote };
 interface Shell {
   readonly cwd: string;
   readonly env: Readonly<Record<string, string | undefined>>;
-  /** Real path of `bin/s3d`. */
+  /** Real path of `bin/s3d`, or of the single executable. */
   readonly launcher: string;
 }
 
@@ -98,6 +99,7 @@ function npmRoot(cwd: string): string {
 }
 
 function findLauncher(): string {
+  if (isSea()) return process.execPath;
   // This file and the bundle both lie two folders deep. Without a launcher, the program can only be called by its name.
   return realPath(fileURLToPath(new URL('../../bin/s3d', import.meta.url))) ?? 's3d';
 }

@@ -5,8 +5,9 @@ import { createInterface, type Interface } from 'node:readline';
 import type { Readable } from 'node:stream';
 import { fileURLToPath } from 'node:url';
 
-/** `bin/s3d` of this checkout. */
-export const binary = fileURLToPath(new URL('../../bin/s3d', import.meta.url));
+/** `bin/s3d` of this checkout, unless the run tests the single executable. */
+export const binary =
+  process.env['S3D_TEST_PROGRAM'] ?? fileURLToPath(new URL('../../bin/s3d', import.meta.url));
 /** A server gives up its own shutdown after about half of this. */
 const stopMs = 60_000;
 

@@ -1,4 +1,4 @@
-import { readFile } from 'node:fs/promises';
+import { readProgramFile } from '../../../base/program_files.ts';
 import { webAssembly } from '../../../base/bytes/webassembly.ts';
 
 /** Exports of the modules that are built from `assembly/crc64nvme.ts`. */
@@ -32,7 +32,7 @@ export class Crc64Nvme {
    * one, which runs on every processor.
    */
   static async load({ simd = true }: { readonly simd?: boolean } = {}): Promise<Crc64Nvme> {
-    const read = (name: string) => readFile(new URL(name, import.meta.url));
+    const read = (name: string) => readProgramFile(new URL(name, import.meta.url));
     let bytes = await read(simd ? './crc64nvme_simd.wasm' : './crc64nvme.wasm');
     if (!webAssembly.validate(bytes)) bytes = await read('./crc64nvme.wasm');
     const { exports } = new webAssembly.Instance(await webAssembly.compile(bytes), {});

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { readFile } from 'node:fs/promises';
+import { readProgramFile } from '../../../base/program_files.ts';
 import { webAssembly } from '../../../base/bytes/webassembly.ts';
 
 /** Exports of the module that is built from `assembly/md5.ts`. */
@@ -65,7 +65,7 @@ export class Md5Lanes {
    * @param lanes number of streams at a time; each can take 128 KiB of memory
    */
   static async load(lanes: number): Promise<Md5Lanes | undefined> {
-    const bytes = await readFile(new URL('./md5_simd.wasm', import.meta.url));
+    const bytes = await readProgramFile(new URL('./md5_simd.wasm', import.meta.url));
     if (!webAssembly.validate(bytes)) return undefined;
     const { exports } = new webAssembly.Instance(await webAssembly.compile(bytes), {});
     return new Md5Lanes(exports as unknown as Md5Exports, lanes);

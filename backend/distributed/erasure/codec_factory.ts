@@ -1,5 +1,4 @@
-import { readFile } from 'node:fs/promises';
-
+import { readProgramFile } from '../../../base/program_files.ts';
 import { checkShape } from './codec.ts';
 import type { Allocate, Codec, CodeShape } from './codec.ts';
 import { CrateCodec } from './crate_codec.ts';
@@ -54,7 +53,7 @@ export class CodecFactory {
 /** Compiles a WebAssembly file next to this one. Returns undefined if the runtime lacks its instructions. */
 async function compile(name: string): Promise<CompiledModule | undefined> {
   const path = new URL(name, import.meta.url);
-  const bytes = await readFile(path).catch((cause: unknown) => {
+  const bytes = await readProgramFile(path).catch((cause: unknown) => {
     throw new Error(`cannot read ${path.pathname}: build it with "make build"`, { cause });
   });
   return webAssembly.validate(bytes) ? webAssembly.compile(bytes) : undefined;

@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
+import { pathToFileURL } from 'node:url';
 
 import type { ReedSolomonErasure } from '@subspace/reed-solomon-erasure.wasm';
 
+import { readProgramFileSync } from '../../../base/program_files.ts';
 import type { Codec, CodeShape, Pieces, ReconstructRequest } from './codec.ts';
 import { PiecesCursor, piecesLength } from './pieces.ts';
 
@@ -39,7 +40,7 @@ export class CrateCodec implements Codec {
       readonly ReedSolomonErasure: typeof ReedSolomonErasure;
     };
     const path = require.resolve(name).replace(/index\.js$/, 'reed_solomon_erasure_bg.wasm');
-    const bytes = readFileSync(path);
+    const bytes = readProgramFileSync(pathToFileURL(path));
     return new CrateCodec(shape, () => Crate.fromBytes(bytes));
   }
 

@@ -9,7 +9,8 @@
  */
 import { flushCompileCache } from 'node:module';
 import { stat } from 'node:fs/promises';
-import { Worker } from 'node:worker_threads';
+import type { Worker } from 'node:worker_threads';
+import { startThread } from '../../program_files.ts';
 import { tempFolder } from '../../files/temp_folder.ts';
 import { errorOf } from '../../threads/errors.ts';
 import type { DatabaseOptions, LevelCursor, LevelDatabase, LevelRange } from '../level_database.ts';
@@ -96,7 +97,7 @@ class DiskThread {
     const execArgv = ['--disable-warning=ExperimentalWarning'];
     if (process.sourceMapsEnabled) execArgv.push('--enable-source-maps');
     const env = { ...process.env, TMPDIR: tempFolder() };
-    this.#worker = new Worker(new URL(program, import.meta.url), { name: 'leveldb', execArgv, env });
+    this.#worker = startThread(new URL(program, import.meta.url), { name: 'leveldb', execArgv, env });
     this.#worker.on('message', (answer: Answer) => {
       if ('isLoaded' in answer) {
         this.loaded.resolve(undefined);

@@ -1,9 +1,8 @@
 /** The program of a thread that has the Level databases of one disk; see disk_threads.ts. */
 import { flushCompileCache } from 'node:module';
-import { copyFileSync, mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { basename, join } from 'node:path';
+import { readFileSync } from 'node:fs';
 import { parentPort } from 'node:worker_threads';
+import { copyInMemory, loadCopy } from '../../addon_copies.ts';
 import { fieldsOf } from '../../threads/errors.ts';
 import type { LevelCursor, LevelDatabase, LevelOperation } from '../level_database.ts';
 import {
@@ -25,17 +24,11 @@ function send(answer: Answer): void {
 // The system loads each file only once, so only a copy of the library has its own compaction thread and locks.
 const dlopen = process.dlopen.bind(process);
 process.dlopen = (module, path) => {
-  let folder: string | undefined;
   try {
-    folder = mkdtempSync(join(tmpdir(), 's3d-level-'));
-    const copy = join(folder, basename(path));
-    copyFileSync(path, copy);
-    dlopen(module, copy);
+    loadCopy(copyInMemory('level', readFileSync(path)), (copy) => dlopen(module, copy));
   } catch (error) {
     dlopen(module, path);
     send({ sharesLibrary: String(error) });
-  } finally {
-    if (folder !== undefined) rmSync(folder, { recursive: true });
   }
 };
 const openOnThisThread = await import('../level_store.ts').then(({ openOnThisThread: open }) => open);

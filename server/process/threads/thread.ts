@@ -1,4 +1,5 @@
-import { MessageChannel, Worker } from 'node:worker_threads';
+import { MessageChannel, type Worker } from 'node:worker_threads';
+import { startThread } from '../../../base/program_files.ts';
 import { sharedEnvironment } from '../../../base/files/temp_folder.ts';
 import { Calls, type Functions } from '../../../base/threads/calls.ts';
 import { withTimeout } from '../../../base/async/waiting.ts';
@@ -44,7 +45,7 @@ export class Thread<Offer extends Functions<Offer>> {
     const { port1, port2: port } = new MessageChannel();
     const diagnosticsPort = context.diagnostics?.addThread();
     this.#name = name;
-    this.#worker = new Worker(new URL(`${folder}/${program}.${extension}`, import.meta.url), {
+    this.#worker = startThread(new URL(`${folder}/${program}.${extension}`, import.meta.url), {
       name,
       argv: process.argv.slice(2),
       env: sharedEnvironment(),

@@ -15,10 +15,10 @@ export interface Image {
 
 /**
  * Builds the image below `folder`, as files.
- * @param options.reusesBuild whether `node_modules` and `dist/` of this checkout replace the commands that make them
+ * @param options.reusesBuild whether `node_modules` of this checkout replaces `npm ci`
  */
 export async function buildImage(folder: string, options: { readonly reusesBuild: boolean }): Promise<Image> {
-  const reused = options.reusesBuild ? { 'npm ci': 'node_modules', 'npm run build': 'dist' } : {};
+  const reused = options.reusesBuild ? { 'npm ci': 'node_modules' } : {};
   const { root, settings } = await runStages(folder, { checkout: '.', reused });
   return {
     root,

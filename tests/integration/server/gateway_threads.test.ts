@@ -82,7 +82,7 @@ describe('a process with `gateways = 3`', { timeout: 600_000 }, () => {
   });
 
   test("keeps the private key of a thread's listener out of the temporary folder", () => {
-    expect(temporaryFiles.filter((name) => !name.startsWith('s3d-level-'))).toEqual([]);
+    expect(temporaryFiles.filter((name) => !name.startsWith('s3d-addon-'))).toEqual([]);
   });
 
   test('serves all connections, as many in each thread, and counts all requests', async () => {

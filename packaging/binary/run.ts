@@ -1,0 +1,17 @@
+/** `make binary` runs this to write the single executable. */
+import { parseArgs } from 'node:util';
+import { buildBinary } from './build.ts';
+import { architectures } from './machine_code.ts';
+
+const { values, positionals } = parseArgs({
+  options: { arch: { type: 'string', default: process.arch }, licenses: { type: 'string' } },
+  allowPositionals: true,
+});
+const [file, ...rest] = positionals;
+const arch = architectures.find((each) => each === values.arch);
+if (file === undefined || rest.length > 0 || arch === undefined) {
+  process.stderr.write('usage: node packaging/binary/run.ts [--arch x64|arm64] [--licenses FILE] FILE\n');
+  process.exitCode = 64;
+} else {
+  await buildBinary({ arch, file, licenses: values.licenses });
+}
