@@ -33,6 +33,7 @@ buckets: {}
 
 # Users by name. Each gets the Secret s3d-user-NAME for `envFrom`, here and in its further namespaces. The policy is an IAM
 # document, the short form, or a list of short forms. A user that you remove here is deleted, with all its keys.
+# With --reuse-values, remove it by --set users.NAME=false, because Helm ignores a null then.
 #   shop:
 #     policy: { bucket: photos, prefix: shop/, access: write }
 #     namespaces: [shop]

@@ -35,6 +35,7 @@ test.each([
   ['postgres.url=postgres://s3d:secret@db.test/s3d', 'must have no password'],
   ['postgres.caSecret=ca', 'needs postgres.url or postgres.secret'],
   ['users.shop.namespaces={shop}', 'policy'],
+  ['users.shop=true', 'shop'],
   ['users.Shop.policy.bucket=photos', 'Shop'],
   ['buckets.logs.lifecycle.Rules[0].Filter.Prefix=2024', 'put the value in quotes'],
 ])('%s is refused', async (value, message) => {

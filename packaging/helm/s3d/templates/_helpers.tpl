@@ -77,7 +77,7 @@ access_key_id = "s3db"
 {{- end }}
 {{- end -}}
 
-{{/* The users of the values as JSON. Null is how `--set` removes one. */}}
+{{/* The users of the values as JSON. Null and false remove one. With `--reuse-values`, Helm hides a null from the chart. */}}
 {{- define "s3d.users" -}}
 {{- $users := dict -}}
 {{- range $user, $values := .Values.users }}{{ if $values }}{{ $_ := set $users $user $values }}{{ end }}{{ end -}}

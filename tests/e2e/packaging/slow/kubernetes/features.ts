@@ -164,7 +164,8 @@ function withS3db(cluster: () => Cluster): void {
   });
 
   test('a user that is removed loses access, and a rollback brings it back to its objects', async () => {
-    await release('upgrade');
+    const flags = ['--reuse-values', '--wait', '--wait-for-jobs'];
+    await store.helm('upgrade', { values: ['users.shop=false'], flags });
     await expect.poll(() => send('GET', '/photos/b/1')).toBe('403');
     expect(await store.admin('user', 'list')).not.toContain('shop');
     expect(await application.kubectl('get', 'secrets', '--output=name')).toBe('');
