@@ -6,6 +6,7 @@ import { UsageError } from '../errors.ts';
 import { directoriesOf, mountPointOf, nameOf, type DataDirectory } from './directories.ts';
 import { isOnSystemDisk, markNode, markReplica } from './marks.ts';
 import { isOnlyReplica } from './own_disks.ts';
+import { giveDisk, ownerToGiveTo, type Owner } from './owners.ts';
 import { noMark, probe } from './probe.ts';
 
 /** The path of a disk is on the system disk, so the disk is probably not mounted. */
@@ -47,15 +48,17 @@ export async function markDisk(place: string, options: MarkOptions): Promise<Mar
   const lost = empty.filter((directory) => isOnlyReplica(directory, config));
   const marked = empty.filter((directory) => !lost.includes(directory));
   if (marked.length > 0 && !options.allowsSystemDisk) await requireMounted(disk, options);
+  const owner = await ownerToGiveTo(config);
   for (const { role, id, path } of marked) {
     const node = config.nodes.find((one) => role === 'node' && one.id === id);
     const db = config.db.find((one) => role === 'db' && one.id === id);
-    await asOwnerOf(config.cluster.secret_file, path, async () => {
+    await asOwner(owner, path, async () => {
       options.signal?.throwIfAborted();
       if (node !== undefined) await markNode(node, { config, clusterId });
       if (db !== undefined) await markReplica(db, { mayFound: false });
     });
   }
+  if (owner !== undefined && marked.length > 0) await giveDisk(disk, owner);
   const warnings = [
     ...lost.map(
       (db) =>
@@ -111,17 +114,17 @@ async function requireMounted(
   }
 }
 
-/**
- * Runs `mark` so that the directory belongs to the owner of `file`. Whoever has just mounted a disk is root, and s3d often
- * runs as another user.
- */
-async function asOwnerOf(file: string, directory: string, mark: () => Promise<void>): Promise<void> {
-  const { uid, gid } = await stat(file);
+/** Runs `mark`, and gives the directory to the owner, if there is one. */
+async function asOwner(
+  owner: Owner | undefined,
+  directory: string,
+  mark: () => Promise<void>,
+): Promise<void> {
   const parent = dirname(directory);
   const made = (await unlessMissing(stat(parent))) === undefined ? [parent] : [];
   await mark();
-  if (process.getuid?.() !== 0 || uid === 0) return;
+  if (owner === undefined) return;
   const names = (await readdir(directory)).filter((name) => name !== 'lost+found');
   for (const path of [...made, directory, ...names.map((name) => join(directory, name))])
-    await lchown(path, uid, gid);
+    await lchown(path, owner.uid, owner.gid);
 }

@@ -1,8 +1,10 @@
+import { existsSync } from 'node:fs';
 import { s3dCommand } from '../../../server/config/command_line.ts';
 import type { Config } from '../../../server/config/config.ts';
 import { withEmbeddedDatabase } from '../../../server/config/embedded_database.ts';
 import { loadConfig } from '../../../server/config/load.ts';
 import { isHost } from '../../../server/config/consistency.ts';
+import { giveFile, ownerToGiveTo } from '../../../server/disks/owners.ts';
 import { UsageError } from '../../../server/errors.ts';
 import type { Flags } from '../../../server/config/flags.ts';
 import { certificateDirectory, makeIdentity } from '../../../server/certificates/cluster_identity.ts';
@@ -28,11 +30,15 @@ export async function makeCertificates(
     flags,
     await loadConfig(flags.configFile, isForAll ? flags : { basePath: flags.basePath }),
   );
+  const directory = certificateDirectory(config);
+  const owner = await ownerToGiveTo(config);
+  const isNewDirectory = !existsSync(directory);
   const { written, foreign } = await makeIdentity(
     withDatabase(withNode(config, flags), flags),
     isForAll ? {} : { keepNamesOf: host },
   );
-  const directory = certificateDirectory(config);
+  if (owner !== undefined)
+    for (const path of [...written, ...(isNewDirectory ? [directory] : [])]) await giveFile(path, owner);
   const known = config.nodes.find(({ id }) => id === node);
   const isMoved = known !== undefined && host !== undefined && known.host !== host;
   const text = [

@@ -1,0 +1,51 @@
+/** Whoever has just mounted a disk is root, and s3d often runs as another user. That user gets what root makes for it. */
+import { constants } from 'node:fs';
+import { lstat, open, readdir, realpath, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { unlessMissing } from '../../base/system_errors.ts';
+import type { Config } from '../config/config.ts';
+
+export interface Owner {
+  readonly uid: number;
+  readonly gid: number;
+}
+
+const ownFolders = ['shards', 'db'];
+
+/** Returns the user who runs the store, if this process is root and that user isn't. It is the owner of the cluster secret. */
+export async function ownerToGiveTo({ cluster }: Pick<Config, 'cluster'>): Promise<Owner | undefined> {
+  if (process.getuid?.() !== 0) return undefined;
+  const secret = await unlessMissing(stat(cluster.secret_file));
+  return secret === undefined || secret.uid === 0 ? undefined : { uid: secret.uid, gid: secret.gid };
+}
+
+/**
+ * Changes the owner of a file or folder durably.
+ * @throws ELOOP for a link
+ */
+export async function giveFile(path: string, { uid, gid }: Owner): Promise<void> {
+  const file = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW);
+  try {
+    await file.chown(uid, gid);
+    await file.sync();
+  } finally {
+    await file.close();
+  }
+}
+
+/** Like `giveFile`, with all that is below. A folder comes last, so that its new owner can't put a link into it meanwhile. */
+export async function giveTree(path: string, owner: Owner): Promise<void> {
+  if ((await lstat(path)).isDirectory())
+    for (const name of await readdir(path)) await giveTree(join(path, name), owner);
+  await giveFile(path, owner);
+}
+
+/**
+ * Gives away the top folder of a disk that has the folders of s3d and nothing else. Replicas are made and renamed there
+ * when they move and when a store is recovered.
+ */
+export async function giveDisk(disk: string, owner: Owner): Promise<void> {
+  const names = (await unlessMissing(readdir(disk)))?.filter((name) => name !== 'lost+found') ?? [];
+  if (names.length > 0 && names.every((name) => ownFolders.includes(name)))
+    await giveFile(await realpath(disk), owner);
+}
