@@ -3,11 +3,13 @@ import { join, resolve } from 'node:path';
 import { hasCode, unlessMissing } from '../../../base/system_errors.ts';
 import type { Config } from '../../../server/config/config.ts';
 import { offerDisk } from '../../../server/cluster/disk_changes/offers.ts';
+import { giveDisk, ownerToGiveTo } from '../../../server/disks/owners.ts';
 import { UsageError } from '../../../server/errors.ts';
 import type { Call } from '../../cli/call.ts';
 import { AdminClient } from '../client/admin_client.ts';
 import { AnsweredError } from '../client/https_call.ts';
 import { warnIfStopped } from '../maintenance/rebalance.ts';
+import { admitDisk } from '../service/sandbox.ts';
 import { loadHostConfig, thisHost } from './this_host.ts';
 
 /** Runs `s3d disk add PATH`, which offers a path of this host and has the running process take it. */
@@ -24,6 +26,10 @@ export async function addDisk(call: Call): Promise<void> {
     set: call.number('set'),
   };
   const client = await AdminClient.open(call);
+  if (await admitDisk(config, path))
+    call.output.note(
+      'the service may now write to this disk; if it finds the disk read-only, restart it and run this again',
+    );
   const withdraw = await offerDisk(config, path).catch((error: unknown) => {
     if (!hasCode(error, 'EACCES', 'EPERM', 'EROFS', 'ENOENT')) throw error;
     throw new UsageError(
@@ -58,25 +64,22 @@ function neighbour(call: Call, config: Config): number {
   return Math.min(...nodes.filter((node) => node.host === host).map((node) => node.id));
 }
 
-/**
- * Whoever has just mounted a disk is root, and s3d often runs as another user. That user gets the folder for the shards,
- * and also an empty disk as a whole, so that a replica can move there.
- */
+/** Gives the user of s3d the folder for the shards, and also an empty disk as a whole, so that a replica can move there. */
 async function withFolderOfOwner<T>(
   { config, disk }: { readonly config: Config; readonly disk: string },
   add: () => Promise<T>,
 ): Promise<T> {
-  if (process.getuid?.() !== 0 || (await unlessMissing(stat(disk)))?.isDirectory() !== true) return add();
-  const { uid, gid } = await stat(config.cluster.secret_file);
+  const owner = await ownerToGiveTo(config);
+  if (owner === undefined || (await unlessMissing(stat(disk)))?.isDirectory() !== true) return add();
   const names = await readdir(disk);
-  if (uid === 0 || names.includes('shards')) return add();
+  if (names.includes('shards')) return add();
   const folder = join(disk, 'shards');
   await mkdir(folder, { mode: 0o700 });
-  await lchown(folder, uid, gid);
+  await lchown(folder, owner.uid, owner.gid);
   const added = await add().catch(async (error: unknown) => {
     if ((await readdir(folder)).length === 0) await rmdir(folder);
     throw error;
   });
-  if (names.every((name) => name === 'lost+found')) await lchown(disk, uid, gid);
+  if (names.every((name) => name === 'lost+found')) await giveDisk(disk, owner);
   return added;
 }

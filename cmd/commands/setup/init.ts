@@ -12,6 +12,7 @@ import { initMachine } from './init/machine.ts';
 import { parseHosts } from './init/plan.ts';
 import { askAddress, askBasePath, askPort, Questions } from './init/questions.ts';
 import { serverFlagsOf } from '../server_flags.ts';
+import { initService } from '../service/init_service.ts';
 
 /** Flags that have a meaning only for several hosts. */
 const clusterFlags = ['zone', 'rack', 'out'];
@@ -26,6 +27,10 @@ export async function init(call: Call): Promise<void> {
   const given = { flags: serverFlagsOf(call), questions: new Questions(call) };
   const { flags, questions } = given;
   try {
+    if (call.has('service')) {
+      await initService(call, given);
+      return;
+    }
     const hosts = await askHosts(call, given);
     const disks = hosts === undefined ? await askDisks(call, given) : undefined;
     if (hosts !== undefined) {

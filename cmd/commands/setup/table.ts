@@ -18,6 +18,9 @@ export const setupCommands: readonly Command[] = [
         value: 'DIR,DIR',
         help: "mount points of this machine's disks, such as /mnt/disk{1...4}; with -hosts, those that each host has",
       },
+      service: {
+        help: "with -disks, as root: make the store for the Debian package's service, and start that. It replaces the package's config if that was never used, and is safe to repeat",
+      },
       'db-disks': {
         value: 'DIR,DIR',
         help: 'without -hosts: the disks that get a database replica (default: the first three of -disks)',

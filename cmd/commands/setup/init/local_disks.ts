@@ -100,7 +100,7 @@ export function deviceWarnings(disks: readonly LocalDisk[], essentials: readonly
 }
 
 /** Returns where a path is, or will be once it is made. */
-function locate(path: string): Pick<LocalDisk, 'realPath' | 'device'> {
+export function locate(path: string): Pick<LocalDisk, 'realPath' | 'device'> {
   if (existsSync(path)) return { realPath: realpathSync(path), device: statSync(path).dev };
   const parent = locate(dirname(path));
   return { ...parent, realPath: join(parent.realPath, basename(path)) };

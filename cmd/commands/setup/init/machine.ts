@@ -8,6 +8,7 @@ import { defaultConfigFile, type Flags } from '../../../../server/config/flags.t
 import { loadConfig } from '../../../../server/config/load.ts';
 import { markNode, markReplica } from '../../../../server/disks/marks.ts';
 import { directoriesOf } from '../../../../server/disks/directories.ts';
+import { recipientsFile } from '../../../../server/recovery_file/recipients.ts';
 import { draftOf, needsFile, renewRecoveryFile } from '../../../../server/recovery_file/write.ts';
 import { machineText } from './config_text.ts';
 import { allOrNothing, requireEmpty } from './created_paths.ts';
@@ -44,10 +45,10 @@ interface Machine extends MachinePlan {
 /** Runs `s3d init -disks` without `-hosts`, which makes a store on the disks of this machine. */
 export async function initMachine(call: Call, given: Given): Promise<void> {
   const machine = await chooseMachine(call, given);
-  report(call, machine, await writeMachine(machine));
+  reportMachine(call, machine, { recoveryKey: await writeMachine(machine) });
 }
 
-async function chooseMachine(call: Call, { disks, file, flags, questions }: Given): Promise<Machine> {
+export async function chooseMachine(call: Call, { disks, file, flags, questions }: Given): Promise<Machine> {
   if (call.has('db-disks') && call.has('databases'))
     throw call.mistake('give either -db-disks or -databases');
   const named = call.text('db-disks');
@@ -76,12 +77,20 @@ async function chooseMachine(call: Call, { disks, file, flags, questions }: Give
   return { disks, dbDisks, code, file, basePath, host, port };
 }
 
+/** For a config that gets its name only when the store is complete. */
+interface Staging {
+  /** Where the config is written meanwhile. */
+  readonly file: string;
+  /** The last step, which gets the paths of all else that was made. If it fails, they are removed. */
+  readonly finish: (made: readonly string[]) => Promise<void>;
+}
+
 /** Returns the recovery key. */
-function writeMachine(machine: Machine): Promise<string> {
+export function writeMachine(machine: Machine, staging?: Staging): Promise<string> {
   const configText = machineText(machine);
   return allOrNothing(async (create) => {
-    await create.file(machine.file, { text: configText, mode: 0o600 });
-    const config = await loadConfig(machine.file);
+    await create.file(staging?.file ?? machine.file, { text: configText, mode: 0o600 });
+    const config = await loadConfig(machine.file, { text: configText });
     await create.folder(certificateDirectory(config));
     create.adopt(config.cluster.secret_file);
     const identity = await makeIdentity(config);
@@ -103,11 +112,20 @@ function writeMachine(machine: Machine): Promise<string> {
         nowMs: recipients.madeMs,
         creates: needsFile(directory, config),
       });
+    await staging?.finish([
+      ...[certificateDirectory(config), config.cluster.secret_file, recipientsFile(config)],
+      ...directoriesOf(roles).map(({ path }) => path),
+    ]);
     return recoveryKey;
   });
 }
 
-function report(call: Call, machine: Machine, recoveryKey: string): void {
+/** @param options.serviceStart the command that starts the store, if it is a service, which needs no advice on that */
+export function reportMachine(
+  call: Call,
+  machine: Machine,
+  { recoveryKey, serviceStart }: { readonly recoveryKey: string; readonly serviceStart?: string },
+): void {
   const { disks, dbDisks, code, file, basePath } = machine;
   const tolerance = machineTolerance(machine);
   const isDefault = file === resolve(defaultConfigFile);
@@ -116,7 +134,7 @@ function report(call: Call, machine: Machine, recoveryKey: string): void {
     warnings.push(
       `in this folder, s3d admin reads cluster.toml unless it is given -config ${defaultConfigFile}`,
     );
-  const start = s3dCommandAnywhere(...configFlag(file));
+  const start = serviceStart ?? s3dCommandAnywhere(...configFlag(file));
   const paths = (list: readonly LocalDisk[]): string[] => list.map(({ path }) => path);
   const text = [
     `Shards on ${counted(disks.length, 'disk')}, and ${dbDisks.length === 1 ? 'the database' : 'databases'} on ${paths(dbDisks).join(', ')}.`,
@@ -129,10 +147,14 @@ function report(call: Call, machine: Machine, recoveryKey: string): void {
     'Keep both private. Each disk has a sealed copy of them.',
     '',
     ...recoveryKeyLines(recoveryKey),
-    '',
-    `Start s3d ${isDefault ? 'in this folder ' : ''}with:`,
-    '',
-    `  ${isDefault ? s3dCommand() : start}`,
+    ...(serviceStart === undefined
+      ? [
+          '',
+          `Start s3d ${isDefault ? 'in this folder ' : ''}with:`,
+          '',
+          `  ${isDefault ? s3dCommand() : start}`,
+        ]
+      : []),
   ].join('\n');
   const json = {
     config: file,
