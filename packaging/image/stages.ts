@@ -1,5 +1,5 @@
 /** Runs the steps of the Dockerfile without a container runtime. A copy of this machine stands in for the Debian base image. */
-import { spawn } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { join, posix, resolve } from 'node:path';
@@ -32,7 +32,11 @@ export function machineProblems(): string[] {
     ...(/^VERSION_CODENAME=bookworm$/m.test(system)
       ? []
       : ["the image takes its libraries from Debian 12; build it there, or with 'docker build'"]),
-    ...(process.getuid?.() === 0 ? [] : ['the build of the image mounts file systems; run it as root']),
+    ...(spawnSync('unshare', ['--mount', 'true']).status === 0
+      ? []
+      : [
+          "the build of the image needs 'unshare --mount'; run it as root, and in a container with --privileged",
+        ]),
   ];
 }
 
@@ -81,7 +85,11 @@ async function runStage(builder: Builder, stage: Stage): Promise<void> {
       const sources = words.flatMap((word) => (word === '.' ? context : [word]));
       const ignored = sources.filter((source) => !context.includes(source));
       if (ignored.length > 0) throw new Error(`.dockerignore excludes ${ignored.join(', ')}`);
-      await namespaces.shell('cp -a "$@"', ...sources.map((source) => resolve(checkout, source)), target);
+      await namespaces.shell(
+        'cp -a --no-preserve=ownership "$@"',
+        ...sources.map((source) => resolve(checkout, source)),
+        target,
+      );
     } else if (keyword === 'RUN' && reused !== undefined) {
       const target = join(root, builder.cwd, reused);
       await namespaces.shell('mount --mkdir --bind -o ro "$1" "$2"', resolve(checkout, reused), target);
@@ -107,8 +115,8 @@ async function copyFiles(
   for (const { rest } of stage.steps.filter(({ keyword }) => keyword === 'COPY')) {
     const copy = /^--from=\w+(?: --chown=(\S+))? (\S+) (\S+)$/.exec(rest);
     if (copy === null) throw unsupported(`COPY ${rest}`);
-    const [, owner = '0:0', from = '', to = ''] = copy;
-    const script = 'mkdir -p "$2"; cp -a "$1/." "$2"; chown -hR "$3" "$2"';
+    const [, owner = '', from = '', to = ''] = copy;
+    const script = 'mkdir -p "$2"; cp -a "$1/." "$2"; [ -z "$3" ] || chown -hR "$3" "$2"';
     await builder.namespaces.shell(script, builder.root + from, root + to, owner);
   }
 }
