@@ -10,23 +10,20 @@ RUN node_modules/node-linux-*/bin/node packaging/binary/run.ts --licenses /licen
 FROM built AS assembled
 RUN install -D -m 644 /licenses.txt /image/usr/share/doc/s3d/licenses.txt && packaging/container/assemble.sh /image
 
-# The image has s3d, Node.js, BusyBox, bash, curl and their libraries. It has no package manager and no set-user-ID program.
+# The image has s3d, Node.js, BusyBox, bash, curl, tini and their libraries. It has no package manager and no set-user-ID program.
 FROM scratch
 LABEL org.opencontainers.image.title="s3d" \
       org.opencontainers.image.description="A distributed S3-compatible object store" \
       org.opencontainers.image.licenses="Apache-2.0"
 COPY --from=assembled /image /
-# A new volume takes its owner from the folder on which it is mounted.
-COPY --from=assembled --chown=10001:10001 /mount-points/data /data
-COPY --from=assembled --chown=10001:10001 /mount-points/nodes /nodes
 ENV PATH=/usr/bin:/bin
-# A restore needs room for the whole database here, and LevelDB is loaded from here. With a read-only root, only the volume
-# allows both: /dev/shm has 64 MiB and is mounted noexec. A folder below /data would be missing in volumes that exist.
+# A restore needs room for the whole database here. With a read-only root, only the volume has that: /dev/shm has 64 MiB.
+# A folder below /data would be missing in volumes that exist.
 ENV TMPDIR=/data
 USER 10001:10001
 WORKDIR /data
 VOLUME ["/data"]
 # S3 and the admin listener, and S3 of `server`.
 EXPOSE 8443 9443 9000
-HEALTHCHECK --interval=10s --timeout=10s --start-period=2m CMD ["node", "/usr/lib/s3d/healthcheck.ts"]
+HEALTHCHECK --interval=10s --timeout=10s --start-period=2m CMD ["s3d-healthcheck"]
 ENTRYPOINT ["s3d-entrypoint"]

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Completes the root file system of the image in the folder $1, which already has usr/bin/s3d. The folders for
-# volumes are made in /mount-points. This runs in a build stage of the Dockerfile, on Debian.
+# Completes the root file system of the image in the folder $1, which already has usr/bin/s3d.
+# This runs in a build stage of the Dockerfile, on Debian.
 set -eu
 image=$1
 here=$(dirname "$(readlink -f "$0")")
@@ -9,8 +9,8 @@ chown _apt "$downloads"
 cd "$downloads"
 
 apt-get update -qq
-# Health checks that were written for MinIO's image call curl or bash.
-programs='bash busybox curl'
+# Health checks that were written for MinIO's image call curl or bash. The entrypoint makes tini process 1.
+programs='bash busybox curl tini'
 # shellcheck disable=SC2086
 libraries=$(apt-cache depends --recurse --important $programs libstdc++6 | grep -E '^(lib|zlib|gcc)' | sort -u)
 # shellcheck disable=SC2086
@@ -23,7 +23,7 @@ for package in *.deb; do
 done
 
 cd "$image"
-rm -r "$downloads" usr/lib/*/gconv usr/share/locale usr/share/man
+rm -r "$downloads" usr/bin/tini-static usr/lib/*/gconv usr/share/locale usr/share/man
 for applet in $(bin/busybox --list); do
   [ -e "bin/$applet" ] || ln -s busybox "bin/$applet"
 done
@@ -44,7 +44,8 @@ install -m 755 "$here/entrypoint.sh" usr/bin/s3d-entrypoint
 ln -s s3d-entrypoint usr/bin/minio
 install -m 755 "$here/mc.sh" usr/bin/mc
 install -m 755 "$here/compose_setup.sh" usr/bin/s3d-compose-setup
+install -m 755 "$here/healthcheck.sh" usr/bin/s3d-healthcheck
 install -m 644 "$here/healthcheck.ts" usr/lib/s3d/healthcheck.ts
 
-mkdir -p /mount-points/data
-for node in 0 1 2 3 4; do mkdir -p "/mount-points/nodes/node$node"; done
+# A new volume takes owner and mode from the folder on which it is mounted. This mode lets any `--user` make a store.
+install -d -o 10001 -g 10001 -m 1777 data nodes/node0 nodes/node1 nodes/node2 nodes/node3 nodes/node4

@@ -6,6 +6,9 @@ umask 077
 cd /data
 nodes='node0 node1 node2 node3 node4'
 
+# New volumes are open to all users. Their owner has no need for that.
+find /data /nodes/* -maxdepth 0 -user "$(id -u)" -perm 1777 -exec chmod 755 {} +
+
 # With another cluster secret, a node could never read its data again.
 for node in $nodes; do
   if [ -e "/nodes/$node/cluster.secret" ] && ! { [ -e cluster.toml ] && cmp -s cluster.secret "/nodes/$node/cluster.secret"; }; then

@@ -7,7 +7,7 @@ refuse() {
   exit 1
 }
 
-words= path=/minio/health/cluster insecure=
+words='' path=/minio/health/cluster insecure=''
 case ${MC_INSECURE:-} in true | on | 1) insecure=--insecure ;; esac
 for argument; do
   case $argument in
