@@ -22,7 +22,7 @@ export async function composeServices(file: string): Promise<Record<string, Serv
 /** Creates the container of a service, and returns it with its command line. */
 export async function createService(
   image: Image,
-  { service, hosts = [] }: { readonly service: Service; readonly hosts?: readonly string[] },
+  service: Service,
 ): Promise<{ container: Container; command: string[] }> {
   const mounts = [];
   for (const { source, target } of service.volumes)
@@ -31,8 +31,6 @@ export async function createService(
     container: await Container.create(image, {
       mounts,
       env: service.environment ?? {},
-      hosts,
-      hasSharedMemory: hosts.length > 0,
     }),
     command: [...(service.entrypoint ?? image.entrypoint), ...(service.command ?? [])],
   };

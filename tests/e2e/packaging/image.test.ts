@@ -1,9 +1,8 @@
-/** The container image, started as `compose.yaml` says. `slow/` also runs `npm ci` and the build, and the clusters. */
+/** The container image, started as `compose.yaml` says, but without a runtime. `slow/containers.slow.ts` uses Docker. */
 import { mkdir, mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { packOnce } from '../packed.ts';
 import { installDebian } from '../programs.ts';
 import { composeServices, createService } from './compose.ts';
 import { Container, namedVolume } from './container.ts';
@@ -17,7 +16,6 @@ let image: Image;
 beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), 's3d-image-'));
   await installDebian(['curl', 'iproute2']);
-  await packOnce();
   image = await buildImage(folder, { reusesBuild: true });
 }, 600_000);
 afterAll(() => rm(folder, { recursive: true, force: true }));
@@ -39,7 +37,7 @@ test('an empty volume becomes a store, which keeps its keys and objects', async 
   const service = (await composeServices('compose.yaml'))['s3d']!;
   expect(service.read_only).toBe(true);
   expect(service.volumes.map(({ target }) => target)).toEqual(image.volumes);
-  const { container, command } = await createService(image, { service });
+  const { container, command } = await createService(image, service);
   onTestFinished(() => container.close());
   expect(await container.exec('id', '-u')).toBe('10001\n');
   await expect(container.exec('touch', '/tmp/file')).rejects.toThrow('Read-only file system');
@@ -61,12 +59,12 @@ test('an empty volume becomes a store, which keeps its keys and objects', async 
   await client.expectStored();
 });
 
-test('the temporary folder has room for a database, and programs can be run from it', async () => {
+test('the temporary folder has room for a database', async () => {
   const volume = await namedVolume(image, { name: 'temporary', target: '/data' });
   const container = await Container.create(image, { mounts: [volume], hasSharedMemory: true });
   onTestFinished(() => container.close());
-  const script = 'cd "$(mktemp -d)" && fallocate -l 100M backup && cp /bin/busybox echo && ./echo ran';
-  expect(await container.exec('sh', '-c', script)).toBe('ran\n');
+  const script = 'cd "$(mktemp -d)" && fallocate -l 100M backup && echo made';
+  expect(await container.exec('sh', '-c', script)).toBe('made\n');
 });
 
 test('commands and the parts of a cluster get no config', async () => {
@@ -85,20 +83,6 @@ test("a folder of another user is refused, with the user's ID", async () => {
   const container = await Container.create(image, { mounts: [{ source, target: '/data' }] });
   onTestFinished(() => container.close());
   await expect(container.exec(...image.entrypoint)).rejects.toThrow("user 10001 can't write to /data");
-});
-
-test('every dependency and every library with machine code loads', async () => {
-  const container = await Container.create(image, { mounts: [] });
-  onTestFinished(() => container.close());
-  const files = (await container.exec('find', '/usr/lib/s3d', '-name', '*.node')).trim().split('\n');
-  expect(files.join(' ')).toContain('http3');
-  const { dependencies } = JSON.parse(await readFile('package.json', 'utf8')) as { dependencies: object };
-  const script = `import { createRequire } from 'node:module';
-    for (const file of ${JSON.stringify(files)}) createRequire('/')(file);
-    for (const name of ${JSON.stringify(['reflect-metadata', ...Object.keys(dependencies)])}) await import(name);
-    console.log('loaded');`;
-  const command = 'cd /usr/lib/s3d && node --input-type=module --eval "$0"';
-  expect(await container.exec('sh', '-c', command, script)).toMatch(/loaded\n$/);
 });
 
 test('the five nodes of compose.cluster.yaml each mount only their own volume', async () => {

@@ -3,7 +3,6 @@ import { mkdir, mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { packOnce } from '../packed.ts';
 import { installConda, installDebian } from '../programs.ts';
 import { composeServices, type Service } from './compose.ts';
 import { addressOf, connect, Container, namedVolume, type Mount } from './container.ts';
@@ -18,7 +17,6 @@ let job: Service;
 beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), 's3d-minio-compose-'));
   await installDebian(['iproute2']);
-  await packOnce();
   image = await buildImage(folder, { reusesBuild: true });
   const services = await composeServices('tests/e2e/packaging/minio.compose.yaml');
   store = services['minio']!;

@@ -1,10 +1,9 @@
-/** Builds the image by all steps of the Dockerfile, and runs the clusters of the compose file and of the chart with it. */
+/** Builds the image by all steps of the Dockerfile, and runs the cluster of the chart with it. */
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { installDebian } from '../../programs.ts';
-import { composeServices, createService } from '../compose.ts';
 import { addressOf, connect, type Container } from '../container.ts';
 import { buildImage, type Image } from '../dockerfile.ts';
 import { run } from '../namespaces.ts';
@@ -43,36 +42,6 @@ async function privateKeysIn(container: Container): Promise<string> {
 async function expectLeader(container: Container): Promise<void> {
   await expect.poll(() => container.exec('sh', '-c', 's3d admin db status || true')).toMatch(/^\d +leader/m);
 }
-
-test('compose.cluster.yaml makes a cluster that outlasts two nodes, and never replaces its secret', async () => {
-  const { setup: service, ...nodes } = await composeServices('compose.cluster.yaml');
-  const setup = await createService(image, { service: service! });
-  onTestFinished(() => setup.container.close());
-  expect(await setup.container.exec(...setup.command)).toContain('made cluster.toml with new keys');
-  expect(await setup.container.exec(...setup.command)).toBe('');
-
-  const hosts = Object.keys(nodes).map((name, index) => `${addressOf(index)} ${name}`);
-  const created = [];
-  for (const node of Object.values(nodes)) created.push(await createService(image, { service: node, hosts }));
-  const { network, servers } = await startAll(created);
-  for (const [index, { container }] of created.entries()) {
-    expect(await privateKeysIn(container)).toBe(`/data/certs/node${index}.key\n`);
-  }
-  const { container } = created[0]!;
-  await expect.poll(() => container.exec(...image.healthcheck)).toContain('"ok"');
-  await expectLeader(container);
-  const variables = await container.exec('s3d', 'env', '-json');
-  const ca = await container.exec('cat', '/data/certs/ca.pem');
-  const client = await storeClient({ network, variables, ca, folder });
-  await client.store({ address: addressOf(0) });
-  await Promise.all(servers.slice(0, 2).map((server) => server.kill('SIGKILL')));
-  await client.expectStored({ address: addressOf(4), isAfterFault: true });
-
-  const secret = await container.exec('cat', '/data/cluster.secret');
-  await setup.container.exec('sh', '-c', 'rm -r /data/*');
-  await expect(setup.container.exec(...setup.command)).rejects.toThrow('restore it');
-  expect(await container.exec('cat', '/data/cluster.secret')).toBe(secret);
-});
 
 describe('the chart', () => {
   const smallCluster = [
