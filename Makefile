@@ -181,9 +181,15 @@ binary: $(WASM) $(INSTALLED) ## the single executable for Linux, artifacts/s3d; 
 deb: $(WASM) $(INSTALLED) ## the Debian package, in artifacts/; needs build-essential and debhelper
 	node packaging/deb/run.ts artifacts
 
-.PHONY: image
+.PHONY: image release release-check
 image: $(WASM) $(INSTALLED) ## the container image as an OCI archive, artifacts/s3d.oci.tar, without Docker (as root, on Debian 12)
 	node packaging/image/run.ts artifacts/s3d.oci.tar
+
+release: $(WASM) $(INSTALLED) ## all files of a release page with their checksums, in artifacts/release; needs Helm and what deb and image need
+	node packaging/release/run.ts
+
+release-check: $(WASM) $(INSTALLED) ## make release, and test its files; the executable for arm64 runs under QEMU
+	vitest run --config tests/e2e/packaging/slow/vitest.config.ts release.slow.ts
 
 sdk: $(INSTALLED) ## generate sdk/openapi.json, both SDKs and the REST reference from admin/*/api.ts
 	node sdk/generator/run.ts

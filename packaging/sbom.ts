@@ -1,6 +1,7 @@
-/** `make sbom` checks the licences of all dependencies, and writes a CycloneDX list of those that users receive. */
+/** `make sbom` checks the licences of all dependencies, and writes a CycloneDX list of those that users receive. An argument names the file. */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { dirname } from 'node:path';
 import { builtIn, licenseProblems, type Lockfile } from './licenses.ts';
 
 interface Sbom {
@@ -14,7 +15,7 @@ interface Sbom {
   dependencies: { readonly ref: string; readonly dependsOn: readonly string[] }[];
 }
 
-const file = 'artifacts/sbom.cdx.json';
+const file = process.argv[2] ?? 'artifacts/sbom.cdx.json';
 
 function shippedPackages(): Sbom {
   const command = ['sbom', '--sbom-format=cyclonedx', '--sbom-type=application', '--package-lock-only'];
@@ -37,7 +38,7 @@ if (problems.length > 0) {
   process.exitCode = 1;
 } else {
   const sbom = shippedPackages();
-  mkdirSync('artifacts', { recursive: true });
+  mkdirSync(dirname(file), { recursive: true });
   writeFileSync(file, JSON.stringify(sbom, undefined, 2));
   process.stdout.write(`${file}: ${sbom.components.length} packages, all with permissive licences\n`);
 }

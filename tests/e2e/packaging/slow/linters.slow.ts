@@ -3,8 +3,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { packOnce } from '../../packed.ts';
-import { installDebian } from '../../programs.ts';
+import { installConda, installDebian } from '../../programs.ts';
 import { run } from '../namespaces.ts';
 
 test('dockerfile-utils finds nothing in the Dockerfile', async () => {
@@ -18,9 +17,13 @@ test('ShellCheck finds nothing in the scripts', async () => {
   expect(await run(['shellcheck', ...scripts])).toBe('');
 });
 
+test('actionlint finds nothing in the workflows and their scripts', async () => {
+  await installDebian(['shellcheck']);
+  expect(await run([await installConda('actionlint'), ...globSync('.github/workflows/*')])).toBe('');
+});
+
 test('lintian has no error and no warning for the package', async () => {
   await installDebian(['build-essential', 'debhelper', 'lintian']);
-  await packOnce();
   const folder = await mkdtemp(join(tmpdir(), 's3d-lintian-'));
   onTestFinished(() => rm(folder, { recursive: true }));
   const env = { DEBFULLNAME: 'Test Builder', DEBEMAIL: 'builder@example.com' };
