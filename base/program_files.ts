@@ -28,6 +28,6 @@ export async function listProgramFiles(folder: URL): Promise<string[]> {
 /** Starts a thread with a module of the program. A thread of the executable first needs its own loader for modules. */
 export function startThread(module: URL, options: WorkerOptions): Worker {
   if (!isSea()) return new Worker(module, options);
-  const script = `${getAsset('loader.js', 'utf8')}\nloader.run(${JSON.stringify(module.href)});`;
+  const script = `${getAsset('/s3d/loader.js', 'utf8')}\nloader.run(${JSON.stringify(module.href)});`;
   return new Worker(script, { ...options, eval: true });
 }

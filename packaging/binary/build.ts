@@ -50,7 +50,7 @@ export async function buildBinary({ arch, file, licenses }: BinaryOptions): Prom
     const [assets, downloads] = [join(work, 'assets'), join(work, 'downloads')];
     const notices = await writeProgram(join(assets, 's3d'));
     writeAddons(assets, (addon) => readPackageFile(addon.file(arch), downloads));
-    await writeScript('loader.ts', join(assets, 'loader.js'));
+    await writeScript('loader.ts', join(assets, 's3d/loader.js'));
     await writeScript('main.ts', join(work, 'main.js'));
     const node = stripElf(readPackageFile([`node-linux-${arch}`, 'bin/node'], downloads));
     dropLibatomic(node, arch);

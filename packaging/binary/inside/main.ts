@@ -8,5 +8,11 @@ if (basename(process.argv0) === 'node') {
   actAsNode(process.argv.slice(2));
 } else {
   applySettings();
-  run('file:///s3d/dist/program/s3d.js');
+  run('file:///s3d/dist/program/s3d.js', preloads(process.env['NODE_OPTIONS'] ?? ''));
+}
+
+/** Returns the modules of `--import`, an option that Node.js overlooks on the main thread of such an executable. */
+function preloads(options: string): string[] {
+  const matches = options.matchAll(/(?:^| )--import[= ] *(?:"([^"]*)"|([^ "]+))/g);
+  return [...matches].map(([, quoted, bare]) => quoted ?? bare ?? '');
 }
