@@ -149,7 +149,7 @@ power-cuts: $(WASM) ## cut the power of real file systems below s3d: POWER_OPTIO
 	node tests/power/run.ts $(addprefix --seed ,$(SEED)) $(POWER_OPTIONS)
 
 ##@ Check a release
-.PHONY: upgrade-check recipes conformance e2e-large e2e-packaging stores
+.PHONY: upgrade-check recipes conformance e2e-large e2e-binary e2e-packaging stores
 
 upgrade-check: $(WASM) ## upgrade a cluster of an earlier version under load and roll it back: FROM=RELEASE, REVISION or FOLDER (minutes; not part of CI)
 	node tests/upgrade/run.ts --from '$(FROM)' --transport $(TRANSPORT)
@@ -162,6 +162,11 @@ conformance: $(WASM) ## Ceph's public S3 suite from a checkout of yours: make co
 
 e2e-large: $(WASM) ## files of up to 1 GB by every client (minutes; not part of CI)
 	vitest run --config tests/e2e-large/vitest.config.ts
+
+e2e-binary: export S3D_TEST_PROGRAM = $(CURDIR)/artifacts/s3d
+e2e-binary: binary ## real clients, all roles and transports, and a campaign against the single executable; ONLY=tests/e2e runs all files (as root; not part of CI)
+	vitest run --config tests/e2e/vitest.config.ts $(or $(ONLY),$(addprefix tests/e2e/,$(addsuffix .test,clients content tools webtransport postgres/cluster minio_move_in)))
+	node tests/campaign/losses.ts --minutes 1
 
 e2e-packaging: $(WASM) ## all steps of the Dockerfile, the clusters of compose and Helm, linters (minutes, as root; not part of CI)
 	vitest run --config tests/e2e/packaging/slow/vitest.config.ts
@@ -206,7 +211,7 @@ clean: ## everything that was made, but not data/
 ##@ Benchmarks
 .PHONY: bench bench-content bench-policy bench-replication bench-strangers bench-storage bench-faults bench-background
 .PHONY: bench-garbage bench-million bench-recover bench-scale bench-migrate bench-idle bench-soak bench-cgroups bench-memory
-.PHONY: bench-s3db bench-peers bench-starts bench-threads bench-archive bench-replicas bench-sources bench-keys
+.PHONY: bench-s3db bench-peers bench-starts bench-threads bench-archive bench-replicas bench-sources bench-keys bench-binary
 
 bench: $(WASM) ## throughput, latency and memory, beside this machine's limits; BESIDE=../other-checkout MINUTES=10: beside that one
 ifdef BESIDE
@@ -283,6 +288,9 @@ bench-peers: $(WASM) ## s3d beside MinIO, each ratio with its target: MINIO=/pat
 
 bench-starts: $(WASM) ## idle memory with 64 cores (target: 400 MiB), and a start with 15% of a core; needs root
 	node tests/bench/starts.ts
+
+bench-binary: binary ## size, time to start and idle memory of the single executable, beside MinIO's (target: 1 s, 100 MiB)
+	node tests/bench/binary.ts
 
 bench-threads: $(WASM) ## four gateways beside one: the busiest thread's share (target: 22%) and the CPU time of a request (1.15 times)
 	node tests/bench/threads.ts $(ROUND_OPTIONS)

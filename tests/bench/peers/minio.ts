@@ -74,7 +74,7 @@ async function start(layout: Layout): Promise<RunningStore> {
           args: ['server', '--address', `127.0.0.1:${port}`, '--certs-dir', certificates, ...volumes],
           // In a container, MinIO takes addresses on loopback for wrong ones unless it is told which is its own.
           env: {
-            ...environment,
+            ...minioEnvironment,
             _MINIO_SERVER_LOCAL: `127.0.0.1:${port}`,
             MINIO_STORAGE_CLASS_STANDARD: drives === 1 ? 'EC:0' : 'EC:2',
           },
@@ -113,7 +113,7 @@ async function allDrivesOnline(servers: readonly ServerProcess[], caFile: string
   }
 }
 
-const environment = {
+export const minioEnvironment = {
   MINIO_ROOT_USER: testKeys.accessKeyId,
   MINIO_ROOT_PASSWORD: testKeys.secretAccessKey,
   MINIO_SITE_REGION: testRegion,
