@@ -165,7 +165,7 @@ e2e-large: $(WASM) ## files of up to 1 GB by every client (minutes; not part of 
 
 e2e-binary: export S3D_TEST_PROGRAM = $(CURDIR)/artifacts/s3d
 e2e-binary: binary ## real clients, all roles and transports, and a campaign against the single executable; ONLY=tests/e2e runs all files (as root; not part of CI)
-	vitest run --config tests/e2e/vitest.config.ts $(or $(ONLY),$(addprefix tests/e2e/,$(addsuffix .test,clients content tools webtransport postgres/cluster minio_move_in)))
+	vitest run --config tests/e2e/vitest.config.ts $(or $(ONLY),$(addprefix tests/e2e/,$(addsuffix .test,clients content tools webtransport postgres/commands console/browser minio_move_in)))
 	node tests/campaign/losses.ts --minutes 1
 
 e2e-packaging: $(WASM) ## all steps of the Dockerfile, the clusters of compose and Helm, linters (minutes, as root; not part of CI)
