@@ -81,6 +81,11 @@ export interface S3Server {
   /** Asks the clients that this thread has beyond its share to connect again, each with its next answer. */
   rebalance(): void;
   /**
+   * Ends every connection with its next answer, but goes on serving. A client can't tell that an idle connection is being
+   * closed, so a request that it sends at that moment fails. Call this some time before `close`.
+   */
+  dismissClients(): void;
+  /**
    * Accepts no more connections, waits up to `graceMs` milliseconds for requests in progress, then closes the remaining
    * connections.
    */
@@ -108,6 +113,7 @@ export async function serveS3(options: ServeS3Options): Promise<S3Server> {
   });
   const stopping = new AbortController();
   setMaxListeners(0, stopping.signal);
+  let isDismissing = false;
   const waiting = new WeakSet<IncomingMessage>();
   const targets = new WeakMap<IncomingMessage, string>();
   const listener = getRequestListener(
@@ -118,7 +124,7 @@ export async function serveS3(options: ServeS3Options): Promise<S3Server> {
         outgoing,
         target: targets.get(incoming) ?? '/',
         expectsContinue: waiting.has(incoming),
-        draining: () => stopping.signal.aborted || spread?.sheds() === true,
+        draining: () => isDismissing || stopping.signal.aborted || spread?.sheds() === true,
         stopping: stopping.signal,
       };
       return options.app.fetch(placeholder, bindings);
@@ -202,6 +208,7 @@ export async function serveS3(options: ServeS3Options): Promise<S3Server> {
     port,
     adopt: (socket) => spread?.adopt(socket),
     rebalance: () => spread?.rebalance(),
+    dismissClients: () => void (isDismissing = true),
     async close(graceMs) {
       stopping.abort();
       const closed = new Promise<void>((resolve) => {

@@ -132,6 +132,7 @@ function gateway(ofProcess: RoleContext, main: Calls<GatewayHostOffer>): Gateway
     },
     adopt: (socket) => server?.adopt(socket),
     rebalance: () => server?.rebalance(),
+    dismissClients: () => server?.dismissClients(),
   };
 }
 

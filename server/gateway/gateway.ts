@@ -308,6 +308,7 @@ export async function startGateway(
   shutdown.add(
     'S3 listener',
     async () => {
+      server.dismissClients();
       await notice.announce();
       s3App = undefined;
       await server.close(drainMs);

@@ -39,7 +39,7 @@ interface Options extends GatewayHost {
   readonly mainLoad: LoadMeter;
 }
 
-export type ClientServer = Pick<S3Server, 'port' | 'close' | 'reloadCertificates'>;
+export type ClientServer = Pick<S3Server, 'port' | 'dismissClients' | 'close' | 'reloadCertificates'>;
 
 /** The threads that serve S3. `gateway-N` has position N among those that share the port, and the main thread has 0. */
 export class GatewayThreads {
@@ -69,7 +69,12 @@ export class GatewayThreads {
     for (const [at, { calls }] of this.threads.entries())
       await calls.call('listen', { counts: this.#counts, position: at + 1, isFirst: at === 0 });
     // The threads get new certificates with their secrets.
-    return { port: config.port, close: () => this.#close(), reloadCertificates: () => undefined };
+    return {
+      port: config.port,
+      dismissClients: this.#dismissClients,
+      close: () => this.#close(),
+      reloadCertificates: () => undefined,
+    };
   }
 
   /** Serves on the main thread, and starts threads when the load needs them. */
@@ -85,6 +90,7 @@ export class GatewayThreads {
     this.#followDemand(version).catch(this.#context.fatal);
     return {
       ...main,
+      dismissClients: this.#dismissClients,
       close: (graceMs) => stopAll([{ stop: () => main.close(graceMs) }, { stop: () => this.#close() }]),
     };
   }
@@ -178,6 +184,11 @@ export class GatewayThreads {
     else socket.destroy();
     // A socket can move only until its first byte is read.
     calls?.flush();
+  };
+
+  readonly #dismissClients = (): void => {
+    this.#main?.dismissClients();
+    for (const { calls } of this.threads) calls.tell('dismissClients');
   };
 
   #close(): Promise<void> {

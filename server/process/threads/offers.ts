@@ -109,6 +109,7 @@ export interface GatewayOffer {
   listen(place: Omit<PortSharer, 'pass'>): Promise<void>;
   adopt(socket: Socket): void;
   rebalance(): void;
+  dismissClients(): void;
 }
 
 /** State of a gateway thread's cache, jobs and load. */
