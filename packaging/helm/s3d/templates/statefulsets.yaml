@@ -32,7 +32,9 @@ spec:
   replicas: {{ $values.replicas }}
   # No pod becomes ready alone, so they start together. files/stop.sh makes an update wait for pods that are down.
   podManagementPolicy: Parallel
-  minReadySeconds: 15
+  # A new pod has a new address, but DNS servers may give the old one for 30 seconds. files/stop.sh asks only its own pod, so
+  # the next pod must not stop before all others have found the new one.
+  minReadySeconds: 30
   selector:
     matchLabels: {{- $selector | nindent 6 }}
   template:
