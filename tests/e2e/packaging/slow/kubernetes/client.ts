@@ -3,6 +3,7 @@
  * Its arguments are a folder with `endpoint.json` and `ca.pem`, and one of these words:
  * - `fill` makes the bucket if this is the first run, and stores some objects.
  * - `load` stores, reads and lists at a steady rate until its input ends.
+ * - `load-reconnecting` does the same with a new connection for each request.
  * - `verify` lists and reads every object that was ever acknowledged.
  */
 import { createHash, randomInt, randomUUID } from 'node:crypto';
@@ -36,7 +37,10 @@ const keys = existsSync(ledger) ? readFileSync(ledger, 'utf8').trim().split('\n'
 const report: Report = { requests: 0, slowestMs: 0, failures: [] };
 
 function connect(): S3Client {
-  const httpsAgent = new Agent({ ca: readFileSync(join(folder, 'ca.pem')), keepAlive: true });
+  const httpsAgent = new Agent({
+    ca: readFileSync(join(folder, 'ca.pem')),
+    keepAlive: task !== 'load-reconnecting',
+  });
   return new S3Client({
     ...(JSON.parse(readFileSync(join(folder, 'endpoint.json'), 'utf8')) as S3ClientConfig),
     forcePathStyle: true,
@@ -94,7 +98,7 @@ if (task === 'fill') {
       for (const size of sizes) await put(client, size);
     }),
   );
-} else if (task === 'load') {
+} else if (task === 'load' || task === 'load-reconnecting') {
   const anyKey = (): string => keys[randomInt(keys.length)]!;
   process.stdin.resume();
   await Promise.all(

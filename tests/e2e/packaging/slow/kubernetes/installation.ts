@@ -10,7 +10,7 @@ import type { Report } from './client.ts';
 import type { Cluster } from './cluster.ts';
 
 export interface Pod {
-  readonly metadata: { readonly name: string; readonly uid: string };
+  readonly metadata: { readonly name: string; readonly uid: string; readonly deletionTimestamp?: string };
   readonly spec: { readonly containers: [{ readonly image: string }] };
   readonly status: { readonly containerStatuses?: [{ readonly restartCount: number }] };
 }
@@ -116,6 +116,12 @@ export class Installation {
     await writeFile(join(this.folder, 'ca.pem'), await this.exec('s3d-node-0', 'cat', '/data/certs/ca.pem'));
   }
 
+  /** Runs curl with the store's CA. Call `connect` first. */
+  curl(...args: readonly string[]): Promise<string> {
+    const flags = ['--silent', '--show-error', '--max-time', '120', '--cacert', join(this.folder, 'ca.pem')];
+    return this.cluster.run('curl', ...flags, ...args);
+  }
+
   /** Stores some objects through the Service. Call `connect` first. */
   async fill(): Promise<void> {
     await this.#runClient('fill');
@@ -127,8 +133,11 @@ export class Installation {
   }
 
   /** Does some work while a client stores, reads and lists. Expects that no request fails. */
-  async underLoad(work: () => Promise<unknown>): Promise<void> {
-    const { requests, slowestMs } = await this.#runClient('load', work);
+  async underLoad(work: () => Promise<unknown>, { keepsConnections = true } = {}): Promise<void> {
+    const { requests, slowestMs } = await this.#runClient(
+      keepsConnections ? 'load' : 'load-reconnecting',
+      work,
+    );
     process.stdout.write(`${requests} requests without a failure; the slowest took ${slowestMs} ms\n`);
   }
 
@@ -137,7 +146,7 @@ export class Installation {
     const working = Promise.resolve(work?.()).finally(() => running.child.stdin?.end());
     const [{ stdout }] = await Promise.all([running, working]);
     const report = JSON.parse(stdout) as Report;
-    expect(report.failures).toEqual([]);
+    expect(report.failures.slice(0, 20), `${report.failures.length} failures`).toEqual([]);
     expect(report.requests).toBeGreaterThan(0);
     return report;
   }

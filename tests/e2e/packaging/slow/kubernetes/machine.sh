@@ -19,8 +19,11 @@ update-alternatives --quiet --set iptables /usr/sbin/iptables-legacy
 printf 'nameserver %s\nsearch cluster.local\noptions ndots:5\n' $machine > /etc/resolv.conf
 # The kubelet doesn't start without a log of the kernel.
 ln -s null /dev/kmsg
-# A group competes for the processor like one thread, unless it is given more weight.
-echo 10240 > /sys/fs/cgroup/cpu/cpu.shares
+# A group competes for the processor like one thread, unless it is given more weight. This one holds a dozen servers.
+echo 20480 > /sys/fs/cgroup/cpu/cpu.shares
+# Without a group of their own, the many threads of Kubernetes would starve the pods.
+mkdir /sys/fs/cgroup/cpu/kubernetes
+echo $$ > /sys/fs/cgroup/cpu/kubernetes/cgroup.procs
 
 mkdir cni
 cat > cni/pods.conflist << END
