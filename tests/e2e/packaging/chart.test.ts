@@ -1,4 +1,4 @@
-/** Checks of the Helm chart that need no Kubernetes. `slow/` installs it into an API server and runs its pods. */
+/** Checks of the Helm chart that need no Kubernetes. `slow/` runs it on a real one. */
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

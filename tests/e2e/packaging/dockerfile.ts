@@ -13,12 +13,9 @@ export interface Image {
   readonly healthcheck: string[];
 }
 
-/**
- * Builds the image below `folder`, as files.
- * @param options.reusesBuild whether `node_modules` of this checkout replaces `npm ci`
- */
-export async function buildImage(folder: string, options: { readonly reusesBuild: boolean }): Promise<Image> {
-  const reused = options.reusesBuild ? { 'npm ci': 'node_modules' } : {};
+/** Builds the image below `folder`, as files. `node_modules` of this checkout replaces `npm ci`. */
+export async function buildImage(folder: string): Promise<Image> {
+  const reused = { 'npm ci': 'node_modules' };
   const { root, settings } = await runStages(folder, { checkout: '.', reused });
   return {
     root,

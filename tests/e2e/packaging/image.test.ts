@@ -16,7 +16,7 @@ let image: Image;
 beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), 's3d-image-'));
   await installDebian(['curl', 'iproute2']);
-  image = await buildImage(folder, { reusesBuild: true });
+  image = await buildImage(folder);
 }, 600_000);
 afterAll(() => rm(folder, { recursive: true, force: true }));
 

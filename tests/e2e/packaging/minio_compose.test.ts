@@ -17,7 +17,7 @@ let job: Service;
 beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), 's3d-minio-compose-'));
   await installDebian(['iproute2']);
-  image = await buildImage(folder, { reusesBuild: true });
+  image = await buildImage(folder);
   const services = await composeServices('tests/e2e/packaging/minio.compose.yaml');
   store = services['minio']!;
   job = services['setup']!;
