@@ -167,7 +167,7 @@ function withS3db(cluster: () => Cluster): void {
     const flags = ['--reuse-values', '--wait', '--wait-for-jobs'];
     await store.helm('upgrade', { values: ['users.shop=false'], flags });
     await expect.poll(() => send('GET', '/photos/b/1')).toBe('403');
-    expect(await store.admin('user', 'list')).not.toContain('shop');
+    await expect.poll(() => store.admin('user', 'list')).not.toContain('shop');
     expect(await application.kubectl('get', 'secrets', '--output=name')).toBe('');
     await store.cluster.run('helm', 'rollback', 's3d', `--namespace=${store.namespace}`);
     await expect.poll(() => send('GET', '/photos/b/1')).toBe('200');
