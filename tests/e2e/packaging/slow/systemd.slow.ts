@@ -220,13 +220,23 @@ describe('four disks', () => {
     await machine.shell('mv "$1.good" "$1"', config);
   });
 
-  test('one command makes and starts the store, also after a run that was killed', async () => {
+  test('what a killed run has left is kept if a store may have used it', async () => {
     await machine.shell(
       `s3d init -service -disks ${disks} & pid=$!
        timeout 120 sh -c 'until [ -e /mnt/a/shards ]; do :; done'
        kill -KILL $pid; wait $pid || :; test -e "$1.unfinished"`,
       config,
     );
+    for (const file of ['/mnt/a/shards/data', '/var/lib/s3d/data']) {
+      await machine.shell('touch "$1"', file);
+      const before = await everything();
+      await expect(machine.shell(`s3d init -service -disks ${disks}`)).rejects.toThrow(`${file} exists`);
+      expect(await everything()).toBe(before);
+      await machine.shell('rm "$1"', file);
+    }
+  });
+
+  test('one command makes and starts the store', async () => {
     const output = await machine.type(await printed('start.md', 'init -service'));
     recoveryKey = /^Recovery key: (.*)$/m.exec(output)?.[1] ?? '';
     const steps = output.slice(output.indexOf('Try it:')).split('\n').slice(1).join('\n');
@@ -248,6 +258,12 @@ describe('four disks', () => {
     expect(await state()).toEqual(before);
   });
 
+  test('it fails if the service does not start', async () => {
+    await machine.shell('systemctl stop s3d; echo S3D_LOG_LEVEL=nonsense > /etc/default/s3d');
+    await expect(machine.shell(`s3d init -service -disks ${disks}`)).rejects.toThrow('the service has ended');
+    await machine.shell('rm /etc/default/s3d');
+  });
+
   test('it waits for disks that are mounted late, and serves without one', async () => {
     await machine.reboot();
     await expect.poll(() => machine.property('s3d', 'SubState')).toBe('auto-restart');
@@ -263,13 +279,17 @@ describe('four disks', () => {
     expect(await machine.shell('find /mnt/b ! -user s3d')).toBe('');
   });
 
-  test('a disk that is added elsewhere stays writable after a restart', async () => {
+  test('a disk that is added below / can be mounted late, and stays writable after a restart', async () => {
     const disk = '/disk "5" at 100%';
     await machine.mount('f', disk);
     const add = (user: string) =>
       machine.shell('sudo -u $1 s3d disk add "$2" -config "$3"', user, disk, config);
     await expect(add('s3d')).rejects.toThrow('run this as root');
     await add('root');
+    await machine.shell('systemctl stop s3d; umount "$1"; systemctl start s3d', disk);
+    await machine.waitUntilReady();
+    await machine.mount('f', disk);
+    await expectHealthy(5);
     await restart();
     await expectHealthy(5);
     expect(await machine.property('s3d', 'ReadWritePaths')).toContain('/disk');
@@ -314,6 +334,7 @@ describe('a cluster', () => {
        systemctl enable --now ${units.join(' ')}`,
       ...[text, config, file],
     );
+    for (const unit of units) await machine.waitUntilReady(unit);
     client = await machine.client(file);
     await client.store();
     await client.expectStored({ url: 'https://127.0.0.1:8444' });

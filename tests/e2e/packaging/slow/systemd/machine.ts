@@ -31,6 +31,7 @@ export class Machine {
       `cd "$2"; mkdir upper work /run/machine /run/disks
        mount -t overlay -o "lowerdir=$1,upperdir=upper,workdir=work,volatile" debian /run/machine
        echo '127.0.0.1 localhost machine' > /run/machine/etc/hosts
+       echo machine > /run/machine/etc/hostname
        chmod 755 "$2"
        for disk in a b c d e f; do mkdir /run/disks/$disk; mount -t tmpfs -o size=4g,mode=755 $disk /run/disks/$disk; done`,
       root,
@@ -101,7 +102,7 @@ export class Machine {
   }
 
   async waitUntilReady(unit = 's3d'): Promise<void> {
-    await expect.poll(() => this.log(unit)).toContain('s3d ready');
+    await expect.poll(() => this.log(unit), { timeout: 300_000 }).toContain('s3d ready');
   }
 
   async client(config = '/etc/s3d/server.toml'): Promise<StoreClient> {

@@ -23,6 +23,7 @@ async function cached(name: string, script: string, ...args: readonly string[]):
 /** Returns the root folder of a minimal Debian with systemd and what the package depends on. It has no Node.js. */
 export async function debianRoot(): Promise<string> {
   await installDebian(['debootstrap']);
+  // Only the packages up to 0.13 need libatomic1.
   const packages = 'systemd,dbus,sudo,adduser,procps,libatomic1';
   return cached('bookworm', `debootstrap --variant=minbase --include=${packages} bookworm "$folder"`);
 }
