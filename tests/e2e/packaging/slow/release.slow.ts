@@ -210,6 +210,8 @@ async function start(
   const server = await ServerProcess.start(settings).catch(async (cause: unknown) => {
     throw new Error(`s3d did not start:\n${(await readFile(logFile, 'utf8')).slice(-4000)}`, { cause });
   });
-  onTestFinished(async () => void (await server.kill('SIGKILL')));
+  onTestFinished(async () => {
+    await server.kill('SIGKILL');
+  });
   return server;
 }
