@@ -173,7 +173,11 @@ describe('a memory limit', () => {
     const trust =
       command === 's3d' ? `${useStore}; export NODE_EXTRA_CA_CERTS=ca.pem` : printed('eval "$(docker exec');
     const load = resolve('tests/e2e/packaging/slow/containers/load.ts');
-    const output = await shell(`${trust}; AWS_REGION=$AWS_DEFAULT_REGION "$@"`, process.execPath, load);
+    const output = await shell(
+      `${trust}; AWS_REGION=$AWS_DEFAULT_REGION "$@" ${mib}`,
+      process.execPath,
+      load,
+    );
     expect(output).toContain('492 objects');
     const group = (file: string) => shell(`docker exec s3d cat /sys/fs/cgroup/memory/memory.${file}`);
     expect(Number(await group('limit_in_bytes'))).toBe(mib << 20);
@@ -207,7 +211,8 @@ describe('Docker Compose', () => {
     const findKeys = 'docker exec "$1" sh -c \'grep -rl "PRIVATE KEY" /data /etc\'';
     for (const [index, node] of nodes.entries())
       expect(await shell(findKeys, node)).toBe(`/data/certs/node${index}.key\n`);
-    expect(await shell(`${compose} run --rm --entrypoint stat setup -c %a /data`)).toBe('755\n');
+    const volumes = 'docker volume inspect --format "{{.Mountpoint}}" $(docker volume ls -q)';
+    expect(await shell(`stat -c %a $(${volumes}) | uniq`)).toBe('755\n');
     await expect.poll(() => shell('curl -ksS https://127.0.0.1:9443/health/write')).toContain('"ok"');
     const client = await shell(`{ ${use(compose)}; ${write}; } >&2; export -p | grep ' AWS_'`);
     const read = (port: number, attempts = 1) =>
@@ -218,7 +223,9 @@ describe('Docker Compose', () => {
     await read(8447, 5);
 
     await shell(`${compose} down`);
-    await shell(`${printed(`${compose} run`)} -c '$a|# edited' -c wq < /dev/null`);
+    const edit = printed(`${compose} run`);
+    expect(await shell(`${edit} -c wq < /dev/null`)).toContain('[[nodes]]');
+    await shell(`${compose} run --rm --entrypoint sed setup -i '$a# edited' cluster.toml < /dev/null`);
     await shell(up);
     await expectHealthy(...nodes);
     await read(8443);
