@@ -18,7 +18,10 @@ const [restarts, idleMs, pollMs, readyMs] = [5, 40_000, 10, 120_000];
 const programs = { s3d: resolve('artifacts/s3d'), MinIO: await installConda('minio', 'minio-server') };
 
 async function answers(port: number): Promise<boolean> {
-  const { headers } = aws4.sign({ host: `127.0.0.1:${port}`, path: '/', service: 's3', region: 'us-east-1' }, testKeys);
+  const { headers } = aws4.sign(
+    { host: `127.0.0.1:${port}`, path: '/', service: 's3', region: 'us-east-1' },
+    testKeys,
+  );
   const request = { headers: headers as Record<string, string>, signal: AbortSignal.timeout(readyMs) };
   // The port is closed at first.
   const response = await fetch(`http://127.0.0.1:${port}/`, request).catch(() => undefined);
@@ -32,7 +35,13 @@ async function measure(command: string, disks: string): Promise<string[]> {
   stack.defer(() => rm(cwd, { recursive: true }));
   const port = await freePortBlock();
   const args = ['server', '--address', `127.0.0.1:${port}`, disks];
-  const env = { ...minioEnvironment, MINIO_SITE_REGION: 'us-east-1', HOME: cwd, XDG_CACHE_HOME: cwd, S3D_RUNTIME_DIR: cwd };
+  const env = {
+    ...minioEnvironment,
+    MINIO_SITE_REGION: 'us-east-1',
+    HOME: cwd,
+    XDG_CACHE_HOME: cwd,
+    S3D_RUNTIME_DIR: cwd,
+  };
   const seconds: number[] = [];
   let status = '';
   for (let start = 0; start <= restarts; start++) {
@@ -52,7 +61,8 @@ async function measure(command: string, disks: string): Promise<string[]> {
       await server.kill('SIGTERM');
     }
   }
-  const mib = (field: string): string => `${Math.round(Number(new RegExp(`${field}:\\s+(\\d+)`).exec(status)?.[1]) / 1024)} MiB`;
+  const mib = (field: string): string =>
+    `${Math.round(Number(new RegExp(`${field}:\\s+(\\d+)`).exec(status)?.[1]) / 1024)} MiB`;
   const [first, ...later] = seconds;
   const median = later.toSorted((a, b) => a - b)[Math.floor(restarts / 2)];
   return [`${first?.toFixed(2)} s`, `${median?.toFixed(2)} s`, mib('VmRSS'), mib('RssAnon')];

@@ -35,7 +35,9 @@ async function startStore(options: TestConfigOptions, launcher: Launcher): Promi
   const args = ['-backend', 'distributed', '-config', config.file];
   const logFile = join(config.directory, 'log');
   const server = await ServerProcess.start({ name: 'server', args, logFile, ...launcher });
-  onTestFinished(async () => void (await server.kill('SIGKILL')));
+  onTestFinished(async () => {
+    await server.kill('SIGKILL');
+  });
   const client = awsSdk({ url: server.url, caFile: join(config.basePath, 'certs/ca.pem'), keys: testKeys });
   await client.send(new CreateBucketCommand({ Bucket: 'first' }));
   const object = { bucket: 'first', key: 'object' };
@@ -176,7 +178,10 @@ test('as node, it runs what images and charts give to Node.js', async () => {
   );
   expect((await asNode('script.ts', '-word')).stdout).toBe('-word\n');
   expect((await asNode('--version')).stdout).toBe(`${process.version}\n`);
-  expect(await asNode('--inspect')).toMatchObject({ code: 9, stderr: expect.stringContaining('takes only') });
+  expect(await asNode('--inspect')).toMatchObject({
+    code: 9,
+    stderr: expect.stringContaining('takes only') as unknown,
+  });
 });
 
 test('Node.js calls the function of libatomic only for the eight bytes that its replacement handles', async () => {

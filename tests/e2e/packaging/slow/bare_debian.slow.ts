@@ -40,7 +40,9 @@ test('the file and two commands give a store that aws-cli uses', async () => {
   const s3d = [...machine.prefix, ...below(root, user), 's3d'];
   await run([...s3d, 'init']);
   const server = await startServer(s3d, join(folder, 'log'));
-  onTestFinished(async () => void (await server.kill('SIGKILL')));
+  onTestFinished(async () => {
+    await server.kill('SIGKILL');
+  });
 
   const caFile = join(root, 'store/data/certs/ca.pem');
   const variables = JSON.parse(await run([...s3d, 'env', '-json'])) as Environment;
