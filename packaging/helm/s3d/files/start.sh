@@ -1,6 +1,8 @@
 #!/bin/sh
 # Starts the database or the node of this pod. $1 is `db` or `node`, and $2 the DNS name of the pod.
 set -eu
+# Process 1 would lose a SIGTERM during its start, and then run until the grace period ends. Images before 0.14.0 lack tini.
+if [ $$ = 1 ] && command -v tini > /dev/null; then exec tini -- sh "$0" "$@"; fi
 role=$1
 host=$2
 ordinal=${POD_NAME##*-}

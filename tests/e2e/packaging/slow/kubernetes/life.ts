@@ -75,13 +75,14 @@ export function lifeOfAStore(cluster: () => Cluster): void {
     expect(await secrets()).toEqual(before);
   });
 
-  test('each pod has its memory limit, the metrics token, and no key of another pod', async () => {
+  test('each pod has tini, its memory limit, the metrics token, and no key of another pod', async () => {
     for (const [role, { port, limit, extra }] of Object.entries({
       db: { port: 6660, limit: 2 ** 30, extra: 'token\n' },
       node: { port: 9443, limit: 2 ** 31, extra: 'key\ntoken\n' },
     })) {
       const shell = (script: string) => store.exec(`s3d-${role}-0`, 'sh', '-c', script);
       expect(Number(await shell('cat /sys/fs/cgroup/memory/memory.limit_in_bytes'))).toBe(limit);
+      expect(await shell('cat /proc/1/comm')).toBe('tini\n');
       expect(await shell('ls /etc/s3d/extra')).toBe(extra);
       expect(await shell('find /data /etc /run -type f | xargs grep -l "PRIVATE KEY"')).toBe(
         '/etc/s3d/tls/host.key\n',
