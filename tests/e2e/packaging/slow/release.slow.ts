@@ -8,7 +8,7 @@ import { CreateBucketCommand, GetObjectCommand, PutObjectCommand } from '@aws-sd
 import { beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { freePortBlock } from '../../../../base/testing/free_ports.ts';
 import { parseStages, settingsOf } from '../../../../packaging/image/dockerfile.ts';
-import { awsSdk } from '../../../harness/aws_sdk.ts';
+import { attemptsUnderFaults, awsSdk } from '../../../harness/aws_sdk.ts';
 import { Cluster } from '../../../harness/cluster.ts';
 import { logLines } from '../../../harness/log_lines.ts';
 import { s3dOutput } from '../../../harness/run_s3d.ts';
@@ -42,6 +42,8 @@ const launchers = {
     env: { MALLOC_ARENA_MAX: '1', NODE_OPTIONS: '--max-old-space-size=1024' },
   },
 } satisfies Record<string, Launcher>;
+/** Under emulation, the first run of some code can take longer than the deadline of a call to the database. */
+const emulatedAttempts = attemptsUnderFaults;
 const buildMs = 1_800_000;
 const patiently = { timeout: 300_000, interval: 500 };
 
@@ -157,7 +159,8 @@ describe('a release', () => {
 
     for (const arch of ['arm64', 'x64'] as const) {
       const server = await start(arch, { args: [], cwd });
-      const s3 = awsSdk({ url: server.url, caFile: join(cwd, 'data/certs/ca.pem'), keys });
+      const attempts = arch === 'arm64' ? emulatedAttempts : 1;
+      const s3 = awsSdk({ url: server.url, caFile: join(cwd, 'data/certs/ca.pem'), keys, attempts });
       for (const { Bucket, Key, text } of buckets) {
         if (arch === 'arm64') {
           await s3.send(new CreateBucketCommand({ Bucket }));
@@ -181,7 +184,10 @@ describe('a release', () => {
     await cluster.kill('node-0', 'SIGTERM');
     const args = ['-backend', 'distributed', '-config', config.file, '-node', '0'];
     const node = await start('arm64', { args, cwd: config.directory });
-    const [onArm, onX64] = [awsSdk({ url: node.url, caFile: cluster.caFile }), awsSdk(cluster.endpoint(1))];
+    const [onArm, onX64] = [
+      awsSdk({ url: node.url, caFile: cluster.caFile, attempts: emulatedAttempts }),
+      awsSdk(cluster.endpoint(1)),
+    ];
     await onX64.send(new CreateBucketCommand({ Bucket: 'first' }));
     for (const [key, writer, reader] of [
       ['from-arm64', onArm, onX64],
