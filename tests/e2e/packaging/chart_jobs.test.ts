@@ -165,10 +165,28 @@ test('the Job makes the users as the values say, and removes no other user and n
   await apply({ users: shop('b/') });
   expect([await write('b/a'), await write('b/a', 'the-second-secret')]).toEqual([403, 200]);
 
+  const misspelt = { logs: { versoning: 'Enabled' } };
+  await expect(apply({ buckets: misspelt, users: shop('c/') })).rejects.toThrow('unknown key');
+  expect([await write('b/a', 'the-second-secret'), await write('c/a', 'the-second-secret')]).toEqual([
+    403, 200,
+  ]);
+
   await expect(apply({ users: shop('b/') }, {})).rejects.toThrow('of another revision');
-  await expect(apply({ buckets: { logs: { versoning: 'Enabled' } } })).rejects.toThrow('unknown key');
-  expect(await write('b/a', 'the-second-secret')).toBe(403);
+  await expect(apply({ buckets: misspelt })).rejects.toThrow('unknown key');
+  expect(await write('c/a', 'the-second-secret')).toBe(403);
   await apply({ users: { shop: null } });
   expect(JSON.parse(await admin('user', 'list', '-json'))).toMatchObject({ users: [{ name: 'by-hand' }] });
   expect(await apply({ buckets: { photos: {} } })).toContain('nothing changes');
+});
+
+test('a pod of an earlier chart starts on a volume that takes no write', async () => {
+  const folder = await mkdtemp(join(tmpdir(), 's3d-full-'));
+  onTestFinished(() => rm(folder, { recursive: true }));
+  for (const file of ['chart/cluster.toml', 'keys/db-secret', 'data/shards/log'])
+    await put(join(folder, file), 'text');
+  const script = (await readFile(`${chart}/files/metadata.sh`, 'utf8'))
+    .replaceAll('/data/', `${folder}/data/`)
+    .replaceAll('/etc/s3d/', `${folder}/`);
+  const readOnly = 'mount --bind -o ro "$0" "$0" && exec sh -c "$1"';
+  expect(await run(['unshare', '--mount', 'sh', '-c', readOnly, folder, script])).toContain("= 'text'");
 });

@@ -4,7 +4,9 @@
  */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { readFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 interface User {
@@ -21,7 +23,10 @@ if (createHash('sha256').update(content).digest('hex') !== process.env['CHECKSUM
 // The first process of a container ignores signals that it doesn't handle, and the next revision's Job must be alone.
 process.on('SIGTERM', () => process.exit(1));
 
-const declaration = JSON.parse(content) as { account_id: string; users?: object };
+const declaration = JSON.parse(content, (key, value: unknown) =>
+  // Parts of the declaration are applied from another folder.
+  key === 'secret_access_key_file' ? resolve(dirname(file), String(value)) : value,
+) as { account_id: string; users?: Record<string, unknown>; buckets?: object };
 const declared = Object.keys(declaration.users ?? {});
 
 // Removals come first, so that a mistake in the declaration can't keep them from happening.
@@ -30,7 +35,18 @@ for (const { name, account_id: account, tags = [] } of await listUsers()) {
   if (isOfChart && account === declaration.account_id && !declared.includes(name.toLowerCase()))
     admin('user', 'remove', `${account}:${name}`);
 }
-if (Object.keys(declaration).length > 1) admin('apply', file);
+if (Object.keys(declaration).length > 1 && !admin('apply', file)) applyUsersAlone();
+
+/** One mistake refuses a whole declaration. It must not keep the other users on a wider policy or an old secret. */
+function applyUsersAlone(): void {
+  const folder = mkdtempSync(join(tmpdir(), 's3d-apply-'));
+  const part = join(folder, 'user.json');
+  for (const [name, user] of Object.entries(declaration.users ?? {})) {
+    writeFileSync(part, JSON.stringify({ account_id: declaration.account_id, users: { [name]: user } }));
+    admin('apply', part);
+  }
+  rmSync(folder, { recursive: true });
+}
 
 /** Waits for the store, which a new release is still starting. */
 async function listUsers(): Promise<readonly User[]> {
@@ -46,8 +62,10 @@ async function listUsers(): Promise<readonly User[]> {
   }
 }
 
-function admin(...args: readonly string[]): void {
+/** Returns whether the command has succeeded. If not, the Job fails at its end. */
+function admin(...args: readonly string[]): boolean {
   const { status, error } = spawnSync('s3d', ['admin', ...args], { stdio: 'inherit' });
   if (error !== undefined) throw error;
   if (status !== 0) process.exitCode = 1;
+  return status === 0;
 }

@@ -7,7 +7,8 @@ postgres=/etc/s3d/postgres
 engine=s3db
 if grep -qx 'engine = "postgres"' $chart/cluster.toml; then engine=postgres; fi
 
-# The chart refuses another engine too, but Argo CD and `helm rollback` pass its checks by. Charts that left no note had only s3db.
+# The chart refuses another engine too, but Argo CD and `helm rollback` pass its checks by. Only PostgreSQL leaves a note,
+# so a store of an earlier chart also starts on a full volume.
 note=/data/metadata-engine
 before=$engine
 if [ -s $note ]; then before=$(cat $note); elif [ -d /data/shards ]; then before=s3db; fi
@@ -16,7 +17,9 @@ if [ "$before" != $engine ] && [ ! -e $chart/allow-engine-change ]; then
     "or move the metadata and set postgres.allowEngineChange=true" >&2
   exit 78
 fi
-if [ ! -s $note ] || [ "$before" != $engine ]; then
+if [ $engine = s3db ]; then
+  rm -f $note
+elif [ ! -s $note ] || [ "$before" != $engine ]; then
   echo $engine | dd of=$note.new conv=fsync status=none
   mv $note.new $note
 fi

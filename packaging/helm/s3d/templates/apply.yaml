@@ -13,13 +13,11 @@ metadata:
     {{- include "s3d.labels" . | nindent 4 }}
     app.kubernetes.io/component: apply
   annotations:
-    # Argo CD has no revisions. This makes it run the Job at each sync.
-    argocd.argoproj.io/hook: Sync
-    argocd.argoproj.io/hook-delete-policy: BeforeHookCreation,HookSucceeded
+    # Argo CD has no revisions. This makes it run the Job at each sync. As a hook, a Job that fails would block the next sync.
+    argocd.argoproj.io/sync-options: Force=true,Replace=true
 spec:
   # It never gives up, because a user that was removed has access until it has run.
   backoffLimit: 2147483647
-  ttlSecondsAfterFinished: 86400
   template:
     metadata: {{- include "s3d.jobMetadata" (dict "root" . "role" "apply") | nindent 6 }}
     spec:

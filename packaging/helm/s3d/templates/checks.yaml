@@ -49,5 +49,5 @@
 {{- end -}}
 
 {{- if and (ne $engine $engineBefore) (not $postgres.allowEngineChange) -}}
-{{- fail (printf "the volumes belong to a store with its metadata in %s, so %s would show an empty store; restore the values of postgres, or move the metadata and set postgres.allowEngineChange=true" $engineBefore $engine) -}}
+{{- fail (printf "the volumes belong to a store with its metadata in %s, so %s would show an empty store; restore the values of postgres. If you have moved the metadata, or deleted the volumes of the databases to restore a backup, set postgres.allowEngineChange=true" $engineBefore $engine) -}}
 {{- end -}}
