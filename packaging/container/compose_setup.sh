@@ -7,7 +7,7 @@ cd /data
 nodes='node0 node1 node2 node3 node4'
 
 # New volumes are open to all users. Their owner has no need for that.
-find /data /nodes/* -maxdepth 0 -user "$(id -u)" -perm 1777 -exec chmod 755 {} +
+[ "$(id -u)" != 10001 ] || find /data /nodes/* -maxdepth 0 -user 10001 -perm 1777 -exec chmod 755 {} +
 
 # With another cluster secret, a node could never read its data again.
 for node in $nodes; do

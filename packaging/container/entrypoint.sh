@@ -11,8 +11,8 @@ is_writable() {
   bash -c 'test -w "$0"' "$1"
 }
 
-# A new volume is open to all users. Its owner has no need for that.
-if is_writable /data; then find /data -maxdepth 0 -user "$(id -u)" -perm 1777 -exec chmod 755 {} +; fi
+# A new volume is open to all users. Its owner has no need for that. A folder of another user, such as the host's /tmp, stays open.
+if [ "$(id -u)" = 10001 ] && is_writable /data; then find /data -maxdepth 0 -user 10001 -perm 1777 -exec chmod 755 {} +; fi
 
 [ "${1:-}" != minio ] || shift
 if [ "${1:-}" = server ]; then

@@ -77,6 +77,15 @@ test('commands and the parts of a cluster get no config', async () => {
   expect(await readdir(volume.source)).toEqual([]);
 });
 
+test('a shared folder of the host keeps its mode', async () => {
+  const source = join(folder, 'shared');
+  await run(['mkdir', '--mode=1777', source]);
+  const container = await Container.create(image, { mounts: [{ source, target: '/data' }], user: '0:0' });
+  onTestFinished(() => container.close());
+  await container.exec(...image.entrypoint, 'version');
+  expect(await run(['stat', '--format=%a', source])).toBe('1777\n');
+});
+
 test("a folder of another user is refused, with the user's ID", async () => {
   const source = join(folder, 'of-root');
   await mkdir(source, { mode: 0o755 });
