@@ -180,8 +180,8 @@ stores: $(WASM) ## small stores as this version leaves them, for tests of later 
 build: $(WASM) ## dist/, as the package holds it
 	npm run --silent build
 
-binary: $(WASM) $(INSTALLED) ## the single executable for Linux, artifacts/s3d; ARCH=x64 or arm64
-	node packaging/binary/run.ts $(addprefix --arch ,$(ARCH)) artifacts/s3d
+binary: $(WASM) $(INSTALLED) ## the single executable for Linux, artifacts/s3d; ARCH=x64 or arm64 writes artifacts/s3d-ARCH
+	node packaging/binary/run.ts $(addprefix --arch ,$(ARCH)) --licenses artifacts/s3d-licenses.txt artifacts/s3d$(addprefix -,$(ARCH))
 
 deb: $(WASM) $(INSTALLED) ## the Debian package, in artifacts/; needs build-essential and debhelper
 	node packaging/deb/run.ts artifacts

@@ -1,5 +1,5 @@
 /** The settings of `bin/s3d` that depend on the machine. That script gives their reasons, and a test compares the two. */
-import { readdirSync, readlinkSync } from 'node:fs';
+import { readdirSync, readlinkSync, writeFileSync } from 'node:fs';
 import { enableCompileCache } from 'node:module';
 import { availableParallelism } from 'node:os';
 import { cgroupLimits } from '../../../base/cgroups.ts';
@@ -24,10 +24,20 @@ export function applySettings(): void {
     if (saved === '') delete env['NODE_OPTIONS'];
     else env['NODE_OPTIONS'] = saved;
   }
+  nameProcess();
   // libuv reads this at the first call that needs a thread.
   env['UV_THREADPOOL_SIZE'] ||= '64';
   const cache = env['XDG_CACHE_HOME'] || (env['HOME'] && `${env['HOME']}/.cache`);
   if (cache) enableCompileCache((env['NODE_COMPILE_CACHE'] ||= `${cache}/s3d`));
+}
+
+/** `top` and `pgrep` would show the name of Node.js. `process.title` won't do, because it overwrites the arguments. */
+function nameProcess(): void {
+  try {
+    writeFileSync('/proc/self/comm', 's3d');
+  } catch (error) {
+    if (!hasCode(error, 'ENOENT', 'EACCES', 'EPERM', 'EROFS')) throw error;
+  }
 }
 
 function earlySettings(env: NodeJS.ProcessEnv): Record<string, string> {

@@ -59,6 +59,7 @@ test('it serves with threads and without a temporary folder, from one sealed cop
     command,
     env: { TMPDIR: '/nonexistent', HOME: '/nonexistent' },
   });
+  expect(readFileSync(`/proc/${server.pid}/comm`, 'utf8')).toBe('s3d\n');
   const mapped = readFileSync(`/proc/${server.pid}/maps`, 'utf8');
   expect(mapped).not.toMatch(/node_modules|libatomic/);
   const paths = readdirSync(`/proc/${server.pid}/fd`).map((name) => `/proc/${server.pid}/fd/${name}`);
