@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
 import { counted } from '../../../base/text/counted.ts';
-import { shellQuote } from '../../../base/text/shell_quote.ts';
+import { inText, shellQuote } from '../../../base/text/shell_quote.ts';
 import { s3dCommand } from '../../../server/config/command_line.ts';
 import { defaultConfigFile } from '../../../server/config/flags.ts';
 import { diskFolder, mountPointOf, nameOf } from '../../../server/disks/directories.ts';
@@ -45,7 +45,7 @@ export function nextSteps(call: Call, { host, layout }: Planned): string[] {
     ...(disk === undefined
       ? []
       : [
-          `Then mount an empty disk at ${disk}, and run '${replaceCommand(call, host, disk)}'.${another === undefined ? '' : ' Do the same for each missing disk.'}`,
+          `Then mount an empty disk at ${disk}, and run ${inText(replaceCommand(call, host, disk))}.${another === undefined ? '' : ' Do the same for each missing disk.'}`,
           "Uploads may fail until then; 's3d admin health' says whether they do.",
         ]),
   ];
