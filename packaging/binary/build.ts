@@ -58,6 +58,8 @@ export async function buildBinary({ arch, file, licenses }: BinaryOptions): Prom
     inject(work, filesIn(assets));
     const ofNode = String(readPackageFile([`node-linux-${arch}`, 'LICENSE'], downloads));
     if (licenses !== undefined) writeFileSync(licenses, [...notices, ofNode].join('\n\n'));
+    // Node.js has added a table with one section, which tools such as readelf take for damage.
+    writeFileSync(join(work, 's3d'), stripElf(readFileSync(join(work, 's3d'))));
     renameSync(join(work, 's3d'), file);
   } finally {
     rmSync(work, { recursive: true, force: true });
