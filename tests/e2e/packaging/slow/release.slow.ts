@@ -4,11 +4,16 @@ import { existsSync } from 'node:fs';
 import { appendFile, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
-import { CreateBucketCommand, GetObjectCommand, PutObjectCommand } from '@aws-sdk/client-s3';
+import {
+  BucketAlreadyOwnedByYou,
+  CreateBucketCommand,
+  GetObjectCommand,
+  PutObjectCommand,
+} from '@aws-sdk/client-s3';
 import { beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { freePortBlock } from '../../../../base/testing/free_ports.ts';
 import { parseStages, settingsOf } from '../../../../packaging/image/dockerfile.ts';
-import { attemptsUnderFaults, awsSdk } from '../../../harness/aws_sdk.ts';
+import { awsSdk } from '../../../harness/aws_sdk.ts';
 import { Cluster } from '../../../harness/cluster.ts';
 import { logLines } from '../../../harness/log_lines.ts';
 import { s3dOutput } from '../../../harness/run_s3d.ts';
@@ -42,10 +47,18 @@ const launchers = {
     env: { MALLOC_ARENA_MAX: '1', NODE_OPTIONS: '--max-old-space-size=1024' },
   },
 } satisfies Record<string, Launcher>;
-/** Under emulation, the first run of some code can take longer than the deadline of a call to the database. */
-const emulatedAttempts = attemptsUnderFaults;
 const buildMs = 1_800_000;
 const patiently = { timeout: 300_000, interval: 500 };
+
+/** Repeats a request that fails. Under emulation, the first runs of some code take longer than a call to the database may. */
+function emulated<T>(request: () => Promise<T>): Promise<T> {
+  return vi.waitFor(request, patiently);
+}
+
+/** An earlier attempt, whose outcome was unknown, may have made the bucket. */
+function unlessMade(error: unknown): void {
+  if (!(error instanceof BucketAlreadyOwnedByYou)) throw error;
+}
 
 async function jsonIn(archive: string, path: string): Promise<unknown> {
   return JSON.parse(await run(['tar', '--extract', '--to-stdout', '--file', archive, path]));
@@ -159,16 +172,17 @@ describe('a release', () => {
 
     for (const arch of ['arm64', 'x64'] as const) {
       const server = await start(arch, { args: [], cwd });
-      const attempts = arch === 'arm64' ? emulatedAttempts : 1;
-      const s3 = awsSdk({ url: server.url, caFile: join(cwd, 'data/certs/ca.pem'), keys, attempts });
+      const send = <T>(request: () => Promise<T>): Promise<T> =>
+        arch === 'arm64' ? emulated(request) : request();
+      const s3 = awsSdk({ url: server.url, caFile: join(cwd, 'data/certs/ca.pem'), keys });
       for (const { Bucket, Key, text } of buckets) {
         if (arch === 'arm64') {
-          await s3.send(new CreateBucketCommand({ Bucket }));
-          await s3.send(new PutObjectCommand({ Bucket, Key, Body: text }));
+          await send(() => s3.send(new CreateBucketCommand({ Bucket })).catch(unlessMade));
+          await send(() => s3.send(new PutObjectCommand({ Bucket, Key, Body: text })));
           const places = await findBytes(join(cwd, 'disks'), Buffer.from(text.slice(0, 1000)));
           expect(places.length > 0, `${Bucket} is stored as it is`).toBe(Bucket === 'none');
         }
-        const { Body } = await s3.send(new GetObjectCommand({ Bucket, Key }));
+        const { Body } = await send(() => s3.send(new GetObjectCommand({ Bucket, Key })));
         expect((await Body!.transformToString()) === text, `${arch} reads ${Bucket}`).toBe(true);
       }
       expect(await server.kill('SIGTERM')).toEqual({ code: 0, signal: null });
@@ -184,10 +198,7 @@ describe('a release', () => {
     await cluster.kill('node-0', 'SIGTERM');
     const args = ['-backend', 'distributed', '-config', config.file, '-node', '0'];
     const node = await start('arm64', { args, cwd: config.directory });
-    const [onArm, onX64] = [
-      awsSdk({ url: node.url, caFile: cluster.caFile, attempts: emulatedAttempts }),
-      awsSdk(cluster.endpoint(1)),
-    ];
+    const [onArm, onX64] = [awsSdk({ url: node.url, caFile: cluster.caFile }), awsSdk(cluster.endpoint(1))];
     await onX64.send(new CreateBucketCommand({ Bucket: 'first' }));
     for (const [key, writer, reader] of [
       ['from-arm64', onArm, onX64],
@@ -199,7 +210,7 @@ describe('a release', () => {
         () => putRandom(writer, { ...object, sizeBytes: 1_000_000 }),
         patiently,
       );
-      expect(await sha256OfObject(reader, object)).toBe(sha256);
+      expect(await emulated(() => sha256OfObject(reader, object))).toBe(sha256);
     }
     const protocols = (await logLines(join(config.directory, 'arm64.log'))).map(({ via }) => via);
     expect(protocols).toContain('http3');
