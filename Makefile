@@ -168,7 +168,7 @@ e2e-binary: binary ## real clients, all roles and transports, and a campaign aga
 	vitest run --config tests/e2e/vitest.config.ts $(or $(ONLY),$(addprefix tests/e2e/,$(addsuffix .test,clients content tools webtransport postgres/commands console/browser minio_move_in)))
 	node tests/campaign/losses.ts --minutes 1
 
-e2e-packaging: $(WASM) ## the release, and its files under real Docker, systemd and Kubernetes (half an hour, as root; not part of CI)
+e2e-packaging: $(WASM) ## the release, and its files under real Docker, systemd and Kubernetes (45 minutes, as root; not part of CI)
 	vitest run --config tests/e2e/packaging/slow/vitest.config.ts
 
 stores: $(WASM) ## small stores as this version leaves them, for tests of later ones: make stores TO=tests/compatibility/stores/2
