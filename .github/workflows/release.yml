@@ -63,6 +63,6 @@ jobs:
         run: |
           sha256sum --check --strict SHA256SUMS
           case $GITHUB_REF_NAME in *-*) prerelease=true ;; *) prerelease=false ;; esac
-          changelog=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME/CHANGELOG.md
+          changelog=$(printf '%s/' "$GITHUB_SERVER_URL" "$GITHUB_REPOSITORY" blob "$GITHUB_REF_NAME")CHANGELOG.md
           gh release create "$GITHUB_REF_NAME" --verify-tag --prerelease="$prerelease" \
             --title "s3d ${GITHUB_REF_NAME#v}" --notes "Read [the changelog]($changelog) before you upgrade." ./*
