@@ -4,6 +4,7 @@ import { readFileSync } from 'node:fs';
 import { getAsset, getRawAsset } from 'node:sea';
 import { getEnvironmentData, setEnvironmentData } from 'node:worker_threads';
 import { copyInMemory, loadCopy } from '../../../base/addon_copies.ts';
+import { messageOf } from '../../../base/text/error_causes.ts';
 
 /** The SHA-256 of each add-on, as the build found it. */
 const digests = JSON.parse(getAsset('addons.json', 'utf8')) as Readonly<Record<string, string>>;
@@ -39,10 +40,7 @@ export function loadAddon(name: string): unknown {
       process.dlopen(module, path);
     });
   } catch (cause) {
-    throw new Error(
-      `can't load the add-on ${name}: ${cause instanceof Error ? cause.message : String(cause)}`,
-      { cause },
-    );
+    throw new Error(`can't load the add-on ${name}: ${messageOf(cause)}`, { cause });
   }
   return module.exports;
 }
