@@ -1,4 +1,7 @@
-/** What is special about the single executable. `make e2e-binary` runs other tests and a campaign against it. */
+/**
+ * Tests how the single executable loads modules and add-ons, applies its settings and acts as Node.js. `make e2e-binary` runs
+ * other tests and a campaign against it.
+ */
 import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { mkdir, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises';
