@@ -34,6 +34,7 @@ export const stateKeys = [
     format: 'backend/engine/rows',
     keys: {
       'engine:garbage:lease': 'Lease of the gateway that leads garbage collection.',
+      'engine:damaged': 'Objects that reads have found damaged, for `health`.',
       'engine:moved': 'Space of the old copies that transitions have left since the last backup.',
       'engine:recoded': 'Space of the old copies that recoding keeps for scheduled backups.',
       'engine:reads:{ID}': 'Long reads of one gateway. Their content is not freed early.',

@@ -1,5 +1,6 @@
 import type { EngineWorker } from '../../backend/engine/engine.ts';
 import { backups } from './backups.ts';
+import { damage } from './damage.ts';
 import { events } from './events.ts';
 import type { Feature } from './feature.ts';
 import { history } from './history.ts';
@@ -11,6 +12,7 @@ import { tiers } from './tiers.ts';
 
 /** The features of every gateway. Observers run, workers start and warnings are shown in this order. */
 export const features: readonly Feature<EngineWorker | undefined>[] = [
+  damage,
   events,
   quotas,
   replication,

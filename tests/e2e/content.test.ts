@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { readFile } from 'node:fs/promises';
+import { readFile, rename } from 'node:fs/promises';
 import type { IncomingMessage } from 'node:http';
 import { get } from 'node:https';
 import { join } from 'node:path';
@@ -51,6 +51,7 @@ async function start(options: TestConfigOptions) {
           testKeys,
         ),
       ),
+    health: () => runS3d(['admin', 'health', '-config', config.file]),
     metric: async (name: string) =>
       Number(new RegExp(`^s3d_${name} (.*)$`, 'm').exec(String(await rest('/metrics')))?.[1]),
     set: async (...values: string[]) =>
@@ -67,7 +68,11 @@ async function falsify(basePath: string, folder: string, content: Buffer): Promi
 
 test('filesystem backend: compression by bucket, and no complete answer with wrong content', async () => {
   const extra = '[[compression.rules]]\nbucket = "logs"\nalgorithm = "snappy"';
-  const { basePath, put, read, rest, set, metric, log } = await start({ nodes: 0, databases: 0, extra });
+  const { basePath, put, read, rest, set, metric, log, health } = await start({
+    nodes: 0,
+    databases: 0,
+    extra,
+  });
   const text = Buffer.alloc(300_000, 'a line\n');
   await put('logs', 'text', text);
   expect(await findBytes(join(basePath, 'fs'), text.subarray(0, 100))).toEqual([]);
@@ -83,11 +88,52 @@ test('filesystem backend: compression by bucket, and no complete answer with wro
   }
   expect(await metric('content_mismatches_total')).toBe(6);
   await expect.poll(log, patience).toMatch(/"key":"100".*upload the object again/);
+  expect((await health()).stdout).toContain('damaged or missing content of 3 objects');
 
   await set('compression.algorithm=zstd');
   await put('plain', 'text', text);
   expect(await findBytes(join(basePath, 'fs'), text.subarray(0, 100))).toEqual([]);
   expect(text.equals(await read('/plain/text'))).toBe(true);
+});
+
+test.each([
+  { name: 'filesystem backend', folder: 'fs', options: { nodes: 0, databases: 0, top: 'gateways = 2' } },
+  {
+    name: 'distributed backend',
+    folder: 'shards',
+    options: { nodes: 3, databases: 1, rs: { data: 2, parity: 1 }, top: 'backend = "distributed"' },
+  },
+])('$name: health names an object that a read found damaged, until it is replaced', async (store) => {
+  const { basePath, put, read, rest, health } = await start(store.options);
+  const content = patternOf(200_000);
+  const damage = (at: number) => damageBytes(join(basePath, store.folder), content.subarray(at, at + 32));
+  await put('plain', 'a "b"', content);
+  // These are in both data shards.
+  for (const at of [1000, 150_000]) await damage(at);
+  await expect(read('/plain/a%20%22b%22')).rejects.toThrow();
+
+  await expect.poll(health, patience).toMatchObject({
+    code: 1,
+    stdout: expect.stringContaining('"a \\"b\\"" of bucket plain is damaged'),
+  });
+  expect(String(await rest('/health/ready'))).toMatch(/damaged or missing content of 1 object; check/);
+  expect(String(await rest('/health/ready'))).not.toContain('plain');
+  await put('plain', 'a "b"', patternOf(200_000, 2));
+  await expect
+    .poll(async () => (await health()).stdout, patience)
+    .not.toMatch(/is damaged|damaged or missing/);
+});
+
+test('filesystem backend: health is ok again once a damaged file is whole', async () => {
+  const { basePath, put, read, health } = await start({ nodes: 0, databases: 0 });
+  const content = patternOf(200_000);
+  await put('plain', 'key', content);
+  const [found] = await findBytes(join(basePath, 'fs'), content.subarray(0, 32));
+  await rename(found.path, `${basePath}/away`);
+  await expect(read('/plain/key')).rejects.toThrow();
+  expect(await health()).toMatchObject({ code: 1, stdout: expect.stringContaining('"key" of bucket plain') });
+  await rename(`${basePath}/away`, found.path);
+  await expect.poll(health, patience).toMatchObject({ code: 0 });
 });
 
 test('distributed backend with two threads: a wrong shard is replaced, and hot objects are cached', async () => {

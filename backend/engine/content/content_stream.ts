@@ -17,6 +17,7 @@ import type { ContentRow, PartOfContent, RemotePlace } from '../rows/content_row
 import { RemoteError } from '../../remotes/remote.ts';
 import { remoteReader } from './remote_content.ts';
 import { isCacheable, readCached } from './cached_read.ts';
+import { listDamage, type ReadObject } from './damage_list.ts';
 import { reportMismatch, verified, type ExpectedChecksum } from './verification.ts';
 
 /** Content in the data store, or in a remote. The locator of remote content is empty. */
@@ -27,8 +28,8 @@ interface PlacedContent extends StoredContent {
 interface OpenContentOptions {
   /** Range to read. Undefined if it contains no bytes. */
   readonly range: ByteRange | undefined;
-  /** Name of the object, for the log. */
-  readonly object?: { readonly bucket: string; readonly key: string };
+  /** The object, for the log and the list of damaged objects. */
+  readonly object?: ReadObject;
   /** The client's key, if the content is encrypted with one. It was checked before. */
   readonly customerKey?: Uint8Array | undefined;
   readonly signal?: AbortSignal | undefined;
@@ -112,6 +113,8 @@ async function openPiece(
   const content = await contentOf(context, contentId);
   const stored = content === undefined ? undefined : storedContent(content);
   if (stored === undefined) {
+    if (options.object !== undefined)
+      await listDamage(context, { ...options.object, partId: contentId, isMismatch: false });
     throw new ContentMissingError(`part ${Buffer.from(contentId).toString('hex')} has no content`);
   }
   const { offset, lengthBytes, checksum } = piece;
@@ -170,7 +173,7 @@ async function openStored(
   const reading = { stream: first.stream };
   let stream = readOn(context, { ...options, reading, content: first.content });
   if (verifies && checksum !== undefined && options.range.lengthBytes === sizeBytes) {
-    const onMismatch = (error: ContentMismatchError): void =>
+    const onMismatch = (error: ContentMismatchError): Promise<void> =>
       reportMismatch(context, { ...options, error, content: first.content });
     stream = verified(stream, { checksums: context.checksums, checksum, sizeBytes, onMismatch });
   }
@@ -198,10 +201,11 @@ async function* readOn(
       }
       return;
     } catch (error) {
-      if (error instanceof ContentMismatchError) reportMismatch(context, { ...options, error, content });
+      if (error instanceof ContentMismatchError)
+        await reportMismatch(context, { ...options, error, content });
       const rest = { offset: range.offset + sentBytes, lengthBytes: range.lengthBytes - sentBytes };
       if (rest.lengthBytes === 0) throw error;
-      const moved = await placeNow(context, content, error);
+      const moved = await placeNow(context, content, { failure: error, object: options.object });
       const next = await openWhereItIs(context, moved, { ...options, range: rest });
       ({ content } = next);
       reading.stream = next.stream;
@@ -225,8 +229,8 @@ async function openWhereItIs(
       return { content: place, stream: await context.vault.read(place, from) };
     } catch (error) {
       if (error instanceof ContentMismatchError)
-        reportMismatch(context, { ...options, error, content: place });
-      place = await placeNow(context, place, error);
+        await reportMismatch(context, { ...options, error, content: place });
+      place = await placeNow(context, place, { failure: error, object: options.object });
     }
   }
 }
@@ -238,7 +242,7 @@ async function openWhereItIs(
 async function placeNow(
   context: EngineContext,
   tried: PlacedContent,
-  failure: unknown,
+  { failure, object }: { readonly failure: unknown; readonly object: ReadObject | undefined },
 ): Promise<PlacedContent> {
   const worthALook =
     mayHaveMoved(failure) ||
@@ -249,8 +253,12 @@ async function placeNow(
   context.contents.forget(tried.contentId);
   const content = await contentOf(context, tried.contentId);
   const now = content === undefined ? undefined : storedContent(content);
-  if (now === undefined || (samePlace(now, tried) && sameKey(now, tried))) throw failure;
-  return now;
+  if (now === undefined) throw failure;
+  if (!samePlace(now, tried) || !sameKey(now, tried)) return now;
+  const isDamage = failure instanceof ContentMissingError || failure instanceof ContentDamagedError;
+  if (isDamage && object !== undefined && now.remote === undefined)
+    await listDamage(context, { ...object, partId: tried.contentId, isMismatch: false });
+  throw failure;
 }
 
 function samePlace(a: PlacedContent, b: PlacedContent): boolean {

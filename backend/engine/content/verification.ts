@@ -3,6 +3,7 @@ import type { Checksums } from '../../content/checksums/checksums.ts';
 import { ContentMismatchError, type ReadStored } from '../../data_store.ts';
 import type { StoredContent } from '../../content/frames/vault.ts';
 import type { EngineContext } from '../context.ts';
+import { listDamage, unlistDamage, type ReadObject } from './damage_list.ts';
 
 /** Checksum of all bytes of an object or part, computed when they were uploaded. */
 export type ExpectedChecksum = Pick<Checksum, 'algorithm' | 'value'>;
@@ -18,7 +19,7 @@ export async function* verified(
     readonly checksums: Checksums;
     readonly checksum: ExpectedChecksum;
     readonly sizeBytes: number;
-    readonly onMismatch?: (error: ContentMismatchError) => void;
+    readonly onMismatch?: (error: ContentMismatchError) => Promise<void>;
   },
 ): AsyncGenerator<Uint8Array> {
   const { algorithm, value } = content.checksum;
@@ -35,7 +36,7 @@ export async function* verified(
     const error = new ContentMismatchError(
       `the content does not have the ${algorithm} checksum of its upload`,
     );
-    content.onMismatch?.(error);
+    await content.onMismatch?.(error);
     throw error;
   }
   if (last !== undefined) yield last;
@@ -46,11 +47,11 @@ interface Mismatch {
   readonly content: StoredContent;
   readonly checksum?: ExpectedChecksum | undefined;
   readonly customerKey?: Uint8Array | undefined;
-  readonly object?: { readonly bucket: string; readonly key: string } | undefined;
+  readonly object?: ReadObject | undefined;
 }
 
-/** Logs content that was read wrong although each block had the right CRC, and lets the data store heal it. */
-export function reportMismatch(context: EngineContext, mismatch: Mismatch): void {
+/** Logs and lists content that was read wrong although each block had the right CRC, and lets the data store heal it. */
+export async function reportMismatch(context: EngineContext, mismatch: Mismatch): Promise<void> {
   const { error, content, checksum, object } = mismatch;
   const { data, checksums, vault } = context;
   const { contentId, sizeBytes } = content;
@@ -72,9 +73,12 @@ export function reportMismatch(context: EngineContext, mismatch: Mismatch): void
       ? 'stored content is wrong; the read is aborted, and a repair looks for the wrong shards'
       : 'stored content is wrong and has no parity; the read is aborted; upload the object again',
   );
-  if (!canHeal) return;
   // The repair outlives the request, whose caller may wipe its key.
-  const customerKey = mismatch.customerKey && new Uint8Array(mismatch.customerKey);
+  const customerKey = canHeal ? mismatch.customerKey && new Uint8Array(mismatch.customerKey) : undefined;
+  // Tiers and the sources of migrations have checks of their own.
+  if (object !== undefined && !isRemote)
+    await listDamage(context, { ...object, partId: contentId, isMismatch: true });
+  if (!canHeal) return;
   data.heal?.(contentId, async (source: ReadStored) => {
     try {
       const stream = await vault.read(content, {
@@ -83,6 +87,8 @@ export function reportMismatch(context: EngineContext, mismatch: Mismatch): void
         source,
       });
       for await (const _ of verified(stream, { checksums, checksum, sizeBytes }));
+      // No later check has the client's key.
+      if (customerKey !== undefined) await unlistDamage(context, [contentId]);
       return true;
     } catch (failure) {
       if (failure instanceof ContentMismatchError) return false;

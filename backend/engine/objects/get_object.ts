@@ -59,10 +59,11 @@ export async function openObject(
       // The object may have been replaced meanwhile.
       continue;
     }
+    const { bucket, key } = request;
     try {
       const body = await openContent(context, found.content, {
         range: rangeBytes(range) === 0 ? undefined : range,
-        object: request,
+        object: { bucket, key, versionId: found.head.versionId, contentId: found.content.contentId },
         customerKey: request.customerKey,
         signal: request.signal,
       });

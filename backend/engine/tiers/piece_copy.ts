@@ -194,7 +194,7 @@ export class PieceCopy {
     } catch (error) {
       if (!(error instanceof ContentMismatchError)) throw error;
       const checksum = this.#uploadChecksum(source.row);
-      reportMismatch(this.#context, { error, content: storedOf(source), checksum });
+      await reportMismatch(this.#context, { error, content: storedOf(source), checksum });
     }
   }
 
