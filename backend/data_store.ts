@@ -31,9 +31,9 @@ export interface DataStore {
   remove(locator: Locator): Promise<readonly Operation[]>;
   /**
    * Starts to repair content that was read wrong although each block had the right CRC. Only bytes that pass `isRight`
-   * are written. Absent if the store has no redundancy.
+   * are written. `onRight` is called once no wrong bytes are left, and must not throw. Absent if the store has no redundancy.
    */
-  heal?(id: ContentId, isRight: ContentCheck): void;
+  heal?(id: ContentId, isRight: ContentCheck, onRight?: () => Promise<void>): void;
   /** Returns whether the locator contains the content itself. Absent: never. */
   isInline?(locator: Locator): boolean;
   /** Returns whether a write in this class would store the content as it is stored now. Absent: always. */

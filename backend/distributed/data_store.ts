@@ -243,8 +243,8 @@ export class DistributedDataStore implements DataStore {
     });
   }
 
-  heal(id: ContentId, isRight: ContentCheck): void {
-    this.#healer.add(id, isRight);
+  heal(id: ContentId, isRight: ContentCheck, onRight?: () => Promise<void>): void {
+    this.#healer.add(id, isRight, onRight);
   }
 
   isStoredAs(locator: Locator, storageClass: string): boolean {

@@ -1,64 +1,47 @@
 import { unread } from '../../admin/cluster/verdict.ts';
-import { readAgain, remainingDamage } from '../../backend/engine/content/damage_check.ts';
+import { DamageChecks, remainingDamage } from '../../backend/engine/content/damage_check.ts';
 import { maxListedDamage, type Damage } from '../../backend/engine/content/damage_list.ts';
 import { counted } from '../../base/text/counted.ts';
 import { sharedReading } from '../metrics/reading.ts';
 import { healthReading, type Feature, type FeatureGateway } from './feature.ts';
 
-const pauseMs = { first: 5000, longest: 600_000 };
-/** Anybody can ask for the health, so reading damaged objects again takes at most a hundredth of the time. */
-const pausePerReadMs = 100;
+type Reading = () => Promise<readonly Damage[] | undefined>;
+
+/** The warning and the names come from one reading, so that they agree. */
+const readings = new WeakMap<FeatureGateway<undefined>, Reading>();
 
 /** Tells `health` of the objects that reads have found damaged. */
 export const damage: Feature = {
   warnings: (gateway) => {
-    const checkIfDue = checker(gateway);
+    const checks = new DamageChecks(gateway.engine);
+    gateway.context.shutdown.add('the checks of damaged objects', () => checks.close());
     const read = sharedReading(
       async () => {
         const list = await remainingDamage(gateway.engine);
-        checkIfDue(list);
-        return list.length === 0 ? [] : [warningOf(list)];
+        checks.startDue(list);
+        return list;
       },
-      { ...healthReading, keepMs: () => 1000 },
+      { ...healthReading, keepMs: ({ length }) => (length === 0 ? 0 : 1000) },
     );
-    return async () => (await read()) ?? [unread('the list of damaged objects')];
+    readings.set(gateway, read);
+    return async () => {
+      const list = await read();
+      if (list === undefined) return [unread('the list of damaged objects')];
+      const count = counted(new Set(list.map(nameOf)).size, 'object', 'objects');
+      const bound = list.length >= maxListedDamage ? 'at least ' : '';
+      const warning = `reads have failed on damaged or missing content of ${bound}${count}; check the disks`;
+      return list.length === 0 ? [] : [warning];
+    };
   },
-  suggestions: (gateway) => async () =>
-    [...new Set((await remainingDamage(gateway.engine)).map(nameOf))].map((name) => ({
+  suggestions: (gateway) => async () => {
+    const list = (await readings.get(gateway)?.()) ?? [];
+    return [...new Map(list.map((one) => [nameOf(one), one]))].map(([name, { versionId = 'null' }]) => ({
       problem: `${name} is damaged`,
-      remedy: 'upload it again from a copy, or delete it; in a versioned bucket, delete that version',
-    })),
+      remedy: `if its download still fails when all disks are back and repair has ended, upload it again from a copy or delete it; in a versioned bucket, delete its version ${versionId}`,
+    }));
+  },
 };
-
-function warningOf(list: readonly Damage[]): string {
-  const count = counted(new Set(list.map(nameOf)).size, 'object', 'objects');
-  const bound = list.length >= maxListedDamage ? 'at least ' : '';
-  return `reads have failed on damaged or missing content of ${bound}${count}; check the disks`;
-}
 
 function nameOf({ bucket, key, versionId }: Damage): string {
   return `${JSON.stringify(key)}${versionId === undefined ? '' : ` (version ${versionId})`} of bucket ${bucket}`;
-}
-
-/** Returns the function that reads the listed objects again in the background, after ever longer pauses. */
-function checker({ engine, context }: FeatureGateway<undefined>): (list: readonly Damage[]) => void {
-  const stopping = new AbortController();
-  let running: Promise<void> | undefined;
-  let [pause, dueMs] = [pauseMs.first, 0];
-  context.shutdown.add('the check of damaged objects', async () => {
-    stopping.abort();
-    await running;
-  });
-  const check = async (list: readonly Damage[]): Promise<void> => {
-    const beganMs = engine.monotonicMs();
-    for (const one of list) if (!stopping.signal.aborted) await readAgain(engine, one, stopping.signal);
-    const nowMs = engine.monotonicMs();
-    dueMs = nowMs + Math.max(pause, pausePerReadMs * (nowMs - beganMs));
-    pause = Math.min(2 * pause, pauseMs.longest);
-  };
-  return (list) => {
-    if (running !== undefined) return;
-    if (list.length === 0) [pause, dueMs] = [pauseMs.first, 0];
-    else if (engine.monotonicMs() >= dueMs) running = check(list).finally(() => (running = undefined));
-  };
 }

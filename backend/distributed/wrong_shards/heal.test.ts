@@ -18,6 +18,7 @@ import {
 import { quietLogger } from '../../../base/testing/quiet_logger.ts';
 import { checksumAlgorithms } from '../../content/checksums/checksums.ts';
 import { ContentMismatchError } from '../../data_store.ts';
+import { listedDamage } from '../../engine/content/damage_list.ts';
 import { openEngine, type EngineOptions } from '../../engine/engine.ts';
 import { openCluster } from '../testing/cluster.ts';
 
@@ -63,6 +64,7 @@ async function setUp({
       block[at < 0 ? block.length + at : at]! ^= 0x55;
     },
     shards: () => nodes.map((node) => md5(Buffer.concat(newest(node).blocks))),
+    listed: async () => (await listedDamage({ state, logger })).map(({ key }) => key),
     puts: () => nodes.reduce((sum, node) => sum + node.puts, 0),
     logged: (text: string) => expect.poll(() => warnings.join(), { timeout: 30_000 }).toContain(text),
   };
@@ -224,4 +226,21 @@ it('lets no wrong content into the cache, even without verification', async () =
   expect(engine.content.stats()).toMatchObject({ cachedBytes: 0, mismatches: 1 });
   await logged(replaced);
   expect(content.equals(await get(engine, where))).toBe(true);
+});
+
+it("content under a client's key leaves the list of damaged objects only when it is repaired", async () => {
+  const { engine, where, flip, logged, listed } = await setUp();
+  const customerKey = patternOf(32);
+  const read = () => engine.getObject({ ...where, customerKey }).then(bytesOf);
+  await put(engine, where, content, { encryption: { type: 'customer', key: customerKey } });
+  flip(0, 5);
+  await expect(read()).rejects.toThrow();
+  await logged(replaced);
+  await expect.poll(listed).toEqual([]);
+
+  await put(engine, where, content, { encryption: { type: 'customer', key: customerKey } });
+  for (const index of [0, 1, 2]) flip(index, 5);
+  await expect(read()).rejects.toThrow();
+  await logged(hopeless);
+  expect(await listed()).toEqual(['k']);
 });

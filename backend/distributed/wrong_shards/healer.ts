@@ -22,18 +22,20 @@ export class Healer {
     this.#tools = tools;
   }
 
-  add(contentId: ContentId, isRight: ContentCheck): void {
+  add(contentId: ContentId, isRight: ContentCheck, onRight?: () => Promise<void>): void {
     const { clock } = this.#tools;
     const name = Buffer.from(contentId).toString('hex');
     if (this.#queued.has(name) || this.#queued.size >= maxQueued) return;
     if (clock.monotonicMs() < (this.#retryAtMs.get(name) ?? 0)) return;
     this.#queued.add(name);
     this.#last = this.#last.then(async () => {
-      const isHealed = await this.#heal(contentId, isRight);
+      const replaced = await this.#heal(contentId, isRight);
       this.#queued.delete(name);
-      if (isHealed) return;
-      makeRoom(this.#retryAtMs, maxQueued);
-      this.#retryAtMs.set(name, clock.monotonicMs() + backoffMs);
+      if ((replaced ?? 0) === 0) {
+        makeRoom(this.#retryAtMs, maxQueued);
+        this.#retryAtMs.set(name, clock.monotonicMs() + backoffMs);
+      }
+      if (replaced !== undefined) await onRight?.();
     });
   }
 
@@ -43,31 +45,31 @@ export class Healer {
     await this.#last;
   }
 
-  /** Logs the outcome, and returns whether shards were replaced. */
-  async #heal(contentId: ContentId, isRight: ContentCheck): Promise<boolean> {
+  /** Logs the outcome, and returns how many shards were replaced. Undefined if the content may still be wrong. */
+  async #heal(contentId: ContentId, isRight: ContentCheck): Promise<number | undefined> {
     const { logger } = this.#tools;
     const { signal } = this.#closing;
     const fields = { contentId: Buffer.from(contentId).toString('hex') };
     try {
       signal.throwIfAborted();
       const shards = await healContent(this.#tools, { contentId, isRight, signal });
-      if (shards === undefined) return false;
+      if (shards === undefined) return undefined;
       logger.warn(
         { ...fields, shards },
         shards.length > 0
           ? 'wrong shards were replaced; check the memory and disks of their nodes'
           : 'all shards that could be read are right now; nothing was replaced',
       );
-      return shards.length > 0;
+      return shards.length;
     } catch (error) {
-      if (signal.aborted) return false;
+      if (signal.aborted) return undefined;
       logger.error(
         { ...fields, err: error },
         error instanceof ContentDamagedError
           ? 'wrong content cannot be repaired from its parity; upload the object again'
           : 'could not repair wrong content; a later read of it starts another attempt',
       );
-      return false;
+      return undefined;
     }
   }
 }

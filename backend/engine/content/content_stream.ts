@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
+import { hasCode } from '../../../base/system_errors.ts';
 import { UnavailableError } from '../../../s3db/errors.ts';
 import { bytesEqual } from '../../../s3db/key_bytes.ts';
 import {
@@ -7,7 +8,7 @@ import {
   ContentMissingError,
   type ContentRange,
 } from '../../data_store.ts';
-import { KeyNotFoundError } from '../../content/encryption/errors.ts';
+import { KeyNotFoundError, SealDamagedError } from '../../content/encryption/errors.ts';
 import type { StoredContent } from '../../content/frames/vault.ts';
 import { contentOf, type OpenedContent } from './find_content.ts';
 import type { EngineContext } from '../context.ts';
@@ -246,7 +247,7 @@ async function placeNow(
 ): Promise<PlacedContent> {
   const worthALook =
     mayHaveMoved(failure) ||
-    failure instanceof ContentDamagedError ||
+    isDamage(failure) ||
     failure instanceof UnavailableError ||
     failure instanceof RemoteError;
   if (!worthALook) throw failure;
@@ -255,10 +256,17 @@ async function placeNow(
   const now = content === undefined ? undefined : storedContent(content);
   if (now === undefined) throw failure;
   if (!samePlace(now, tried) || !sameKey(now, tried)) return now;
-  const isDamage = failure instanceof ContentMissingError || failure instanceof ContentDamagedError;
-  if (isDamage && object !== undefined && now.remote === undefined)
-    await listDamage(context, { ...object, partId: tried.contentId, isMismatch: false });
+  if (isDamage(failure) && object !== undefined && now.remote === undefined) {
+    const isMismatch = failure.cause instanceof SealDamagedError;
+    await listDamage(context, { ...object, partId: tried.contentId, isMismatch });
+  }
   throw failure;
+}
+
+function isDamage(error: unknown): error is Error {
+  // A file system has these codes for a bad sector, a wrong checksum and a damaged structure.
+  if (hasCode(error, 'EIO', 'EBADMSG', 'EUCLEAN')) return true;
+  return error instanceof ContentMissingError || error instanceof ContentDamagedError;
 }
 
 function samePlace(a: PlacedContent, b: PlacedContent): boolean {

@@ -16,7 +16,7 @@ import { stateKey } from '../../state/keys.ts';
 import type { EngineContext } from '../context.ts';
 import { openFixture } from '../testing/fixture.ts';
 import { readAgain, remainingDamage } from './damage_check.ts';
-import { listDamage, maxListedDamage } from './damage_list.ts';
+import { listDamage, listedDamage, maxListedDamage } from './damage_list.ts';
 
 const content = patternOf(1000);
 
@@ -81,12 +81,22 @@ it("checks content under a client's key by its blocks, unless they were right", 
   expect(await afterCheck()).toEqual(['k']);
   failReads();
   expect(await afterCheck()).toEqual([]);
+  await listDamage(context, damage!);
   await listDamage(context, { ...damage!, isMismatch: true });
   expect(await afterCheck()).toEqual(['k']);
 });
 
-it('keeps the bytes of its row, and lists no more than its limit', async () => {
+it('lists an object on a bad sector', async () => {
+  const { engine, where, names, failReads } = await setUp();
+  await put(engine, where, content);
+  failReads(Object.assign(new Error('i/o error'), { code: 'EIO' }));
+  await expect(get(engine, where)).rejects.toThrow();
+  expect(await names()).toEqual(['k']);
+});
+
+it('keeps the bytes of its row, and when it is full makes room only by a deleted object', async () => {
   const { state, context } = await setUp();
+  await state.set('objects', Uint8Array.of(1), Uint8Array.of(0));
   const damage = (id: number) => ({
     ...{ bucket: 'b', key: 'k', versionId: 'v', isMismatch: false },
     ...{ contentId: Uint8Array.of(1), partId: Uint8Array.of(id) },
@@ -100,4 +110,8 @@ it('keeps the bytes of its row, and lists no more than its limit', async () => {
   const full = await row();
   await listDamage(context, damage(maxListedDamage));
   expect(await row()).toEqual(full);
+  await state.delete('objects', Uint8Array.of(1));
+  await listDamage(context, damage(maxListedDamage));
+  const ids = (await listedDamage(context)).map(({ partId }) => partId[0]);
+  expect(ids).toEqual(Array.from({ length: maxListedDamage }, (_, at) => at + 1));
 });

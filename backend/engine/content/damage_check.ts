@@ -1,25 +1,64 @@
 /** Takes objects off the list of damaged ones once they are deleted, or can be read again. */
 import { bytesEqual } from '../../../s3db/key_bytes.ts';
-import { isAbsenceCertain } from '../../state/state_rows.ts';
+import { ContentMismatchError } from '../../data_store.ts';
 import type { EngineContext } from '../context.ts';
 import { decodeContent, type ContentRow } from '../rows/content_row.ts';
-import { deletedKey } from '../rows/row_keys.ts';
 import { checksumOfPart } from './content_stream.ts';
-import { listedDamage, unlistDamage, type Damage } from './damage_list.ts';
-import { verified } from './verification.ts';
+import { isDeleted, listedDamage, unlistDamage, type Damage } from './damage_list.ts';
+import { reportMismatch, verified } from './verification.ts';
+
+const pauses = { firstMs: 5000, longestMs: 600_000 };
+/** Anybody can ask for the health, and so start a check. An object is therefore read for a hundredth of the time at most. */
+const pausePerReadMs = 100;
 
 /** Returns the damaged objects that still exist, and takes the others off the list. */
 export async function remainingDamage(context: EngineContext): Promise<Damage[]> {
   const list = await listedDamage(context);
-  const areDeleted = await Promise.all(list.map(({ contentId }) => isDeleted(context, contentId)));
+  const areDeleted = await Promise.all(list.map((one) => isDeleted(context, one)));
   const deleted = list.filter((_, at) => areDeleted[at]).map(({ partId }) => partId);
   if (deleted.length > 0) await unlistDamage(context, deleted);
   return list.filter((_, at) => !areDeleted[at]);
 }
 
-async function isDeleted({ state }: EngineContext, contentId: Uint8Array): Promise<boolean> {
-  if ((await state.get('objects', deletedKey(contentId))) !== undefined) return true;
-  return (await state.get('objects', contentId)) === undefined && isAbsenceCertain(state);
+/** Reads the listed objects again in the background, one at a time, and each after ever longer pauses. */
+export class DamageChecks {
+  readonly #context: EngineContext;
+  readonly #closing = new AbortController();
+  /** The next check of each listed part that has had one. */
+  readonly #next = new Map<string, { readonly dueMs: number; readonly pauseMs: number }>();
+  #running: Promise<void> | undefined;
+
+  constructor(context: EngineContext) {
+    this.#context = context;
+  }
+
+  /** Starts the checks that are due, unless earlier ones still run. */
+  startDue(list: readonly Damage[]): void {
+    this.#running ??= this.#check(list).finally(() => (this.#running = undefined));
+  }
+
+  async close(): Promise<void> {
+    this.#closing.abort();
+    await this.#running;
+  }
+
+  async #check(list: readonly Damage[]): Promise<void> {
+    const { monotonicMs } = this.#context;
+    const { signal } = this.#closing;
+    const byId = new Map(list.map((one) => [Buffer.from(one.partId).toString('hex'), one]));
+    for (const id of this.#next.keys()) if (!byId.has(id)) this.#next.delete(id);
+    for (const [id, damage] of byId) {
+      const beganMs = monotonicMs();
+      const { dueMs, pauseMs } = this.#next.get(id) ?? { dueMs: beganMs, pauseMs: pauses.firstMs };
+      if (beganMs < dueMs || signal.aborted) continue;
+      await readAgain(this.#context, damage, signal);
+      const nowMs = monotonicMs();
+      this.#next.set(id, {
+        dueMs: nowMs + Math.max(pauseMs, pausePerReadMs * (nowMs - beganMs)),
+        pauseMs: Math.min(2 * pauseMs, pauses.longestMs),
+      });
+    }
+  }
 }
 
 /** Reads the content again, past all caches, and takes it off the list if it is whole: repaired, or its disk is back. */
@@ -44,14 +83,19 @@ async function isWhole(context: EngineContext, damage: Damage, signal: AbortSign
     for await (const _ of await data.read(locator, { signal }));
     return true;
   }
-  const stream = await vault.read(
-    { contentId: damage.partId, sizeBytes, locator, sealed },
-    { range: { offset: 0, lengthBytes: sizeBytes }, signal },
-  );
+  const content = { contentId: damage.partId, sizeBytes, locator, sealed };
   const listed = object.parts?.find(({ contentId }) => bytesEqual(contentId, damage.partId));
   const checksum = listed === undefined ? object.checksum : checksumOfPart(object, listed);
-  for await (const _ of checksum ? verified(stream, { checksums, checksum, sizeBytes }) : stream);
-  return true;
+  try {
+    const stream = await vault.read(content, { range: { offset: 0, lengthBytes: sizeBytes }, signal });
+    for await (const _ of checksum ? verified(stream, { checksums, checksum, sizeBytes }) : stream);
+    return true;
+  } catch (error) {
+    // The repair that the first read began may have failed, or ended with its process.
+    if (error instanceof ContentMismatchError && data.heal !== undefined)
+      await reportMismatch(context, { error, content, checksum, object: damage });
+    throw error;
+  }
 }
 
 async function rowOf({ state }: EngineContext, contentId: Uint8Array): Promise<ContentRow | undefined> {

@@ -3,7 +3,9 @@ import { essential } from '../../../s3db/database.ts';
 import { bytesEqual } from '../../../s3db/key_bytes.ts';
 import { arrayOf, boolean, bytes, mapOf, optional, text } from '../../state/fields.ts';
 import { defineRow } from '../../state/row.ts';
+import { isAbsenceCertain } from '../../state/state_rows.ts';
 import type { EngineContext } from '../context.ts';
+import { deletedKey } from '../rows/row_keys.ts';
 
 /** A further object is listed by the first read that fails once there is room. */
 export const maxListedDamage = 100;
@@ -44,39 +46,48 @@ const listRow = defineRow({
 
 type Context = Pick<EngineContext, 'state' | 'logger'>;
 
-export async function listedDamage({ state }: Pick<Context, 'state'>): Promise<readonly Damage[]> {
+export async function listedDamage({ state }: Context): Promise<readonly Damage[]> {
   return (await listRow.read(state))?.objects ?? [];
 }
 
+/** Returns whether the object has been replaced or deleted. */
+export async function isDeleted({ state }: Context, { contentId }: Damage): Promise<boolean> {
+  if ((await state.get('objects', deletedKey(contentId))) !== undefined) return true;
+  return (await state.get('objects', contentId)) === undefined && isAbsenceCertain(state);
+}
+
 export function listDamage(context: Context, damage: Damage): Promise<void> {
-  return changeList(context, (list) =>
-    list.length >= maxListedDamage || list.some(({ partId }) => bytesEqual(partId, damage.partId))
-      ? list
-      : [...list, damage],
-  );
+  return changeList(context, async (list) => {
+    const known = list.find(({ partId }) => bytesEqual(partId, damage.partId));
+    if (known !== undefined)
+      return damage.isMismatch && !known.isMismatch ? list.with(list.indexOf(known), damage) : undefined;
+    if (list.length < maxListedDamage) return [...list, damage];
+    // Only `health` prunes the list. A list of deleted objects must not hide a new one from it.
+    const [oldest, ...others] = list;
+    return oldest !== undefined && (await isDeleted(context, oldest)) ? [...others, damage] : undefined;
+  });
 }
 
 export function unlistDamage(context: Context, partIds: readonly Uint8Array[]): Promise<void> {
-  return changeList(context, (list) =>
-    list.filter(({ partId }) => !partIds.some((id) => bytesEqual(id, partId))),
-  );
+  return changeList(context, async (list) => {
+    const rest = list.filter(({ partId }) => !partIds.some((id) => bytesEqual(id, partId)));
+    return rest.length < list.length ? rest : undefined;
+  });
 }
 
 /** Logs a failure instead of throwing it, because a reader must get the error of its read. */
 async function changeList(
   { state, logger }: Context,
-  change: (list: readonly Damage[]) => readonly Damage[],
+  change: (list: readonly Damage[]) => Promise<readonly Damage[] | undefined>,
 ): Promise<void> {
   try {
-    const isDone = await listRow.update(state, {
-      attempts,
-      conditions: [essential],
-      change: ({ objects: before } = { objects: [] }) => {
-        const objects = change(before);
-        return objects.length === before.length ? undefined : { objects };
-      },
-    });
-    if (!isDone) throw new Error('other requests kept changing it');
+    for (let attempt = 0; attempt < attempts; attempt++) {
+      const from = await listRow.find(state);
+      const objects = await change(from?.row.objects ?? []);
+      if (objects === undefined) return;
+      if (await listRow.replace(state, { from, to: { objects }, conditions: [essential] })) return;
+    }
+    throw new Error('other requests kept changing it');
   } catch (error) {
     logger.warn({ err: error }, 'could not update the list of damaged objects');
   }

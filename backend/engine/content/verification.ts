@@ -79,7 +79,7 @@ export async function reportMismatch(context: EngineContext, mismatch: Mismatch)
   if (object !== undefined && !isRemote)
     await listDamage(context, { ...object, partId: contentId, isMismatch: true });
   if (!canHeal) return;
-  data.heal?.(contentId, async (source: ReadStored) => {
+  const isRight = async (source: ReadStored): Promise<boolean> => {
     try {
       const stream = await vault.read(content, {
         range: { offset: 0, lengthBytes: sizeBytes },
@@ -87,12 +87,11 @@ export async function reportMismatch(context: EngineContext, mismatch: Mismatch)
         source,
       });
       for await (const _ of verified(stream, { checksums, checksum, sizeBytes }));
-      // No later check has the client's key.
-      if (customerKey !== undefined) await unlistDamage(context, [contentId]);
       return true;
     } catch (failure) {
       if (failure instanceof ContentMismatchError) return false;
       throw failure;
     }
-  });
+  };
+  data.heal?.(contentId, isRight, () => unlistDamage(context, [contentId]));
 }
