@@ -114,7 +114,7 @@ test.each([
 
   await expect.poll(health, patience).toMatchObject({
     code: 1,
-    stdout: expect.stringContaining('"a \\"b\\"" of bucket plain is damaged'),
+    stdout: expect.stringContaining('"a \\"b\\"" of bucket plain is damaged') as string,
   });
   expect(String(await rest('/health/ready'))).toMatch(/damaged or missing content of 1 object; check/);
   expect(String(await rest('/health/ready'))).not.toContain('plain');
@@ -129,10 +129,13 @@ test('filesystem backend: health is ok again once a damaged file is whole', asyn
   const content = patternOf(200_000);
   await put('plain', 'key', content);
   const [found] = await findBytes(join(basePath, 'fs'), content.subarray(0, 32));
-  await rename(found.path, `${basePath}/away`);
+  await rename(found!.path, `${basePath}/away`);
   await expect(read('/plain/key')).rejects.toThrow();
-  expect(await health()).toMatchObject({ code: 1, stdout: expect.stringContaining('"key" of bucket plain') });
-  await rename(`${basePath}/away`, found.path);
+  expect(await health()).toMatchObject({
+    code: 1,
+    stdout: expect.stringContaining('"key" of bucket plain') as string,
+  });
+  await rename(`${basePath}/away`, found!.path);
   await expect.poll(health, patience).toMatchObject({ code: 0 });
 });
 
