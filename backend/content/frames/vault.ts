@@ -59,6 +59,11 @@ export interface StoredContent {
   readonly sealed?: SealedRow | undefined;
 }
 
+/** Returns whether the content is encrypted with a client's key (SSE-C), without which nobody can read it. */
+export function needsClientKey({ sealed }: Pick<StoredContent, 'sealed'>): boolean {
+  return sealed?.key !== undefined && sealed.key.under === undefined;
+}
+
 interface VaultOptions {
   readonly data: DataStore;
   /** Returns the current keyring. Undefined if no keys are configured. */

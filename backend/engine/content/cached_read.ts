@@ -1,7 +1,7 @@
 import type { CachedRead } from '../../content/cache/object_cache.ts';
 import { ContentDamagedError } from '../../data_store.ts';
 import { KeyNotFoundError } from '../../content/encryption/errors.ts';
-import type { StoredContent } from '../../content/frames/vault.ts';
+import { needsClientKey, type StoredContent } from '../../content/frames/vault.ts';
 import type { EngineContext } from '../context.ts';
 
 /**
@@ -9,8 +9,7 @@ import type { EngineContext } from '../context.ts';
  * readable after the request. Inline content is in the location cache already.
  */
 export function isCacheable({ cache, data }: EngineContext, content: StoredContent): boolean {
-  const key = content.sealed?.key;
-  if (key !== undefined && key.under === undefined) return false;
+  if (needsClientKey(content)) return false;
   return cache.accepts(content.sizeBytes) && data.isInline?.(content.locator) !== true;
 }
 

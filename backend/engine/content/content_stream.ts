@@ -264,8 +264,8 @@ async function placeNow(
 }
 
 function isDamage(error: unknown): error is Error {
-  // A file system has these codes for a bad sector, a wrong checksum and a damaged structure.
-  if (hasCode(error, 'EIO', 'EBADMSG', 'EUCLEAN')) return true;
+  // A bad sector gives this code.
+  if (hasCode(error, 'EIO')) return true;
   return error instanceof ContentMissingError || error instanceof ContentDamagedError;
 }
 

@@ -1,5 +1,6 @@
 /** Takes objects off the list of damaged ones once they are deleted, or can be read again. */
-import { bytesEqual } from '../../../s3db/key_bytes.ts';
+import { bytesEqual, toHex } from '../../../s3db/key_bytes.ts';
+import { needsClientKey } from '../../content/frames/vault.ts';
 import { ContentMismatchError } from '../../data_store.ts';
 import type { EngineContext } from '../context.ts';
 import { decodeContent, type ContentRow } from '../rows/content_row.ts';
@@ -45,7 +46,7 @@ export class DamageChecks {
   async #check(list: readonly Damage[]): Promise<void> {
     const { monotonicMs } = this.#context;
     const { signal } = this.#closing;
-    const byId = new Map(list.map((one) => [Buffer.from(one.partId).toString('hex'), one]));
+    const byId = new Map(list.map((one) => [toHex(one.partId), one]));
     for (const id of this.#next.keys()) if (!byId.has(id)) this.#next.delete(id);
     for (const [id, damage] of byId) {
       const beganMs = monotonicMs();
@@ -77,7 +78,7 @@ async function isWhole(context: EngineContext, damage: Damage, signal: AbortSign
   // Only content that was read whole moves to a tier.
   if (part.locator === undefined) return part.remote !== undefined;
   const { sizeBytes, locator, sealed } = part;
-  if (sealed?.key !== undefined && sealed.key.under === undefined) {
+  if (needsClientKey(part)) {
     // Without the client's key, only the CRCs of the blocks can be checked.
     if (damage.isMismatch) return false;
     for await (const _ of await data.read(locator, { signal }));

@@ -10,7 +10,7 @@ import {
 } from '../../data_store.ts';
 import { keyBytes } from '../../content/encryption/wrapping.ts';
 import { defaultFrameBytes } from '../../content/frames/geometry.ts';
-import type { StoredContent } from '../../content/frames/vault.ts';
+import { needsClientKey, type StoredContent } from '../../content/frames/vault.ts';
 import { retrying } from '../../remotes/retry.ts';
 import { CommitUnknownError } from '../commit.ts';
 import type { OpenedContent } from '../content/find_content.ts';
@@ -183,8 +183,8 @@ export class PieceCopy {
       await pace.take(chunk.length, signal);
   }
 
-  #uploadChecksum({ sealed }: ContentRow): ExpectedChecksum | undefined {
-    return sealed?.key !== undefined && sealed.key.under === undefined ? undefined : this.#options.checksum;
+  #uploadChecksum(row: ContentRow): ExpectedChecksum | undefined {
+    return needsClientKey(row) ? undefined : this.#options.checksum;
   }
 
   /** A wrong copy may come from a wrong source, which its parity can still repair. */
