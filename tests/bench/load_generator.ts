@@ -37,6 +37,11 @@ export class LoadGenerator {
     return new LoadGenerator(program);
   }
 
+  /** Removes the files below a directory from the page cache. */
+  async evict(directory: string): Promise<void> {
+    await run(this.#program, ['-evict', directory]);
+  }
+
   /**
    * Measures one kind of operation.
    * @param server `ca` is the path of a PEM file, `options` are further flags of the program. `url` may be several URLs

@@ -9,65 +9,88 @@
 import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { startBare } from './peers/bare.ts';
-import { cpuRows, rateRows, tableHead, threadRows } from './peers/comparison.ts';
+import { billRows, cpuRows, rateRows, tableHead, type Targets, threadRows } from './peers/comparison.ts';
 import { minio } from './peers/minio.ts';
-import { type Mode, modes } from './peers/modes.ts';
+import { modes } from './peers/modes.ts';
 import { chosenKeys, roundFlags, roundOptions } from './peers/options.ts';
 import { exitAsMissing, pairsOf, playRounds, print, type Turn } from './peers/rounds.ts';
 import { startS3d } from './peers/s3d.ts';
 
+/** Suffix of a mode whose clients use no TLS. */
+const plain = '+plain';
+const defaultModes = `filesystem,one,http3,filesystem${plain},one${plain}`;
+/** Loads over plain HTTP if neither modes nor loads are chosen, so that a round stays short. */
+const fewLoads = ['put4m', 'get4m', 'get16k'] as const;
+
 const { values } = parseArgs({
   options: {
     ...roundFlags,
-    mode: { type: 'string', default: 'filesystem,one,http3' },
+    mode: { type: 'string' },
     other: { type: 'string' },
     gateways: { type: 'string' },
     floor: { type: 'boolean', default: false },
   },
 });
-const { other, gateways, floor } = values;
+const { gateways, floor } = values;
+const other = values.other === undefined ? undefined : resolve(values.other);
 const options = roundOptions(values);
-const settings = gateways === undefined ? '' : `gateways = ${gateways}`;
 
 /** One table of the output. */
 interface Comparison {
-  readonly mode: Mode;
+  readonly title: string;
+  readonly targets: Targets;
   /** Heading of our column. */
   readonly column: string;
   readonly turns: readonly [ours: Turn, theirs: Turn];
 }
 
-function comparisonsOf(mode: Mode): Comparison[] {
-  const { layout } = modes[mode];
+/** @param choice a mode, which may end with `+plain` */
+function comparisonsOf(choice: string): Comparison[] {
+  const isPlain = choice.endsWith(plain);
+  const suffix = isPlain ? plain : '';
+  const [mode = 'one'] = chosenKeys(choice.slice(0, choice.length - suffix.length), modes);
+  const { layout, title } = modes[mode];
+  const settings = `${gateways === undefined ? '' : `gateways = ${gateways}`}\n${isPlain ? 'tls = false' : ''}`;
+  const loads =
+    isPlain && values.mode === undefined && values.loads === roundFlags.loads.default ? fewLoads : undefined;
   const theirs: Turn =
     other === undefined
-      ? { name: `${minio.name}, ${layout}`, start: () => minio.start(layout), mayRepeat: true }
+      ? {
+          name: `${minio.name}, ${layout}${suffix}`,
+          start: () => minio.start(layout, isPlain ? 'http' : 'https'),
+          loads,
+          mayRepeat: true,
+        }
       : {
-          name: `${other}, ${mode}`,
+          name: `${other}, ${choice}`,
           start: () => startS3d(mode, { settings, program: resolve(other, 'bin/s3d') }),
+          loads,
         };
   const compare = (column: string, start: Turn['start']): Comparison => ({
-    mode,
+    title: isPlain ? `${title}, plain HTTP` : title,
+    targets: other === undefined && !isPlain ? (minio.targets[mode] ?? {}) : {},
     column,
-    turns: [{ name: `${column}, ${mode}`, start }, theirs],
+    turns: [{ name: `${column}, ${choice}`, start, loads }, theirs],
   });
   const s3d = compare('s3d', () => startS3d(mode, { settings }));
-  return floor ? [s3d, compare('bare', () => startBare(mode))] : [s3d];
+  // The bare server speaks only TLS.
+  return floor && !isPlain ? [s3d, compare('bare', () => startBare(mode))] : [s3d];
 }
 
-const comparisons = chosenKeys(values.mode, modes).flatMap(comparisonsOf);
+const comparisons = (values.mode ?? defaultModes).split(',').flatMap(comparisonsOf);
 if (other === undefined) print(await minio.version().catch(() => exitAsMissing(minio.missing)));
 const rounds = await playRounds(
   comparisons.flatMap(({ turns }) => turns),
   options,
 );
-for (const { mode, column, turns } of comparisons) {
+for (const { title, targets, column, turns } of comparisons) {
   const pairs = pairsOf(rounds, turns);
   print(
-    `\n${modes[mode].title}: ${column} beside ${turns[1].name}`,
+    `\n${title}: ${column} beside ${turns[1].name}`,
     tableHead(column, other === undefined ? minio.name : 'other'),
-    ...rateRows(pairs, other === undefined ? (minio.targets[mode] ?? {}) : {}),
+    ...rateRows(pairs, targets),
     ...cpuRows(pairs),
     ...threadRows(pairs),
+    ...billRows(pairs),
   );
 }

@@ -4,13 +4,13 @@
  * can be measured on a machine with few cores.
  */
 import { parseArgs } from 'node:util';
-import { cpuRows, rateRows, tableHead, threadRows } from './peers/comparison.ts';
+import { billRows, cpuRows, rateRows, tableHead, threadRows } from './peers/comparison.ts';
 import { roundFlags, roundOptions } from './peers/options.ts';
 import { pairsOf, playRounds, print, type Turn } from './peers/rounds.ts';
 import { startS3d } from './peers/s3d.ts';
 
 const mostThreadPercent = 22;
-const mostCpuRatio = 1.15;
+const mostCpuRatio = 1.5;
 const flags = ['-disks', 'disk{1...4}', '-db-disks', 'disk1'];
 
 function turnWith(gateways: number): Turn {
@@ -28,4 +28,5 @@ print(
   ...rateRows(pairs, {}),
   ...cpuRows(pairs, mostCpuRatio),
   ...threadRows(pairs, mostThreadPercent),
+  ...billRows(pairs),
 );

@@ -32,8 +32,8 @@ type Load struct {
 
 func main() {
 	target := flag.String("target", "", "etcd, rest or s3")
-	endpoint := flag.String("endpoint", "", "https URL of the member that leads; s3: URLs of all gateways, with commas")
-	ca := flag.String("ca", "", "PEM file")
+	endpoint := flag.String("endpoint", "", "URL of the member that leads; s3: URLs of all gateways, with commas")
+	ca := flag.String("ca", "", "PEM file; not needed for plain HTTP")
 	serverName := flag.String("server-name", "", "in its certificate, if it isn't the host")
 	operation := flag.String("operation", "put", "put, get or stale; s3: create, put, get, head or list")
 	clients := flag.Int("clients", 1, "each makes one call at a time")
@@ -41,14 +41,23 @@ func main() {
 	calls := flag.Int("calls", math.MaxInt, "ends the load before its time is over")
 	keys := flag.Int("keys", 5000, "distinct")
 	valueBytes := flag.Int("value-bytes", 256, "")
+	evicted := flag.String("evict", "", "sends no load, but removes the files below this directory from the page cache")
 	flag.Parse()
-
-	pem, err := os.ReadFile(*ca)
-	if err != nil {
-		log.Fatal(err)
+	if *evicted != "" {
+		if err := evict(*evicted); err != nil {
+			log.Fatal(err)
+		}
+		return
 	}
+
 	pool := x509.NewCertPool()
-	pool.AppendCertsFromPEM(pem)
+	if !strings.HasPrefix(*endpoint, "http:") {
+		pem, err := os.ReadFile(*ca)
+		if err != nil {
+			log.Fatal(err)
+		}
+		pool.AppendCertsFromPEM(pem)
+	}
 	load := Load{
 		endpoint:  *endpoint,
 		tls:       &tls.Config{RootCAs: pool, ServerName: *serverName},

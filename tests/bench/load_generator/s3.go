@@ -3,9 +3,11 @@ package main
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"fmt"
 	"io"
 	"net/http"
+	"strconv"
 	"strings"
 	"time"
 
@@ -21,11 +23,15 @@ const (
 	s3RetryDelay    = 100 * time.Millisecond
 	s3RetryDeadline = time.Minute
 	unsignedPayload = "UNSIGNED-PAYLOAD"
+	chunkedPayload  = "STREAMING-AWS4-HMAC-SHA256-PAYLOAD"
+	emptyPayload    = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
 )
 
-// s3 calls an S3 server through all its gateways and checks the status and the size of each answer. The payload isn't
-// signed, as is usual over TLS.
+// s3 calls an S3 server through all its gateways and checks the status and the size of each answer. It signs as minio-go
+// does by default: an upload has no checksum, and is unsigned over TLS and signed in chunks over plain HTTP.
 func s3(load Load) Call {
+	// No store or disk must gain from compression.
+	rand.Read(load.value)
 	client := &http.Client{Timeout: s3RetryDeadline, Transport: &http.Transport{
 		TLSClientConfig:     load.tls,
 		MaxIdleConnsPerHost: load.clients,
@@ -75,9 +81,27 @@ func s3Request(load Load, gateway, key string) (*http.Request, error) {
 	if err != nil {
 		return nil, err
 	}
-	request.Header.Set("x-amz-content-sha256", unsignedPayload)
+	payload := emptyPayload
+	if load.operation == "put" {
+		payload = unsignedPayload
+		request.Header.Set("Content-Type", "application/octet-stream")
+		if request.URL.Scheme == "http" {
+			payload = chunkedPayload
+			request.Header.Set("Content-Encoding", "aws-chunked")
+			request.Header.Set("x-amz-decoded-content-length", strconv.Itoa(len(body)))
+			request.ContentLength = signedLength(len(body))
+		}
+	}
+	request.Header.Set("x-amz-content-sha256", payload)
 	credentials := aws.Credentials{AccessKeyID: *accessKey, SecretAccessKey: *secretKey}
-	err = s3Signer.SignHTTP(context.Background(), credentials, request, unsignedPayload, "s3", *region, time.Now())
+	now := time.Now()
+	err = s3Signer.SignHTTP(context.Background(), credentials, request, payload, "s3", *region, now)
+	if err != nil || payload != chunkedPayload {
+		return request, err
+	}
+	seed, err := v4.GetSignedRequestSignature(request)
+	chunks := &signedChunks{signer: v4.NewStreamSigner(credentials, "s3", *region, seed), at: now, rest: body}
+	request.Body, request.GetBody = io.NopCloser(chunks), nil
 	return request, err
 }
 

@@ -23,6 +23,7 @@ export async function startBare(mode: Mode): Promise<RunningStore> {
     return {
       urls: servers.map(({ url }) => url),
       pids: servers.map(({ pid }) => pid),
+      directory: config.directory,
       caFile: ca,
       stop: async () => {
         await Promise.all(servers.map((server) => server.kill('SIGTERM')));

@@ -1,16 +1,24 @@
 import { describe, expect, it } from 'vitest';
-import { cpuRows, type Pair, rateRows, tableHead, type Targets, threadRows } from './comparison.ts';
-import type { Figures } from './measure.ts';
+import { billRows, cpuRows, type Pair, rateRows, tableHead, type Targets, threadRows } from './comparison.ts';
+import type { Cell, Figures } from './measure.ts';
 
-function figures(value: number): Figures {
+function cellOf(value: number): Cell {
   const threads = [
     { name: 'main', share: 0.4 },
     { name: 'pool', share: 0.3 },
     { name: 'pool', share: 0.29 },
     { name: 'idle', share: 0.01 },
   ];
-  const cell = { perSecond: value, cpuMs: value, threads };
-  return { cells: { put4m: cell, head: cell }, memoryMiB: value };
+  const bill = new Map([
+    ['copies', 0.25],
+    ['hashes', 0.749],
+    ['GC', 0.001],
+  ]);
+  return { perSecond: value, cpuMs: value, threads, diskBytes: value << 15, bill };
+}
+
+function figures(value: number): Figures {
+  return { cells: { put4m: cellOf(value), head: cellOf(value) }, memoryMiB: value };
 }
 
 describe('the table of a comparison', () => {
@@ -44,6 +52,16 @@ describe('the table of a comparison', () => {
     expect(threadRows(rounds, 50)[0]).toBe(
       '  PUT 4 MiB    busiest thread 40.0% <= 50  met; pool (2) 59%, main 40%',
     );
+  });
+
+  it('says how many times its size a cold object read from the disks', () => {
+    const cold = (value: number): Figures => ({ cells: { cold4m: cellOf(value) }, memoryMiB: 1 });
+    expect(rateRows([[cold(160), cold(128)]], {})[1]).toMatch(/cold 4 MiB, read\/size +1\.25 +1\.00 /);
+  });
+
+  it('divides the CPU time into kinds of work, and leaves the smallest out', () => {
+    const rows = billRows(rounds).map((row) => row.trim().split(/ {2,}/).slice(0, 2).join(': '));
+    expect(rows.slice(0, 4)).toEqual(['PUT 4 MiB, CPU µs', 'hashes: 74900', 'copies: 25000', 'HEAD, CPU µs']);
   });
 
   it('has its columns below their names', () => {

@@ -1,5 +1,5 @@
 import { spreadOf } from '../spread.ts';
-import { type LoadName, namedLoads } from './loads.ts';
+import { type LoadName, namedLoads, type S3Load } from './loads.ts';
 import type { Cell, Figures } from './measure.ts';
 
 /** Figures of two stores from the same round. */
@@ -23,6 +23,7 @@ const valueWidth = 11;
 const ratioWidth = 24;
 /** Threads with a smaller share of the CPU time aren't listed. */
 const leastShare = 0.02;
+const leastBilledShare = 0.005;
 const loadNames = Object.keys(namedLoads) as LoadName[];
 
 export function tableHead(ours: string, theirs: string): string {
@@ -30,15 +31,21 @@ export function tableHead(ours: string, theirs: string): string {
   return `${' '.repeat(nameWidth)}${columns}   ${'ratio'.padEnd(ratioWidth)}target`;
 }
 
-/** Returns a row for the rate of each measured load, for latency and for memory. */
+/** Returns a row for the rate of each measured load, for what cold loads read from disks, for latency and for memory. */
 export function rateRows(pairs: readonly Pair[], targets: Targets): string[] {
   const rates = loadNames.map((load): Row => {
     const { title, unit, unitsPerCall } = namedLoads[load];
     const read: Row['read'] = ({ cells }) => cells[load] && cells[load].perSecond * unitsPerCall;
     return { name: `${title}, ${unit}/s`, read, least: targets[load] };
   });
+  const fromDisks = loadNames.flatMap((load): Row[] => {
+    const { title, isCold, objectBytes }: S3Load & { title: string } = namedLoads[load];
+    const read: Row['read'] = ({ cells }) => cells[load] && cells[load].diskBytes / objectBytes;
+    return isCold ? [{ name: `${title}, read/size`, read }] : [];
+  });
   return formatRows(pairs, [
     ...rates,
+    ...fromDisks,
     { name: 'GET p99 beside PUTs, ms', read: ({ besideUploadsMs }) => besideUploadsMs },
     { name: 'peak memory, MiB', read: ({ memoryMiB }) => memoryMiB, most: targets.memory },
   ]);
@@ -72,6 +79,21 @@ export function threadRows(pairs: readonly Pair[], most?: number): string[] {
   });
 }
 
+/** Returns rows that divide the CPU time of a request into kinds of work, for each load that has a bill. The dearest come first. */
+export function billRows(pairs: readonly Pair[]): string[] {
+  return loadNames.flatMap((load) => {
+    const shares = pairs.flat().flatMap(({ cells }) => [...(cells[load]?.bill ?? [])]);
+    const kinds = new Set(
+      shares.sort((a, b) => b[1] - a[1]).flatMap(([kind, share]) => (share < leastBilledShare ? [] : [kind])),
+    );
+    const rows = [...kinds].map((kind): Row => ({
+      name: `  ${kind}`,
+      read: ({ cells: { [load]: cell } }) => cell && 1000 * cell.cpuMs * (cell.bill?.get(kind) ?? 0),
+    }));
+    return rows.length === 0 ? [] : [`  ${namedLoads[load].title}, CPU µs`, ...formatRows(pairs, rows)];
+  });
+}
+
 function sharesByName(cells: readonly Cell[]): string {
   const byName = Map.groupBy(
     cells.flatMap(({ threads }) => threads),
@@ -98,7 +120,8 @@ function formatRows(pairs: readonly Pair[], rows: readonly Row[]): string[] {
       return (median < 100 ? median.toPrecision(3) : median.toFixed(0)).padStart(valueWidth);
     });
     const ratio = spreadOf(values.map(([ours, theirs]) => ours / theirs));
-    const row = `  ${name.padEnd(nameWidth - 2)}${medians.join('')}   ${ratio.text.padEnd(ratioWidth)}`;
+    const ratioText = Number.isFinite(ratio.median) ? ratio.text : '';
+    const row = `  ${name.padEnd(nameWidth - 2)}${medians.join('')}   ${ratioText.padEnd(ratioWidth)}`;
     return `${row}${verdict(ratio.median, target)}`.trimEnd();
   });
 }

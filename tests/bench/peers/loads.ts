@@ -16,6 +16,8 @@ export interface S3Load {
   readonly keys: number;
   readonly objectBytes: number;
   readonly clients: number;
+  /** Whether the store's files leave the page cache before each pass over the keys. */
+  readonly isCold?: true;
 }
 
 export const large = { prefix: 'large/', keys: 20, objectBytes: largeMiB << 20, clients: 8 } as const;
@@ -23,11 +25,17 @@ export const small = { prefix: 'small/', keys: pageKeys, objectBytes: 4096, clie
 const of256KiB = { prefix: '256k/', keys: 200, objectBytes: 256 << 10, clients: 32 } as const;
 const of16KiB = { prefix: '16k/', keys: 500, objectBytes: 16 << 10, clients: 32 } as const;
 
+export type Rate = Pick<Measured, 'calls' | 'perSecond'>;
 type Objects = Omit<S3Load, 'operation'>;
 
 /** Each PUT writes a new object. */
 function uploads(objects: Objects): S3Load {
   return { ...objects, operation: 'put', prefix: `written-${objects.prefix}`, keys: 1e9 };
+}
+
+/** Each pass needs new connections, so it must be long enough that these cost little. */
+function coldReads(objects: Objects, keys: number): S3Load {
+  return { ...objects, operation: 'get', prefix: `cold-${objects.prefix}`, keys, isCold: true };
 }
 
 const inMiB = { unit: 'MiB', unitsPerCall: largeMiB };
@@ -37,8 +45,10 @@ const inCalls = { unit: '1', unitsPerCall: 1 };
 export const namedLoads = {
   put4m: { title: 'PUT 4 MiB', ...inMiB, ...uploads(large) },
   get4m: { title: 'GET 4 MiB', ...inMiB, ...large, operation: 'get' },
+  cold4m: { title: 'cold 4 MiB', ...inMiB, ...coldReads(large, 64) },
   put256k: { title: 'PUT 256 KiB', ...inCalls, ...uploads(of256KiB) },
   get256k: { title: 'GET 256 KiB', ...inCalls, ...of256KiB, operation: 'get' },
+  cold256k: { title: 'cold 256 KiB', ...inCalls, ...coldReads(of256KiB, 640) },
   put16k: { title: 'PUT 16 KiB', ...inCalls, ...uploads(of16KiB) },
   get16k: { title: 'GET 16 KiB', ...inCalls, ...of16KiB, operation: 'get' },
   put4k: { title: 'PUT 4 KiB', ...inCalls, ...uploads(small) },
@@ -95,9 +105,23 @@ export class S3Loads {
   }
 
   /** Makes exactly this number of calls. */
-  async complete(load: S3Load, calls: number): Promise<void> {
-    const made = (await this.send(load, completeSeconds, calls)).calls;
-    if (made < calls)
-      throw new Error(`${load.operation} ${load.prefix}: only ${made} of ${calls} were made in time`);
+  async complete(load: S3Load, calls: number): Promise<Measured> {
+    const made = await this.send(load, completeSeconds, calls);
+    if (made.calls < calls)
+      throw new Error(`${load.operation} ${load.prefix}: only ${made.calls} of ${calls} were made in time`);
+    return made;
+  }
+
+  /** Reads each object once from a cold cache, and repeats that until the time is over. Only the reads count for the rate. */
+  async sendCold(load: S3Load, seconds: number): Promise<Rate> {
+    const endMs = performance.now() + 1000 * seconds;
+    let calls = 0;
+    let readSeconds = 0;
+    do {
+      await this.#generator.evict(this.#store.directory);
+      readSeconds += load.keys / (await this.complete(load, load.keys)).perSecond;
+      calls += load.keys;
+    } while (performance.now() < endMs);
+    return { calls, perSecond: calls / readSeconds };
   }
 }

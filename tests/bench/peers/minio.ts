@@ -8,7 +8,7 @@ import { ServerProcess } from '../../harness/server_process.ts';
 import { testKeys, testRegion } from '../../harness/test_config.ts';
 import { configWithCertificates, type ServerFiles } from './certificates.ts';
 import type { Targets } from './comparison.ts';
-import type { Layout, Mode } from './modes.ts';
+import type { Layout, Mode, Scheme } from './modes.ts';
 import type { RunningStore } from './store.ts';
 
 /** Another store that s3d is compared with. */
@@ -23,10 +23,11 @@ interface Peer {
    */
   readonly version: () => Promise<string>;
   /** Starts an empty store. */
-  readonly start: (layout: Layout) => Promise<RunningStore>;
+  readonly start: (layout: Layout, scheme: Scheme) => Promise<RunningStore>;
 }
 
 const program = process.env['MINIO'] ?? 'minio';
+const fiveDisks: Targets = { put4m: 1, get4m: 1, get256k: 1.1, get16k: 1.5, head: 1.3, memory: 0.7 };
 
 export const minio: Peer = {
   name: 'MinIO',
@@ -35,7 +36,7 @@ export const minio: Peer = {
     'With Go, this builds it: go install github.com/minio/minio@latest',
   targets: {
     filesystem: {
-      put4m: 0.9,
+      put4m: 1,
       get4m: 0.9,
       get256k: 0.9,
       put16k: 1.1,
@@ -43,15 +44,17 @@ export const minio: Peer = {
       put4k: 1.3,
       get4k: 1.3,
       head: 1.3,
+      memory: 0.9,
     },
-    one: { put4m: 1.1, get4m: 0.9, get256k: 0.9, get16k: 1, head: 1.3 },
-    http3: { put4m: 0.55, get4m: 0.55, put256k: 0.8, get256k: 0.7, get16k: 1, memory: 0.9 },
+    one: fiveDisks,
+    disks: fiveDisks,
+    http3: { put4m: 0.65, get4m: 0.7, put256k: 1, get256k: 1.1, get16k: 1.1, memory: 0.9 },
   },
   version: async () => (await promisify(execFile)(program, ['--version'])).stdout.split('\n')[0] ?? '',
   start,
 };
 
-async function start(layout: Layout): Promise<RunningStore> {
+async function start(layout: Layout, scheme: Scheme): Promise<RunningStore> {
   const drives = layout === 'one drive' ? 1 : 5;
   const isOneProcess = layout !== 'five processes';
   const files = await configWithCertificates();
@@ -62,10 +65,10 @@ async function start(layout: Layout): Promise<RunningStore> {
     await config.remove();
   };
   try {
-    const certificates = await copyCertificates(files);
+    const certificates = await copyCertificates(files, scheme);
     const paths = Array.from({ length: drives }, (_, i) => join(config.directory, `drive-${i}`));
     const ports = paths.map((_, i) => config.port + i);
-    const volumes = isOneProcess ? paths : paths.map((path, i) => `https://127.0.0.1:${ports[i]}${path}`);
+    const volumes = isOneProcess ? paths : paths.map((path, i) => `${scheme}://127.0.0.1:${ports[i]}${path}`);
     const started = await Promise.allSettled(
       (isOneProcess ? ports.slice(0, 1) : ports).map(async (port) => {
         const server = await ServerProcess.start({
@@ -79,7 +82,7 @@ async function start(layout: Layout): Promise<RunningStore> {
             MINIO_STORAGE_CLASS_STANDARD: drives === 1 ? 'EC:0' : 'EC:2',
           },
           logFile: join(config.directory, `minio-${port}.log`),
-          readyLine: /^API: (https:\S+)/,
+          readyLine: /^API: (https?:\S+)/,
         });
         servers.push(server);
       }),
@@ -90,6 +93,7 @@ async function start(layout: Layout): Promise<RunningStore> {
     return {
       urls: servers.map(({ url }) => url),
       pids: servers.map(({ pid }) => pid),
+      directory: config.directory,
       caFile: join(certificates, 'CAs', 'ca.pem'),
       stop,
     };
@@ -126,12 +130,14 @@ export const minioEnvironment = {
   MINIO_CI_CD: '',
 };
 
-/** Stores the certificates under the names that MinIO expects. */
-async function copyCertificates({ config, cert, key, ca }: ServerFiles): Promise<string> {
+/** Stores the certificates under the names that MinIO expects. Without a certificate of its own, it speaks plain HTTP. */
+async function copyCertificates({ config, cert, key, ca }: ServerFiles, scheme: Scheme): Promise<string> {
   const to = join(config.directory, 'minio-certs');
   await mkdir(join(to, 'CAs'), { recursive: true });
-  await copyFile(cert, join(to, 'public.crt'));
-  await copyFile(key, join(to, 'private.key'));
+  if (scheme === 'https') {
+    await copyFile(cert, join(to, 'public.crt'));
+    await copyFile(key, join(to, 'private.key'));
+  }
   await copyFile(ca, join(to, 'CAs', 'ca.pem'));
   return to;
 }

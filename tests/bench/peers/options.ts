@@ -6,6 +6,7 @@ export const roundFlags = {
   seconds: { type: 'string', default: '2' },
   'warm-up': { type: 'string', default: '4' },
   loads: { type: 'string', default: Object.keys(namedLoads).join() },
+  bill: { type: 'boolean', default: false },
 } as const;
 
 export interface RoundOptions {
@@ -15,9 +16,13 @@ export interface RoundOptions {
   /** Time for which a load runs just before it is measured. Until V8 has compiled its path, a request costs up to twice as much. */
   readonly warmUpSeconds: number;
   readonly loads: readonly LoadName[];
+  /** Whether each load runs once more under `perf`. */
+  readonly bill: boolean;
 }
 
-export function roundOptions(values: Readonly<Record<keyof typeof roundFlags, string>>): RoundOptions {
+export function roundOptions(
+  values: Readonly<Record<Exclude<keyof typeof roundFlags, 'bill'>, string> & { bill: boolean }>,
+): RoundOptions {
   const rounds = Number(values.rounds);
   if (!(Number.isInteger(rounds) && rounds > 0))
     throw new Error(`--rounds: '${values.rounds}' is no positive integer`);
@@ -26,7 +31,7 @@ export function roundOptions(values: Readonly<Record<keyof typeof roundFlags, st
     throw new Error(`--${flag}: '${values[flag]}' is no positive number`);
   };
   const loads = chosenKeys(values.loads, namedLoads);
-  return { rounds, seconds: time('seconds'), warmUpSeconds: time('warm-up'), loads };
+  return { rounds, seconds: time('seconds'), warmUpSeconds: time('warm-up'), loads, bill: values.bill };
 }
 
 /**

@@ -1,7 +1,9 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { availableParallelism, loadavg, tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { isInstalled } from '../installed.ts';
 import { LoadGenerator } from '../load_generator.ts';
+import { nameCompiledCode } from './bill.ts';
 import type { Pair } from './comparison.ts';
 import { type Figures, type MeasureOptions, measureStore } from './measure.ts';
 import type { RoundOptions } from './options.ts';
@@ -14,6 +16,8 @@ export interface Turn {
   /** Turns with the same name are played once in a round. */
   readonly name: string;
   readonly start: () => Promise<RunningStore>;
+  /** Loads in place of those of the options. */
+  readonly loads?: RoundOptions['loads'] | undefined;
   /** Whether a failure is tried once more. A peer may fail uploads just after it has reported that it is ready. */
   readonly mayRepeat?: true;
 }
@@ -34,8 +38,12 @@ export function exitAsMissing(message: string): never {
 export async function playRounds(turns: readonly Turn[], options: RoundOptions): Promise<Round[]> {
   if (!(await LoadGenerator.available()))
     exitAsMissing('Go is missing, which builds the load generator: https://go.dev/dl (Debian: golang)');
+  if (options.bill && !(await isInstalled('perf', ['version'])))
+    exitAsMissing('perf is missing, which --bill needs (Debian: linux-perf)');
   const loadBefore = loadavg()[0] ?? 0;
-  const generator = await LoadGenerator.build(temporaryDirectory());
+  const directory = temporaryDirectory();
+  if (options.bill) nameCompiledCode(directory);
+  const generator = await LoadGenerator.build(directory);
   const rounds: Round[] = [];
   while (rounds.length < options.rounds) {
     print(`round ${rounds.length + 1}`);
@@ -73,10 +81,10 @@ async function playRound(turns: readonly Turn[], options: MeasureOptions): Promi
   return round;
 }
 
-async function playTurn({ start }: Turn, options: MeasureOptions): Promise<Figures> {
+async function playTurn({ start, loads }: Turn, options: MeasureOptions): Promise<Figures> {
   const store = await start();
   try {
-    return await measureStore(store, options);
+    return await measureStore(store, { ...options, loads: loads ?? options.loads });
   } finally {
     await store.stop();
   }

@@ -54,6 +54,7 @@ async function startOneProcess(configFile: string, program: string): Promise<Run
   return {
     urls: [server.url],
     pids: [server.pid],
+    directory: dirname(configFile),
     caFile: join(dirname(configFile), 'data', 'certs', 'ca.pem'),
     stop: async () => {
       await server.kill('SIGTERM');
@@ -69,6 +70,7 @@ async function startCluster(configFile: string, program: string): Promise<Runnin
     urls: nodes.map(({ url }) => url),
     pids: [...nodes.map(({ pid }) => pid), ...databasePids],
     databasePids,
+    directory: dirname(configFile),
     caFile: cluster.caFile,
     stop: () => cluster.stop('SIGTERM'),
   };

@@ -5,7 +5,9 @@ export interface RunningStore {
   readonly pids: readonly number[];
   /** Process IDs of the database-only processes. They are also in `pids`. */
   readonly databasePids?: readonly number[];
-  /** PEM file with the CA of its certificates. */
+  /** Directory that has all its files. */
+  readonly directory: string;
+  /** PEM file with the CA of its certificates. Plain HTTP doesn't need it. */
   readonly caFile: string;
   /** Ends its processes and removes its files. */
   readonly stop: () => Promise<void>;
