@@ -1,5 +1,6 @@
 import { ownServers } from '../transport/drivers/in_process.ts';
 import { Admission } from '../base/async/admission.ts';
+import { RowChanges } from '../s3db/tables/row_changes.ts';
 import { causesOf } from '../base/text/error_causes.ts';
 import type { Logger } from '../base/logger.ts';
 import type { Engine } from '../backend/engine/engine.ts';
@@ -119,6 +120,7 @@ export async function openDistributedBackend(options: EmbedOptions): Promise<Emb
       clock: Date.now,
       admission,
       ownServers: ownServers(roles.dbs.map(({ host, raft_port: port }) => ({ host, port }))),
+      rowChanges: new RowChanges(),
       sharedThread: new SharedThread({ admission }),
       fatal: (error: Error) => {
         logger.error({ err: error }, 'the backend failed');

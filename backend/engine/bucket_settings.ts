@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import type { Bucket, BucketSetting } from '../backend.ts';
 import type { Operation } from '../../s3db/database.ts';
+import type { RowReader } from '../state/row_copies.ts';
 import type { EngineContext } from './context.ts';
 import { settingKey } from './rows/row_keys.ts';
 import type { BucketRow, SettingPlace } from './rows/bucket_row.ts';
@@ -12,6 +13,8 @@ import type { BucketRow, SettingPlace } from './rows/bucket_row.ts';
 const maxInlineLength = 256;
 const digestBytes = 16;
 
+export type SettingsContext = Pick<EngineContext, 'settingTexts'> & { readonly state: RowReader };
+
 /** Row of a bucket together with the texts of its settings. */
 export type LoadedBucket = BucketRow & Bucket;
 
@@ -21,7 +24,7 @@ export type LoadedBucket = BucketRow & Bucket;
  * @returns undefined if a row is missing because the setting was changed after the bucket's row was read
  */
 export async function loadSettings(
-  context: EngineContext,
+  context: SettingsContext,
   bucket: BucketRow,
 ): Promise<ReadonlyMap<BucketSetting, string> | undefined> {
   const settings = new Map<BucketSetting, string>();
@@ -34,7 +37,7 @@ export async function loadSettings(
 }
 
 async function readText(
-  context: EngineContext,
+  context: SettingsContext,
   bucket: BucketRow,
   setting: { readonly name: BucketSetting; readonly digest: Uint8Array },
 ): Promise<string | undefined> {

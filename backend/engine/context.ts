@@ -11,6 +11,7 @@ import type { Vault } from '../content/frames/vault.ts';
 import type { GlobalState } from '../state/global_state.ts';
 import type { RunningReads } from './content/running_reads.ts';
 import type { ContentRowCache } from './rows/content_row_cache.ts';
+import type { VersionCache } from './versions/version_cache.ts';
 import type { LifecycleRules } from '../lifecycle/rules.ts';
 import type { LockClock } from './lock_clock.ts';
 import type { MigrationSource } from './migration_source.ts';
@@ -53,6 +54,8 @@ export interface EngineContext {
   readonly protection: ProtectionContext;
   readonly checksums: Checksums;
   readonly contents: ContentRowCache;
+  /** Present only in the context of GET and HEAD. Jobs, probes and writes ask the database itself. */
+  readonly versionCache?: VersionCache | undefined;
   readonly cache: ObjectCache;
   /** Whether full reads verify the object's checksum, and how many reads have found wrong content. */
   readonly integrity: { verifyObjects: boolean; mismatches: number };

@@ -65,6 +65,8 @@ import { TierChecker } from './tiers/tier_checker.ts';
 import { TierWorker } from './tiers/tier_worker.ts';
 import { Mover } from './tiers/mover.ts';
 import { Tiers } from './tiers/tiers.ts';
+import { versionCache, type VersionCache } from './versions/version_cache.ts';
+import type { RowChanges } from '../../s3db/tables/row_changes.ts';
 import { watchObserver } from './watches/rows.ts';
 import { Watches } from './watches/watches.ts';
 import type { ChangeFeed } from '../change_feed.ts';
@@ -76,6 +78,8 @@ const defaultRotationDelayMs = 10 * 60_000;
 export interface EngineOptions {
   readonly type: api.Backend['type'];
   readonly state: GlobalState;
+  /** Counters of the changes to `state`, with which GET and HEAD cache its rows. Absent: they don't. */
+  readonly rowChanges?: RowChanges | undefined;
   readonly data: DataStore;
   /** Opens the remotes that the metadata names. Absent: there are none. */
   readonly remotes?: (state: GlobalState) => Remotes;
@@ -281,6 +285,7 @@ export async function openEngineAndContext(
     rotation,
     watches,
     workers: [...workers, ...reads],
+    versionCache: versionCache(options.state, options),
   };
   return { engine: new ObjectEngine(options.type, context, behind), context };
 }
@@ -393,6 +398,7 @@ class ObjectEngine implements Engine {
   readonly replication: ReplicationReports | undefined;
   readonly changes: Watches;
   readonly #context: EngineContext;
+  readonly #cachingContext: EngineContext;
   readonly #garbage: GarbageWorker;
   readonly #rotation: KeyRotation | undefined;
   readonly #lifecycle: LifecycleWorker;
@@ -409,6 +415,7 @@ class ObjectEngine implements Engine {
       readonly tierChecker: TierChecker;
       readonly watches: Watches;
       readonly workers: readonly EngineWorker[];
+      readonly versionCache: VersionCache | undefined;
     },
   ) {
     this.type = type;
@@ -419,6 +426,7 @@ class ObjectEngine implements Engine {
     this.replication = behind.workers.find((worker) => worker.replication)?.replication;
     this.changes = behind.watches;
     this.#context = context;
+    this.#cachingContext = { ...context, versionCache: behind.versionCache };
     this.#garbage = behind.garbage;
     this.#rotation = behind.rotation;
     this.#lifecycle = behind.lifecycle;
@@ -445,10 +453,10 @@ class ObjectEngine implements Engine {
     return this.#run(putObject, request);
   }
   getObject(request: api.GetObjectRequest): Promise<api.ObjectRead> {
-    return this.#run(getObject, request);
+    return this.#run(getObject, request, this.#cachingContext);
   }
   headObject(request: api.HeadObjectRequest): Promise<api.ObjectHead> {
-    return this.#run(headObject, request);
+    return this.#run(headObject, request, this.#cachingContext);
   }
   deleteObject(request: api.DeleteObjectRequest): Promise<api.ObjectDeleted> {
     return this.#run(deleteObject, request);
@@ -559,8 +567,9 @@ class ObjectEngine implements Engine {
   #run<Request, Answer>(
     operation: (context: EngineContext, request: Request) => Promise<Answer>,
     request: Request,
+    context = this.#context,
   ): Promise<Answer> {
-    return translateErrors(this.#context, () => operation(this.#context, request));
+    return translateErrors(context, () => operation(context, request));
   }
 }
 

@@ -2,7 +2,7 @@ import { byteString } from '../../base/bytes/byte_string.ts';
 import { rememberLast } from '../../base/remember_last.ts';
 import type { Condition, ScanPage } from '../../s3db/database.ts';
 import type { BucketRequest, ExistingObject, ExistingUpload } from '../backend.ts';
-import { loadSettings, type LoadedBucket } from './bucket_settings.ts';
+import { loadSettings, type LoadedBucket, type SettingsContext } from './bucket_settings.ts';
 import { refuse, type EngineContext } from './context.ts';
 import type { Listing, MigrationSource } from './migration_source.ts';
 import { bucketKey } from './rows/row_keys.ts';
@@ -26,7 +26,7 @@ export async function readBucket(context: EngineContext, request: Request): Prom
 }
 
 export async function findBucket(
-  context: EngineContext,
+  context: SettingsContext,
   bucket: string,
 ): Promise<ReadRow<LoadedBucket> | undefined> {
   const key = bucketKey(bucket);

@@ -4,6 +4,7 @@ import type { Logger } from '../../base/logger.ts';
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import type { TablesMemory } from '../../s3db/tables/level_tables.ts';
+import { RowChanges } from '../../s3db/tables/row_changes.ts';
 import type { EngineContext } from '../engine/context.ts';
 import { openEngine, openEngineAndContext, type Engine, type EngineOptions } from '../engine/engine.ts';
 import type { ConfiguredBucket } from '../engine/buckets/buckets.ts';
@@ -78,11 +79,13 @@ export interface ServerOptions
   readonly disk?: DiskObserver;
 }
 
-/** Content directory and disk status, in a form that can be sent to another thread. */
+/** What the engines of one process share, in a form that can be sent to another thread. */
 export interface SharedFiles {
   readonly directory: ContentDirectory;
   /** Memory of the `DiskStatus`. */
   readonly status: SharedArrayBuffer;
+  /** Memory of the metadata's `RowChanges`. */
+  readonly rowChanges: SharedArrayBuffer;
 }
 
 /** Bucket from `[[buckets]]` in the configuration. Its `pathname` must be an existing directory. */
@@ -117,7 +120,9 @@ export async function openAuditedBackend(
   readonly failures: () => readonly string[];
 }> {
   const { metadataPath = options.basePath, inlineBytes = 0 } = options;
+  const rowChanges = new RowChanges();
   const state = await LocalState.open(join(metadataPath, 'state'), {
+    rowChanges,
     logger: options.logger,
     ...given({ memory: options.metadataMemory, takesAnyKey: options.takesAnyKey }),
   });
@@ -134,6 +139,7 @@ export async function openAuditedBackend(
     const { engine, context } = await openEngineAndContext({
       ...engineOptions(options),
       state,
+      rowChanges,
       data: audit.guarding(data),
       isSpaceScarce: (kind) => (kind === 'content' ? space : metadata).isScarce(),
       // The start must work on a full disk, also if the config has new buckets.
@@ -159,7 +165,7 @@ export async function openAuditedBackend(
       context,
       audit,
       state,
-      files: { directory: data.directory, status: status.memory },
+      files: { directory: data.directory, status: status.memory, rowChanges: rowChanges.memory },
       warnings: async () => [
         ...(await space.warnings()),
         ...[...trees.values()].flatMap(({ warning }) => warning ?? []),
@@ -189,6 +195,7 @@ export function openThreadEngine(
   return openEngine({
     ...engineOptions(options),
     state,
+    rowChanges: new RowChanges(files.rowChanges),
     data: new ContentFiles(files.directory, { ...options, space, status }),
     requireMetadataRoom: () => metadata.requireMetadataRoom(),
     hasOtherGateways: true,

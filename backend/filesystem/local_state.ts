@@ -12,6 +12,7 @@ import {
 } from '../../s3db/tables/level_tables.ts';
 import { DeletedRanges } from '../../s3db/tables/deleted_ranges.ts';
 import { failureOf, openRebuiltTables, type RebuiltTablesOptions } from '../../s3db/tables/rebuilt_tables.ts';
+import type { RowChanges } from '../../s3db/tables/row_changes.ts';
 import { scanLevel } from '../../s3db/tables/scan.ts';
 import { compactTables } from '../../s3db/tables/space_reclaim.ts';
 import type { GlobalState, Table } from '../state/global_state.ts';
@@ -30,6 +31,8 @@ export type LocalStateOptions = RebuiltTablesOptions & {
   readonly clocks?: MachineClocks;
   /** Whether table `state` also takes keys that keys.ts doesn't declare. Default: false. */
   readonly takesAnyKey?: boolean;
+  /** Counts all writes, for threads that keep copies of rows. */
+  readonly rowChanges?: RowChanges;
 };
 
 interface Waiting {
@@ -53,16 +56,20 @@ export class LocalState implements GlobalState {
   readonly #deleted = new DeletedRanges();
   readonly #isChecked: Promise<boolean>;
   readonly #takesAnyKey: boolean;
+  readonly #changes: RowChanges | undefined;
 
   private constructor(
     level: BytesLevel,
-    parts: { readonly directory: string; readonly clock: StoredClock; readonly takesAnyKey: boolean },
+    parts: LocalStateOptions & { readonly directory: string; readonly clock: StoredClock },
   ) {
     this.#level = level;
     this.#clock = parts.clock;
-    this.#takesAnyKey = parts.takesAnyKey;
+    this.#takesAnyKey = parts.takesAnyKey ?? false;
+    this.#changes = parts.rowChanges;
+    this.#changes?.allowCopies();
     this.#isChecked = level.checked.catch((error: unknown) => {
       this.#dead ??= failureOf(parts.directory, error);
+      this.#changes?.forbidCopies();
       return false;
     });
   }
@@ -77,7 +84,7 @@ export class LocalState implements GlobalState {
     const level = await openRebuiltTables(directory, options);
     try {
       const clock = new StoredClock(await readStoredTime(level), options.clocks ?? machineClocks);
-      return new LocalState(level, { directory, clock, takesAnyKey: options.takesAnyKey ?? false });
+      return new LocalState(level, { ...options, directory, clock });
     } catch (error) {
       await level.close();
       throw error;
@@ -158,6 +165,7 @@ export class LocalState implements GlobalState {
   async close(): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;
+    this.#changes?.forbidCopies();
     await this.#running;
     await this.#level.close();
   }
@@ -188,10 +196,13 @@ export class LocalState implements GlobalState {
     }
     try {
       const time = this.#clock.due();
-      const answers = await applyBatches(this.#level, [
+      const batches = [
         ...round.map(({ batch }) => batch),
         ...(time === undefined ? [] : [{ conditions: [], operations: [time] }]),
-      ]);
+      ];
+      const apply = (): ReturnType<typeof applyBatches> => applyBatches(this.#level, batches);
+      const operations = batches.flatMap((batch) => batch.operations);
+      const answers = await (this.#changes?.during(operations, apply) ?? apply());
       for (const { batch } of round) this.#deleted.note(batch);
       round.forEach(({ resolve, reject }, i) => {
         const failed: ConditionFailedError | undefined = answers[i];
@@ -211,6 +222,7 @@ export class LocalState implements GlobalState {
     const cause = error instanceof Error ? error : new Error(String(error));
     if (!(cause instanceof ValueDamagedError)) {
       this.#dead = cause;
+      this.#changes?.forbidCopies();
       for (const { reject } of round)
         reject(new UnknownOutcomeError('writing the state file failed', { cause }));
       return;

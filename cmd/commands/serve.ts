@@ -1,5 +1,6 @@
 import { flushCompileCache } from 'node:module';
 import { resolve } from 'node:path';
+import { RowChanges } from '../../s3db/tables/row_changes.ts';
 import { ownServers } from '../../transport/drivers/in_process.ts';
 import { Admission } from '../../base/async/admission.ts';
 import { formatAddress } from '../../base/http/address.ts';
@@ -132,6 +133,7 @@ export async function serve(
         clock: Date.now,
         admission,
         ownServers: ownServers(roles.dbs.map(({ host, raft_port: port }) => ({ host, port }))),
+        rowChanges: new RowChanges(),
         sharedThread: new SharedThread({ admission }),
         fatal: ending.resolve,
         onReload: (name, reload) => reloads.add(name, reload),

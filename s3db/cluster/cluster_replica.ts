@@ -20,6 +20,8 @@ import type { PeerSet } from './peer_set.ts';
 import { PreferredLeader } from './preferred_leader.ts';
 import type { LogEnd } from '../raft/return_check.ts';
 import type { Message, ReplicaId } from '../raft/types.ts';
+import { CopyPermit } from '../replica/copy_permit.ts';
+import type { RowChanges } from '../tables/row_changes.ts';
 import { Replica } from '../replica/replica.ts';
 import type { ReplicaFiles, StartingPoint } from '../replica/replica_files.ts';
 import type { SlotHolder } from '../replica/replica_identity.ts';
@@ -71,6 +73,7 @@ interface ClusterReplicaOptions {
   readonly comparison?: ComparisonTiming;
   /** Lets a comparison of the replicas rest for the clients of this process. */
   readonly admission?: Admission | undefined;
+  readonly rowChanges?: RowChanges;
 }
 
 const handOverTimeoutMs = 2000;
@@ -88,6 +91,7 @@ export class ClusterReplica {
   readonly stateSize: StateSize;
   readonly restore: Restore;
   readonly comparer: StateComparer;
+  readonly copyPermit: CopyPermit | undefined;
   readonly #options: ClusterReplicaOptions;
   readonly #links: PeerLinks;
   readonly #gate = new CommandVersionGate();
@@ -118,6 +122,10 @@ export class ClusterReplica {
         this.driver.step(message);
       },
     });
+    if (options.rowChanges !== undefined) {
+      files.state.countChanges(options.rowChanges);
+      this.copyPermit = new CopyPermit(options.rowChanges, identity.replicaId);
+    }
     this.driver = new RaftDriver({
       id: identity.replicaId,
       recovered: options.start,
@@ -131,6 +139,10 @@ export class ClusterReplica {
       random: Math.random,
       onFatal: options.onFatal,
       onChange: () => this.replica.changed(),
+      beforeSending: () =>
+        this.copyPermit?.follow(this.driver.status(), {
+          refusesReads: files.state.cluster.restore !== undefined,
+        }),
       ...given({ timing, retention }),
     });
     this.replica = new Replica({
@@ -367,6 +379,7 @@ export class ClusterReplica {
   }
 
   async close(): Promise<void> {
+    this.copyPermit?.leave();
     // A failure to join was already logged.
     await this.#joining?.catch(() => undefined);
     await this.#periodicTasks;

@@ -67,6 +67,8 @@ export interface DriverOptions {
   readonly onFatal: (error: ReplicaFailedError) => void;
   /** Called after anything that may have changed `status()`. */
   readonly onChange?: () => void;
+  /** Called at each tick, and before any message shows a new term, role or configuration. */
+  readonly beforeSending?: (() => void) | undefined;
 }
 
 const defaultRetention: Retention = {
@@ -306,6 +308,7 @@ export class RaftDriver {
     this.#proposals.feed(this.#core, { hold: persisting >= maxProposingWrites });
     this.#core.holdCommitted(this.#delaysApplying());
     this.#ticked = false;
+    this.#options.beforeSending?.();
     while (this.#core.hasReady()) {
       const ready = this.#core.ready();
       this.#process(ready);

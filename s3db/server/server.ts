@@ -462,6 +462,7 @@ export class S3dbServer {
         preference: options.preference,
         comparison: options.comparison,
         admission: options.admission,
+        rowChanges: options.rowChanges,
         reserveBytes: options.reserveBytes,
         timing: options.timing,
         retention: options.retention,
@@ -563,6 +564,7 @@ export class S3dbServer {
    * directory.
    */
   #fatal(error: ReplicaFailedError): void {
+    this.#member?.copyPermit?.leave();
     const { directory, logger } = this.#options;
     const onFatal = (failure: ReplicaFailedError): void => {
       this.#failed.reject(failure);

@@ -13,6 +13,7 @@ import type { Tracer } from '../../base/tracing.ts';
 import type { Retention } from '../driver/log_retention.ts';
 import type { ComparisonTiming } from '../state/state_comparer.ts';
 import type { TablesMemory } from '../tables/level_tables.ts';
+import type { RowChanges } from '../tables/row_changes.ts';
 
 /** The cluster with which the last recovery of this host went on. */
 export interface RecoveredCluster {
@@ -85,6 +86,8 @@ export interface S3dbServerOptions extends DbAddress {
   readonly comparison?: ComparisonTiming;
   /** Lets a comparison of the replicas rest for the clients of this process. */
   readonly admission?: Admission | undefined;
+  /** Shared by the replicas of this database in this process, and by the threads that keep copies of its rows. */
+  readonly rowChanges?: RowChanges | undefined;
   /** Encodings of the commands that this program supports. */
   readonly commandForms?: CommandForms;
   /** Size at which a new segment of the log begins. The log is compacted by whole segments. Default 32 MiB. */

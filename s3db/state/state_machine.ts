@@ -42,6 +42,7 @@ import {
   RequestMemory,
   type Outcome,
 } from '../tables/request_memory.ts';
+import type { RowChanges } from '../tables/row_changes.ts';
 import { scanLevel } from '../tables/scan.ts';
 import { DeletedRanges } from '../tables/deleted_ranges.ts';
 import { compactTables } from '../tables/space_reclaim.ts';
@@ -109,6 +110,7 @@ export class StateMachine implements AppliedState {
   #applying = false;
   readonly #deleted = new DeletedRanges();
   #onComparison: OnComparison | undefined;
+  #changes: RowChanges | undefined;
 
   private constructor(directory: string, opened: OpenedState, options: KeptOptions) {
     const { level, meta, cluster } = opened;
@@ -195,6 +197,11 @@ export class StateMachine implements AppliedState {
     this.#onComparison = listener;
   }
 
+  /** Counts each write from now on, before its outcome is reported or a read can see it. */
+  countChanges(changes: RowChanges): void {
+    this.#changes = changes;
+  }
+
   /** Encodes a command for a log entry, in a format that every member supports. */
   encodeCommand(command: BatchCommand): Uint8Array {
     return this.#forms.encode(command, this.#cluster.commandVersion);
@@ -245,7 +252,9 @@ export class StateMachine implements AppliedState {
     const memory = await this.#memory.endRound(logTimeMs);
     const rememberedRequests = Math.max(0, this.#rememberedRequests + memory.growth);
     const applied = { index: last.index, term: last.term, logTimeMs };
-    const operations: LevelOperation[] = [...round.operations(), ...memory.operations];
+    const changed = round.operations();
+    this.#changes?.committed(changed);
+    const operations: LevelOperation[] = [...changed, ...memory.operations];
     operations.push(metaOperation({ ...applied, rememberedRequests }));
     const reserved = present.filter((command) => touchesClusterRows(command.batch));
     for (const { batch } of reserved) checkKnown(commandVersionIn(batch), this.#forms);

@@ -144,6 +144,7 @@ export async function openDistributed(
       ...options,
       type: 'distributed',
       state,
+      rowChanges: usesPostgres(config) ? undefined : context.rowChanges,
       data,
       ...garbage,
       directoryIds: roles.isWholeStore ? nodeDirectoryIds(roles) : undefined,

@@ -87,6 +87,7 @@ export async function openReplica(
     transport: { driver, clusterId: identity.clusterId, secret: identity.secret, tracer: context.tracer },
     logger,
     admission: context.admission,
+    rowChanges: context.rowChanges,
     onFatal: fatal,
     canFailAlone: !context.isEssential,
   };

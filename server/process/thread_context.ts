@@ -2,6 +2,7 @@ import type { OwnServers } from '../../transport/drivers/in_process.ts';
 import type { Admission } from '../../base/async/admission.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Tracer } from '../../base/tracing.ts';
+import type { RowChanges } from '../../s3db/tables/row_changes.ts';
 import type { SharedThread } from '../../shards/store/disk_pace.ts';
 import type { Config } from '../config/config.ts';
 import type { Settings } from '../config/settings.ts';
@@ -44,6 +45,8 @@ export interface ThreadContext {
   readonly admission?: Admission | undefined;
   /** Replicas that the threads of this process reach without the network. */
   readonly ownServers?: OwnServers | undefined;
+  /** Counts the writes of this process's replicas, for the caches of rows in all threads. */
+  readonly rowChanges?: RowChanges | undefined;
   /** Tells the shard nodes of this thread about its clients. Absent: each node knows only its own. */
   readonly sharedThread?: SharedThread;
 }

@@ -1,6 +1,7 @@
 import { given } from '../../../base/given.ts';
 import type { BucketRequest, ExistingObject, VersionIdentity } from '../../backend.ts';
 import type { Condition } from '../../../s3db/database.ts';
+import type { RowReader } from '../../state/row_copies.ts';
 import { refuse, type EngineContext } from '../context.ts';
 import { timeOfVersionId } from '../ids.ts';
 import { currentKey, markerKey, versionIdKey, versionKey } from '../rows/row_keys.ts';
@@ -12,6 +13,10 @@ import { NULL_VERSION, versioningOf } from './versioning.ts';
 
 /** Number of attempts to read the `null` version of a key that is being overwritten. */
 const maxNullReads = 16;
+
+interface Reading {
+  readonly state: RowReader;
+}
 
 /**
  * Rows that every change of an object reads. The batch of the change requires them to be unchanged. At most one of
@@ -101,10 +106,7 @@ export async function readVersion(
   request: VersionName,
 ): Promise<{ readonly bucket: ReadRow<LoadedBucket>; readonly version: ReadRow<VersionRow> | undefined }> {
   const { bucket, read } = await readWithBucket(context, request, {
-    read: (inBucket) =>
-      request.versionId === NULL_VERSION
-        ? readNullForReading(context, request, inBucket)
-        : readNamed(context, request),
+    read: (inBucket) => readOneVersion(context, request, inBucket),
     bucketIds: (version) => bucketIdsOf([version]),
     object: (version) => existingObject(request.key, version?.row),
     isAnswer: true,
@@ -113,12 +115,13 @@ export async function readVersion(
   return { bucket, version: read };
 }
 
-/** Returns the `null` version of an object. If it is the newest one, no other version has to be read. */
-async function readNullForReading(
-  context: EngineContext,
+/** Returns the version that the request names. If that is `null` and the newest one, no other version has to be read. */
+export async function readOneVersion(
+  context: Reading,
   request: VersionName,
   inBucket: Promise<LoadedBucket | undefined>,
 ): Promise<ReadRow<VersionRow> | undefined> {
+  if (request.versionId !== NULL_VERSION) return readNamed(context, request);
   const head = await readHead(context, request, inBucket);
   const newest = headOf(head);
   if (newest === undefined || newest.row.versionId === NULL_VERSION) return newest;
@@ -133,7 +136,7 @@ async function readNullForReading(
  * @throws BackendError SlowDown
  */
 async function readHeadAndNull(
-  context: EngineContext,
+  context: Reading,
   request: VersionName,
   inBucket: Promise<LoadedBucket | undefined>,
   known?: Head,
@@ -170,7 +173,7 @@ export function nullOf(newest: VersionRow | undefined): VersionIdentity | undefi
  * fails.
  */
 export async function readNull(
-  context: EngineContext,
+  context: Reading,
   request: { readonly bucket: string; readonly key: string },
   head: Head,
 ): Promise<ReadRow<VersionRow> | undefined> {
@@ -185,7 +188,7 @@ export async function readNull(
 
 /** Returns the row of the version with this ID, which isn't `null`. */
 export async function readNamed(
-  context: EngineContext,
+  context: Reading,
   request: Pick<VersionName, 'bucket' | 'key' | 'versionId'>,
 ): Promise<ReadRow<VersionRow> | undefined> {
   const mtimeMs = timeOfVersionId(request.versionId);
@@ -204,7 +207,7 @@ export async function readNamed(
  * markers, so a missing key needs no second read.
  */
 export async function readHead(
-  context: EngineContext,
+  context: Reading,
   request: { readonly bucket: string; readonly key: string },
   inBucket: Promise<LoadedBucket | undefined>,
 ): Promise<Head> {
@@ -244,7 +247,7 @@ export function existingObject(key: string, row: VersionRow | undefined): Existi
 }
 
 export async function readRow(
-  context: EngineContext,
+  context: Reading,
   place: { readonly table: 'objects' | 'versions'; readonly key: Uint8Array },
 ): Promise<ReadRow<VersionRow> | undefined> {
   const { key } = place;

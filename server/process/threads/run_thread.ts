@@ -2,6 +2,7 @@ import { workerData } from 'node:worker_threads';
 import { Admission } from '../../../base/async/admission.ts';
 import { Calls, type Functions } from '../../../base/threads/calls.ts';
 import type { ErrorKinds } from '../../../base/threads/errors.ts';
+import { RowChanges } from '../../../s3db/tables/row_changes.ts';
 import { identityWith } from '../../certificates/cluster_identity.ts';
 import { Settings } from '../../config/settings.ts';
 import { threadMeters, type Meters } from '../../metrics/meters.ts';
@@ -34,7 +35,7 @@ interface Role<Main extends Functions<Main>> {
 /** Opens the log, the metrics and the settings of a thread beside the main one, and obeys the main thread. */
 export async function runThread<Main extends Functions<Main> = object>(role: Role<Main>): Promise<void> {
   const { name, config, flags, memory, roles, shared, port, diagnosticsPort } = workerData as ThreadStart;
-  const { admission, ownServers, cluster } = workerData as ThreadStart;
+  const { admission, ownServers, rowChanges, cluster } = workerData as ThreadStart;
   const log = new LogHistory();
   const logger = openLogger(flags.logLevel, { isShared: true, history: log });
   const shutdown = new Shutdown(logger);
@@ -60,6 +61,7 @@ export async function runThread<Main extends Functions<Main> = object>(role: Rol
     onReload: (part, reload) => reloads.add(part, reload),
     mainThread: shared,
     ownServers,
+    rowChanges: rowChanges && new RowChanges(rowChanges),
     admission: admission && new Admission({ shared: admission }),
   };
   const offer: ThreadOffer = {

@@ -55,6 +55,7 @@ export class Thread<Offer extends Functions<Offer>> {
         flags,
         memory: context.memory,
         roles,
+        rowChanges: context.rowChanges?.memory,
         ownServers: context.ownServers,
         admission: context.admission?.shared,
         cluster: { clusterId: context.identity.clusterId, secret: new Uint8Array(context.identity.secret) },
