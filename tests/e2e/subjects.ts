@@ -100,6 +100,7 @@ const subjects: Readonly<Record<string, readonly string[]>> = {
     'server/features/',
     'cmd/commands/access/',
   ],
+  row_cache: [...quorum, 'backend/state/', 'backend/engine/', 'server/process/', 'server/backends/'],
   server_cluster: [...setup, 'cmd/commands/server/', 'server/disks/', 'server/database/', 'admin/server.ts'],
   service_keys: [...identities, 'server/certificates/'],
   settings: ['server/config/', 'server/gateway/', 'admin/settings/', 'cmd/commands/settings/'],
