@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
+import { bufferPool } from '../base/bytes/buffer_pool.ts';
 import { AuthError, type AuthErrorCode } from './errors.ts';
 import { decodePayload, type PayloadLimits } from './payload.ts';
 import type { ChunkSigning, PayloadCheck } from './request.ts';
@@ -356,4 +357,17 @@ describe('unsigned chunks with a trailer', () => {
       expect(part.buffer).toBe(piece.buffer);
     }
   });
+});
+
+test('a lent piece returns to the pool when its reader has returned the payload in it', async () => {
+  const data = 'x'.repeat(0x8000);
+  const text = `8000\r\n${data}\r\n8000\r\n${data}\r\n0\r\n\r\n`;
+  const piece = bufferPool.lend(bufferPool.take(text.length).fill(text));
+  let payload = '';
+  for await (const part of decodePayload(pieces(piece), { kind: 'chunked', trailer: false }).stream) {
+    payload += Buffer.from(part).toString();
+    bufferPool.sent(part);
+  }
+  expect(payload).toBe(data + data);
+  expect(piece.length).toBe(0);
 });

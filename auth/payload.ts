@@ -1,5 +1,6 @@
 import assert from 'node:assert';
 import { createHash } from 'node:crypto';
+import { bufferPool } from '../base/bytes/buffer_pool.ts';
 import { ChunkDecoder } from './chunk_decoder.ts';
 import { AuthError } from './errors.ts';
 import type { PayloadCheck } from './request.ts';
@@ -110,7 +111,15 @@ async function* dechunk(
   decoder: ChunkDecoder,
   onEnd: () => void,
 ): AsyncGenerator<Uint8Array> {
-  for await (const piece of source) yield* decoder.push(piece);
+  for await (const piece of source) {
+    let framingBytes = piece.length;
+    for (const data of decoder.push(piece)) {
+      framingBytes -= data.length;
+      yield data;
+    }
+    // The reader returns only the payload of a lent piece.
+    if (framingBytes > 0) bufferPool.sent(piece.subarray(0, framingBytes));
+  }
   decoder.finish();
   onEnd();
 }

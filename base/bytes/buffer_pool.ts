@@ -5,6 +5,8 @@ import type { WebAssemblyMemory } from './webassembly.ts';
 
 /** Private memory has a multiple of this size. Smaller buffers are cheaper to allocate than to manage. */
 const stepBytes = 32 * 1024;
+/** The garbage collector frees smaller buffers with less work. */
+const minFreedBytes = 8 * 1024;
 const maxFreeBytes = 48 * 1024 * 1024;
 /**
  * Limit for the shared memory that a thread has lent. Only a full collection frees a slab that its reader doesn't return,
@@ -85,9 +87,8 @@ export class BufferPool {
 
   /** Returns a buffer that shares its memory with no other. Its content is undefined. */
   take(sizeBytes: number): Buffer {
-    if (sizeBytes < stepBytes) return Buffer.allocUnsafeSlow(sizeBytes);
-    const shared = this.#lentBytes < maxLentBytes ? this.takeShared(sizeBytes) : undefined;
-    return shared ?? this.#takePrivate(sizeBytes);
+    const canShare = sizeBytes >= stepBytes && this.#lentBytes < maxLentBytes;
+    return (canShare ? this.takeShared(sizeBytes) : undefined) ?? this.takePrivate(sizeBytes);
   }
 
   /** Like `take`, but returns undefined unless there is room in shared memory. */
@@ -96,7 +97,9 @@ export class BufferPool {
     return slab === undefined ? undefined : this.#bufferOf([slab, slab, sizeBytes]);
   }
 
-  #takePrivate(sizeBytes: number): Buffer {
+  /** Like `take`, but never in shared memory. */
+  takePrivate(sizeBytes: number): Buffer {
+    if (sizeBytes < stepBytes) return Buffer.allocUnsafeSlow(sizeBytes);
     const roundedBytes = Math.ceil(sizeBytes / stepBytes) * stepBytes;
     const free = this.#freeMemory();
     const memory = free.bySize.get(roundedBytes)?.pop();
@@ -165,6 +168,12 @@ export class BufferPool {
     if (chunk.length !== chunk.buffer.byteLength) return;
     this.#foreign.add(chunk.buffer);
     this.#unsent.set(chunk.buffer, chunk.length);
+  }
+
+  /** Frees a library's chunk that nobody reads any more, if it has its memory to itself and is worth the call. */
+  freeForeign({ buffer, length }: Uint8Array): void {
+    if (length >= minFreedBytes && length === buffer.byteLength && buffer instanceof ArrayBuffer)
+      buffer.transfer(0);
   }
 
   /**

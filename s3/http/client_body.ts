@@ -1,6 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { S3Error } from '../errors.ts';
 import type { BodySample } from './body_sample.ts';
+import { gatherBody } from './gather_body.ts';
 import { type PaceLimits, PacedWait } from './pace.ts';
 
 /**
@@ -62,6 +63,7 @@ export class IncomingClientBody implements ClientBody {
 
   #start(): void {
     this.#started = true;
+    if (!this.#incoming.complete) gatherBody(this.#incoming);
     for (const event of events) this.#incoming.on(event, this.#client.wake);
     if (this.#expectsContinue && !this.#outgoing.headersSent) this.#outgoing.writeContinue();
   }

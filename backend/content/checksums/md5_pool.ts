@@ -22,12 +22,14 @@ const maxStreams = 32;
 
 /**
  * Computes the MD5 of concurrent uploads together, which takes a fraction of the time that they take one after the other.
- * Node hashes a stream that begins while there is no other, because it is faster then. It also hashes streams beyond a
+ * Node hashes a stream that is likely to stay alone, because it is faster then. It also hashes streams beyond a
  * fixed number, and all streams on processors without SIMD.
  */
 export class Md5Pool {
   readonly #lanes: Md5Lanes | undefined;
   #open = 0;
+  /** Whether the last stream began beside another. Parallel uploads often end together, and then begin together again. */
+  #wasShared = false;
 
   private constructor(lanes: Md5Lanes | undefined) {
     this.#lanes = lanes;
@@ -38,7 +40,8 @@ export class Md5Pool {
   }
 
   create(): Md5 {
-    const lane = this.#open === 0 ? undefined : this.#lanes?.take();
+    const lane = this.#open === 0 && !this.#wasShared ? undefined : this.#lanes?.take();
+    this.#wasShared = this.#open > 0;
     this.#open += 1;
     const onClose = (): void => {
       this.#open -= 1;

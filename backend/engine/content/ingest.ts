@@ -11,6 +11,8 @@ import type { Protection } from './protection.ts';
 import { refuse, type EngineContext } from '../context.ts';
 
 const md5Bytes = 16;
+/** A slice stays in the processor's cache for all its hashes, and fits into a lane of the MD5 beside the one before. */
+const sliceBytes = 64 * 1024;
 
 /** S3's size limit for one PUT and for one part. */
 export const maxSinglePutBytes = 5 * 1024 ** 3;
@@ -147,10 +149,13 @@ class BodyCheck {
       sizeBytes += piece.length;
       checkSize(sizeBytes, maxBytes);
       if (announcedBytes !== undefined && sizeBytes > announcedBytes) refuseIncomplete();
-      this.#md5.update(piece);
-      for (const summer of this.#summers) summer.update(piece);
-      const others = this.#md5.yieldToOthers();
-      if (others !== undefined) await others;
+      for (let at = 0; at < piece.length; at += sliceBytes) {
+        const slice = piece.length <= sliceBytes ? piece : piece.subarray(at, at + sliceBytes);
+        this.#md5.update(slice);
+        for (const summer of this.#summers) summer.update(slice);
+        const others = this.#md5.yieldToOthers();
+        if (others !== undefined) await others;
+      }
       yield piece;
       bufferPool.sent(piece);
     }
