@@ -15,12 +15,12 @@ afterAll(() => rmSync(directory, { recursive: true }));
 
 test.runIf(process.platform === 'linux')('a cached read gives all bytes or says that it did not', () => {
   const target = Buffer.alloc(9000).subarray(3);
-  const isRead = native!.readCachedFile(path, target, 4000);
+  const isRead = native!.readCachedFile(path, [target.subarray(0, 93), target.subarray(93)], 4000);
   // Not every file system knows RWF_NOWAIT, but ext4 does.
   if (isRead || statfsSync(path).type === 0xef53) expect(target).toEqual(content.subarray(4000, 12_997));
-  expect(native!.readCachedFile(`${path}-missing`, target, 0)).toBe(false);
+  expect(native!.readCachedFile(`${path}-missing`, [target], 0)).toBe(false);
   const before = readdirSync('/proc/self/fd').length;
-  for (let i = 0; i < 500; i += 1) expect(native!.readCachedFile(path, target, 19_999)).toBe(false);
+  for (let i = 0; i < 500; i += 1) expect(native!.readCachedFile(path, [target], 19_999)).toBe(false);
   expect(readdirSync('/proc/self/fd').length).toBeLessThan(before + 250);
 });
 

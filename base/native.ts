@@ -4,6 +4,9 @@
  */
 import { constants, writeFileSync } from 'node:fs';
 
+/** Buffers for neighbouring bytes of a file. */
+type Targets = readonly [Uint8Array] | readonly [Uint8Array, Uint8Array];
+
 export interface Native {
   addressOf(bytes: Uint8Array): bigint;
   /** Returns a buffer over memory that it doesn't own. */
@@ -12,10 +15,10 @@ export interface Native {
   discard(address: bigint, lengthBytes: number): void;
   /** Prepares a file for `readCached`: a new access time would have to wait for the disk. Returns whether that worked. */
   keepAccessTime(descriptor: number): boolean;
-  /** Fills `target` if the page cache has all its bytes. After false, an ordinary read gets them, or the reason. */
-  readCached(descriptor: number, target: Uint8Array, position: number): boolean;
+  /** Fills the targets if the page cache has all their bytes. After false, an ordinary read gets them, or the reason. */
+  readCached(descriptor: number, targets: Targets, position: number): boolean;
   /** Opens, reads and closes a file of a local file system, if its path is cached too. */
-  readCachedFile(path: string, target: Uint8Array, position: number): boolean;
+  readCachedFile(path: string, targets: Targets, position: number): boolean;
   /** Gives the free memory of the C library's heap back to the system. */
   trimHeap(): void;
   /** Returns the descriptor of a new file in memory with these bytes, which nobody can change, or undefined. */
@@ -83,7 +86,7 @@ function load(): Native | undefined {
 function callsOf(ffi: Ffi, libc: Libc): Native {
   const pageBytes = libc.getpagesize();
   const struct = (fields: number): BigUint64Array => new BigUint64Array(new ArrayBuffer(8 * fields));
-  const [vector, range, cached, how] = [struct(2), struct(2), struct(5), struct(3)];
+  const [vector, range, cached, how] = [struct(4), struct(2), struct(5), struct(3)];
   how.set([BigInt(constants.O_RDONLY | constants.O_NOATIME | O_CLOEXEC), 0n, RESOLVE_CACHED]);
 
   /** Newer kernels start to fetch missing pages despite RWF_NOWAIT, which can wait for the disk. They have cachestat. */
@@ -93,11 +96,15 @@ function callsOf(ffi: Ffi, libc: Libc): Native {
     const pages = Math.ceil((position + lengthBytes) / pageBytes) - Math.floor(position / pageBytes);
     return libc.syscall(SYS_CACHESTAT, descriptor, range, cached, 0n) === 0 && Number(cached[0]) < pages;
   };
-  const readCached: Native['readCached'] = (descriptor, target, position) => {
-    if (target.length === 0 || lacksPages(descriptor, position, target.length)) return false;
-    vector[0] = ffi.getRawPointer(target);
-    vector[1] = BigInt(target.length);
-    return libc.preadv2(descriptor, vector, 1, BigInt(position), RWF_NOWAIT) === target.length;
+  const readCached: Native['readCached'] = (descriptor, targets, position) => {
+    let lengthBytes = 0;
+    for (const [i, target] of targets.entries()) {
+      vector[2 * i] = ffi.getRawPointer(target);
+      vector[2 * i + 1] = BigInt(target.length);
+      lengthBytes += target.length;
+    }
+    if (lengthBytes === 0 || lacksPages(descriptor, position, lengthBytes)) return false;
+    return libc.preadv2(descriptor, vector, targets.length, BigInt(position), RWF_NOWAIT) === lengthBytes;
   };
   return {
     addressOf: (bytes) => ffi.getRawPointer(bytes),
@@ -105,11 +112,11 @@ function callsOf(ffi: Ffi, libc: Libc): Native {
     discard: (address, lengthBytes) => void libc.madvise(address, BigInt(lengthBytes), MADV_DONTNEED),
     keepAccessTime: (descriptor) => libc.fcntl(descriptor, F_SETFL, constants.O_NOATIME) === 0,
     readCached,
-    readCachedFile: (path, target, position) => {
+    readCachedFile: (path, targets, position) => {
       const descriptor = libc.syscall(SYS_OPENAT2, AT_FDCWD, path, how, BigInt(how.byteLength));
       if (descriptor < 0) return false;
       try {
-        return readCached(descriptor, target, position);
+        return readCached(descriptor, targets, position);
       } finally {
         libc.close(descriptor);
       }

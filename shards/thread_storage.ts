@@ -12,10 +12,17 @@ import {
   StoreClosedError,
 } from './errors.ts';
 import type { BackgroundStorage, NewShard, ShardKey, ShardStorage, WantedShard } from './shard_storage.ts';
+import { CachedBlocks, type CachedBlocksHandle } from './store/cached_blocks.ts';
 
-interface Offer extends Omit<ShardStorage, 'background'>, Omit<BackgroundStorage, 'put' | 'get'> {
+interface Offer
+  extends Omit<ShardStorage, 'background' | 'cachedBlocks'>, Omit<BackgroundStorage, 'put' | 'get'> {
   readonly backgroundPut: BackgroundStorage['put'];
   readonly backgroundGet: BackgroundStorage['get'];
+  readonly readsCachedBlocks: () => void;
+}
+
+interface UserOffer {
+  readonly useCachedBlocks: (handle: CachedBlocksHandle) => void;
 }
 
 /** A gateway asks only for what it has memory for, so a read seldom needs to wait for it. */
@@ -29,7 +36,7 @@ const errors = [
 
 /** Serves a store to the `ThreadStorage` at the other end of the port, until either side closes. */
 export function serveStorage(port: MessagePort, store: ShardStorage): Pick<Calls, 'close'> {
-  const { background } = store;
+  const { background, cachedBlocks } = store;
   const offer: Offer = {
     put: (...args) => store.put(...args),
     get: (...args) => store.get(...args),
@@ -44,19 +51,30 @@ export function serveStorage(port: MessagePort, store: ShardStorage): Pick<Calls
     statMany: (...args) => background.statMany(...args),
     getMany: (...args) => background.getMany(...args),
     putMany: (...args) => background.putMany(...args),
+    readsCachedBlocks: () => cachedBlocks?.onUse(),
   };
-  return new Calls(port, { offer, windowBytes: readWindowBytes, handsOverBytes: true, waitsForOthers: true });
+  const options = { offer, windowBytes: readWindowBytes, handsOverBytes: true, waitsForOthers: true };
+  const calls = new Calls<UserOffer>(port, options);
+  if (cachedBlocks !== undefined) calls.tell('useCachedBlocks', cachedBlocks.handle);
+  return calls;
 }
 
 /** It sends only the fields that the interface names, because callers keep their own beside them. */
 export class ThreadStorage implements ShardStorage {
   /** Set once the store is closed. */
   failure: Error | undefined;
+  cachedBlocks: CachedBlocks | undefined;
   readonly #calls: Calls<Offer>;
 
   constructor(port: MessagePort) {
     const closedError = (): Error => new StoreClosedError();
+    const offer: UserOffer = {
+      useCachedBlocks: (handle) => {
+        this.cachedBlocks = new CachedBlocks(handle, () => this.#calls.tell('readsCachedBlocks'));
+      },
+    };
     this.#calls = new Calls(port, {
+      offer,
       errors,
       handsOverBytes: true,
       waitsForOthers: true,

@@ -4,6 +4,7 @@ import type { Clock } from '../../base/time/clock.ts';
 import type {
   ContentCheck,
   ContentId,
+  ContentRange,
   DataStore,
   Locator,
   ReadContentOptions,
@@ -11,6 +12,7 @@ import type {
   WrittenContent,
 } from '../data_store.ts';
 import type { GlobalState } from '../state/global_state.ts';
+import { CachedContent } from './read/cached_content.ts';
 import { readContent } from './read/content_reader.ts';
 import { bufferPool } from '../../base/bytes/buffer_pool.ts';
 import { Healer } from './wrong_shards/healer.ts';
@@ -225,9 +227,21 @@ export class DistributedDataStore implements DataStore {
     const content = decodeLocator(locator);
     const range = rangeWithin(content.sizeBytes, options.range);
     if (range.lengthBytes === 0) return nothing();
+    const { signal } = options;
+    const readFromNodes = (rest: ContentRange): Promise<AsyncIterable<Uint8Array>> =>
+      this.#readFromNodes(content, { range: rest, signal });
+    const nodes = this.#nodesOf(content);
+    const ports = { nodes, clock: this.#options.clock, memory: this.#readAhead, readFromNodes };
+    return CachedContent.open({ content, range, signal, ...ports }) ?? readFromNodes(range);
+  }
+
+  #readFromNodes(
+    content: ContentLayout,
+    options: { readonly range: ContentRange; readonly signal: AbortSignal | undefined },
+  ): Promise<AsyncIterable<Uint8Array>> {
     return readContent({
       content,
-      range,
+      range: options.range,
       codec: this.#codecs.codec(content),
       nodes: () => this.#nodesOf(content),
       clock: this.#options.clock,

@@ -26,6 +26,8 @@ export interface ShardNode {
   /** The node's shards, in this process or behind the network transport. */
   readonly storage: ShardStorage;
   state(): NodeState;
+  /** Returns the reader of the node's blocks in the page cache, if the node is in this process and is up. */
+  readonly cachedBlocks?: () => ShardStorage['cachedBlocks'];
 }
 
 /** `suspect`: silent for a second. `down`: treated as failed until it answers again. */

@@ -1,23 +1,14 @@
-import { mkdir, readdir, readFile, statfs } from 'node:fs/promises';
+import { mkdir, readdir, readFile } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { makeEmptyDirectory } from '../../base/files/durable_directories.ts';
 import { replaceFile, syncDirectory, writeSynced } from '../../base/files/durable_files.ts';
 import { isThere } from '../../base/files/is_there.ts';
+import { isOnLocalFileSystem } from '../../base/files/local_file_system.ts';
 import { makePrivateDirectory } from '../../base/files/private_directory.ts';
 import { unlessMissing } from '../../base/system_errors.ts';
 import type { FileFormat } from './block_file.ts';
 
 export const fanDirectories = Array.from({ length: 256 }, (_, i) => i.toString(16).padStart(2, '0'));
-
-/** Types of file systems, as statfs(2) of Linux reports them. */
-const localTypes = {
-  ext4: 0xef53,
-  xfs: 0x58465342,
-  btrfs: 0x9123683e,
-  f2fs: 0xf2f52010,
-  tmpfs: 0x01021994,
-  overlay: 0x794c7630,
-};
 
 /** The directory with the content files, ready for use. It can be sent to other threads. */
 export interface ContentDirectory {
@@ -26,7 +17,7 @@ export interface ContentDirectory {
   readonly run: number;
   /** Newest format that every release can read to which the store may be rolled back. */
   readonly format: FileFormat;
-  /** Whether a file whose path is cached can be opened and closed without a wait. NFS and FUSE ask their server. */
+  /** See `isOnLocalFileSystem`. */
   readonly isLocal: boolean;
 }
 
@@ -43,7 +34,7 @@ export async function prepareDirectory(directory: string): Promise<ContentDirect
     path,
     run: await countStart(path),
     format: (await isThere(formatMark)) ? 2 : 1,
-    isLocal: process.platform === 'linux' && Object.values(localTypes).includes((await statfs(path)).type),
+    isLocal: await isOnLocalFileSystem(path),
   };
 }
 

@@ -166,7 +166,7 @@ export class ContentFiles implements DataStore {
     const { offset: position, lengthBytes } = storedRange(read);
     if (native === undefined || !this.directory.isLocal || lengthBytes > maxCachedReadBytes) return undefined;
     const bytes = bufferPool.take(lengthBytes);
-    if (native.readCachedFile(pathOf(this.directory, place), bytes, position)) {
+    if (native.readCachedFile(pathOf(this.directory, place), [bytes], position)) {
       return verifyBlocks({ bytes, position }, read);
     }
     bufferPool.give(bytes.buffer);

@@ -92,8 +92,11 @@ interface DirectWrites {
   readonly onImpossible: ((error: unknown) => void) | undefined;
 }
 
-/** Up to this size, copying cached bytes costs this thread less than handing the read to the thread pool. */
-const maxCachedReadBytes = 256 * 1024;
+/**
+ * Up to this size, copying cached bytes costs this thread less than handing the read to the thread pool. It is enough for the
+ * record of a big block of a shard, with its header.
+ */
+const maxCachedReadBytes = 513 * 1024;
 /** One read of so many goes to the thread pool anyway, or a scan of a cached file would never let the event loop turn. */
 const cachedReadsInARow = 64;
 let smallReads = 0;
@@ -209,7 +212,7 @@ class NodeFile implements File {
     if (native === undefined || target.length > maxCachedReadBytes || ++smallReads % cachedReadsInARow === 0)
       return false;
     this.#keepsAccessTime ??= native.keepAccessTime(this.#descriptor);
-    return this.#keepsAccessTime && native.readCached(this.#descriptor, target, position);
+    return this.#keepsAccessTime && native.readCached(this.#descriptor, [target], position);
   }
 
   #readOnce(target: Uint8Array, position: number): Promise<number> {

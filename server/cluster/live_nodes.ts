@@ -116,6 +116,7 @@ export class LiveNodes {
         isLocal: true,
         storage: this.#context.tracer === undefined ? storage : tracedStorage(storage, id),
         state: () => (isWorking(store()) ? 'up' : 'down'),
+        cachedBlocks: () => (isWorking(store()) ? store()?.cachedBlocks : undefined),
       };
     }
     const { peer, storage } = this.#connections.get(id) ?? this.#dial(member);

@@ -13,7 +13,7 @@ const VERSION = 1;
 const CONTENT_ID_BYTES = 32;
 export const SHARD_KEY_BYTES = CONTENT_ID_BYTES + 1;
 const PUT_KEY_BYTES = SHARD_KEY_BYTES + 8;
-const BLOCK_KEY_BYTES = PUT_KEY_BYTES + 4;
+export const BLOCK_KEY_BYTES = PUT_KEY_BYTES + 4;
 const CLOSE_FIXED_BYTES = 48;
 
 /** Position at which the record of a block begins. */
@@ -94,6 +94,18 @@ export function encodeBlockKey(
 
 export function decodeBlockNumber(key: Uint8Array): number {
   return asBuffer(key).readUInt32LE(PUT_KEY_BYTES);
+}
+
+/** Returns whether a block's key is that of this block, from whichever put of the shard. */
+export function isKeyOfBlock(
+  key: Buffer,
+  block: { readonly shard: ShardKey; readonly number: number },
+): boolean {
+  return (
+    key.compare(block.shard.contentId, 0, CONTENT_ID_BYTES, 0, CONTENT_ID_BYTES) === 0 &&
+    key[CONTENT_ID_BYTES] === block.shard.index &&
+    key.readUInt32LE(PUT_KEY_BYTES) === block.number
+  );
 }
 
 function blockCount(shard: { readonly sizeBytes: number; readonly blockSizeBytes: number }): number {

@@ -239,6 +239,12 @@ export class ShardIndex {
     return this.#cache.get(name);
   }
 
+  /** Returns whether this put is the shard's current one, and false if only the disk knows. */
+  isKnownAsLive(shardKey: Uint8Array, putId: number): boolean {
+    const entry = this.#inMemory(nameOf(shardKey));
+    return entry?.kind === 'live' && entry.putId === putId;
+  }
+
   /** Returns the entry of a shard that is held. */
   get(shardKey: Uint8Array): Entry | undefined {
     const known = this.#inMemory(nameOf(shardKey));

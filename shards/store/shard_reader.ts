@@ -1,4 +1,5 @@
 import { bufferPool } from '../../base/bytes/buffer_pool.ts';
+import type { CachedBlocks } from './cached_blocks.ts';
 import type { DamagedShards } from './damaged_shards.ts';
 import { RecordDamagedError, SegmentNotFoundError } from '../../wal/errors.ts';
 import type { Log } from '../../wal/log.ts';
@@ -18,6 +19,8 @@ interface ShardReaderOptions {
   readonly index: ShardIndex;
   /** Collects the shards that fail their checks. */
   readonly damaged: DamagedShards;
+  /** Learns the places of the blocks that were read. */
+  readonly cachedBlocks: CachedBlocks | undefined;
   /** Number of blocks to read ahead. */
   readonly readAheadBlocks: number;
   /** Throws if the store is closed or has failed. */
@@ -64,15 +67,24 @@ export class ShardReader {
   }
 
   async #readBlock(shardKey: Uint8Array, entry: LiveEntry, number: number): Promise<Uint8Array> {
-    const { log, index, damaged, checkOpen } = this.#options;
+    const { log, index, damaged, cachedBlocks, checkOpen } = this.#options;
     checkOpen();
     const position = blockPosition(entry, number);
     if (position === undefined) throw damaged.add(shardKey, `block ${number} has no place`);
     try {
       const record = await log.read(position);
       const key = encodeBlockKey(shardKey, { putId: entry.putId, number });
-      if (record.type === RECORD_BLOCK && key.equals(record.key)) return record.payload;
-      throw damaged.add(shardKey, `block ${number} isn't where it belongs`);
+      if (record.type !== RECORD_BLOCK || !key.equals(record.key))
+        throw damaged.add(shardKey, `block ${number} isn't where it belongs`);
+      // The shard may have been deleted or replaced during the read.
+      if (cachedBlocks !== undefined && index.isKnownAsLive(shardKey, entry.putId)) {
+        const { sizeBytes, blockSizeBytes } = entry;
+        cachedBlocks.note(
+          { ...decodeShardKey(shardKey), sizeBytes, blockSizeBytes },
+          { number, place: position },
+        );
+      }
+      return record.payload;
     } catch (error) {
       if (error instanceof RecordDamagedError)
         throw damaged.add(shardKey, `block ${number}: ${error.message}`, error);

@@ -2,9 +2,11 @@ import * as path from 'node:path';
 import { crc32 } from '@node-rs/crc32';
 import type { LogPoint } from '../../wal/append_log.ts';
 import { StoreActivity } from './activity.ts';
+import { CachedBlocks } from './cached_blocks.ts';
 import { candidates, compactSegment, type CompactedSegment, type CompactionSource } from './compaction.ts';
 import { DamagedShards } from './damaged_shards.ts';
 import { DiskPace, type SharedThread } from './disk_pace.ts';
+import { minDirectBytes } from '../../base/files/direct_io.ts';
 import type { FileSystem } from '../../base/files/file_system.ts';
 import { MAX_PAYLOAD_BYTES } from '../../wal/format.ts';
 import type { IndexStorage } from '../../base/level/index_storage.ts';
@@ -69,6 +71,8 @@ export interface ShardStoreOptions {
   /** Aborts the opening, which takes long if the index must be rebuilt. The next one continues the rebuild. */
   readonly signal?: AbortSignal;
   readonly fileSystem?: FileSystem;
+  /** Whether to offer `cachedBlocks`. The directory must be on a local file system of the kernel. Default false. */
+  readonly offersCachedBlocks?: boolean;
   /** Shared by the stores on this thread. Default: one of its own. */
   readonly thread?: SharedThread;
   /** Opens the index in the store's subdirectory `index`. Default: a Level database. */
@@ -168,6 +172,7 @@ export class ShardStore implements ShardStorage {
   readonly reserveBytes: number;
   /** For other files in the store's directory. Its calls fail with the store, and create nothing once the disk is gone. */
   readonly fileSystem: FileSystem;
+  readonly cachedBlocks: CachedBlocks | undefined;
   readonly #log: Log;
   readonly #index: ShardIndex;
   readonly #maxUnsyncedBytes: number;
@@ -202,6 +207,10 @@ export class ShardStore implements ShardStorage {
     this.pace = new DiskPace(options.thread);
     this.#log = parts.log;
     this.#index = parts.index;
+    if (options.offersCachedBlocks === true) {
+      const log = { directory: path.resolve(options.directory, 'log'), logId: parts.log.id };
+      this.cachedBlocks = CachedBlocks.create(log, this.#sawClient);
+    }
     this.#lineage = parts.lineage;
     this.#startCheck = parts.startCheck;
     this.#damaged = new DamagedShards(options.onDamage);
@@ -210,6 +219,7 @@ export class ShardStore implements ShardStorage {
       log: parts.log,
       index: parts.index,
       damaged: this.#damaged,
+      cachedBlocks: this.cachedBlocks,
       readAheadBlocks: options.readAheadBlocks ?? 2,
       checkOpen: () => this.#checkOpen(),
     });
@@ -400,7 +410,7 @@ export class ShardStore implements ShardStorage {
         if (position === undefined) throw new TypeError('an append without a position');
         const lastPlace = last === undefined ? undefined : positions[0];
         const all = lastPlace === undefined ? blocks : [...blocks, placeOf(lastPlace)];
-        this.#index.apply(shardKey, { kind: 'close', close: { ...close, blocks: all }, position });
+        this.#apply(shardKey, { kind: 'close', close: { ...close, blocks: all }, position });
       });
       if (last !== undefined) releaseBlock(last);
       this.#damaged.forget(shardKey);
@@ -464,7 +474,7 @@ export class ShardStore implements ShardStorage {
       const record = { type: RECORD_TOMBSTONE, key: shardKey, payload: encodeTombstone(order) };
       const [position] = await this.#log.append([record], { essential: true });
       if (position === undefined) throw new TypeError('an append without a position');
-      this.#index.apply(shardKey, { kind: 'tombstone', order, position });
+      this.#apply(shardKey, { kind: 'tombstone', order, position });
     });
     this.#damaged.forget(shardKey);
     if (this.#index.full) await this.checkpoint();
@@ -708,6 +718,17 @@ export class ShardStore implements ShardStorage {
    */
   async #hasRoomFor(bytes: number): Promise<boolean> {
     return (await this.#log.freeBytes()) >= bytes + Math.min(bytes, this.reserveBytes / 4);
+  }
+
+  /** Applies a put or a deletion to the index and to the places of cached blocks. The shard must be held. */
+  #apply(shardKey: Uint8Array, event: Parameters<ShardIndex['apply']>[1]): void {
+    const before = this.#index.get(shardKey);
+    this.#index.apply(shardKey, event);
+    if (before?.kind === 'live') this.cachedBlocks?.forget(statOf(shardKey, before));
+    const now = this.#index.get(shardKey);
+    // Larger shards are written past the page cache.
+    if (now?.kind === 'live' && now.sizeBytes < minDirectBytes && now.blocks[0] !== undefined)
+      this.cachedBlocks?.note(statOf(shardKey, now), { number: 0, place: now.blocks[0] });
   }
 
   /** Runs an append and its index update. Until both are done, no checkpoint covers the append. */

@@ -33,6 +33,7 @@ async function open({ usesPorts }: { usesPorts: boolean }) {
         stamp: { clusterId: 'test', nodeId },
         // Five nodes in one process: together they hold about what one usually may.
         maxUnsyncedBytes: 1024 * 1024,
+        offersCachedBlocks: usesPorts,
       }),
     ),
   );
@@ -42,7 +43,13 @@ async function open({ usesPorts }: { usesPorts: boolean }) {
   const data = await DistributedDataStore.open({
     rs: { data: 3, parity: 2 },
     nodes: () =>
-      storages.map((storage, id) => ({ id, host: `host-${id}`, storage, state: () => 'up' as const })),
+      storages.map((storage, id) => ({
+        id,
+        host: `host-${id}`,
+        storage,
+        state: () => 'up' as const,
+        cachedBlocks: () => storage.cachedBlocks,
+      })),
     state,
     clock: systemClock,
     logger: quietLogger,
