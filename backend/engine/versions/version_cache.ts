@@ -27,6 +27,6 @@ export function versionCache(
   };
 }
 
-function settingBytes(bucket: Bucket | undefined): number {
+function settingBytes(bucket: (BucketRow & Bucket) | undefined): number {
   return [...(bucket?.settings.values() ?? [])].reduce((sum, text) => sum + text.length, 0);
 }
