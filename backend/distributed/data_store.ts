@@ -25,7 +25,8 @@ import { checkShape, type Codec, type CodeShape } from './erasure/codec.ts';
 import { CodecFactory } from './erasure/codec_factory.ts';
 import { inlineId, rangeWithin, readInline, writeInline } from './inline_content.ts';
 import { decodeLocator, encodeLocator, type ContentLayout } from './locator.ts';
-import { domainsFor } from './placement/failure_domains.ts';
+import { domainsAmong, domainsFor } from './placement/failure_domains.ts';
+import { membersAt } from './placement/member_lists.ts';
 import { Placer } from './placement/placer.ts';
 import { Pace, type Rate, type Turn } from '../../base/async/pace.ts';
 import { defaultTiming, type Membership, type ShardNode, type Timing } from './ports.ts';
@@ -199,8 +200,8 @@ export class DistributedDataStore implements DataStore {
       candidates: () => {
         const members = nodes();
         const order = this.#placer.forWrite(members, content);
-        const domains = domainsFor(members, { ...content, placement: order.map((node) => node.id) });
-        return { order, domains, isFull: (node) => this.#placer.isFull(node, content) };
+        const domains = domainsAmong(members, { ...content, nodes: order });
+        return { order, members, domains, isFull: (node) => this.#placer.isFull(node, content) };
       },
       pool: bufferPool,
       cleanUps: this.#cleanUps,
@@ -354,8 +355,7 @@ export class DistributedDataStore implements DataStore {
   }
 
   #nodesOf(content: ContentLayout): (ShardNode | undefined)[] {
-    const byId = new Map(this.#options.nodes().map((node) => [node.id, node]));
-    return content.placement.map((id) => (id === null ? undefined : byId.get(id)));
+    return membersAt(this.#options.nodes(), content.placement);
   }
 }
 

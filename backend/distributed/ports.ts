@@ -33,7 +33,10 @@ export interface ShardNode {
 /** `suspect`: silent for a second. `down`: treated as failed until it answers again. */
 export type NodeState = 'up' | 'suspect' | 'down';
 
-/** Returns all members in any state. The data of a node that is no longer a member counts as lost. */
+/**
+ * Returns all members in any state. The data of a node that is no longer a member counts as lost. A list should be
+ * marked as `unchanging`, and be replaced when a member changes. Otherwise each object costs time for every member.
+ */
 export type Membership = () => readonly ShardNode[];
 
 /** Time limits. The defaults suit a cluster; tests use shorter ones. */

@@ -1,4 +1,5 @@
 import { takesShards, type Member, type MemberSet } from '../../backend/distributed/members/members.ts';
+import { unchanging } from '../../backend/distributed/placement/member_lists.ts';
 import type { ShardNode } from '../../backend/distributed/ports.ts';
 import { systemClock } from '../../base/time/clock.ts';
 import type { DialedPeer } from '../../transport/peer.ts';
@@ -81,7 +82,7 @@ export class LiveNodes {
       this.#connections.delete(id);
       void this.#close(connection);
     }
-    this.#nodes = present.map((member) => ({
+    const nodes = present.map((member) => ({
       ...this.#node(member),
       set: member.set,
       zone: member.zone,
@@ -89,6 +90,7 @@ export class LiveNodes {
       setSize: set.setSize,
       isBalanced: set.isBalanced,
     }));
+    this.#nodes = unchanging(nodes);
     this.#context.settings.code = set.codes?.current ?? this.#context.config.rs;
     this.#set = set;
   }

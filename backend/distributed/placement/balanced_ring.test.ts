@@ -23,7 +23,7 @@ function place(nodes: readonly MemoryNode[], code: CodeShape, { count = 3000, lo
   return contentIds.slice(0, count).map((contentId) => {
     const content = { ...code, contentId, sizeBytes: 1, blockSizeBytes: 1, layout: 0, placement: [] };
     const order = placer.forRebalance({ nodes, lost }, content);
-    return order.slice(0, code.data + code.parity).map(({ id }) => id);
+    return order.first(code.data + code.parity).map(({ id }) => id);
   });
 }
 

@@ -1,8 +1,11 @@
+import assert from 'node:assert/strict';
+
 import type { CodeShape } from '../erasure/codec.ts';
 import { FailureDomains, withCompleteLevels, type NodePlace } from './failure_domains.ts';
 import { Ring, type RingMember } from './placement.ts';
 import { Race } from './race.ts';
 import { shareShards, type Share } from './shares.ts';
+import type { Met, Speeds, Walk } from './walk.ts';
 
 type BalancedMember = RingMember & NodePlace;
 
@@ -19,30 +22,30 @@ export function balancedShares(nodes: readonly BalancedMember[], code: CodeShape
  */
 export class BalancedRing extends Ring {
   readonly #race: Race;
-  readonly #weights: ReadonlyMap<number, number>;
+  readonly #weights: Speeds;
 
   constructor(members: readonly BalancedMember[], code: CodeShape) {
     super(members.map(({ id, host }) => ({ id, host })));
     // Rounding errors must not depend on the order of the input.
+    const sorted = members.toSorted((a, b) => a.id - b.id);
     this.#race = new Race(
-      balancedShares(
-        members.toSorted((a, b) => a.id - b.id),
-        code,
-      ),
+      balancedShares(sorted, code),
+      sorted.map(({ id }) => id),
     );
-    this.#weights = new Map(members.map(({ id, weight = 1 }) => [id, weight]));
+    const weights = sorted.map(({ weight = 1 }) => weight);
+    this.#weights = { of: weights, greatest: Math.max(...weights) };
   }
 
-  /** Returns the K + M members that store the shards, and then the substitutes, of which heavy ones tend to be first. */
-  override orderAt(position: number): readonly RingMember[] {
-    const met = this.walk(position);
-    const distances = new Map(met.map(({ member, distance }) => [member.id, distance]));
-    const winners = this.#race.winners((id) => distances.get(id) ?? Infinity);
-    const timeOf = ({ id }: RingMember): number => (distances.get(id) ?? 0) / (this.#weights.get(id) ?? 1);
-    const order = this.hostByHost(met);
-    return [
-      ...order.filter(({ id }) => winners.has(id)),
-      ...order.filter(({ id }) => !winners.has(id)).sort((a, b) => timeOf(a) - timeOf(b)),
-    ];
+  /** Yields the K + M members that store the shards, and then the substitutes, of which heavy ones tend to be first. */
+  protected override *preferred(walk: Walk): Generator<number, undefined> {
+    const winners = this.#race.winners(walk);
+    const byRank = (a: Met, b: Met): number => a.rank - b.rank;
+    const first: Met[] = [];
+    for (let passed = 0; first.length < winners.size; passed += 1) {
+      const met = walk.after(passed) ?? assert.fail('a winner is not on the ring');
+      if (winners.has(met.member)) first.push(met);
+    }
+    for (const { member } of first.sort(byRank)) yield member;
+    for (const { member } of walk.arrivals(this.#weights, byRank)) if (!winners.has(member)) yield member;
   }
 }

@@ -32,7 +32,10 @@ function orders(members: readonly MemoryNode[]): number[][] {
   const placer = new Placer({ clock: systemClock, logger: quietLogger });
   return Array.from({ length: 2000 }, (_, i) => {
     const contentId = createHash('sha256').update(String(i)).digest();
-    return placer.forWrite(members, { contentId, data: 2, parity: 1, sizeBytes: 1 }).map(({ id }) => id);
+    return placer
+      .forWrite(members, { contentId, data: 2, parity: 1, sizeBytes: 1 })
+      .first(Infinity)
+      .map(({ id }) => id);
   });
 }
 

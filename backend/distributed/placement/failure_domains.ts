@@ -1,4 +1,5 @@
 import type { CodeShape } from '../erasure/codec.ts';
+import { holdersOf, perList } from './member_lists.ts';
 
 /** Kinds of failure domains above the node, the largest first. A zone has racks, and a rack has hosts. */
 export const domainLevels = ['zone', 'rack', 'host'] as const;
@@ -32,6 +33,9 @@ export interface Tolerance {
 
 export type DomainLimits = Readonly<Record<DomainLevel, number>>;
 type Placement = readonly (number | null)[];
+
+/** Number of candidates beyond the limits after which a search looks at all hosts. */
+const longSearch = 12;
 
 /** Returns a key that is equal for the nodes of one domain. Racks of the same name in two zones are two racks. */
 export function domainOf({ zone, rack, host }: NodePlace, level: DomainLevel): string {
@@ -111,25 +115,45 @@ export class FailureDomains {
    */
   choose<Node extends { readonly id: number }>(wanted: {
     readonly staying: Placement;
-    readonly candidates: readonly Node[];
+    /** Read once for each shard, and only as far as needed. */
+    readonly candidates: Iterable<Node>;
     readonly count: number;
+    /**
+     * Returns all candidates in any order, and perhaps more nodes. It doesn't change the result. But if none keeps the
+     * limits, as while a zone is down, it tells when no later candidate can be better.
+     */
+    readonly possible?: () => readonly { readonly id: number }[];
   }): Node[] {
+    let hosts: readonly number[] | undefined;
     const taken = [...wanted.staying];
     const chosen: Node[] = [];
     while (chosen.length < wanted.count) {
       const excessOf = this.#excessBeside(taken);
       let best: { readonly node: Node; readonly excess: number } | undefined;
+      let rated = 0;
+      let least = 0;
       for (const node of wanted.candidates) {
         if (taken.includes(node.id)) continue;
         const excess = excessOf(node.id);
         if (best === undefined || excess < best.excess) best = { node, excess };
-        if (excess === 0) break;
+        if (++rated === longSearch && wanted.possible !== undefined) {
+          hosts ??= this.#onePerHost(wanted.possible());
+          least = Math.min(...hosts.map(excessOf));
+        }
+        if (best.excess <= least) break;
       }
       if (best === undefined) break;
       taken.push(best.node.id);
       chosen.push(best.node);
     }
     return chosen;
+  }
+
+  /** Returns the ID of one node of each host. All nodes of a host get the same rating. */
+  #onePerHost(nodes: readonly { readonly id: number }[]): number[] {
+    const ids = new Map<string | undefined, number>();
+    for (const { id } of nodes) ids.set(this.#domains.get(id)?.host, id);
+    return [...ids.values()];
   }
 
   /**
@@ -170,29 +194,42 @@ export class FailureDomains {
 }
 
 const properties = ['id', 'host', 'zone', 'rack', 'set', 'emptying'] as const;
-/** Results of `domainsFor` for the members that it saw last. It is called for every write and every scanned row. */
+/** Results of `domainsFor` for the members that it saw last. A new list often has the same members. */
 let known = { members: [] as readonly DomainNode[], domains: new Map<string, FailureDomains>() };
+const knownDomains = perList((members: readonly DomainNode[]) => {
+  const isKnown =
+    members.length === known.members.length &&
+    members.every((node, at) => properties.every((name) => node[name] === known.members[at]?.[name]));
+  if (!isKnown) known = { members: members.map((node) => ({ ...node })), domains: new Map() };
+  return known.domains;
+});
 
 /** Returns the failure domains that apply to content: those of the free ring, or of the erasure set that it is in. */
 export function domainsFor(
   members: readonly DomainNode[],
   content: CodeShape & { readonly placement: Placement },
 ): FailureDomains {
-  const isKnown =
-    members.length === known.members.length &&
-    members.every((node, at) => properties.every((name) => node[name] === known.members[at]?.[name]));
-  if (!isKnown) known = { members: members.map((node) => ({ ...node })), domains: new Map() };
+  const byKey = knownDomains(members);
   const hasSets = members[0]?.set !== undefined;
-  const set = hasSets ? members.find(({ id }) => content.placement.includes(id))?.set : undefined;
+  const set = hasSets ? holdersOf(members, content.placement)[0]?.set : undefined;
   const key = `${set} ${content.data} ${content.parity}`;
   const domains =
-    known.domains.get(key) ??
+    byKey.get(key) ??
     new FailureDomains(
       members.filter((node) => node.set === set),
       content,
     );
-  known.domains.set(key, domains);
+  byKey.set(key, domains);
   return domains;
+}
+
+/** Returns the failure domains that apply to new shards on these nodes, which are all in one erasure set or in none. */
+export function domainsAmong(
+  members: readonly DomainNode[],
+  { data, parity, nodes }: CodeShape & { readonly nodes: Iterable<DomainNode> },
+): FailureDomains {
+  const [first] = nodes;
+  return domainsFor(members, { data, parity, placement: [first?.id ?? null] });
 }
 
 /**

@@ -3,17 +3,21 @@ import type { Logger } from '../../../base/logger.ts';
 import { RESERVE_BYTES } from '../../../shards/store/shard_store.ts';
 import type { ShardNode } from '../ports.ts';
 import { withDeadline } from '../waiting.ts';
+import { perList } from './member_lists.ts';
 
 /** A node refuses shards below its reserve. The rest is for what is written until it is asked again. */
 const leastFreeBytes = 2 * RESERVE_BYTES;
 const maxAgeMs = 2000;
 const callMs = 2000;
+/** Least time between two searches of one list for nodes to ask. Every write would search it otherwise. */
+const searchIntervalMs = 100;
 
 /** Last known free space of the nodes. It has no timer, so an idle process asks nobody. */
 export class FreeSpace {
   readonly #options: { readonly clock: Clock; readonly logger: Logger };
   readonly #freeBytes = new Map<number, number>();
   readonly #askedMs = new Map<number, number>();
+  readonly #lastSearch = perList((_: readonly ShardNode[]) => ({ atMs: -Infinity }));
 
   constructor(options: { readonly clock: Clock; readonly logger: Logger }) {
     this.#options = options;
@@ -32,6 +36,9 @@ export class FreeSpace {
   /** Asks those of the nodes that are up and were not asked recently. Never rejects. */
   async refresh(nodes: readonly ShardNode[]): Promise<void> {
     const nowMs = this.#options.clock.monotonicMs();
+    const search = this.#lastSearch(nodes);
+    if (nowMs - search.atMs < searchIntervalMs) return;
+    search.atMs = nowMs;
     const due = nodes.filter(
       (node) => nowMs - (this.#askedMs.get(node.id) ?? -Infinity) >= maxAgeMs && node.state() === 'up',
     );

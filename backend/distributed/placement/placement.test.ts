@@ -15,7 +15,7 @@ function members(count: number, perHost = 1): RingMember[] {
 function place(ring: Ring, contentId: Uint8Array, count: number): number[] {
   return ring
     .order(contentId)
-    .slice(0, count)
+    .first(count)
     .map((member) => member.id);
 }
 
@@ -36,9 +36,9 @@ describe('Ring', () => {
         fc.uint8Array({ minLength: 32, maxLength: 32 }),
         (ids, hosts, contentId) => {
           const list = ids.map((id) => ({ id, host: `h${id % hosts}` }));
-          const order = new Ring(list).order(contentId);
+          const order = [...new Ring(list).order(contentId)];
           expect(order.map((member) => member.id).sort((a, b) => a - b)).toEqual(ids.sort((a, b) => a - b));
-          expect(new Ring([...list].reverse()).order(contentId)).toEqual(order);
+          expect([...new Ring([...list].reverse()).order(contentId)]).toEqual(order);
         },
       ),
       { numRuns: 60 },
@@ -48,7 +48,7 @@ describe('Ring', () => {
   it('spreads over distinct hosts while there are enough, then evenly', () => {
     const ring = new Ring(members(12, 3));
     for (const id of contents.slice(0, 300)) {
-      const hosts = ring.order(id).map((member) => member.host);
+      const hosts = [...ring.order(id)].map((member) => member.host);
       expect(new Set(hosts.slice(0, 4)).size).toBe(4);
       expect(new Set(hosts.slice(4, 8)).size).toBe(4);
     }

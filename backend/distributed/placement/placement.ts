@@ -1,4 +1,8 @@
+import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
+
+import { Order } from './order.ts';
+import { positions, Walk, type Points } from './walk.ts';
 
 /** Properties of a shard node that affect placement. */
 export interface RingMember {
@@ -9,17 +13,10 @@ export interface RingMember {
   readonly weight?: number;
 }
 
-/** Member with the distance from a position to its next point. */
-interface MetMember {
-  readonly member: RingMember;
-  readonly distance: number;
-}
-
 /** Number of points on the ring per unit of weight. */
 const virtualNodes = 512;
 const maxVirtualNodes = 65_536;
 const bytesPerPoint = 6;
-const positions = 2 ** (8 * bytesPerPoint);
 const pointsPerDigest = Math.floor(32 / bytesPerPoint);
 
 /** Rule for the points of a ring's members. Changing a rule would move stored content. */
@@ -42,9 +39,10 @@ const nodePoints: PointRule = {
  */
 export class Ring {
   readonly members: readonly RingMember[];
-  readonly #points: Float64Array;
-  /** Index in `members` of each point's owner. */
-  readonly #owners: Uint32Array;
+  /** The number of a member is its index in `members`. */
+  readonly #points: Points;
+  /** Number of hosts that have a first member, a second one, and so on. */
+  readonly #hostsByRank: number[] = [];
 
   /** @throws RangeError for a weight that is not above 0, or a duplicate ID */
   constructor(members: readonly RingMember[], rule = nodePoints) {
@@ -70,21 +68,33 @@ export class Ring {
       }
     });
     points.sort((a, b) => a.at - b.at || a.owner - b.owner);
-    this.#points = Float64Array.from(points, (point) => point.at);
-    this.#owners = Uint32Array.from(points, (point) => point.owner);
+    const hosts = new Uint32Array(members.length);
+    const byHost = Map.groupBy(this.members.keys(), (member) => this.members[member]?.host);
+    for (const [host, ofHost] of [...byHost.values()].entries()) {
+      for (const [rank, member] of ofHost.entries()) {
+        hosts[member] = host;
+        this.#hostsByRank[rank] = (this.#hostsByRank[rank] ?? 0) + 1;
+      }
+    }
+    this.#points = {
+      at: Float64Array.from(points, (point) => point.at),
+      owners: Uint32Array.from(points, (point) => point.owner),
+      hosts,
+    };
   }
 
   /** Number of points on the ring. */
   get virtualNodes(): number {
-    return this.#points.length;
+    return this.#points.at.length;
   }
 
   /** Yields every `step`th range between two points: its last position, its share of the ring and its owner's ID. */
   *ranges(step = 1): Generator<{ readonly end: number; readonly share: number; readonly owner: number }> {
-    for (let at = 0; at < this.#points.length; at += step) {
-      const end = this.#points[at] ?? 0;
-      const start = this.#points[at - 1] ?? (this.#points.at(-1) ?? 0) - positions;
-      yield { end, share: (end - start) / positions, owner: this.members[this.#owners[at] ?? 0]?.id ?? 0 };
+    const { at: points, owners } = this.#points;
+    for (let at = 0; at < points.length; at += step) {
+      const end = points[at] ?? 0;
+      const start = points[at - 1] ?? (points.at(-1) ?? 0) - positions;
+      yield { end, share: (end - start) / positions, owner: this.members[owners[at] ?? 0]?.id ?? 0 };
     }
   }
 
@@ -93,47 +103,33 @@ export class Ring {
    * second node of a host comes after the first nodes of all hosts, and so on. The first K + M members store the
    * shards; the next ones replace failed nodes.
    */
-  order(contentId: Uint8Array): readonly RingMember[] {
+  order(contentId: Uint8Array): Order<RingMember> {
     const bytes = Buffer.from(contentId.buffer, contentId.byteOffset, contentId.byteLength);
     return this.orderAt(bytes.readUIntBE(0, bytesPerPoint));
   }
 
   /** Returns the order of the members for content at this position of the ring. */
-  orderAt(position: number): readonly RingMember[] {
-    return this.hostByHost(this.walk(position));
+  orderAt(position: number): Order<RingMember> {
+    const numbers = this.preferred(new Walk(this.#points, position));
+    return new Order(numbers.map((member) => this.members[member] ?? assert.fail('a point has no owner')));
   }
 
-  /** Sorts the members so that the second one of a host comes after the first ones of all hosts, and so on. */
-  protected hostByHost(met: readonly MetMember[]): RingMember[] {
-    const perHost = new Map<string, number>();
-    const ranked = met.map(({ member }) => {
-      const rank = perHost.get(member.host) ?? 0;
-      perHost.set(member.host, rank + 1);
-      return { member, rank };
-    });
-    return ranked.sort((a, b) => a.rank - b.rank).map((entry) => entry.member);
-  }
-
-  /** Returns the members in the order in which they are met from this position on. */
-  protected walk(place: number): MetMember[] {
-    let low = 0;
-    let high = this.#points.length;
-    while (low < high) {
-      const middle = (low + high) >> 1;
-      if ((this.#points[middle] ?? 0) < place) low = middle + 1;
-      else high = middle;
+  /** Yields the numbers of the members in order of preference. */
+  protected *preferred(walk: Walk): Generator<number, undefined> {
+    const byRank: number[][] = [];
+    let passed = 0;
+    for (const [rank, hosts] of this.#hostsByRank.entries()) {
+      for (let nth = 0; nth < hosts;) {
+        const member = byRank[rank]?.[nth];
+        if (member === undefined) {
+          const met = walk.after(passed++) ?? assert.fail('a member has no point');
+          (byRank[met.rank] ??= []).push(met.member);
+        } else {
+          nth += 1;
+          yield member;
+        }
+      }
     }
-    const seen = new Uint8Array(this.members.length);
-    const met: MetMember[] = [];
-    for (let step = 0; step < this.#owners.length && met.length < this.members.length; step += 1) {
-      const at = (low + step) % this.#owners.length;
-      const owner = this.#owners[at] ?? 0;
-      const member = this.members[owner];
-      if (member === undefined || seen[owner] === 1) continue;
-      seen[owner] = 1;
-      met.push({ member, distance: ((this.#points[at] ?? 0) - place + positions) % positions });
-    }
-    return met;
   }
 }
 

@@ -1,16 +1,30 @@
+import assert from 'node:assert/strict';
+
 import type { Clock } from '../../../base/time/clock.ts';
 import type { Logger } from '../../../base/logger.ts';
 import { writeQuorum } from '../erasure/codec.ts';
 import type { ContentLayout } from '../locator.ts';
 import type { ShardNode } from '../ports.ts';
 import { completeSets, ringOfSets, type CompleteSet } from './erasure_sets.ts';
-import { domainsFor } from './failure_domains.ts';
+import { domainsAmong } from './failure_domains.ts';
 import { FreeSpace } from './free_space.ts';
+import { holdersOf, perList, unchanging } from './member_lists.ts';
 import { NodeRings } from './node_rings.ts';
+import { Order } from './order.ts';
 import type { Ring } from './placement.ts';
 
 /** Content to be written. Its size is 0 if it isn't known yet. */
 type NewContent = Pick<ContentLayout, 'contentId' | 'data' | 'parity' | 'sizeBytes'>;
+
+const activeOf = perList((nodes: readonly ShardNode[]) =>
+  unchanging(nodes.filter((node) => node.emptying !== true)),
+);
+const bySet = perList((nodes: readonly ShardNode[]) => {
+  const sets = Map.groupBy(nodes, (node) => node.set);
+  for (const ofSet of sets.values()) unchanging(ofSet);
+  return sets;
+});
+const lastSurvivors = perList((nodes: readonly ShardNode[]) => ({ lost: '', nodes }));
 
 /**
  * Chooses the nodes for content, on the free ring or in erasure sets. Each method takes all members and returns nodes
@@ -22,13 +36,23 @@ export class Placer {
   /** Ring of the nodes of each set. The key of the free ring is undefined. */
   readonly #nodeRings = new Map<number | undefined, NodeRings>();
   #setRing: { readonly signature: string; readonly ring: Ring } | undefined;
+  readonly #setsOf = perList((nodes: readonly ShardNode[]) => {
+    const sets = completeSets(activeOf(nodes), nodes[0]?.setSize ?? 0);
+    const signature = sets.map(({ id, weight }) => `${id} ${weight}`).join();
+    if (this.#setRing?.signature !== signature) {
+      this.#setRing = { signature, ring: ringOfSets(sets) };
+      this.#nodeRings.clear();
+    }
+    for (const set of sets) unchanging(set.nodes);
+    return { ring: this.#setRing.ring, byId: new Map(sets.map((set) => [set.id, set])) };
+  });
 
   constructor(options: { readonly clock: Clock; readonly logger: Logger }) {
     this.#space = new FreeSpace(options);
   }
 
   /** Returns the nodes for new content: of its home set, or of the next set if that one is down or full. */
-  forWrite(nodes: readonly ShardNode[], content: NewContent): readonly ShardNode[] {
+  forWrite(nodes: readonly ShardNode[], content: NewContent): Order<ShardNode> {
     const sets = this.#setsFor(nodes, content.contentId);
     const { data, parity } = content;
     if (sets === undefined) {
@@ -46,7 +70,7 @@ export class Placer {
       sets.find(isFit) ??
       sets.find((set) => areEnough(this.#withRoom(set.nodes, content).filter(isUp))) ??
       sets.find((set) => areEnough(set.nodes.filter((node) => node.state() !== 'down'))) ??
-      sets[0];
+      sets.at(0);
     return this.#order(chosen?.nodes ?? [], content);
   }
 
@@ -56,10 +80,9 @@ export class Placer {
   }
 
   /** Returns the nodes for rebuilt shards. They are in the set that has the other shards, which may not be the home set. */
-  forRepair(nodes: readonly ShardNode[], content: ContentLayout): readonly ShardNode[] {
-    const [current = this.#setsFor(nodes, content.contentId)?.[0]?.id] = setsOf(content.placement, nodes);
-    const candidates = nodes.filter((node) => node.set === current);
-    return this.#order(candidates, content);
+  forRepair(nodes: readonly ShardNode[], content: ContentLayout): Order<ShardNode> {
+    const [current = this.#setsFor(nodes, content.contentId)?.at(0)?.id] = setsOf(content.placement, nodes);
+    return this.#order(bySet(nodes).get(current) ?? [], content);
   }
 
   /**
@@ -69,14 +92,14 @@ export class Placer {
   forRebalance(
     { nodes, lost }: { readonly nodes: readonly ShardNode[]; readonly lost: readonly number[] },
     content: ContentLayout,
-  ): readonly ShardNode[] {
+  ): Order<ShardNode> {
     const alive = (some: readonly ShardNode[]): ShardNode[] => some.filter(({ id }) => !lost.includes(id));
     const sets = this.#setsFor(nodes, content.contentId);
     if (sets === undefined) return this.#orderWithout(lost, nodes, content);
     const takesAll = (set: CompleteSet<ShardNode>): boolean =>
       this.#withRoom(alive(set.nodes), content).length >= content.data + content.parity;
     const [home] = sets;
-    if (home === undefined) return [];
+    if (home === undefined) return new Order([]);
     const [current] = setsOf(content.placement, nodes);
     const chosen = takesAll(home)
       ? home
@@ -90,40 +113,34 @@ export class Placer {
   }
 
   /** Returns the complete sets in order of preference; the first is the home set. Undefined on the free ring. */
-  #setsFor(nodes: readonly ShardNode[], contentId: Uint8Array): CompleteSet<ShardNode>[] | undefined {
-    const size = nodes[0]?.setSize;
-    if (size === undefined) return undefined;
-    const sets = completeSets(nodes.filter(isActive), size);
-    const signature = sets.map(({ id, weight }) => `${id} ${weight}`).join();
-    if (this.#setRing?.signature !== signature) {
-      this.#setRing = { signature, ring: ringOfSets(sets) };
-      this.#nodeRings.clear();
-    }
-    const byId = new Map(sets.map((set) => [set.id, set]));
-    return this.#setRing.ring.order(contentId).flatMap(({ id }) => byId.get(id) ?? []);
+  #setsFor(nodes: readonly ShardNode[], contentId: Uint8Array): Order<CompleteSet<ShardNode>> | undefined {
+    if (nodes[0]?.setSize === undefined) return undefined;
+    const { ring, byId } = this.#setsOf(nodes);
+    return ring.order(contentId).map(({ id }) => byId.get(id) ?? assert.fail('a set left its ring'));
   }
 
   /** Orders the active nodes of one set, or of the free ring. */
-  #order(nodes: readonly ShardNode[], content: NewContent): readonly ShardNode[] {
+  #order(nodes: readonly ShardNode[], content: NewContent): Order<ShardNode> {
     const set = nodes[0]?.set;
     const rings = this.#nodeRings.get(set) ?? new NodeRings();
     this.#nodeRings.set(set, rings);
-    return rings.order(nodes.filter(isActive), content);
+    return rings.order(activeOf(nodes), content);
   }
 
   /** Like `#order`. With balanced placement the lost nodes keep their shares, so that only their own shards move. */
-  #orderWithout(
-    lost: readonly number[],
-    nodes: readonly ShardNode[],
-    content: NewContent,
-  ): readonly ShardNode[] {
-    const isAlive = ({ id }: ShardNode): boolean => !lost.includes(id);
-    if (lost.length === 0 || nodes[0]?.isBalanced !== true)
-      return this.#order(nodes.filter(isAlive), content);
-    const candidates = this.#order(nodes, content).filter(isAlive);
-    const domains = domainsFor(nodes, { ...content, placement: candidates.map(({ id }) => id) });
-    const chosen = domains.choose({ staying: [], candidates, count: content.data + content.parity });
-    return [...new Set([...chosen, ...candidates])];
+  #orderWithout(lost: readonly number[], nodes: readonly ShardNode[], content: NewContent): Order<ShardNode> {
+    if (lost.length === 0 || nodes[0]?.isBalanced !== true) return this.#order(without(lost, nodes), content);
+    const candidates = this.#order(nodes, content).filter(({ id }) => !lost.includes(id));
+    const domains = domainsAmong(nodes, { ...content, nodes: candidates });
+    const chosen = domains.choose({
+      staying: [],
+      candidates,
+      count: content.data + content.parity,
+      possible: () => activeOf(without(lost, nodes)),
+    });
+    return new Order(
+      [chosen, candidates.filter((node) => !chosen.includes(node))].values().flatMap((some) => some),
+    );
   }
 
   #withRoom(nodes: readonly ShardNode[], content: NewContent): ShardNode[] {
@@ -136,11 +153,18 @@ export function setsOf(
   placement: readonly (number | null)[],
   nodes: readonly ShardNode[],
 ): ReadonlySet<number> {
-  return new Set(nodes.flatMap(({ id, set }) => (set !== undefined && placement.includes(id) ? [set] : [])));
+  return new Set(holdersOf(nodes, placement).flatMap(({ set }) => set ?? []));
 }
 
-function isActive(node: ShardNode): boolean {
-  return node.emptying !== true;
+/** Returns the nodes that are not lost, as the same list while the lost ones stay the same. */
+function without(lost: readonly number[], nodes: readonly ShardNode[]): readonly ShardNode[] {
+  const last = lastSurvivors(nodes);
+  const name = lost.join();
+  if (last.lost !== name) {
+    last.lost = name;
+    last.nodes = unchanging(nodes.filter(({ id }) => !lost.includes(id)));
+  }
+  return last.nodes;
 }
 
 function isUp(node: ShardNode): boolean {

@@ -1,4 +1,5 @@
 import type { Share } from './shares.ts';
+import type { Met, Speeds, Walk } from './walk.ts';
 
 /**
  * Node or failure domain in the race for the shards of an object. The race rounds each share to a whole number of
@@ -16,6 +17,14 @@ interface Runner {
   readonly fraction: number;
 }
 
+/** Node that competes. */
+interface Entrant {
+  /** Decides between nodes that arrive at the same time. */
+  readonly position: number;
+  /** Domains that it is in, the smallest first. */
+  readonly domains: readonly Runner[];
+}
+
 const maxRounds = 30;
 /** Relative error of the shares at which the speeds are good enough. The ring's own error is larger. */
 const tolerableError = 0.01;
@@ -24,31 +33,55 @@ const timeStep = 1.25;
 
 /** Selects nodes so that each has its share in the long run, and no domain ever has more than its share rounded up. */
 export class Race {
-  readonly #all: Runner;
-  readonly #speeds: ReadonlyMap<Runner, number>;
+  /** Nodes that always win, and those that compete, by their numbers on the ring. */
+  readonly #sure: number[] = [];
+  readonly #entrants: Entrant[] = [];
+  readonly #speeds: Speeds;
+  /** Number of winners, with the sure ones. */
+  readonly #places: number;
 
-  constructor(shares: Share) {
-    this.#all = runnerOf(shares);
-    this.#speeds = findSpeeds(this.#all);
+  /** @param ids IDs of the nodes, by their numbers on the ring */
+  constructor(shares: Share, ids: readonly number[]) {
+    const all = runnerOf(shares);
+    const speeds = findSpeeds(all);
+    const numbers = new Map(ids.map((id, number) => [id, number]));
+    const speedOf = ids.map((): number | undefined => undefined);
+    let position = 0;
+    const enter = (runner: Runner, domains: readonly Runner[]): void => {
+      for (const part of runner.parts) enter(part, [runner, ...domains]);
+      const number = numbers.get(runner.share.node ?? -1);
+      if (number === undefined) return;
+      speedOf[number] = speeds.get(runner);
+      if (runner.fraction > 0) this.#entrants[number] = { position: position++, domains };
+      else this.#sure.push(number);
+    };
+    enter(all, []);
+    this.#speeds = { of: speedOf, greatest: Math.max(...speeds.values()) };
+    this.#places = placesIn(all);
   }
 
-  /** Returns the IDs of the selected nodes. The distances must be independent and have one exponential distribution. */
-  winners(distanceOf: (node: number) => number): ReadonlySet<number> {
-    const winners = new Set<number>();
-    const run = (runner: Runner): { readonly node: number; readonly time: number }[] => {
-      const { node } = runner.share;
-      if (node !== undefined) {
-        if (runner.fraction > 0) return [{ node, time: distanceOf(node) / (this.#speeds.get(runner) ?? 1) }];
-        winners.add(node);
-        return [];
+  /** Returns the numbers of the selected nodes. The walk's distances must be independent and have one exponential distribution. */
+  winners(walk: Walk): ReadonlySet<number> {
+    const winners = new Set(this.#sure);
+    if (winners.size === this.#places) return winners;
+    const arrived = new Map<Runner, number>();
+    const positionOf = ({ member }: Met): number => this.#entrants[member]?.position ?? 0;
+    for (const { member } of walk.arrivals(this.#speeds, (a, b) => positionOf(a) - positionOf(b))) {
+      for (const domain of this.#entrants[member]?.domains ?? []) {
+        const earlier = arrived.get(domain) ?? 0;
+        arrived.set(domain, earlier + 1);
+        if (earlier < domain.places) winners.add(member);
+        if (earlier !== domain.places || domain.fraction === 0) break;
       }
-      const arrivals = runner.parts.flatMap(run).sort((a, b) => a.time - b.time);
-      for (const arrival of arrivals.splice(0, runner.places)) winners.add(arrival.node);
-      return runner.fraction > 0 ? arrivals.slice(0, 1) : [];
-    };
-    run(this.#all);
+      if (winners.size === this.#places) break;
+    }
     return winners;
   }
+}
+
+function placesIn({ share, parts, places, fraction }: Runner): number {
+  if (share.node !== undefined) return fraction > 0 ? 0 : 1;
+  return parts.reduce((sum, part) => sum + placesIn(part), places);
 }
 
 function runnerOf(share: Share): Runner {

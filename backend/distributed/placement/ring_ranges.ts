@@ -20,7 +20,7 @@ interface Partitioning {
   readonly partitions: readonly Partition[];
 }
 
-/** Limit for ranges times nodes, because finding the holders of a range ranks all nodes. Enough for 16 usual nodes. */
+/** Limit for ranges times nodes, because finding the holders of a range may rank all nodes. Enough for 16 usual nodes. */
 const maxWork = 16 * 16 * 512;
 
 /** Returns the partitions of the free ring for content with this number of shards. `ring` orders the nodes. */
@@ -35,7 +35,7 @@ export function ringPartitions(
   for (const { end, share } of ring.ranges(step)) {
     const holders = ring
       .orderAt(end)
-      .slice(0, shards)
+      .first(shards)
       .map(({ id }) => id)
       .sort((a, b) => a - b);
     const key = holders.join();

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 
 import type { ContentLayout } from '../locator.ts';
-import { domainsFor } from '../placement/failure_domains.ts';
+import { domainsAmong } from '../placement/failure_domains.ts';
 import { isEmptying, takesShards, type Member, type MemberSet } from '../members/members.ts';
 import { signatureOf } from '../placement/node_rings.ts';
 import type { Placer } from '../placement/placer.ts';
@@ -73,11 +73,12 @@ export function goalOf(
     choose: (content, isUsable) => {
       const order = placer.forRebalance({ nodes: all, lost }, content);
       // The nodes may be in another erasure set than the content.
-      const domains = domainsFor(all, { ...content, placement: order.map(({ id }) => id) });
+      const domains = domainsAmong(all, { ...content, nodes: order });
       return domains.choose({
         staying: [],
         candidates: order.filter(isUsable),
         count: content.placement.length,
+        possible: () => eligible.filter(isUsable),
       });
     },
   };

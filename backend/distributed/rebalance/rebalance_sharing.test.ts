@@ -37,8 +37,8 @@ async function writeRows(count: number, sizeBytes = 1024 ** 3): Promise<void> {
     const contentId = hash('sha256', `object ${i}`, 'buffer');
     const placement = rings
       .order(cluster.nodes, { ...rs, contentId })
-      .map(({ id }) => id)
-      .slice(0, 6);
+      .first(6)
+      .map(({ id }) => id);
     const locator = encodeLocator({
       ...rs,
       contentId,

@@ -8,6 +8,7 @@ import type { LeasedRun } from '../../jobs/lease.ts';
 import { removeUnchanged, type Row } from '../../state/state_rows.ts';
 import { decodeLocator, type ContentLayout } from '../locator.ts';
 import { domainsFor } from '../placement/failure_domains.ts';
+import { holdersOf } from '../placement/member_lists.ts';
 import { Placer } from '../placement/placer.ts';
 import type { ShardNode } from '../ports.ts';
 import { shardLength } from '../stripes.ts';
@@ -204,9 +205,9 @@ export class Spreader {
   ): readonly ShardNode[] | undefined {
     const { members, isRetired = () => false } = now;
     const { placement } = content;
-    const holders = members.filter(({ id }) => placement.includes(id));
+    const holders = holdersOf(members, placement);
     if (holders.filter(isUp).length < content.data) return undefined;
-    const order = this.#placer.forRepair(members, content);
+    const order = [...this.#placer.forRepair(members, content)];
     const others = order.filter((node) => isUp(node) && !holders.includes(node));
     // A shard can't return to a node before its old copy there is deleted. So other shards and nodes are preferred.
     const hasMoved = ({ id }: ShardNode): boolean =>

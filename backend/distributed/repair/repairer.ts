@@ -1,8 +1,9 @@
 import { inSlices } from '../../../base/async/in_slices.ts';
 import type { ContentId } from '../../data_store.ts';
 import { decodeLocator, type ContentLayout } from '../locator.ts';
-import { domainsFor } from '../placement/failure_domains.ts';
-import type { NodeState, ShardNode } from '../ports.ts';
+import { domainsAmong } from '../placement/failure_domains.ts';
+import { membersAt } from '../placement/member_lists.ts';
+import type { ShardNode } from '../ports.ts';
 import { shardLength } from '../stripes.ts';
 import { fulfilled, inGroups, onlyOutcome, placeShards } from '../transfer/placing.ts';
 import type { Plan, RepairerOptions, Task } from '../transfer/placing.ts';
@@ -112,15 +113,14 @@ export class Repairer {
   spareShards(row: RepairRow): number | undefined {
     const content = decodeLocator(row.locator);
     const { placement, data } = content;
-    const states = new Map(this.#options.nodes().map((node) => [node.id, node.state()]));
-    const stateOf = (id: number | null | undefined): NodeState | undefined => states.get(id ?? -1);
+    const states = membersAt(this.#options.nodes(), placement).map((node) => node?.state());
     const isPossible = (index: number): boolean => {
       const id = placement[index] ?? -1;
-      if ((stateOf(id) ?? 'up') !== 'up') return false;
+      if ((states[index] ?? 'up') !== 'up') return false;
       return this.room.fits(id, shardLength(content)) || this.#targets(content, { lost: [index] }).length > 0;
     };
     if (!row.missing.some(isPossible)) return undefined;
-    const present = placement.filter((id, index) => stateOf(id) === 'up' && !row.missing.includes(index));
+    const present = placement.filter((_, index) => states[index] === 'up' && !row.missing.includes(index));
     return present.length - data;
   }
 
@@ -137,8 +137,9 @@ export class Repairer {
     const fits = ({ id }: ShardNode): boolean => this.room.fits(id, shardLength(content));
     const targets: ShardTarget[] = [];
     const moving = new Map<number, ShardNode | undefined>();
+    const holders = membersAt(members, content.placement);
     for (const index of of.lost) {
-      const own = members.find(({ id }) => id === content.placement[index]);
+      const own = holders[index];
       if (own === undefined || (own.state() === 'up' && !fits(own))) moving.set(index, own);
       else if (own.state() === 'up') targets.push({ index, node: own });
     }
@@ -147,12 +148,14 @@ export class Repairer {
       .order(content)
       .filter((node) => !content.placement.includes(node.id) && node.state() === 'up');
     const staying = content.placement.filter((_, index) => !moving.has(index));
-    const domains = domainsFor(members, { ...content, placement: spares.map(({ id }) => id) });
+    const domains = domainsAmong(members, { ...content, nodes: spares });
     for (const [index, own] of moving) {
       const candidates = spares.filter((node) => fits(node) && of.isRetired?.(index, node.id) !== true);
-      const [node] = domains.choose({ staying, candidates, count: 1 });
+      const possible = (): ShardNode[] =>
+        members.filter((node) => node.emptying !== true && node.state() === 'up' && fits(node));
+      const [node] = domains.choose({ staying, candidates, count: 1, possible });
       if (node === undefined) {
-        this.room.waitFor([own ?? [], spares].flat().filter((other) => !fits(other)));
+        this.room.waitFor([own ?? [], ...spares].flat().filter((other) => !fits(other)));
         continue;
       }
       staying.push(node.id);

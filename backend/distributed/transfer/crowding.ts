@@ -13,13 +13,14 @@ import {
   type DomainNode,
   type Tolerance,
 } from '../placement/failure_domains.ts';
+import { membersAt } from '../placement/member_lists.ts';
 import { crowdedKey, crowdedOperation } from './repair_rows.ts';
 
 export function isCrowded(members: readonly DomainNode[], content: ContentLayout): boolean {
   const { placement } = content;
   return (
     domainsFor(members, content).isLessProtected(placement) &&
-    placement.every((id) => members.some((member) => member.id === id))
+    !membersAt(members, placement).includes(undefined)
   );
 }
 

@@ -10,6 +10,8 @@ import type { ContentId, Locator } from '../../data_store.ts';
 import type { LocatorChange } from '../content_index.ts';
 import type { Epochs } from '../epochs.ts';
 import type { CodecFactory } from '../erasure/codec_factory.ts';
+import { membersAt } from '../placement/member_lists.ts';
+import type { Order } from '../placement/order.ts';
 import { decodeLocator, encodeLocator, type ContentLayout } from '../locator.ts';
 import type { ShardNode } from '../ports.ts';
 import { shardLength } from '../stripes.ts';
@@ -25,7 +27,7 @@ export interface RepairerOptions extends RepairPorts {
   readonly epochs: Epochs;
   readonly codecs: CodecFactory;
   /** Returns the members that may get rebuilt shards of the content, in order of preference. */
-  readonly order: (content: ContentLayout) => readonly ShardNode[];
+  readonly order: (content: ContentLayout) => Order<ShardNode>;
   readonly pace: Pace;
 }
 
@@ -78,7 +80,7 @@ export async function inGroups<Request extends { readonly contentId: ContentId }
   },
 ): Promise<PromiseSettledResult<Outcome>[]> {
   const { signal } = call;
-  const members = membersById(options);
+  const members = options.nodes();
   const found = await inSlices(call.requests, maxGatheredRows, async (request) => {
     try {
       signal.throwIfAborted();
@@ -86,7 +88,7 @@ export async function inGroups<Request extends { readonly contentId: ContentId }
       if (locator === undefined) return fulfilled(call.gone);
       const content = decodeLocator(locator);
       if (content.sizeBytes === 0) return fulfilled(call.empty);
-      const nodes = content.placement.map((id) => (id === null ? undefined : members.get(id)));
+      const nodes = membersAt(members, content.placement);
       const context = repairContext(options, { content, nodes, signal });
       const task: Task<Request, Outcome> = { request, locator, context, result: undefined };
       return task;
@@ -206,7 +208,7 @@ function changeOf(
   const retiredMs = clock.nowMs();
   // Also a node that is down or full may still have a copy of its shard.
   const retired = moved.flatMap(({ index }) => {
-    const node = members.find(({ id }) => id === placement[index])?.id;
+    const node = membersAt(members, placement)[index]?.id;
     if (node === undefined) return [];
     const epoch = context.nodes[index]?.id === node ? epochs.get(index) : undefined;
     return [retireOperation({ contentId, index, node }, { retiredMs, epoch })];
@@ -252,10 +254,6 @@ async function inTurns<T>(items: readonly T[], work: (item: T) => void): Promise
     for (const item of slice) work(item);
     if (slice.length === contentsPerTurn) await nextTurn();
   }
-}
-
-function membersById({ nodes }: RepairerOptions): Map<number, ShardNode> {
-  return new Map(nodes().map((node) => [node.id, node]));
 }
 
 /** Returns the context for repairing or moving the shards of some content. */

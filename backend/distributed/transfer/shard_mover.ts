@@ -2,6 +2,7 @@ import type { ContentId, Locator } from '../../data_store.ts';
 import { decodeLocator, type ContentLayout } from '../locator.ts';
 import { domainsFor } from '../placement/failure_domains.ts';
 import { keepIndexes } from '../placement/placement.ts';
+import { membersAt } from '../placement/member_lists.ts';
 import { setsOf } from '../placement/placer.ts';
 import type { ShardNode } from '../ports.ts';
 import { isWeaker } from './crowding.ts';
@@ -85,8 +86,7 @@ function weakens(
   { moves, members }: { readonly moves: readonly Move[]; readonly members: readonly ShardNode[] },
 ): boolean {
   const domains = domainsFor(members, content);
-  const up = new Set(members.flatMap((node) => (node.state() === 'up' ? [node.id] : [])));
-  const reachable = (id: number | null): boolean => id !== null && up.has(id);
+  const reachable = (id: number | null): boolean => membersAt(members, [id])[0]?.state() === 'up';
   return isWeaker(
     domains.toleranceOf(placementAfter(content, moves).filter(reachable)),
     domains.toleranceOf(content.placement.filter(reachable)),
@@ -178,7 +178,7 @@ function movesTo(
   goal: readonly ShardNode[],
   { content, members }: { readonly content: ContentLayout; readonly members: readonly ShardNode[] },
 ): Move[] {
-  const member = (id: number | null): ShardNode | undefined => members.find((node) => node.id === id);
+  const member = (id: number | null): ShardNode | undefined => membersAt(members, [id])[0];
   return wantedPlacement(content, goal).flatMap((id, index) => {
     const now = content.placement[index] ?? null;
     const node = id === now ? undefined : member(id);

@@ -102,25 +102,23 @@ export class ContentWriter {
     this.#total = data + parity;
     this.#minDurable = writeQuorum(options.codec);
     const { order } = options.candidates;
-    const states = new Map(order.map((node) => [node, node.state()]));
     const { slowNodes } = options;
-    const up = order.filter((node) => states.get(node) === 'up' && !slowNodes.isSlow(node.id));
+    const healthy = order.filter((node) => node.state() === 'up' && !slowNodes.isSlow(node.id));
+    const areEnough = healthy.at(this.#minDurable - 1) !== undefined;
     // Use suspect and slow nodes only if there are too few healthy ones.
     const isUsable = (node: ShardNode): boolean =>
-      up.length < this.#minDurable
-        ? states.get(node) !== 'down'
-        : states.get(node) === 'up' && !slowNodes.avoid(node.id);
+      areEnough ? node.state() === 'up' && !slowNodes.avoid(node.id) : node.state() !== 'down';
     this.#targets = new WriteTargets(options.candidates, { shards: this.#total, isUsable });
     const targets = this.#targets.first;
     const ready = targets.filter((node) => node !== undefined).length;
     if (ready < this.#minDurable) {
       throw new UnavailableError(
-        `${ready} of ${order.length} shard nodes are up, a write needs ${this.#minDurable}`,
+        `${ready} of ${[...order].length} shard nodes are up, a write needs ${this.#minDurable}`,
       );
     }
     this.#slots = targets.map((node, index) => ({
       index,
-      node: node?.id ?? order[index]?.id ?? null,
+      node: node?.id ?? order.at(index)?.id ?? null,
       put: undefined,
     }));
   }

@@ -1,11 +1,14 @@
 import type { FailureDomains } from '../placement/failure_domains.ts';
+import type { Order } from '../placement/order.ts';
 import { keepIndexes } from '../placement/placement.ts';
 import type { ShardNode } from '../ports.ts';
 
 /** Nodes that a write can choose from. */
 export interface WriteCandidates {
   /** Members that accept new shards, in order of preference for this content. The first K + M should store it. */
-  readonly order: readonly ShardNode[];
+  readonly order: Order<ShardNode>;
+  /** All members, in any order. */
+  readonly members: readonly ShardNode[];
   readonly domains: FailureDomains;
   readonly isFull: (node: ShardNode) => boolean;
 }
@@ -18,45 +21,57 @@ export class WriteTargets {
   /** Node for the first attempt to store each shard. Undefined if none is available. */
   readonly first: readonly (ShardNode | undefined)[];
   readonly #candidates: WriteCandidates;
-  readonly #unused: Set<ShardNode>;
+  readonly #usable: Order<ShardNode>;
+  readonly #used = new Set<ShardNode>();
 
+  /** `isUsable` is called at most once for each node, and must refuse those that are down. */
   constructor(
     candidates: WriteCandidates,
     { shards, isUsable }: { readonly shards: number; readonly isUsable: (node: ShardNode) => boolean },
   ) {
     const { order, isFull } = candidates;
     this.#candidates = candidates;
-    this.#unused = new Set(order.filter(isUsable));
-    const own = order.slice(0, shards).filter((node) => this.#unused.has(node) && !isFull(node));
-    for (const node of own) this.#unused.delete(node);
+    const preferred = order.first(shards);
+    const usable = preferred.filter(isUsable);
+    this.#usable = order.filter((node) =>
+      preferred.includes(node) ? usable.includes(node) : isUsable(node),
+    );
+    const own = usable.filter((node) => !isFull(node));
+    for (const node of own) this.#used.add(node);
     const staying = own.map(({ id }) => id);
-    const chosen = [...own, ...this.#take(staying, shards - own.length)];
+    const chosen = [...own, ...this.#take(this.#usable, { staying, count: shards - own.length })];
     this.first = keepIndexes(
-      Array.from({ length: shards }, (_, index) => order[index]?.id ?? null),
+      Array.from({ length: shards }, (_, index) => preferred[index]?.id ?? null),
       chosen.map(({ id }) => id),
     ).map((id) => chosen.find((node) => node.id === id));
   }
 
   /** Returns a node that is up for a shard whose node has failed. `staying` are the nodes of the other shards. */
   substitute(staying: readonly (number | null)[]): ShardNode | undefined {
-    for (const node of this.#unused) if (node.state() !== 'up') this.#unused.delete(node);
-    return this.#take(staying, 1)[0];
+    const up = this.#usable.filter((node) => node.state() === 'up');
+    return this.#take(up, { staying, count: 1 })[0];
   }
 
-  #take(staying: readonly (number | null)[], count: number): ShardNode[] {
-    const { domains, isFull } = this.#candidates;
+  #take(
+    from: Order<ShardNode>,
+    { staying, count }: { readonly staying: readonly (number | null)[]; readonly count: number },
+  ): ShardNode[] {
+    const { members, domains, isFull } = this.#candidates;
     const taken: ShardNode[] = [];
     for (const areFull of [false, true]) {
       if (taken.length === count) break;
+      const fits = (node: ShardNode): boolean => !this.#used.has(node) && isFull(node) === areFull;
       taken.push(
         ...domains.choose({
           staying: [...staying, ...taken.map(({ id }) => id)],
-          candidates: [...this.#unused].filter((node) => isFull(node) === areFull),
+          candidates: from.filter(fits),
+          possible: () =>
+            members.filter((node) => node.emptying !== true && node.state() !== 'down' && fits(node)),
           count: count - taken.length,
         }),
       );
     }
-    for (const node of taken) this.#unused.delete(node);
+    for (const node of taken) this.#used.add(node);
     return taken;
   }
 }

@@ -1,5 +1,6 @@
 import { UnavailableError } from '../../../s3db/errors.ts';
 import { ContentDamagedError, type ContentCheck, type ContentId } from '../../data_store.ts';
+import { membersAt } from '../placement/member_lists.ts';
 import { decodeLocator } from '../locator.ts';
 import { storeShards, type RepairContext } from '../transfer/repair_content.ts';
 import { surveyShards } from '../transfer/shard_survey.ts';
@@ -25,7 +26,7 @@ export async function healContent(
   const locator = await tools.contents.find(job.contentId);
   if (locator === undefined) return undefined;
   const content = decodeLocator(locator);
-  const nodes = content.placement.map((id) => tools.nodes().find((node) => node.id === id));
+  const nodes = membersAt(tools.nodes(), content.placement);
   const context = repairContext(tools, { content, nodes, signal: job.signal });
   const { present, unknown } = await surveyShards(context, [...nodes.keys()]);
   const decoding = await findRightDecoding(context, { present, isRight: job.isRight });

@@ -45,7 +45,7 @@ export class BulkObjects {
     const rings = new NodeRings();
     for (let i = 0; i < this.count; i += 1) {
       this.#ids.writeUIntBE(i * this.#spacing, i * idBytes, prefixBytes);
-      const order = rings.order(nodes, { ...options.rs, contentId: this.id(i) }).slice(0, this.shards);
+      const order = rings.order(nodes, { ...options.rs, contentId: this.id(i) }).first(this.shards);
       this.#placement.set(
         order.map((node) => node.id),
         i * this.shards,

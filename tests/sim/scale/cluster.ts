@@ -1,5 +1,6 @@
 import type { CodeShape } from '../../../backend/distributed/erasure/codec.ts';
 import type { ContentLayout } from '../../../backend/distributed/locator.ts';
+import { unchanging } from '../../../backend/distributed/placement/member_lists.ts';
 import { Placer } from '../../../backend/distributed/placement/placer.ts';
 import { assignSets } from '../../../backend/distributed/placement/set_assignment.ts';
 import type { ShardNode } from '../../../backend/distributed/ports.ts';
@@ -38,12 +39,12 @@ export class PlannedCluster {
     });
     const size = shape.data + shape.parity;
     const sets = shape.hasSets ? assignSets(added, { size, members, closed: new Set() }) : undefined;
-    this.nodes = [
+    this.nodes = unchanging([
       ...members,
       ...added.map((node) =>
         sets === undefined ? node : { ...node, set: sets.get(node.id), setSize: size },
       ),
-    ];
+    ]);
   }
 
   /** Returns new content with this ID as a PUT places it. */
@@ -51,7 +52,7 @@ export class PlannedCluster {
     const { data, parity } = this.shape;
     const content = { contentId, data, parity, sizeBytes: 1, blockSizeBytes: 1, layout: 0 };
     const order = this.#placer.forWrite(this.nodes, content);
-    return { ...content, placement: order.slice(0, data + parity).map(({ id }) => id) };
+    return { ...content, placement: order.first(data + parity).map(({ id }) => id) };
   }
 
   /** Returns a function that says where rebalancing puts the shards of content, without the lost disks. */

@@ -25,7 +25,7 @@ test('each default code survives a host, and the ring keeps what init promises',
         Array.from({ length: hosts * disks }, (_, id) => ({ id, host: `n${id % hosts}`, weight: 0.05 })),
       );
       for (let object = 0; object < 20; object++) {
-        const holders = ring.order(randomBytes(32)).slice(0, data + parity);
+        const holders = ring.order(randomBytes(32)).first(data + parity);
         const counts = [...Map.groupBy(holders, ({ host }) => host).values()].map(({ length }) => length);
         const worst = counts.toSorted((a, b) => b - a).slice(0, hostsForReads);
         expect(worst.reduce((sum, count) => sum + count)).toBeLessThanOrEqual(parity);
