@@ -7,13 +7,14 @@ import { collectGarbage } from '../../tests/contract/backend/collect_garbage.ts'
 
 const mib = 1024 * 1024;
 
-/** Returns two pools over a new memory, as two threads have them, and all bytes of that memory. */
+/** Returns two pools over a new memory, as two threads have them, and the first bytes of that memory. */
 function twoPools(): { one: BufferPool; other: BufferPool; all: Buffer } {
-  const { handle } = SharedMemory.create({ poisons: true })!;
+  const shared = SharedMemory.create({ poisons: true })!;
+  const { handle } = shared;
   return {
     one: new BufferPool(handle),
     other: new BufferPool(handle),
-    all: Buffer.from(handle.memory.buffer),
+    all: Buffer.from(shared.view(0, 2 * mib)),
   };
 }
 
@@ -46,6 +47,18 @@ describe.runIf(bufferPool.sharedMemory !== undefined)('shared memory (needs node
       })
       .not.toBe(2);
     expect([part[0], one.offsetOf(part)]).toEqual([1, 5]);
+  });
+
+  it('begins small, because V8 tolerates garbage in proportion to it, and grows up to its size', () => {
+    const { handle } = SharedMemory.create({ poisons: true, sizeBytes: 40 * mib })!;
+    expect(handle.memory.buffer.byteLength).toBeLessThan(mib);
+    const pools = [new BufferPool(handle), new BufferPool(handle)];
+    const sizes = [0, 1, 0, 1].map((thread) => {
+      pools[thread]!.takeShared(10 * mib)!.fill(1);
+      return handle.memory.buffer.byteLength / mib;
+    });
+    expect(sizes).toEqual([16, 32, 32, 40]);
+    expect(pools[0]!.takeShared(1)).toBeUndefined();
   });
 
   it('hands out private memory beyond the limit', () => {

@@ -9,8 +9,13 @@ const unitBytes = 64 * 1024;
 /** Only the part that is in use takes physical memory. */
 const maxSizeBytes = 1024 ** 3;
 /**
- * Largest size, as a share of the limit of V8's heap. V8 counts all of the memory as used, and collects garbage without a
- * pause once heap and buffers together near twice that limit.
+ * The memory grows in these steps, because a thread's V8 counts the size at which it got the memory as used. It lets dead
+ * buffers pile up in proportion to that: by 300 MiB for the largest size.
+ */
+const growthBytes = 16 * 1024 * 1024;
+/**
+ * Largest size, as a share of the limit of V8's heap. A thread that starts late may count all of it, and collects garbage
+ * without a pause once heap and buffers together near twice that limit.
  */
 const maxHeapShare = 0.5;
 /** Time after which the pages of a free unit go back to the system. */
@@ -44,6 +49,8 @@ export class SharedMemory {
   readonly #freedAt: Int32Array;
   /** Number of units that may be used. */
   readonly #limit: Int32Array;
+  /** Size of the memory as this thread's kernels know it. */
+  #grownBytes = 0;
   #isTrimPlanned = false;
 
   constructor(handle: SharedMemoryHandle) {
@@ -51,7 +58,7 @@ export class SharedMemory {
     this.handle = handle;
     this.#native = native;
     this.#address = native.addressOf(Buffer.from(handle.memory.buffer));
-    const units = handle.memory.buffer.byteLength / unitBytes;
+    const units = (handle.tables.byteLength / Int32Array.BYTES_PER_ELEMENT - 1) / 4;
     const table = (number: number): Int32Array =>
       new Int32Array(handle.tables).subarray(number * units, (number + 1) * units);
     this.#isTaken = table(0);
@@ -75,7 +82,7 @@ export class SharedMemory {
     const pages = (units * unitBytes) / webAssemblyPageBytes;
     try {
       const shared = new SharedMemory({
-        memory: new webAssembly.Memory({ initial: pages, maximum: pages, shared: true }),
+        memory: new webAssembly.Memory({ initial: 1, maximum: pages, shared: true }),
         tables: new SharedArrayBuffer((4 * units + 1) * Int32Array.BYTES_PER_ELEMENT),
         poisons,
       });
@@ -99,6 +106,7 @@ export class SharedMemory {
     for (let first = 0; first + count <= limit;) {
       let taken = first + count - 1;
       while (taken >= first && this.#isTaken[taken] === 0) taken -= 1;
+      if (taken < first && !this.#reach((first + count) * unitBytes)) return undefined;
       if (taken < first && this.#claim(first, count)) {
         this.#lengths[first] = count;
         Atomics.store(this.#references, first, 1);
@@ -121,7 +129,7 @@ export class SharedMemory {
     assert(references > 0, 'a free slab was released');
     if (references > 1) return;
     const count = Atomics.load(this.#lengths, first);
-    if (this.handle.poisons) Buffer.from(this.handle.memory.buffer, slab, count * unitBytes).fill(poisonByte);
+    if (this.handle.poisons) new Uint8Array(this.view(slab, count * unitBytes)).fill(poisonByte);
     this.#freedAt.fill(currentSecond(), first, first + count);
     this.#unclaim(first, count);
     this.#planTrim();
@@ -129,7 +137,25 @@ export class SharedMemory {
 
   /** Returns a buffer over a part of a slab. It can be detached, and must be before its reference is dropped. */
   view(offset: number, lengthBytes: number): ArrayBuffer {
+    assert(this.#reach(offset + lengthBytes), 'a slab lies outside the memory');
     return this.#native.view(this.#address + BigInt(offset), lengthBytes);
+  }
+
+  /** Grows the memory to at least this size, unless another thread has done so. Returns false if the system refuses. */
+  #reach(sizeBytes: number): boolean {
+    if (sizeBytes <= this.#grownBytes) return true;
+    const { memory } = this.handle;
+    const wantedBytes = Math.min(
+      Math.ceil(sizeBytes / growthBytes) * growthBytes,
+      this.#isTaken.length * unitBytes,
+    );
+    try {
+      memory.grow(Math.max(0, wantedBytes / webAssemblyPageBytes - memory.grow(0)));
+    } catch (error) {
+      if (!(error instanceof RangeError)) throw error;
+    }
+    this.#grownBytes = memory.grow(0) * webAssemblyPageBytes;
+    return sizeBytes <= this.#grownBytes;
   }
 
   /** Takes all of these units, or none if another thread was faster. */

@@ -7,6 +7,11 @@ export const webAssemblyPageBytes = 65_536;
 
 export interface WebAssemblyMemory {
   readonly buffer: ArrayBufferLike;
+  /**
+   * Adds pages, and returns their number before that.
+   * @throws RangeError beyond the maximum, or if the system refuses
+   */
+  grow(pages: number): number;
 }
 
 /**
