@@ -122,10 +122,6 @@ export class ClusterReplica {
         this.driver.step(message);
       },
     });
-    if (options.rowChanges !== undefined) {
-      files.state.countChanges(options.rowChanges);
-      this.copyPermit = new CopyPermit(options.rowChanges, identity.replicaId);
-    }
     this.driver = new RaftDriver({
       id: identity.replicaId,
       recovered: options.start,
@@ -158,6 +154,11 @@ export class ClusterReplica {
     this.#reclaim = this.#openReclaim();
     this.restore = new Restore(this.replica, files.state);
     this.comparer = this.#openComparer();
+    // Last, because a replica that fails to open must not count as one of this process.
+    if (options.rowChanges !== undefined) {
+      files.state.countChanges(options.rowChanges);
+      this.copyPermit = new CopyPermit(options.rowChanges, identity.replicaId);
+    }
   }
 
   static start(options: ClusterReplicaOptions): ClusterReplica {

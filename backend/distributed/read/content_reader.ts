@@ -9,15 +9,11 @@ import type { ShardNode, Timing } from '../ports.ts';
 import type { SlowNodes } from '../slow_nodes.ts';
 import { withDeadline } from '../waiting.ts';
 import type { HedgeDelay } from './hedge_delay.ts';
-import {
-  blockWindow,
-  fullWindow,
-  isSlowClient,
-  type ReadAheadMemory,
-  type WindowPlan,
-} from './read_ahead.ts';
+import { blockWindow, fullWindow, type ReadAheadMemory, type WindowPlan } from './read_ahead.ts';
 import { WindowReader } from './window_reader.ts';
 
+/** A client that takes less than this, after a grace time, gains nothing from reading ahead. */
+const slowClient = { bytesPerMs: 1000, graceMs: 1000 };
 /** Pause before stripes are requested again because too few nodes answered. */
 const retryPauseMs = 250;
 /** Deadline for asking the metadata whether content has moved. */
@@ -147,7 +143,7 @@ class ContentReader {
   /** Opens the next window with several stripes, if the client is quick and there is memory for it. */
   #openFull(): void {
     const rest = this.#rest();
-    const isSlow = isSlowClient({ tookMs: this.#clientMs, bytes: this.#plannedBytes });
+    const isSlow = this.#clientMs > slowClient.graceMs + this.#plannedBytes / slowClient.bytesPerMs;
     if (rest.lengthBytes === 0 || isSlow) return;
     const plan = fullWindow(this.#options.content, rest);
     if (this.#options.memory.reserve(plan.lengthBytes)) this.#openWindow(plan, plan.lengthBytes);

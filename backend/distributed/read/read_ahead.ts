@@ -4,18 +4,6 @@ import { type Geometry, stripeBytes, type StripePart, stripePart } from '../stri
 /** Amount of content that is fetched at once. A bigger stripe is fetched as a whole. */
 const windowBytes = 4 * 1024 * 1024;
 const defaultLimitBytes = 256 * 1024 * 1024;
-const slowClient = { bytesPerMs: 1000, graceMs: 1000 };
-
-/** Returns whether a client takes so little, after a grace time, that it gains nothing from reading ahead. */
-export function isSlowClient({
-  tookMs,
-  bytes,
-}: {
-  readonly tookMs: number;
-  readonly bytes: number;
-}): boolean {
-  return tookMs > slowClient.graceMs + bytes / slowClient.bytesPerMs;
-}
 
 /** The next piece of a range that is fetched together. */
 export interface WindowPlan {
