@@ -1,5 +1,3 @@
-import type { CachedBlocks } from './store/cached_blocks.ts';
-
 /**
  * Storage for shards on one node. A shard is one of the pieces that erasure coding makes of an object; it is stored as
  * a sequence of blocks. Implemented by `ShardStore` on an `AppendLog`; other nodes access it through `transport/`.
@@ -43,8 +41,6 @@ export interface ShardStorage {
    */
   mark(change?: MarkChange): Promise<LineageMark | undefined>;
   readonly background: BackgroundStorage;
-  /** Reads blocks without this interface's calls. Only a store of this process may offer it. */
-  readonly cachedBlocks?: CachedBlocks | undefined;
 }
 
 /** Limits for the shards of one call of `BackgroundStorage`. */

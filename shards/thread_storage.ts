@@ -12,10 +12,9 @@ import {
   StoreClosedError,
 } from './errors.ts';
 import type { BackgroundStorage, NewShard, ShardKey, ShardStorage, WantedShard } from './shard_storage.ts';
-import { CachedBlocks, type CachedBlocksHandle } from './store/cached_blocks.ts';
+import { CachedBlocks, type CachedBlocksHandle, type NearbyStorage } from './store/cached_blocks.ts';
 
-interface Offer
-  extends Omit<ShardStorage, 'background' | 'cachedBlocks'>, Omit<BackgroundStorage, 'put' | 'get'> {
+interface Offer extends Omit<ShardStorage, 'background'>, Omit<BackgroundStorage, 'put' | 'get'> {
   readonly backgroundPut: BackgroundStorage['put'];
   readonly backgroundGet: BackgroundStorage['get'];
   readonly readsCachedBlocks: () => void;
@@ -35,7 +34,7 @@ const errors = [
 ];
 
 /** Serves a store to the `ThreadStorage` at the other end of the port, until either side closes. */
-export function serveStorage(port: MessagePort, store: ShardStorage): Pick<Calls, 'close'> {
+export function serveStorage(port: MessagePort, store: NearbyStorage): Pick<Calls, 'close'> {
   const { background, cachedBlocks } = store;
   const offer: Offer = {
     put: (...args) => store.put(...args),
@@ -60,7 +59,7 @@ export function serveStorage(port: MessagePort, store: ShardStorage): Pick<Calls
 }
 
 /** It sends only the fields that the interface names, because callers keep their own beside them. */
-export class ThreadStorage implements ShardStorage {
+export class ThreadStorage implements NearbyStorage {
   /** Set once the store is closed. */
   failure: Error | undefined;
   cachedBlocks: CachedBlocks | undefined;

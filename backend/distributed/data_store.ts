@@ -232,8 +232,7 @@ export class DistributedDataStore implements DataStore {
     const readFromNodes = (rest: ContentRange): Promise<AsyncIterable<Uint8Array>> =>
       this.#readFromNodes(content, { range: rest, signal });
     const nodes = this.#nodesOf(content);
-    const ports = { nodes, clock: this.#options.clock, memory: this.#readAhead, readFromNodes };
-    return CachedContent.open({ content, range, signal, ...ports }) ?? readFromNodes(range);
+    return CachedContent.open({ content, range, nodes, signal, readFromNodes }) ?? readFromNodes(range);
   }
 
   #readFromNodes(

@@ -1,4 +1,5 @@
 import type { ShardStorage } from '../../shards/shard_storage.ts';
+import type { CachedBlocks } from '../../shards/store/cached_blocks.ts';
 
 /** Member of the cluster that stores shards. It can be up or down. */
 export interface ShardNode {
@@ -27,7 +28,7 @@ export interface ShardNode {
   readonly storage: ShardStorage;
   state(): NodeState;
   /** Returns the reader of the node's blocks in the page cache, if the node is in this process and is up. */
-  readonly cachedBlocks?: () => ShardStorage['cachedBlocks'];
+  readonly cachedBlocks?: () => CachedBlocks | undefined;
 }
 
 /** `suspect`: silent for a second. `down`: treated as failed until it answers again. */

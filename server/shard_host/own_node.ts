@@ -1,12 +1,12 @@
 import type { MessagePort } from 'node:worker_threads';
 import type { GlobalState } from '../../backend/state/global_state.ts';
-import type { ShardStorage } from '../../shards/shard_storage.ts';
+import type { NearbyStorage } from '../../shards/store/cached_blocks.ts';
 import type { ScrubStatus } from '../../shards/store/scrubber.ts';
 import type { BoardJob, ReadProgress } from '../process/job_board.ts';
 
 /** Shard node of this process, as a gateway uses it. */
 export interface NearbyNode {
-  readonly store: ShardStorage & { readonly failure: unknown };
+  readonly store: NearbyStorage & { readonly failure: unknown };
 }
 
 /** Shard node of this process, as the main thread looks after it. It may run there or on a storage thread. */

@@ -1,5 +1,4 @@
 import { observedFileSystem } from '../../base/files/disk_observer.ts';
-import { isOnLocalFileSystem } from '../../base/files/local_file_system.ts';
 import { NodeFileSystem } from '../../base/files/node_file_system.ts';
 import { given } from '../../base/given.ts';
 import { listenTransport, type ListenOptions, type ReloadableServer } from '../../transport/server.ts';
@@ -141,8 +140,7 @@ async function openStore(context: DiskContext, node: NodeConfig): Promise<ShardS
     ...(roles.isWholeStore && !hasOwnDisk ? { maxUnsyncedBytes: sharedUnsyncedBytes } : {}),
     fileSystem: observedFileSystem(fileSystem, disk),
     ...given({ thread: context.sharedThread }),
-    // If the directory is missing or fails, opening it says why.
-    offersCachedBlocks: await isOnLocalFileSystem(node.path).catch(() => false),
+    offersCachedBlocks: true,
     mustExist: !context.isNew,
     canFailAlone: !context.isEssential,
     signal,

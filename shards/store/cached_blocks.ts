@@ -7,6 +7,7 @@ import {
   segmentFileName,
   type LogIdentity,
 } from '../../wal/format.ts';
+import type { ShardStat, ShardStorage } from '../shard_storage.ts';
 import { BLOCK_KEY_BYTES, isKeyOfBlock, RECORD_BLOCK, type BlockPlace } from './shard_format.ts';
 
 /** Number of blocks whose places a store remembers: 16 GiB of large objects, in 768 KiB. */
@@ -17,11 +18,11 @@ const slotWords = 3;
 const reportEveryMs = 250;
 
 /** A shard as its reader expects it to be. */
-export interface ExpectedShard {
-  readonly contentId: Uint8Array;
-  readonly index: number;
-  readonly sizeBytes: number;
-  readonly blockSizeBytes: number;
+export type ExpectedShard = Omit<ShardStat, 'epoch'>;
+
+/** A store of this process. */
+export interface NearbyStorage extends ShardStorage {
+  readonly cachedBlocks?: CachedBlocks | undefined;
 }
 
 /** What another thread needs to read the cached blocks of a store. */

@@ -8,6 +8,7 @@ import { DamagedShards } from './damaged_shards.ts';
 import { DiskPace, type SharedThread } from './disk_pace.ts';
 import { minDirectBytes } from '../../base/files/direct_io.ts';
 import type { FileSystem } from '../../base/files/file_system.ts';
+import { isOnLocalFileSystem } from '../../base/files/local_file_system.ts';
 import { MAX_PAYLOAD_BYTES } from '../../wal/format.ts';
 import type { IndexStorage } from '../../base/level/index_storage.ts';
 import { isIndexLost, LevelIndex, type CheckedLater } from './level_index.ts';
@@ -71,7 +72,7 @@ export interface ShardStoreOptions {
   /** Aborts the opening, which takes long if the index must be rebuilt. The next one continues the rebuild. */
   readonly signal?: AbortSignal;
   readonly fileSystem?: FileSystem;
-  /** Whether to offer `cachedBlocks`. The directory must be on a local file system of the kernel. Default false. */
+  /** Whether to offer `cachedBlocks`, which go past `fileSystem`, if the directory is on a local one. Default false. */
   readonly offersCachedBlocks?: boolean;
   /** Shared by the stores on this thread. Default: one of its own. */
   readonly thread?: SharedThread;
@@ -200,6 +201,7 @@ export class ShardStore implements ShardStorage {
       readonly replay: ReplayReport;
       readonly lineage: LineageFile;
       readonly startCheck: StartCheck;
+      readonly hasCachedBlocks: boolean;
     },
   ) {
     this.reserveBytes = options.log?.reserveBytes ?? RESERVE_BYTES;
@@ -207,7 +209,7 @@ export class ShardStore implements ShardStorage {
     this.pace = new DiskPace(options.thread);
     this.#log = parts.log;
     this.#index = parts.index;
-    if (options.offersCachedBlocks === true) {
+    if (parts.hasCachedBlocks) {
       const log = { directory: path.resolve(options.directory, 'log'), logId: parts.log.id };
       this.cachedBlocks = CachedBlocks.create(log, this.#sawClient);
     }
@@ -265,6 +267,7 @@ export class ShardStore implements ShardStorage {
     signal?.throwIfAborted();
     if (!mustExist) await disk.makeDirectory(directory);
     await claimDirectory(disk, { directory, expected, mustExist });
+    const hasCachedBlocks = options.offersCachedBlocks === true && (await isOnLocalFileSystem(directory));
     const log = await Log.open({
       reserveBytes: RESERVE_BYTES,
       maxWaitingBytes: WAITING_BYTES,
@@ -304,7 +307,15 @@ export class ShardStore implements ShardStorage {
           (stop) => index.finishDrops(stop),
         ]);
         if (!defersChecks) await startCheck.passed();
-        const store = new ShardStore(options, { fileSystem, log, index, replay, lineage, startCheck });
+        const store = new ShardStore(options, {
+          fileSystem,
+          log,
+          index,
+          replay,
+          lineage,
+          startCheck,
+          hasCachedBlocks,
+        });
         await store.#damaged.find(index, [...log.recovery.damaged, ...replay.damage]);
         startCheck.start();
         return store;

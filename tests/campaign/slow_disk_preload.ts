@@ -6,6 +6,7 @@ import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { File } from '../../base/files/file_system.ts';
 import { NodeFileSystem } from '../../base/files/node_file_system.ts';
+import { CachedBlocks } from '../../shards/store/cached_blocks.ts';
 import { within } from './range.ts';
 import { controlVariable, type DiskDelays } from './slow_disk.ts';
 import { hasCode } from '../../base/system_errors.ts';
@@ -22,11 +23,16 @@ class Control {
     this.#path = path;
   }
 
+  get delays(): DiskDelays | undefined {
+    if (performance.now() - this.#readAtMs > refreshMs) this.#read();
+    return this.#delays;
+  }
+
   /** Waits before an operation of this kind. Returns undefined if there is no delay. */
   wait(kind: keyof DiskDelays): Promise<void> | undefined {
-    if (performance.now() - this.#readAtMs > refreshMs) this.#read();
-    if (this.#delays === undefined) return undefined;
-    const ms = within(this.#delays[kind], Math.random());
+    const { delays } = this;
+    if (delays === undefined) return undefined;
+    const ms = within(delays[kind], Math.random());
     return ms > 0 ? sleep(ms) : undefined;
   }
 
@@ -91,5 +97,11 @@ if (path !== undefined) {
   const { open } = NodeFileSystem.prototype;
   NodeFileSystem.prototype.open = async function (name, mode): Promise<File> {
     return new DelayedFile(await open.call(this, name, mode), control);
+  };
+  // Reads from the page cache would go past the delays, and no read would have to be hedged.
+  // oxlint-disable-next-line typescript/unbound-method -- as above
+  const { knows } = CachedBlocks.prototype;
+  CachedBlocks.prototype.knows = function (shard, number): boolean {
+    return control.delays === undefined && knows.call(this, shard, number);
   };
 }

@@ -52,8 +52,6 @@ async function openRig(usesPorts: boolean) {
     logger: quietLogger,
     randomBytes,
     holder: 'test',
-    // One read with large chunks takes all of it.
-    readAheadBytes: 2 * 1024 * 1024,
     // A hedged read could leave a data block unread on a busy machine.
     timing: { hedgeMs: 60_000, minHedgeMs: 60_000, maxHedgeMs: 60_000, lateMs: 60_000 },
   });
@@ -127,11 +125,12 @@ describe.runIf(process.platform === 'linux').each([
     expect(storeOf(1).damagedCount).toBe(1);
   });
 
-  test('fail a read of a stripe that is lost before its first byte', async () => {
+  test('fail a read of a stripe that is lost, and from then on before its first byte', async () => {
     const { data, cached } = await openRig(usesPorts);
-    const { contentId, locator, damage, storeOf } = await cached(3 * blockBytes);
+    const { contentId, locator, read, damage, storeOf } = await cached(3 * blockBytes);
     await damage(1, blockBytes);
     for (const index of [3, 4]) await storeOf(index).delete({ contentId, index });
+    await expect(read()).rejects.toThrow(ContentDamagedError);
     await expect(data.read(locator)).rejects.toThrow(ContentDamagedError);
   });
 
@@ -156,28 +155,6 @@ describe.runIf(process.platform === 'linux').each([
     const before = gets();
     for (const _ of ['from the nodes', 'from the cache']) expect(await isRight()).toBe(true);
     expect(gets()).toBe(before + 3);
-  });
-
-  test('come in large chunks only within the memory for reading ahead, which every kind of end returns', async () => {
-    const { data, cached } = await openRig(usesPorts);
-    const { locator, isRight, damage } = await cached(6 * blockBytes);
-    const begin = async (signal?: AbortSignal) => {
-      const stream = (await data.read(locator, signal && { signal }))[Symbol.asyncIterator]();
-      return { stream, blocks: ((await stream.next()).value as Buffer).length / blockBytes };
-    };
-    const controller = new AbortController();
-    const first = await begin(controller.signal);
-    expect([first.blocks, (await begin()).blocks]).toEqual([3, 1]);
-    controller.abort(new Error('gone'));
-    await expect(first.stream.next()).rejects.toThrow('gone');
-    expect(await isRight()).toBe(true);
-    await damage(0, 3 * blockBytes);
-    expect(await isRight()).toBe(true);
-    for (const _ of ['after these', 'after an early end']) {
-      const { stream, blocks } = await begin();
-      expect(blocks).toBe(3);
-      await stream.return!();
-    }
   });
 
   test('count as the work of clients, let other requests run, and end with their signal', async () => {

@@ -1,20 +1,16 @@
 import { endOfTurn } from '../../../base/async/end_of_turn.ts';
 import { bufferPool } from '../../../base/bytes/buffer_pool.ts';
-import type { Clock } from '../../../base/time/clock.ts';
 import type { ExpectedShard } from '../../../shards/store/cached_blocks.ts';
 import type { ContentRange } from '../../data_store.ts';
 import type { ContentLayout } from '../locator.ts';
 import type { ShardNode } from '../ports.ts';
 import { shardLength, stripeBytes, stripePart } from '../stripes.ts';
-import { isSlowClient, type ReadAheadMemory } from './read_ahead.ts';
 
 /**
- * Blocks of a stripe are joined into a chunk of up to this size, which saves writes to the socket. Large chunks count as
- * reading ahead. The small size has room for the padding of 256 KiB of content.
+ * Small blocks of a stripe are joined into a chunk of up to this size: 256 KiB of content and its padding. Larger chunks
+ * would leave the processor's cache before they are sent.
  */
-const chunkBytes = { small: 257 * 1024, large: 1024 * 1024 };
-/** A reply holds the chunk that it sends, and the next one. */
-const reservedBytes = 2 * chunkBytes.large;
+const joinedBytes = 257 * 1024;
 /** After so many bytes, a read lets other requests have their turn. */
 const turnBytes = 1024 * 1024;
 
@@ -24,8 +20,6 @@ interface CachedContentOptions {
   readonly range: ContentRange;
   /** Node of each shard. Undefined if the node is no longer a member. */
   readonly nodes: readonly (ShardNode | undefined)[];
-  readonly clock: Clock;
-  readonly memory: ReadAheadMemory;
   readonly signal: AbortSignal | undefined;
   /** Reads from the nodes, with parity and repair. */
   readonly readFromNodes: (range: ContentRange) => Promise<AsyncIterable<Uint8Array>>;
@@ -33,13 +27,11 @@ interface CachedContentOptions {
 
 /**
  * Reads content whose blocks are on this process's disks and in the page cache, each at the moment when the client wants it.
- * That needs no message and no wait. From the first block for which this fails, whatever the
- * reason, the rest of the range comes from the nodes.
+ * That needs no message and no wait. From the first block for which this fails, whatever the reason, the rest of the range
+ * comes from the nodes.
  */
 export class CachedContent implements AsyncIterableIterator<Uint8Array> {
   readonly #options: CachedContentOptions;
-  readonly #startMs: number;
-  #hasMemory: boolean;
   #offset: number;
   #end: number;
   #turnOffset: number;
@@ -49,15 +41,13 @@ export class CachedContent implements AsyncIterableIterator<Uint8Array> {
 
   private constructor(options: CachedContentOptions) {
     this.#options = options;
-    this.#startMs = options.clock.monotonicMs();
-    this.#hasMemory = options.range.lengthBytes > chunkBytes.small && options.memory.reserve(reservedBytes);
     this.#offset = this.#turnOffset = options.range.offset;
     this.#end = options.range.offset + options.range.lengthBytes;
   }
 
   /**
-   * Returns undefined unless the range's first stripe is likely to be cached. A stripe that is lost or out of reach must
-   * fail the read before its first byte, while the client can still get an error.
+   * Returns undefined unless all blocks of the range's first stripe were good at their last read. So a stripe that is known
+   * to be lost, or is out of reach, fails the read before its first byte, while the client can still get an error.
    */
   static open(options: CachedContentOptions): CachedContent | undefined {
     const { content, nodes, range } = options;
@@ -81,11 +71,8 @@ export class CachedContent implements AsyncIterableIterator<Uint8Array> {
       this.#turnOffset = this.#offset;
       await endOfTurn();
     }
-    const { clock, range, signal } = this.#options;
-    const taken = { tookMs: clock.monotonicMs() - this.#startMs, bytes: this.#offset - range.offset };
-    if (signal?.aborted === true || isSlowClient(taken)) this.#releaseMemory();
-    signal?.throwIfAborted();
-    if (this.#first === undefined && this.#offset >= this.#end) return this.return();
+    this.#options.signal?.throwIfAborted();
+    if (this.#first === undefined && this.#offset >= this.#end) return { done: true, value: undefined };
     const value = this.#first ?? this.#read();
     this.#first = undefined;
     if (value !== undefined) return { done: false, value };
@@ -99,7 +86,6 @@ export class CachedContent implements AsyncIterableIterator<Uint8Array> {
     if (this.#first !== undefined) bufferPool.sent(this.#first);
     this.#first = undefined;
     this.#end = this.#offset;
-    this.#releaseMemory();
     // If the nodes' stream could not be opened, `next` has reported that.
     const fromNodes = await this.#fromNodes?.catch(() => undefined);
     await fromNodes?.return?.();
@@ -113,7 +99,6 @@ export class CachedContent implements AsyncIterableIterator<Uint8Array> {
     const stripe = Math.floor(offset / stripeBytes(content));
     const part = stripePart(content, { stripe, offset, lengthBytes: this.#end - offset });
     const { firstBlock, blockBytes } = part;
-    const joinedBytes = this.#hasMemory ? chunkBytes.large : chunkBytes.small;
     const count = Math.min(part.lastBlock + 1 - firstBlock, Math.floor(joinedBytes / blockBytes) || 1);
     const bytes = bufferPool.take(count * blockBytes);
     for (let i = 0; i < count; i += 1) {
@@ -121,17 +106,11 @@ export class CachedContent implements AsyncIterableIterator<Uint8Array> {
       const index = firstBlock + i;
       if (nodes[index]?.cachedBlocks?.()?.read(shardOf(content, index), block) === true) continue;
       bufferPool.give(bytes.buffer);
-      this.#releaseMemory();
       return undefined;
     }
     const chunk = bytes.subarray(part.from - firstBlock * blockBytes, part.to - firstBlock * blockBytes);
     this.#offset += chunk.length;
     return bufferPool.lend(chunk);
-  }
-
-  #releaseMemory(): void {
-    if (this.#hasMemory) this.#options.memory.release(reservedBytes);
-    this.#hasMemory = false;
   }
 }
 

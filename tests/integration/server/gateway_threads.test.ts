@@ -106,6 +106,24 @@ describe('a process with `gateways = 3`', { timeout: 600_000 }, () => {
     await expect.poll(counted, { timeout: 60_000 }).toBe(String(connections));
   });
 
+  test("reads cached blocks in each thread without their nodes, from a store's first start on", async () => {
+    const target = { bucket: 'threads', key: 'cached' };
+    const written = await putRandom(client(), { ...target, sizeBytes: 1_000_000 });
+    const readsOfDisks = async (): Promise<number> =>
+      [
+        ...(await metrics()).matchAll(/^s3d_disk_operation_seconds_count\{.*node-.*"read".*\} (\d+)$/gm),
+      ].reduce((sum, [, count]) => sum + Number(count), 0);
+    const readers = Array.from({ length: 6 }, () => client());
+    const readsOfOneRound = async (): Promise<number> => {
+      const before = await readsOfDisks();
+      for (const reader of readers) expect(await sha256OfObject(reader, target)).toBe(written);
+      return (await readsOfDisks()) - before;
+    };
+    expect(await readsOfOneRound()).toBeGreaterThan(0);
+    // Without this path, a round reads 24 blocks. Background jobs may read a few.
+    await expect.poll(readsOfOneRound).toBeLessThan(13);
+  });
+
   test("answers MinIO's health checks in each thread", async () => {
     const ca = await readFile(join(config.basePath, 'certs/ca.pem'));
     const probe = (): Promise<number | undefined> =>
