@@ -191,7 +191,14 @@ class Http3Listener implements Listener {
       return;
     }
     stream.respond({ ':status': '200' });
-    this.#accept(new QuicByteStream(stream, () => stream.close(requestCancelled)), origin);
+    const bytes = new QuicByteStream(stream, {
+      abort: () => stream.close(requestCancelled),
+      sendNow: (chunk) =>
+        stream._blocked
+          ? 0
+          : (stream._eventLoop?.streamSend(stream._connHandle, stream.id, chunk, false) ?? 0),
+    });
+    this.#accept(bytes, origin);
   }
 
   #settle(closing: Promise<void>): void {
@@ -334,7 +341,11 @@ class Http3Connection implements Connection {
       ':scheme': 'https',
       ':authority': 's3d',
     });
-    return new QuicByteStream(stream, () => stream.close(requestCancelled));
+    return new QuicByteStream(stream, {
+      abort: () => stream.close(requestCancelled),
+      sendNow: (chunk) =>
+        stream._blocked ? 0 : (stream._eventLoop?.streamSend(stream.id, chunk, false) ?? 0),
+    });
   }
 
   onLost(listener: (error: Error) => void): void {

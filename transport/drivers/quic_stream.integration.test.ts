@@ -18,12 +18,47 @@ it('joins the chunks of a turn into one write, and sends what waits before the e
       done();
     },
   });
-  const stream = new QuicByteStream(duplex, () => duplex.destroy());
+  const stream = new QuicByteStream(duplex, { abort: () => duplex.destroy(), sendNow: () => 0 });
   for (const text of 'abc') stream.write(Buffer.from(text));
   await setImmediate();
   stream.write(Buffer.from('d'));
   stream.end();
   expect(writes).toEqual(['abc', 'd']);
+});
+
+it('sends past the stream only while nothing waits in it, and queues what the library refuses', async () => {
+  const writes: string[] = [];
+  const callbacks: (() => void)[] = [];
+  const duplex = new Duplex({
+    write: (chunk: Buffer, _encoding, done) => {
+      writes.push(`queued ${chunk.toString()}`);
+      callbacks.push(done);
+    },
+  });
+  const sendNow = (bytes: Buffer): number => {
+    writes.push(`now ${bytes.toString('latin1', 0, 2)}`);
+    return Math.min(2, bytes.length);
+  };
+  const stream = new QuicByteStream(duplex, { abort: () => duplex.destroy(), sendNow });
+  for (const text of ['ab', 'cde', 'f']) {
+    for (const letter of text) stream.write(Buffer.from(letter));
+    await setImmediate();
+  }
+  callbacks.shift()?.();
+  expect(writes).toEqual(['now ab', 'now cd', 'queued e', 'queued f']);
+});
+
+it('delivers chunks that came before the start ahead of later ones', async () => {
+  const duplex = new Duplex({ read: () => undefined });
+  const stream = new QuicByteStream(duplex, { abort: () => duplex.destroy(), sendNow: () => 0 });
+  const received: string[] = [];
+  const ignore = (): void => undefined;
+  duplex.push(Buffer.from('a'));
+  stream.start({ onData: (chunk) => received.push(chunk.toString()), onDrain: ignore, onClose: ignore });
+  duplex.push(Buffer.from('b'));
+  await setImmediate();
+  duplex.push(Buffer.from('c'));
+  expect(received.join('')).toBe('abc');
 });
 
 it('frees sent and received chunks, but none that the library, a header or another body still needs', async () => {
