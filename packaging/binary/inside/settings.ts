@@ -27,6 +27,8 @@ export function applySettings(): void {
   nameProcess();
   // libuv reads this at the first call that needs a thread.
   env['UV_THREADPOOL_SIZE'] ||= '64';
+  // The HTTP/3 library reads this when it is loaded.
+  env['_RJEM_MALLOC_CONF'] ||= 'calloc_madvise_threshold:65536';
   const cache = env['XDG_CACHE_HOME'] || (env['HOME'] && `${env['HOME']}/.cache`);
   if (cache) enableCompileCache((env['NODE_COMPILE_CACHE'] ||= `${cache}/s3d`));
 }

@@ -132,7 +132,7 @@ test.each([
   const settings = `[
     process.execArgv.filter((option) => !option.includes('old-space')).sort(),
     require('node:v8').getHeapStatistics().heap_size_limit,
-    ...['MALLOC_ARENA_MAX', 'UV_THREADPOOL_SIZE', 'NODE_COMPILE_CACHE'].map((name) => process.env[name]),
+    ...['MALLOC_ARENA_MAX', '_RJEM_MALLOC_CONF', 'UV_THREADPOOL_SIZE', 'NODE_COMPILE_CACHE'].map((name) => process.env[name]),
     process.env.NODE_OPTIONS.includes('old-space'),
   ]`;
   const launcher = { prefix, env: { ...env, HOME: folder, NODE_COMPILE_CACHE: '' } };
