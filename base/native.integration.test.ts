@@ -1,9 +1,11 @@
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
+import { createSocket } from 'node:dgram';
+import { once } from 'node:events';
 import { mkdtempSync, readdirSync, rmSync, statfsSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, expect, test } from 'vitest';
+import { afterAll, expect, onTestFinished, test } from 'vitest';
 import { NodeFileSystem } from './files/node_file_system.ts';
 import { native } from './native.ts';
 
@@ -43,4 +45,24 @@ test('files are read the same with S3D_NATIVE=off', () => {
   const env = { ...process.env, S3D_NATIVE: 'off' };
   const output = execFileSync(process.execPath, ['--input-type=module', '--eval', program, path], { env });
   expect(String(output)).toBe(`undefined ${content.toString('hex', 5, 13)}\n`);
+});
+
+test.runIf(process.platform === 'linux').each([
+  { bind: '127.0.0.1', received: [8000, 8011], answered: [8000, 1] },
+  { bind: '0.0.0.0', received: [8000, 8001, 8010, 8011], answered: [8001] },
+])('only a loopback socket loses datagrams of some sizes: $bind', async ({ bind, received, answered }) => {
+  async function open(address: string) {
+    const socket = createSocket('udp4').bind(0, address);
+    onTestFinished(() => void socket.close());
+    const sizes: number[] = [];
+    socket.on('message', ({ length }) => sizes.push(length));
+    await once(socket, 'listening');
+    return { socket, sizes, port: socket.address().port };
+  }
+  const [server, client] = [await open(bind), await open('127.0.0.1')];
+  native!.loseLoopbackDatagrams(server.port, { aboveBytes: 8000, upToBytes: 8010 });
+  for (const size of [8000, 8001, 8010, 8011])
+    client.socket.send(Buffer.alloc(size), server.port, '127.0.0.1');
+  server.socket.send(Buffer.alloc(8001), client.port, '127.0.0.1');
+  await expect.poll(() => [server.sizes, client.sizes]).toEqual([received, answered]);
 });

@@ -8,7 +8,7 @@ import { transportContract } from '../../tests/contract/transport.ts';
 import { Rig, authority, certificate, clusterId, echo, host } from '../testing/rig.ts';
 import { autoDriver } from './auto.ts';
 import { http2Driver } from './http2.ts';
-import { http3Driver } from './http3.ts';
+import { http3Driver, loadHttp3 } from './http3.ts';
 
 transportContract('http3', { driver: () => http3Driver, secure: true });
 
@@ -38,6 +38,25 @@ describe('http3', () => {
     });
     expect(status).toBe(404);
   });
+
+  it.runIf(process.platform === 'linux')(
+    'makes clients on loopback use datagrams that can be batched',
+    async () => {
+      const { port } = await rig.serve({ echo });
+      const library = await loadHttp3();
+      const session = library.connect(
+        { host, port },
+        { ca: authority.ca, servername: `node-1.${clusterId}.s3d`, runtimeMode: 'portable' },
+      );
+      rig.onClose(() => session.close());
+      await session.ready();
+      await until(() => {
+        // A lost probe is noticed only when later packets arrive.
+        session._eventLoop?.ping();
+        return Reflect.get(session._eventLoop?.getSessionMetrics() ?? {}, 'pmtu') === 16_368;
+      });
+    },
+  );
 
   it('ends no call when the certificates are the same as before', async () => {
     const gate = Promise.withResolvers<undefined>();

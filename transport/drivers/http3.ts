@@ -3,6 +3,7 @@ import { given } from '../../base/given.ts';
 import type * as Http3 from '@currentspace/http3';
 import { formatAddress } from '../../base/http/address.ts';
 import { withTimeout } from '../../base/async/waiting.ts';
+import { native } from '../../base/native.ts';
 import { CreditBudget } from '../body_reader.ts';
 import { connectAny } from '../connect_any.ts';
 import { limitClosing } from './closing.ts';
@@ -49,6 +50,13 @@ export const http3Driver: Driver = {
 
 /** QUIC flow-control windows, in bytes. Measurements show that smaller ones limit the speed of a transfer. */
 const windows = { initialMaxData: 1_000_000_000, initialMaxStreamDataBidiLocal: 64 * mib };
+/**
+ * Sizes of datagrams that the library should not use on loopback. It sends four in one call, and four of these are too
+ * large for that, so it sends each alone, at a quarter more CPU time. It ignores its option for the largest size, but
+ * both sides settle below these if their probes are lost. The range is narrower than the smallest QUIC packet, so a full
+ * packet that arrives together with another one is never in it.
+ */
+const unbatchedSizes = { aboveBytes: 16_368, upToBytes: 16_383 };
 /** HTTP/3 error codes H3_NO_ERROR and H3_REQUEST_CANCELLED (RFC 9114, section 8.1). */
 const noError = 0x100;
 const requestCancelled = 0x10c;
@@ -143,6 +151,10 @@ class Http3Listener implements Listener {
     this.#beginClosing = limitClosing(server['_h2Server'] as Http2SecureServer);
     this.#tls = tls;
     this.#port = server.address()?.port ?? port;
+    // The library probes for the path's MTU, but lets the kernel split a probe that is too large. It would then send
+    // 16 KiB in fragments on every network, and never notice a narrow link that drops its medium packets.
+    native?.forbidFragments(this.#port);
+    native?.loseLoopbackDatagrams(this.#port, unbatchedSizes);
   }
 
   #session(session: Http3.Http3ServerSession, sessions: Map<number, Http3.Http3ServerSession>): void {

@@ -103,6 +103,12 @@ export class NamespaceNetwork implements TestNetwork {
     });
   }
 
+  /** Sets the MTU of a host's link. The link then counts each datagram, even of those that were sent in one call. */
+  async setMtu(host: number, bytes: number): Promise<void> {
+    await ip([`link set ${outerName(host)} mtu ${bytes}`], this.#router);
+    await ip([`link set ${innerName(host)} mtu ${bytes} gso_max_segs 1`], this.#namespace(host));
+  }
+
   async delay(delay: Delay | undefined): Promise<void> {
     await this.#next(async () => {
       await this.#endDelay();
@@ -202,7 +208,7 @@ export class NamespaceNetwork implements TestNetwork {
     const others = [...this.#hosts, ...Object.values(subnetOf)];
     await ip([`netns add ${this.#router}`, ...others.map((host) => `netns add ${this.#namespace(host)}`)]);
     for (const host of [0, ...others]) {
-      const [outer, inner] = [outerName(host), `${process.pid}h${host}`];
+      const [outer, inner] = [outerName(host), innerName(host)];
       const place = host === 0 ? '' : ` netns ${this.#namespace(host)}`;
       await ip([`link add ${outer} netns ${this.#router} type veth peer name ${inner}${place}`]);
       await ip([`addr add ${this.#subnet}.${host}.1/24 dev ${outer}`, `link set ${outer} up`], this.#router);
@@ -240,6 +246,11 @@ export class NamespaceNetwork implements TestNetwork {
 /** Returns the name of the router's interface. Names have at most 15 characters. */
 function outerName(host: number): string {
   return `${process.pid}r${host}`;
+}
+
+/** Returns the name of a host's interface. */
+function innerName(host: number): string {
+  return `${process.pid}h${host}`;
 }
 
 /**
