@@ -129,7 +129,7 @@ crash-mutants: $(WASM) ## the same with every known bug, each of which must be f
 	node tests/crash/run.ts --mutants $(addprefix --only ,$(ONLY))
 
 ##@ Cause real faults
-.PHONY: campaign campaign-db campaign-cluster campaign-losses kill-node power-cuts
+.PHONY: campaign campaign-db campaign-cluster campaign-losses campaign-rows kill-node power-cuts
 
 campaign: campaign-db campaign-cluster ## real processes under faults, everything checked: make campaign CAMPAIGN_MINUTES=60
 
@@ -141,6 +141,9 @@ campaign-cluster: $(WASM) ## the whole cluster's part: S3 through all gateways, 
 
 campaign-losses: $(WASM) ## lost replicas, disks and system disks, then s3d recover (needs root). CAMPAIGN_OPTIONS='--layout 1x4', 1x12 or 3x2
 	node tests/campaign/losses.ts --minutes $(CAMPAIGN_MINUTES) $(addprefix --seed ,$(SEED)) $(CAMPAIGN_OPTIONS)
+
+campaign-rows: $(WASM) ## no thread's cache of rows shows an old state. CAMPAIGN_OPTIONS='--mutant uncounted' or outside: it finds such a bug
+	node tests/campaign/row_cache.ts --minutes $(CAMPAIGN_MINUTES) $(addprefix --seed ,$(SEED)) $(CAMPAIGN_OPTIONS)
 
 kill-node: $(WASM) ## kill -9 a shard node under load, a thousand times (half an hour; not part of CI)
 	node tests/campaign/kill_node.ts
@@ -292,7 +295,7 @@ bench-starts: $(WASM) ## idle memory with 64 cores (target: 400 MiB), and a star
 bench-binary: binary ## size, time to start and idle memory of the single executable, beside MinIO's (target: 1 s, 100 MiB)
 	node tests/bench/binary.ts
 
-bench-threads: $(WASM) ## four gateways beside one: the busiest thread's share (target: 22%) and the CPU time of a request (1.15 times)
+bench-threads: $(WASM) ## four gateways beside one: the busiest thread's share (target: 22%) and the CPU time of a request (1.5 times)
 	node tests/bench/threads.ts $(ROUND_OPTIONS)
 
 bench-archive: $(WASM) ## small PUTs and an idle store with and without the archive on the disks (target: 0.9 times the rate)
