@@ -290,17 +290,21 @@ test('copies bucket by bucket where there is room for only one', async () => {
   execFileSync('mount', ['-o', 'remount,size=120m', disk]);
   await s3d.start();
   expect(s3d.process.stdout.join('\n')).toContain('all buckets are served, and each is copied when');
-  await expect
-    .poll(() => s3d.migrate('status'))
-    .toMatch(/one +minio:disks +verified.*two keeps trying: the disks have no room/s);
-  expect((await s3d.client.ok('GET', { bucket: 'two', key: 'large' })).body.equals(body)).toBe(true);
-  await s3d.migrate('finish', '-bucket', 'one');
-  await s3d.migrate('free', 'one', '-yes');
-  expect(await s3d.migrate('status', '-wait')).toMatch(/two +minio:disks +verified/);
+  // Their migrations are set up side by side, so either bucket may come first.
+  const halfway = /(\w+) +minio:disks +verified.*\n(\w+) keeps trying: the disks have no room/s;
+  let status = '';
+  await expect.poll(async () => (status = await s3d.migrate('status'))).toMatch(halfway);
+  const [, first, second] = halfway.exec(status)!;
+  expect((await s3d.client.ok('GET', { bucket: second!, key: 'large' })).body.equals(body)).toBe(true);
+  await s3d.migrate('finish', '-bucket', first!);
+  await s3d.migrate('free', first!, '-yes');
+  expect(await s3d.migrate('status', '-wait')).toMatch(new RegExp(`${second} +minio:disks +verified`));
 
   await s3d.migrate('finish');
   const copies = await readdir(join(disk, '.s3d.sys'), { recursive: true, withFileTypes: true });
   for (const path of copies.map(({ parentPath, name }) => join(parentPath, name)))
     if ((await stat(path)).size >= body.length) await flipBit(path, mebibyte);
-  expect((await s3d.admin('migrate', 'free', 'two', '-yes')).text).toContain("of bucket two can't be read");
+  expect((await s3d.admin('migrate', 'free', second!, '-yes')).text).toContain(
+    `of bucket ${second} can't be read`,
+  );
 });
