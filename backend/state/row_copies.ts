@@ -7,7 +7,7 @@ const bytesPerCopy = 768;
 
 export type RowReader = Pick<GlobalState, 'get'>;
 
-/** What was made from some rows, and the state of their counters before they were read. */
+/** Cache entry: a value decoded from metadata rows, with the change counters that the rows had before the read. */
 export interface Copy<Value> {
   readonly value: Value;
   readonly epoch: bigint;

@@ -120,7 +120,7 @@ async function campaign(): Promise<void> {
   await requireCaching();
 }
 
-/** After a write with an unknown outcome, the order of the states is unknown too. So the story begins anew in another bucket. */
+/** Runs one writer. After a write with an unknown outcome, reads can't be checked, so it starts again in a new bucket. */
 async function write([name, prepare]: [string, (typeof stories)[string]], own: Random): Promise<void> {
   const caller = store.connect();
   for (let round = 0; !isOver(); round++) {

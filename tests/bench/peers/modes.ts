@@ -1,7 +1,7 @@
 /** Drives and processes of a store. With five drives, it survives the loss of two, like s3d with RS(3,2). */
 export type Layout = 'one drive' | 'five drives' | 'five processes';
 
-/** What a store speaks with its clients. */
+/** URL scheme of a store's S3 endpoint. */
 export type Scheme = 'https' | 'http';
 
 interface Setup {
