@@ -420,13 +420,13 @@ class ObjectEngine implements Engine {
   ) {
     this.type = type;
     this.locks = new LockService({ database: context.state, logger: context.logger });
-    this.content = contentControl(context);
     this.inspector = new Inspector(context);
     this.tiers = new Tiers(context, behind.tiers, behind.tierChecker);
     this.replication = behind.workers.find((worker) => worker.replication)?.replication;
     this.changes = behind.watches;
     this.#context = context;
     this.#cachingContext = { ...context, versionCache: behind.versionCache };
+    this.content = contentControl(this.#cachingContext);
     this.#garbage = behind.garbage;
     this.#rotation = behind.rotation;
     this.#lifecycle = behind.lifecycle;

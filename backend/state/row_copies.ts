@@ -28,6 +28,8 @@ interface RowCopiesOptions<Value> {
  * but doesn't show that the database could still answer one. All callers get the same value, and must not change it.
  */
 export class RowCopies<Value> {
+  /** Number of times that `get` has had a current copy. */
+  hits = 0;
   readonly #state: RowReader;
   readonly #options: RowCopiesOptions<Value>;
   readonly #copies: BoundedCache<Copy<Value>>;
@@ -46,7 +48,9 @@ export class RowCopies<Value> {
   /** Returns the copy with this name, if it is current. */
   get(name: string): Copy<Value> | undefined {
     const copy = this.#copies.get(name);
-    return copy !== undefined && this.isCurrent(copy) ? copy : undefined;
+    if (copy === undefined || !this.isCurrent(copy)) return undefined;
+    this.hits++;
+    return copy;
   }
 
   /** Returns whether the copy's rows have stayed the same from before they were read until now. */

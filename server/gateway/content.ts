@@ -62,6 +62,11 @@ const counters = [
   ['redisHits', 's3d_cache_redis_hits_total', 'Reads of content from Redis'],
   ['misses', 's3d_cache_misses_total', 'Reads of cacheable content from the store'],
   ['redisErrors', 's3d_cache_redis_errors_total', 'Failed connections, refused commands and invalid entries'],
+  [
+    'versionHits',
+    's3d_cache_version_hits_total',
+    "GETs and HEADs that found their metadata in their thread's cache",
+  ],
   ['mismatches', 's3d_content_mismatches_total', 'Reads that found wrong content in blocks with right CRCs'],
 ] as const;
 

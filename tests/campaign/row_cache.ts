@@ -93,11 +93,7 @@ process.exit(hasPassed ? 0 : 1);
 async function campaign(): Promise<void> {
   const caller = store.connect();
   await succeed(caller, { method: 'PUT', path: '/quiet' });
-  const requireCaching = async (): Promise<void> => {
-    for (let attempt = 1; !(await store.isCaching(caller, '/quiet/key')); attempt++)
-      if (attempt === 20) throw new Error('the cache stays off although all replicas are in one process');
-  };
-  await requireCaching();
+  await store.untilCaching(caller, '/quiet/key');
   const clients = [
     ...Object.entries(stories).map((story) => write(story, random.fork())),
     ...Array.from({ length: readers }, () => readAll(random.fork())),
@@ -117,7 +113,7 @@ async function campaign(): Promise<void> {
     end.abort();
     await Promise.all(clients);
   }
-  await requireCaching();
+  await store.untilCaching(caller, '/quiet/key');
 }
 
 /** Runs one writer. After a write with an unknown outcome, reads can't be checked, so it starts again in a new bucket. */

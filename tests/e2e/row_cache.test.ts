@@ -8,7 +8,7 @@ let store: GrowingStore;
 let writer: S3Caller;
 let readers: S3Caller[];
 
-const isCaching = (): Promise<boolean> => store.isCaching(writer, '/quiet/key');
+const quietKey = '/quiet/key';
 
 async function expectFreshReads(suffix: string): Promise<void> {
   for (const [name, prepare] of Object.entries(stories)) {
@@ -37,15 +37,15 @@ beforeAll(async () => {
 afterAll(() => store.close());
 
 test('four gateway threads cache rows, and show each write at once', async () => {
-  await expect.poll(isCaching).toBe(true);
+  await store.untilCaching(writer, quietKey);
   await expectFreshReads('alone');
 });
 
 test('the cache is off while a replica of another process is a member', async () => {
   await store.grow();
-  expect(await isCaching()).toBe(false);
+  expect(await store.readsPerHead(writer, quietKey)).toBeGreaterThanOrEqual(1);
   await store.transfer(outsideId);
   await expectFreshReads('grown');
   await store.shrink();
-  await expect.poll(isCaching).toBe(true);
+  await store.untilCaching(writer, quietKey);
 });

@@ -11,6 +11,8 @@ import type { EngineContext } from '../context.ts';
 export interface ContentStats extends CacheStats {
   /** Number of reads that found wrong content although each block had the right CRC. */
   readonly mismatches: number;
+  /** Number of GETs and HEADs that found their version in the thread's own cache. */
+  readonly versionHits: number;
 }
 
 /** Settings that can change while the engine runs. Those that are left out stay as they are. */
@@ -31,9 +33,14 @@ export interface ContentControl {
   configure(settings: ContentSettings): void;
 }
 
-export function contentControl({ cache, contents, integrity, protection }: EngineContext): ContentControl {
+export function contentControl(context: EngineContext): ContentControl {
+  const { cache, contents, integrity, protection, versionCache } = context;
   return {
-    stats: () => ({ ...cache.stats, mismatches: integrity.mismatches }),
+    stats: () => ({
+      ...cache.stats,
+      mismatches: integrity.mismatches,
+      versionHits: versionCache?.versions.hits ?? 0,
+    }),
     configure: (settings) => {
       checkSettings(settings);
       protection.compression = withAlgorithm(protection.compression, settings.compression);

@@ -43,6 +43,7 @@ test('a repeated HEAD reads no row, but that of a job does', async () => {
     expect(await readsOf(() => engine.headObject(request))).toBe(0);
     expect(await readsOf(() => headObject(context, request))).toBeGreaterThan(0);
   }
+  expect(engine.content.stats().versionHits).toBe(3);
 });
 
 test('a key that was missing before versioning began shows its delete marker', async () => {

@@ -10,7 +10,10 @@ import { testKeys, testRegion, writeTestConfig, type TestConfig } from '../../ha
 
 export const outsideId = 4;
 const keys = 'access_key_id = "test-db-key"\nsecret_access_key = "test-db-secret-key"\n';
+const gateways = 4;
 const patienceMs = 60_000;
+const hitsMetric = /^s3d_cache_version_hits_total (\d+)$/gm;
+const readsMetric = /^s3d_db_reads_total\{.*\} (\d+)$/gm;
 
 /** A store with three replicas and four gateway threads in the process `store`. A replica in the process `outside` can join it. */
 export class GrowingStore extends BaseCluster {
@@ -27,7 +30,7 @@ export class GrowingStore extends BaseCluster {
     ...launcher
   }: Launcher & { readonly logDirectory?: string } = {}): Promise<GrowingStore> {
     const rs = { data: 1, parity: 1 };
-    const config = await writeTestConfig({ nodes: 2, databases: 3, rs, top: 'gateways = 4' });
+    const config = await writeTestConfig({ nodes: 2, databases: 3, rs, top: `gateways = ${gateways}` });
     const store = new GrowingStore(config, logDirectory ?? config.directory);
     await store.prepare(config.file);
     await store.startProcess('store', { ...launcher, args: ['-config', config.file] });
@@ -54,7 +57,7 @@ export class GrowingStore extends BaseCluster {
     const own = port + 20 + outsideId;
     const text = (await readFile(file, 'utf8'))
       .replace(basePath, home)
-      .replace('gateways = 4', 'gateways = 1')
+      .replace(`gateways = ${gateways}`, 'gateways = 1')
       .replaceAll(/^\[\[(?:db|nodes)\]\]\n(?:\w.*\n)+/gm, '');
     const tables = `[discovery]\nseeds = ["127.0.0.1:${port + 21}"]\n${keys}
 [[db]]\nid = ${outsideId}\nhost = "127.0.0.1"\nport = ${own}\npath = "db"\n${keys}`;
@@ -74,12 +77,26 @@ export class GrowingStore extends BaseCluster {
     return this.#admin('transfer', `${id}`);
   }
 
-  /** Returns whether most of many HEADs of an object were answered without a read of the database. */
-  async isCaching(caller: S3Caller, path: string): Promise<boolean> {
+  /** Waits until the cache answers HEADs. Each thread may still have to report the hits of earlier requests once. */
+  async untilCaching(caller: S3Caller, path: string): Promise<void> {
+    const endMs = performance.now() + patienceMs;
+    let last = await this.#count(hitsMetric);
+    for (let rises = 0; rises <= gateways;) {
+      if (performance.now() > endMs)
+        throw new Error('the cache stays off although all replicas are in one process');
+      await caller.call({ method: 'HEAD', path });
+      const hits = await this.#count(hitsMetric);
+      if (hits > last) rises++;
+      last = hits;
+    }
+  }
+
+  /** Returns the reads of the database for each of many HEADs of an object. Background jobs add their own. */
+  async readsPerHead(caller: S3Caller, path: string): Promise<number> {
     const heads = 100;
-    const before = await this.#databaseReads();
+    const before = await this.#count(readsMetric);
     for (let count = 0; count < heads; count++) await caller.call({ method: 'HEAD', path });
-    return (await this.#databaseReads()) - before < heads / 2;
+    return ((await this.#count(readsMetric)) - before) / heads;
   }
 
   async close(): Promise<void> {
@@ -88,14 +105,14 @@ export class GrowingStore extends BaseCluster {
     await this.#config.remove();
   }
 
-  async #databaseReads(): Promise<number> {
+  async #count(metric: RegExp): Promise<number> {
     const unsigned = {
       authorization: `Basic ${btoa(`${testKeys.accessKeyId}:${testKeys.secretAccessKey}`)}`,
     };
     const admin = { host: '127.0.0.1', port: this.#config.port + 1000, ca: this.ca };
     const { text } = await rawRequest(admin, { target: '/metrics', isAnonymous: true, unsigned });
-    const counts = [...text.matchAll(/^s3d_db_reads_total\{.*\} (\d+)$/gm)];
-    if (counts.length === 0) throw new Error(`the metrics count no reads: ${text.slice(0, 200)}`);
+    const counts = [...text.matchAll(metric)];
+    if (counts.length === 0) throw new Error(`the metrics lack ${metric.source}: ${text.slice(0, 200)}`);
     return counts.reduce((sum, [, count]) => sum + Number(count), 0);
   }
 
