@@ -1,6 +1,8 @@
+import { EventEmitter } from 'node:events';
 import { connect as connectHttp2 } from 'node:http2';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, vi } from 'vitest';
+import { native } from '../../base/native.ts';
 import type { Driver } from '../driver.ts';
 import { until } from '../testing/bodies.ts';
 import { useEndlessHeadStart } from '../testing/head_start.ts';
@@ -57,6 +59,32 @@ describe('http3', () => {
       });
     },
   );
+
+  it.runIf(native)('closes a connection that began before the options of its socket were set', async () => {
+    const library = await loadHttp3();
+    const { prototype } = library.Http3SecureServer;
+    let early;
+    // The UDP port answers before the library reports that it listens.
+    const spy = vi.spyOn(prototype, 'emit').mockImplementation(function (event, ...args) {
+      const emit = () => EventEmitter.prototype.emit.call(this, event, ...args);
+      if (event !== 'listening') return emit();
+      early = library.connect(
+        { host, port: this.address().port },
+        { ca: authority.ca, servername: `node-1.${clusterId}.s3d`, runtimeMode: 'portable' },
+      );
+      void early.ready().then(emit);
+      return true;
+    });
+    rig.onClose(async () => spy.mockRestore());
+    rig.onClose(() => early.close());
+    const { port } = await rig.serve({ echo });
+    await until(() => {
+      // An idle connection would be closed in any case.
+      if (!early.closed) early._eventLoop?.ping();
+      return early.closed;
+    });
+    await rig.dial(port).connected(60_000);
+  });
 
   it('ends no call when the certificates are the same as before', async () => {
     const gate = Promise.withResolvers<undefined>();

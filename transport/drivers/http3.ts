@@ -2,6 +2,7 @@ import type { Http2SecureServer, ServerHttp2Stream } from 'node:http2';
 import { given } from '../../base/given.ts';
 import type * as Http3 from '@currentspace/http3';
 import { formatAddress } from '../../base/http/address.ts';
+import { endOfTurn } from '../../base/async/end_of_turn.ts';
 import { withTimeout } from '../../base/async/waiting.ts';
 import { native } from '../../base/native.ts';
 import { CreditBudget } from '../body_reader.ts';
@@ -151,10 +152,19 @@ class Http3Listener implements Listener {
     this.#beginClosing = limitClosing(server['_h2Server'] as Http2SecureServer);
     this.#tls = tls;
     this.#port = server.address()?.port ?? port;
+    await this.#guideProbes(sessions);
+  }
+
+  async #guideProbes(sessions: ReadonlyMap<number, Http3.Http3ServerSession>): Promise<void> {
+    if (native === undefined) return;
     // The library probes for the path's MTU, but lets the kernel split a probe that is too large. It would then send
     // 16 KiB in fragments on every network, and never notice a narrow link that drops its medium packets.
-    native?.forbidFragments(this.#port);
-    native?.loseLoopbackDatagrams(this.#port, unbatchedSizes);
+    native.forbidFragments(this.#port);
+    native.loseLoopbackDatagrams(this.#port, unbatchedSizes);
+    // The library's thread has answered since the port was bound. Its clients may have settled on a size that no longer
+    // arrives, so they must connect again. The next whole turn of the event loop announces the last of them.
+    await endOfTurn().then(endOfTurn);
+    for (const session of sessions.values()) this.#settle(session.close(noError));
   }
 
   #session(session: Http3.Http3ServerSession, sessions: Map<number, Http3.Http3ServerSession>): void {
