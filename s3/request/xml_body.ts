@@ -42,7 +42,7 @@ export async function readXmlBody(
         },
       );
     }
-    // Keeping the piece without a copy is safe: it may be a view of a larger buffer, but that buffer isn't reused.
+    // The piece needs no copy: the pool doesn't reuse its buffer, because this reader never gives it back.
     pieces.push(piece);
   }
   const bytes = Buffer.concat(pieces, sizeBytes);

@@ -293,7 +293,9 @@ export const configSchema = z.strictObject({
         .describe('Longest wait for Redis'),
       location_size: sizeOrZero('64KiB', '1GiB')
         .default(cacheDefaults.locationBytes)
-        .describe('Memory for object locations in each thread. Versions take a third more'),
+        .describe(
+          'Memory for object locations in each thread. Cached versions take a third more. `0` turns both off',
+        ),
       location_ttl: duration.optional().describe('Lifetime of a cached location'),
     })
     .prefault({}),
