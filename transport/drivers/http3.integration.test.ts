@@ -1,6 +1,7 @@
 import { EventEmitter } from 'node:events';
 import { connect as connectHttp2 } from 'node:http2';
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { Http3ClientSession, Http3SecureServer } from '@currentspace/http3';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { native } from '../../base/native.ts';
 import type { Driver } from '../driver.ts';
@@ -62,22 +63,23 @@ describe('http3', () => {
 
   it.runIf(native)('closes a connection that began before the options of its socket were set', async () => {
     const library = await loadHttp3();
-    const { prototype } = library.Http3SecureServer;
-    let early;
+    const dialed = Promise.withResolvers<Http3ClientSession>();
     // The UDP port answers before the library reports that it listens.
-    const spy = vi.spyOn(prototype, 'emit').mockImplementation(function (event, ...args) {
-      const emit = () => EventEmitter.prototype.emit.call(this, event, ...args);
-      if (event !== 'listening') return emit();
-      early = library.connect(
-        { host, port: this.address().port },
+    function emit(this: Http3SecureServer, event: string | symbol, ...args: unknown[]) {
+      const pass = () => EventEmitter.prototype.emit.call(this, event, ...args);
+      if (event !== 'listening') return pass();
+      const session = library.connect(
+        { host, port: this.address()!.port },
         { ca: authority.ca, servername: `node-1.${clusterId}.s3d`, runtimeMode: 'portable' },
       );
-      void early.ready().then(emit);
+      rig.onClose(() => session.close());
+      dialed.resolve(session);
+      void session.ready().then(pass);
       return true;
-    });
-    rig.onClose(async () => spy.mockRestore());
-    rig.onClose(() => early.close());
-    const { port } = await rig.serve({ echo });
+    }
+    const spy = vi.spyOn(library.Http3SecureServer.prototype, 'emit').mockImplementation(emit);
+    const { port } = await rig.serve({ echo }).finally(() => spy.mockRestore());
+    const early = await dialed.promise;
     await until(() => {
       // An idle connection would be closed in any case.
       if (!early.closed) early._eventLoop?.ping();
