@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { nextMove, type MoveView, type Place, type SeenReplica } from './move_rules.ts';
+import { nextMove, nextRemoval, type MoveView, type Place, type SeenReplica } from './move_rules.ts';
 
 /** `xa1` is disk 1 of host a in zone x. */
 const place = (name: string): Place => ({ zone: name[0], host: name[1], disk: name });
@@ -68,4 +68,18 @@ test.each([
 ])('%s grow to five, and of %s take %s', (has, free, expected) => {
   expect(chosen({ has, free }, {}, { replicas: 5 })).toBe(expected);
   expect(chosen({ has, free }, { state: 'down' }, { replicas: 5 })).toBeUndefined();
+});
+
+test('a retired voter that works stays while another slot is between two directories', () => {
+  const voter = (slot: number): SeenReplica => ({
+    ...{ slot, incarnation: `${slot}`, place: place(`xa${slot}`), troubleMs: 0 },
+    ...{ isVoter: true, state: 'current', hasFailedDisk: false, isOwn: false },
+  });
+  const view = {
+    replicas: [1, 3, 5].map(voter),
+    record: { retired: [1], leaving: [], move: { slot: 4, from: 4, former: '4', node: 2 } },
+  } as unknown as MoveView;
+  expect(nextRemoval(view)).toBeUndefined();
+  expect(nextRemoval({ ...view, replicas: [{ ...voter(1), ...dead }, voter(3), voter(5)] })).toBe(1);
+  expect(nextRemoval({ ...view, record: { retired: [1], leaving: [] } })).toBe(1);
 });

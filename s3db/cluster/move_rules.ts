@@ -97,9 +97,12 @@ export const moveRules = {
   },
 
   /** A working voter stays until its successor votes. A dead one must go first, because it can block the promotion. */
-  mayRemove(retired: SeenReplica, staying: readonly SeenReplica[]): boolean {
+  mayRemove(retired: SeenReplica, view: MoveView): boolean {
     if (!retired.isVoter || retired.state === 'down') return true;
-    return staying.every(({ isVoter, incarnation }) => isVoter || incarnation === undefined);
+    // A slot that moves in place has no member for a while, so the replicas don't show that a vote is missing.
+    const { move } = view.record;
+    if (move !== undefined && move.slot === move.from) return false;
+    return stayingReplicas(view).every(({ isVoter, incarnation }) => isVoter || incarnation === undefined);
   },
 };
 
@@ -111,7 +114,7 @@ export function stayingReplicas({ replicas, record }: MoveView): SeenReplica[] {
 /** Returns the retired slot to take out of the cluster now. */
 export function nextRemoval(view: MoveView): number | undefined {
   const staying = stayingReplicas(view);
-  const due = view.replicas.filter((one) => !staying.includes(one) && moveRules.mayRemove(one, staying));
+  const due = view.replicas.filter((one) => !staying.includes(one) && moveRules.mayRemove(one, view));
   return (due.find(({ state }) => state === 'down') ?? due[0])?.slot;
 }
 

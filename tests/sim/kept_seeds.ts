@@ -13,4 +13,9 @@ export const keptSeeds: readonly { readonly seed: number; readonly found: string
     found:
       'a follower got one snapshot after the other, since the entries behind each were gone when it had it',
   },
+  {
+    seed: 11_213_678,
+    found: 'with --driver, the simulated movers saw a learner before its entry was committed',
+  },
+  { seed: 11_213_038, found: 'with --driver, a working voter left while another slot moved in place' },
 ];

@@ -53,6 +53,9 @@ export class Moves {
   /** Commit index that each move has seen when it began. */
   readonly #begunAt = new Map<Move, LogIndex>();
   readonly #started = new Set<Move>();
+  /** End of the leader's log when a learner was first seen in its term. */
+  readonly #seenAt = new Map<ReplicaId, Pick<Status, 'term' | 'lastIndex'>>();
+  readonly #listed = new Set<ReplicaId>();
   #record: MoveRecord = { retired: [], leaving: [] };
 
   constructor(world: World) {
@@ -122,7 +125,8 @@ export class Moves {
 
   #view(status: Status, { host, record }: { readonly host: number; readonly record: MoveRecord }): MoveView {
     const { settings, isRunning } = this.#world;
-    const { voters, learners } = status.configuration;
+    const { voters } = status.configuration;
+    const learners = status.configuration.learners.filter((id) => this.#isListed(id, status));
     const replicas = [...this.#holders].flatMap(([slot, holder]): SeenReplica[] => {
       const id = [...voters, ...learners].find((one) => this.#slots.get(one) === slot);
       if (id === undefined) return [];
@@ -156,6 +160,13 @@ export class Moves {
         giveUpMs: 4 * wait,
       },
     };
+  }
+
+  /** Movers see a learner in the replica list. That row is written after the entry that adds it, so a crash can't undo it. */
+  #isListed(id: ReplicaId, { term, lastIndex, commit }: Status): boolean {
+    if (this.#seenAt.get(id)?.term !== term) this.#seenAt.set(id, { term, lastIndex });
+    if (commit >= (this.#seenAt.get(id)?.lastIndex ?? lastIndex)) this.#listed.add(id);
+    return this.#listed.has(id);
   }
 
   #lasted(subject: ReplicaId | Move, isInTrouble: boolean): number {
