@@ -54,7 +54,7 @@ describe('a wrong setting ends the process with one line and code 78', { timeout
   });
 
   test('when a bucket has a file instead of a directory', async () => {
-    config = await writeTestConfig({ nodes: 0, databases: 0 });
+    config = await writeTestConfig({ nodes: 0, databases: 0, top: 'gateways = 1' });
     const { file } = config;
     await writeFile(
       file,

@@ -146,7 +146,8 @@ describe('a gateway with an old key file', { timeout: 90_000 }, () => {
     const config = await writeTestConfig({
       nodes: 0,
       databases: 0,
-      top: 'tls = false',
+      // With more threads, the rotation would wait for ten minutes.
+      top: 'tls = false\ngateways = 1',
       extra: '[encryption]\nkey_file = "keys"',
     });
     await mkdir(config.basePath, { recursive: true });
