@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { CreditBudget } from './body_reader.ts';
 import { ClientLane } from './client_lane.ts';
-import type { Connection, Driver, DriverConnectOptions } from './driver.ts';
+import type { ByteStream, Connection, Driver, DriverConnectOptions } from './driver.ts';
 import { TransportError, messageOf } from './errors.ts';
 import { type LaneKind, laneKinds } from './frame.ts';
 import { Lane, type LaneIdentity } from './lane.ts';
@@ -30,6 +30,8 @@ export class PeerConnection {
   readonly #options: PeerConnectionOptions;
   readonly #connection: Connection;
   readonly #lanes = new Map<LaneKind, ClientLane>();
+  /** Stream of the lane that is being authenticated. A driver may leave it open when the connection is lost. */
+  #opening: ByteStream | undefined;
   #heartbeats: Heartbeats | undefined;
   #over = false;
 
@@ -52,8 +54,10 @@ export class PeerConnection {
     try {
       // Open the lanes one after the other, because HTTP/3 derives their priority from the order of the stream IDs.
       for (const kind of laneKinds) {
-        const stream = await connection.openStream();
-        const lane = await Lane.open(stream, { ...options, kind });
+        self.#opening = await connection.openStream();
+        if (self.isOver) break;
+        const lane = await Lane.open(self.#opening, { ...options, kind });
+        self.#opening = undefined;
         self.#lanes.set(kind, new ClientLane({ lane, budget, onClosed: (error) => self.#lose(error) }));
       }
     } catch (error) {
@@ -129,6 +133,7 @@ export class PeerConnection {
 
   #end(error: TransportError): void {
     this.#over = true;
+    this.#opening?.destroy();
     this.#heartbeats?.close();
     for (const lane of this.#lanes.values()) lane.close(error);
   }
