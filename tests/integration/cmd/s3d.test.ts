@@ -30,7 +30,8 @@ async function servedSerial(url: string): Promise<string> {
 describe('the s3d command', { timeout: 400_000 }, () => {
   let config: TestConfig;
   beforeAll(async () => {
-    config = await writeTestConfig({ nodes: 0, databases: 0 });
+    // With more gateways, a reload reads the certificate twice, and a pipe can be read only once.
+    config = await writeTestConfig({ nodes: 0, databases: 0, top: 'gateways = 1' });
   });
   afterAll(async () => {
     await config.remove();
