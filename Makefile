@@ -152,7 +152,7 @@ power-cuts: $(WASM) ## cut the power of real file systems below s3d: POWER_OPTIO
 	node tests/power/run.ts $(addprefix --seed ,$(SEED)) $(POWER_OPTIONS)
 
 ##@ Check a release
-.PHONY: upgrade-check recipes conformance e2e-large e2e-binary e2e-packaging stores
+.PHONY: upgrade-check recipes conformance e2e-brokers e2e-large e2e-binary e2e-packaging stores
 
 upgrade-check: $(WASM) ## upgrade a cluster of an earlier version under load and roll it back: FROM=RELEASE, REVISION or FOLDER (minutes; not part of CI)
 	node tests/upgrade/run.ts --from '$(FROM)' --transport $(TRANSPORT)
@@ -162,6 +162,9 @@ recipes: $(WASM) ## the recipes of the manual as printed; ONLY=restic,terraform 
 
 conformance: $(WASM) ## Ceph's public S3 suite from a checkout of yours: make conformance SUITE=../s3-tests BACKEND=distributed
 	node tests/conformance/run.ts --suite $(SUITE) --backend $(BACKEND)
+
+e2e-brokers: $(WASM) ## events to Kafka and RabbitMQ, which are killed under load; ONLY=kafka selects (needs Java and Maven; not part of CI)
+	vitest run --config tests/e2e/brokers/slow/vitest.config.ts $(ONLY)
 
 e2e-large: $(WASM) ## files of up to 1 GB by every client (minutes; not part of CI)
 	vitest run --config tests/e2e-large/vitest.config.ts
@@ -215,6 +218,7 @@ clean: ## everything that was made, but not data/
 .PHONY: bench bench-content bench-policy bench-replication bench-strangers bench-storage bench-faults bench-background
 .PHONY: bench-garbage bench-million bench-recover bench-scale bench-migrate bench-idle bench-soak bench-cgroups bench-memory
 .PHONY: bench-s3db bench-peers bench-starts bench-threads bench-archive bench-replicas bench-sources bench-keys bench-binary
+.PHONY: bench-tenants bench-vault
 
 bench: $(WASM) ## throughput, latency and memory, beside this machine's limits; BESIDE=../other-checkout MINUTES=10: beside that one
 ifdef BESIDE
@@ -235,6 +239,12 @@ bench-policy: $(WASM) ## what 100 statements cost a request (target: 50 microsec
 
 bench-replication: $(WASM) ## p99 of PUTs with replication, also with the target down or stalled; the target is 1.2 times that without
 	node tests/bench/replication.ts
+
+bench-tenants: $(WASM) ## a tenant sends ten times its limit: its rate (target: within 20%), and another tenant's p99 (1.5 times)
+	node tests/bench/tenants.ts $(addprefix --other ,$(BESIDE))
+
+bench-vault: $(WASM) ## encrypted requests with keys in Vault, beside a key file (target for cached reads: 0.9 times the rate)
+	node tests/bench/vault.ts
 
 bench-strangers: $(WASM) ## what requests without a signature cost at most, on every listener; the target is 5 ms. SEED=n repeats a run
 	node tests/bench/strangers.ts $(addprefix --seed ,$(SEED))
