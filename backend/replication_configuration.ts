@@ -23,6 +23,8 @@ export interface ReplicationRule {
   /** The destination's key for objects with SSE-KMS. Default: its default key. */
   readonly kmsKeyId?: string;
   readonly deleteMarkers: boolean;
+  /** Whether a client's deletion of a version or delete marker is passed on to another s3d. Default: false. Format 9. */
+  readonly deleteVersions?: boolean;
   /** Whether versions from before the rule are replicated. Default: false. */
   readonly existingObjects?: boolean;
   /** Whether changes to the tags and locks of replicas are sent back. Default: false. */
