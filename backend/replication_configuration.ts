@@ -7,6 +7,13 @@ export interface ReplicationConfiguration {
   /** Whether the client wrote the remote's ARN with `arn:aws:`. */
   readonly hasAwsArn?: true;
   readonly rules: readonly ReplicationRule[];
+  /** Whether the other s3d answers reads of versions that it has yet to send here. Only pairing sets it. */
+  readonly readThrough?: true;
+  /**
+   * Schedule for comparing each route with its destination. `sampleShare` is the share of versions, from 0 to 1, whose
+   * bytes are compared too. Only pairing sets it.
+   */
+  readonly comparison?: { readonly intervalMs: number; readonly sampleShare: number };
 }
 
 export interface ReplicationRule {
