@@ -7,6 +7,8 @@ export interface ReplicationConfiguration {
   /** Whether the client wrote the remote's ARN with `arn:aws:`. */
   readonly hasAwsArn?: true;
   readonly rules: readonly ReplicationRule[];
+  /** Time at which the two sites were last paired. Only pairing sets it. */
+  readonly pairedMs?: number;
   /** Whether the other s3d answers reads of versions that it has yet to send here. Only pairing sets it. */
   readonly readThrough?: true;
   /**
@@ -89,6 +91,16 @@ const parse = rememberLast((text: string) => JSON.parse(text) as ReplicationConf
 export function replicationOf(bucket: Pick<Bucket, 'settings'>): ReplicationConfiguration | undefined {
   const text = bucket.settings.get('replication');
   return text === undefined ? undefined : parse(text);
+}
+
+/** Returns whether the bucket belongs to a pair of sites, which then owns its rules. */
+export function isPaired(bucket: Pick<Bucket, 'settings'>): boolean {
+  return bucket.settings.has('site');
+}
+
+/** Returns whether only the other site may change the bucket's objects. */
+export function isFenced(bucket: Pick<Bucket, 'settings'>): boolean {
+  return bucket.settings.get('site') === 'fenced';
 }
 
 /** Returns a route for each destination of the bucket's enabled rules. */

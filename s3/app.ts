@@ -4,6 +4,7 @@ import { Hono } from 'hono';
 import type { AccountDirectory, CredentialStore } from '../auth/credentials.ts';
 import type { MinioAdminApi } from '../auth/minio_admin_api.ts';
 import type { QueryApi } from '../auth/query_api.ts';
+import { siteBucket, type SiteApi } from '../auth/site_calls.ts';
 import type { Backend } from '../backend/backend.ts';
 import type { ChangeFeed } from '../backend/change_feed.ts';
 import { Checksums } from '../backend/content/checksums/checksums.ts';
@@ -28,6 +29,7 @@ import { sampleBodies } from './middleware/request_log.ts';
 import { findResource } from './middleware/resource.ts';
 import type { S3Metrics } from './observe.ts';
 import { replicationReport } from './operations/buckets/minio_replication.ts';
+import { siteCall } from './replication/site_call.ts';
 import { refuseUnsupportedFeatures } from './request/unsupported.ts';
 import { selectOperation } from './routes.ts';
 import { serveWebsite } from './website/serve.ts';
@@ -89,6 +91,8 @@ export interface S3AppOptions {
   readonly queryApi?: QueryApi | undefined;
   /** Answers the calls of MinIO's admin API. Absent: they are refused. */
   readonly minioAdmin?: MinioAdminApi | undefined;
+  /** Answers the calls of a paired site. Absent: they are treated as requests to S3. */
+  readonly siteApi?: SiteApi | undefined;
   /** Source of MinIO's stream of events. Absent: that request is refused. */
   readonly changes?: ChangeFeed | undefined;
   /** Returns a new `x-amz-request-id`; default: random. */
@@ -139,6 +143,7 @@ export function createS3App(options: S3AppOptions): S3App {
   const admin = options.minioAdmin && { api: options.minioAdmin, limitInFlight };
   const answerForMinio = minioApi({ backend: options.backend, health: options.health, answerer, admin });
   const findWatch = options.changes && watchRoute(options.changes);
+  const ofSite = options.siteApi && siteCall(options.siteApi);
   // The steps are plain calls, because each of Hono's middlewares costs a request several promises.
   app.all('/', async (c) => {
     const exchange = c.get('exchange');
@@ -162,6 +167,7 @@ export function createS3App(options: S3AppOptions): S3App {
     const operation =
       c.env.translated?.operation ??
       listen ??
+      (resource?.bucket === siteBucket && method === 'POST' ? ofSite : undefined) ??
       (resource?.website === true && method !== 'OPTIONS'
         ? serveWebsite
         : (replicationReport(exchange, services.minioReplication) ??

@@ -21,6 +21,7 @@ import { grantsPermission } from './access/acl.ts';
 import { bucketAcl, hasAcls } from './access/bucket_access.ts';
 import { conditionValues, type BucketFacts } from './access/condition_keys.ts';
 import { decide, type Decision } from './access/decide.ts';
+import { refuseIfFenced } from './access/paired_sites.ts';
 import { policySteps } from './access/policy_steps.ts';
 import { S3Error } from './errors.ts';
 import type { AccessCall, Call } from './exchange.ts';
@@ -193,6 +194,7 @@ function authorizing(
 ): Authorize {
   const { action, subject } = asked;
   const expectedOwner = call.headers.get(asked.ownerHeader);
+  const isSite = call.caller.kind === 'signed' && call.caller.credential.isSite === true;
   return (bucket, object, upload) => {
     if (asked.ownerHeader === sourceOwnerHeader) {
       call.access.source = { bucket, key: subject.key ?? '', versionId: subject.versionId };
@@ -202,7 +204,9 @@ function authorizing(
     const decision = decisionOn(call, action, { bucket, object, upload, subject });
     if (decision === 'refused') throw accessDenied();
     if (decision === 'by ACL') call.access.aclRequired = true;
-    if (expectedOwner !== undefined && expectedOwner !== bucket.owner.id) throw accessDenied();
+    // The other site must name the owner, because here the bucket's name may belong to another account.
+    if ((isSite || expectedOwner !== undefined) && expectedOwner !== bucket.owner.id) throw accessDenied();
+    if (!isSite) refuseIfFenced(action, bucket);
   };
 }
 

@@ -1,6 +1,7 @@
 /** Finds the requests that make the buckets of an account as they are declared, and tries them out. */
 import type { Backend, Bucket, BucketSetting } from '../../backend/backend.ts';
 import { ofEngineAlone } from '../../backend/filesystem/served_buckets.ts';
+import { isPaired } from '../../backend/replication_configuration.ts';
 import { given } from '../../base/given.ts';
 import { authorize, signedOwner } from '../../s3/authorization.ts';
 import { errorTable, isRefusal, type Refusal } from '../../s3/errors.ts';
@@ -147,8 +148,14 @@ class BucketPlan {
     const place = below('buckets', bucket, setting.key);
     await this.#checking(place, async () => {
       const put = setting.put(declared, place);
-      const before = (await this.#rehearsal.find(bucket))?.settings.get(setting.stored);
+      const found = await this.#rehearsal.find(bucket);
+      const before = found?.settings.get(setting.stored);
       if (put === undefined && before === undefined) return;
+      if (found !== undefined && isPaired(found) && ['replication', 'versioning'].includes(setting.stored)) {
+        if (put === undefined) return;
+        if (setting.stored === 'replication')
+          refuse(place, 'the bucket replicates to a paired site, and can have no other rules');
+      }
       const wanted = put ?? (this.#options.prune ? setting.remove : undefined);
       if (wanted === undefined) {
         const kept = setting.remove === undefined ? "this setting can't be removed" : undefined;

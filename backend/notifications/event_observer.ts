@@ -1,6 +1,7 @@
 import type { Logger } from '../../base/logger.ts';
 import type { Operation } from '../../s3db/database.ts';
 import type { ChangeObserver } from '../object_changes.ts';
+import { isPaired } from '../replication_configuration.ts';
 import { destinationOfArn, notificationRulesOf, ruleMatches } from './configuration.ts';
 import { eventJson } from './event_json.ts';
 import { queuedEvents, queueKey } from './queue_rows.ts';
@@ -24,6 +25,8 @@ export function eventObserver(options: EventObserverOptions): ChangeObserver {
     if (setting === undefined) return { operations: [] };
     // The source of a migration has told of its objects when they were written.
     if (change.foreign === 'import' || change.foreign === 'content') return { operations: [] };
+    // Both sites of a pair have the same rules, and the one that took the write has told of it.
+    if (change.foreign === 'replica' && isPaired(change.bucket)) return { operations: [] };
     const operations: Operation[] = [];
     for (const rule of notificationRulesOf(setting)) {
       if (!ruleMatches(rule, change)) continue;

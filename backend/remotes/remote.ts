@@ -13,6 +13,8 @@ export interface BucketUse {
   readonly isUrgent?: boolean;
   /** Whether the bucket is the source of a migration. `disksRemote` serves no other use. */
   readonly isSource?: boolean | undefined;
+  /** Account to which the bucket must belong, or else the remote refuses each call. */
+  readonly owner?: string | undefined;
 }
 
 /** Other S3 stores that an administrator has named. */

@@ -31,7 +31,7 @@ export interface RemoteAccess extends RemoteSettings {
 
 /** The connections to one remote. Unused ones close by themselves. */
 export interface RemoteConnection {
-  bucket(name: string, options: { readonly isUrgent: boolean }): RemoteBucket;
+  bucket(name: string, use: Pick<BucketUse, 'owner'> & { readonly isUrgent: boolean }): RemoteBucket;
   listBuckets(): Promise<string[]>;
 }
 
@@ -73,7 +73,7 @@ export class StoredRemotes<Disks extends LocalSource = LocalSource> implements R
 
   async bucket(
     { remote, bucket }: BucketPlace,
-    { isUrgent = false, isSource }: BucketUse = {},
+    { isUrgent = false, isSource, owner }: BucketUse = {},
   ): Promise<RemoteBucket> {
     if (remote === disksRemote) {
       if (isSource === true) return this.#disks().bucket(bucket);
@@ -82,7 +82,7 @@ export class StoredRemotes<Disks extends LocalSource = LocalSource> implements R
         isTransient: false,
       });
     }
-    return (await this.#current(remote)).connection.bucket(bucket, { isUrgent });
+    return (await this.#current(remote)).connection.bucket(bucket, { isUrgent, owner });
   }
 
   async listBuckets(remote: string): Promise<string[]> {

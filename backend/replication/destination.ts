@@ -13,7 +13,7 @@ import {
   type RemotePage,
   type RemoteVersion,
 } from '../remotes/remote.ts';
-import type { Route } from '../replication_configuration.ts';
+import { isPaired, type Route } from '../replication_configuration.ts';
 import type { Bucket, Retention } from '../requests/buckets.ts';
 import type { ChangeTimes } from '../requests/foreign.ts';
 import { PROBE_HEADER, probeAnswer } from './protocol.ts';
@@ -58,7 +58,7 @@ export async function openDestination(
 ): Promise<Destination> {
   const remote = await context.remotes.bucket(
     { remote: route.remote, bucket: route.destination },
-    { isUrgent },
+    { isUrgent, owner: isPaired(source) ? source.owner.id : undefined },
   );
   const { headers, text } = await remote.send({
     method: 'GET',

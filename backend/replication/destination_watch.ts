@@ -3,7 +3,7 @@ import type { EngineContext } from '../engine/context.ts';
 import { findBucket } from '../engine/read_bucket.ts';
 import { identityRow, progressRow, routeName, routeProgress } from '../engine/rows/replication_rows.ts';
 import { RemoteError } from '../remotes/remote.ts';
-import type { Route } from '../replication_configuration.ts';
+import { isPaired, type Route } from '../replication_configuration.ts';
 import { messageOf } from './attempt.ts';
 import { recognizeDestination, sampleCopies } from './identity.ts';
 import { routesUnder } from './routes.ts';
@@ -89,6 +89,7 @@ export class DestinationWatch {
     };
     const mayHaveCopies =
       isInDoubt ||
+      isPaired(source) ||
       (await context.state.exists('state', identityRow(route).key)) ||
       (await sampleCopies(context, request)).length > 0;
     try {

@@ -13,7 +13,7 @@ import { orderedPrefix } from '../engine/rows/row_keys.ts';
 import { copyOn, mintEpoch } from '../engine/versions/replication_queue.ts';
 import { NULL_VERSION } from '../engine/versions/versioning.ts';
 import { RemoteError } from '../remotes/remote.ts';
-import { rulesOf, type Route } from '../replication_configuration.ts';
+import { replicationOf, rulesOf, type Route } from '../replication_configuration.ts';
 import type { Bucket } from '../requests/buckets.ts';
 import { tryBatch } from '../state/state_rows.ts';
 import { lookAt, openDestination, type Destination } from './destination.ts';
@@ -164,6 +164,8 @@ async function judgeFirst(
   context: EngineContext,
   asked: Asked & Request & { hasSent: boolean },
 ): Promise<Verdict> {
+  // The bucket may have replicas from a site that the last pairing has replaced.
+  if (asked.source.createdMs < (replicationOf(asked.source)?.pairedMs ?? 0)) return 'replaced';
   const copies = await sampleCopies(context, asked);
   // An earlier route may have left records outside the sample, which a wider rule would later trust.
   if (copies.length === 0 && !asked.hasSent && (await needsRecheck(context, asked))) return 'replaced';

@@ -7,7 +7,7 @@ import { identityRow, recheckRow } from '../engine/rows/replication_rows.ts';
 import { orderedPrefix } from '../engine/rows/row_keys.ts';
 import { copyOn, withCopy, type VersionToQueue } from '../engine/versions/replication_queue.ts';
 import { RemoteError } from '../remotes/remote.ts';
-import { ruleFor, rulesOf, type Route } from '../replication_configuration.ts';
+import { isPaired, ruleFor, rulesOf, type Route } from '../replication_configuration.ts';
 import type { Bucket } from '../requests/buckets.ts';
 import { copyIdOf, findCopy, isIntact } from './destination.ts';
 import { addWitness, type KnownDestination } from './identity.ts';
@@ -49,8 +49,10 @@ export async function recheckPage(context: EngineContext, walk: Walk): Promise<b
       limit: pageRows,
       ...given({ startAfter: stored.row.after }),
     });
+    // The replicas in a paired bucket came from the other site, so they count as copies there.
     const recorded = versionsIn(route.bucket, items).filter(
-      ({ row }) => copyOn(route, row)?.versionId !== undefined,
+      ({ row }) =>
+        copyOn(route, row)?.versionId !== undefined || (isPaired(source) && row.replication === 'REPLICA'),
     );
     const lost = await lostAmong(context, { ...walk, source }, recorded);
     const isOwed = (version: KeyVersion): boolean => {

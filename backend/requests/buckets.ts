@@ -33,6 +33,7 @@ export type BucketSetting =
   | 'quota'
   | 'replication'
   | 'request-payment'
+  | 'site'
   | 'tagging'
   | 'versioning'
   | 'watch'

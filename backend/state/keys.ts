@@ -163,6 +163,19 @@ export const stateKeys = [
     },
   },
   {
+    subject: 'Paired sites',
+    format: 'admin/sites/FORMAT.md',
+    keys: {
+      'site:pair': 'The other site, what is replicated to it, and which of the two takes writes.',
+      'site:keys': 'The key with which the other site signs its requests.',
+      'site:lease': 'Lease of the gateway that exchanges identities and settings with the other site.',
+      'site:progress': 'Result of the last exchange, and what the other site last said of itself.',
+      'site:ledger:{subject}': 'Digest of all entries of identities, or of buckets.',
+      'site:entry:{subject}/{name}':
+        'An identity or a bucket as it is shared, with the history of its parts.',
+    },
+  },
+  {
     subject: 'Scheduled backups',
     format: 'server/backups/README.md',
     keys: {

@@ -12,6 +12,7 @@ import type { StoredDirectory } from '../store/stored_directory.ts';
 import { UserRefusedError } from '../store/user_refusals.ts';
 import { ReadCache } from './read_cache.ts';
 import { rightsOfKey } from './rights.ts';
+import { isSiteKeyId, type SiteKeys } from './site_keys.ts';
 import type { SourcesOptions } from './sources.ts';
 import { TemporaryCredentials } from './temporary_credentials.ts';
 import { isTemporaryKeyId } from './tokens.ts';
@@ -52,6 +53,7 @@ interface UserCredentialsOptions extends Pick<SourcesOptions, 'tokens' | 'hasPro
   /** Access keys and accounts in the config file. They take precedence over those in the database. */
   readonly configured: { readonly credentials: CredentialStore; readonly accounts: AccountDirectory };
   readonly directory: StoredDirectory;
+  readonly siteKeys: SiteKeys;
   readonly clock: () => number;
   readonly sealer: SecretSealer;
   /** Returns monotonic time in milliseconds. */
@@ -98,7 +100,7 @@ export class UserCredentials implements CredentialStore, AccountDirectory {
   async find(accessKeyId: string, token?: string): Promise<Credential | undefined> {
     if (token !== undefined && isTemporaryKeyId(accessKeyId))
       return lookedUp(this.#temporary.find({ accessKeyId, token }, 'cached'));
-    const configured = await this.#options.configured.credentials.find(accessKeyId);
+    const configured = await this.#ofNoUser(accessKeyId);
     if (configured !== undefined) return configured;
     const known = this.#keys.get(accessKeyId) ?? this.#unknown.get(accessKeyId);
     if (known !== undefined && this.#options.monotonicMs() - known.readMs < freshMs) {
@@ -116,7 +118,7 @@ export class UserCredentials implements CredentialStore, AccountDirectory {
   async findCurrent(accessKeyId: string, token?: string): Promise<Credential | undefined> {
     if (token !== undefined && isTemporaryKeyId(accessKeyId))
       return lookedUp(this.#temporary.find({ accessKeyId, token }, 'current'));
-    const configured = await this.#options.configured.credentials.find(accessKeyId);
+    const configured = await this.#ofNoUser(accessKeyId);
     if (configured !== undefined) return configured;
     if (!(await this.#mayBeStored(accessKeyId))) return undefined;
     return this.#unlessExpired(await lookedUp(this.#read(accessKeyId, this.#keys.get(accessKeyId))));
@@ -176,6 +178,13 @@ export class UserCredentials implements CredentialStore, AccountDirectory {
       if (found !== undefined && seen.size >= maxRemembered) break;
     }
     return found;
+  }
+
+  #ofNoUser(accessKeyId: string): Promise<Credential | undefined> {
+    const { configured, siteKeys } = this.#options;
+    return isSiteKeyId(accessKeyId)
+      ? lookedUp(siteKeys.find(accessKeyId))
+      : configured.credentials.find(accessKeyId);
   }
 
   /** Every use of a key passes here, so its expiry counts at once, whatever the cache holds. */

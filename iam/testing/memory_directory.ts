@@ -3,6 +3,7 @@ import type { Credential } from '../../auth/credentials.ts';
 import { staticAccounts, staticCredentials } from '../../auth/static_credentials.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
 import { MemoryState } from '../../backend/testing/memory_state.ts';
+import { SiteKeys } from '../credentials/site_keys.ts';
 import { TokenSealer } from '../credentials/tokens.ts';
 import { UserCredentials } from '../credentials/user_credentials.ts';
 import type { Actor } from '../store/directory.ts';
@@ -41,11 +42,12 @@ export function memoryDirectory(options: MemoryDirectoryOptions = {}) {
     requireFormat: options.requireFormat,
     onChange: () => credentials.forget(),
   });
+  const siteKeys = new SiteKeys({ state, sealer, monotonicMs });
   const credentials: UserCredentials = new UserCredentials({
     configured: { credentials: staticCredentials(configured), accounts: staticAccounts(configured) },
-    ...{ directory, sealer, clock, monotonicMs, tokens, hasProvider },
+    ...{ directory, siteKeys, sealer, clock, monotonicMs, tokens, hasProvider },
   });
   const sessions = new Sessions({ tokens, clock, logger });
   const users = new UserStore({ directory, sealer, clock });
-  return { directory, users, credentials, sessions, state, sealer, log };
+  return { directory, users, credentials, sessions, siteKeys, state, sealer, log };
 }

@@ -10,6 +10,7 @@ import type { Bucket, ExistingObject } from '../../backend/backend.ts';
 import { decodeAcl, grantsPermission, isPublicGrant, type Acl, type Permission } from './acl.ts';
 import { belongsToObjectOwner, policyActions } from '../../auth/actions.ts';
 import { bucketAcl, hasAcls, isBlocked } from './bucket_access.ts';
+import { isAllowedToSite } from './paired_sites.ts';
 import type { Policies } from '../../auth/policy/policies.ts';
 
 /** One access check: may this caller perform this action on this resource? */
@@ -62,6 +63,7 @@ export function decide(question: AccessQuestion, policies: Policies): Decision {
 
 const byAcl: Decider = { kind: 'rule', source: 'an ACL' };
 const byConfig: Decider = { kind: 'rule', source: 'the config, which makes the bucket public' };
+const byPair: Decider = { kind: 'rule', source: 'the pair of sites' };
 const foreignPolicy: Decider = { kind: 'rule', source: "only the bucket's account may manage its policy" };
 const foreignOwner: Decider = { kind: 'rule', source: "the owner is another account, and doesn't allow it" };
 const restricted: Decider = {
@@ -72,6 +74,7 @@ const restricted: Decider = {
 /** Decides like `isAllowed`, and tells which statement or rule decides. */
 export function answerOf(question: AccessQuestion, policies: Policies): AccessAnswer {
   const { credential, action, bucket, object, values, steps } = question;
+  if (credential?.isSite === true) return (isAllowedToSite(action, bucket) ? allowedBy : refusedBy)(byPair);
   const asked = {
     principal: principalOf(credential),
     action: action.toLowerCase(),

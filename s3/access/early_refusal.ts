@@ -47,6 +47,7 @@ export async function refuseBeforeBody(call: Call): Promise<void> {
 
 function mayBeAllowed({ caller, operation, services }: Call, bucket: Bucket, action: string): boolean {
   const credential = caller.kind === 'signed' ? caller.credential : undefined;
+  if (credential?.isSite === true) return true;
   if (credential?.accountId === bucket.owner.id && mayBeGranted(credential, { action, bucket: bucket.name }))
     return true;
   if (

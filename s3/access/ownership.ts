@@ -34,7 +34,10 @@ export function decideOwnership(caller: Caller, asked: AskedAcl | undefined): De
     }
     const givesAway =
       rule === 'BucketOwnerPreferred' && asked !== undefined && givesBucketOwnerAll(asked, bucket);
-    const owner = givesAway || caller.kind === 'anonymous' ? bucket.owner : caller.owner;
+    const owner =
+      givesAway || caller.kind === 'anonymous' || caller.credential.isSite === true
+        ? bucket.owner
+        : caller.owner;
     if (asked === undefined) return { owner };
     const acl = encodeAcl(objectAcl(asked, { bucket, owner }), owner.id);
     return { owner, ...given({ acl }) };

@@ -61,10 +61,13 @@ export class BucketClient {
   readonly #options: BucketOptions;
   readonly #credential: Signer['credential'];
   readonly #sender: HttpSender;
+  readonly #owner: string | undefined;
   #failures = 0;
 
-  constructor(options: BucketOptions, bucket: string) {
+  /** @param owner the account to which the bucket must belong */
+  constructor(options: BucketOptions, bucket: string, owner?: string) {
     this.bucket = bucket;
+    this.#owner = owner;
     this.#options = options;
     const { sessionToken: token, ca } = options;
     // Signing keys are cached by this object, so clients with the same options share them.
@@ -193,7 +196,11 @@ export class BucketClient {
     const target = canonicalPath(path, 's3') + (query === '' ? '' : `?${query}`);
     const { body } = call;
     const sha256 = body === undefined || body instanceof Uint8Array ? sha256Hex(body ?? '') : undefined;
-    const headers = { ...call.headers, host: url.host, ...given({ 'x-amz-content-sha256': sha256 }) };
+    const headers = {
+      ...call.headers,
+      host: url.host,
+      ...given({ 'x-amz-content-sha256': sha256, 'x-amz-expected-bucket-owner': this.#owner }),
+    };
     const signer = { credential: this.#credential, region: this.#options.region, nowMs: Date.now() };
     // node:http re-encodes Content-Disposition if it knows the length by then, so the length comes last, and not from end().
     const length = given({ 'content-length': body?.length.toString() });

@@ -1,6 +1,7 @@
 import { Agent as HttpAgent } from 'node:http';
 import { Agent as HttpsAgent } from 'node:https';
 import { createSecureContext } from 'node:tls';
+import type { BucketUse } from '../../backend/remotes/remote.ts';
 import type { RemoteAccess, RemoteConnection } from '../../backend/remotes/stored_remotes.ts';
 import { given } from '../../base/given.ts';
 import type { Pace } from '../../base/async/pace.ts';
@@ -18,10 +19,10 @@ export function connectRemote(access: RemoteAccess, pace: Pick<Pace, 'take'>): R
   const urgent = withConnections(access, urgentLimits);
   const background = withConnections(access, backgroundLimits);
   const remote = access.name;
-  function bucket(name: string, { isUrgent }: { readonly isUrgent: boolean }): S3RemoteBucket {
-    return isUrgent
-      ? new S3RemoteBucket(new BucketClient(urgent, name), { remote })
-      : new S3RemoteBucket(new BucketClient(background, name), { remote, pace });
+  function bucket(name: string, { isUrgent, owner }: BucketUse): S3RemoteBucket {
+    return isUrgent === true
+      ? new S3RemoteBucket(new BucketClient(urgent, name, owner), { remote })
+      : new S3RemoteBucket(new BucketClient(background, name, owner), { remote, pace });
   }
   return { bucket, listBuckets: () => bucket('', { isUrgent: true }).listBuckets() };
 }

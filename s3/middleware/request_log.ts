@@ -3,6 +3,7 @@ import type { Exchange, Services } from '../exchange.ts';
 import { BodySample } from '../http/body_sample.ts';
 import type { Reply } from '../http/reply.ts';
 import type { RequestLogLevel, RequestLogSettings } from '../log_settings.ts';
+import { siteCallName } from '../replication/site_call.ts';
 
 const withheld = '[secret]';
 /** Names of headers and query parameters whose values give access, or might. */
@@ -50,7 +51,9 @@ export function logRequest(exchange: Exchange, services: Services): void {
   services.logger.info(line, 'request');
 }
 
-function levelOf({ resource }: Exchange, { level, rules }: RequestLogSettings): RequestLogLevel {
+function levelOf({ resource, operation }: Exchange, { level, rules }: RequestLogSettings): RequestLogLevel {
+  // A paired site calls every few seconds, and its bodies have the secrets of users.
+  if (operation === siteCallName) return level === 'off' ? level : 'errors';
   if (resource === undefined || resource.level === 'service') return level;
   const rule = rules.find(
     ({ bucket, prefix }) => (bucket === '*' || bucket === resource.bucket) && resource.key.startsWith(prefix),

@@ -2,7 +2,7 @@ import type { BucketSetting } from '../../backend/backend.ts';
 import { bucketAcl } from './acl.ts';
 import { cors } from './cors.ts';
 import { encryption } from './encryption.ts';
-import { migration, watch } from './internal.ts';
+import { migration, site, watch } from './internal.ts';
 import { lifecycle } from './lifecycle.ts';
 import { logging } from './logging.ts';
 import { notification } from './notification.ts';
@@ -38,6 +38,7 @@ export const settingTable: Readonly<Record<BucketSetting, ServedSetting | LocalS
   policy,
   quota,
   migration,
+  site,
   watch,
 };
 

@@ -4,6 +4,7 @@ import type { Credential } from '../../auth/credentials.ts';
 import {
   noSuchRemote,
   type BucketPlace,
+  type BucketUse,
   type RemoteBucket,
   type Remotes,
 } from '../../backend/remotes/remote.ts';
@@ -41,8 +42,8 @@ export class TestRemotes implements Remotes {
     this.stores = new Map(Object.entries(stores));
   }
 
-  async bucket(place: BucketPlace, { isUrgent = false } = {}): Promise<RemoteBucket> {
-    return this.#open(place, isUrgent);
+  async bucket(place: BucketPlace, { isUrgent = false, owner }: BucketUse = {}): Promise<RemoteBucket> {
+    return this.#open(place, isUrgent, owner);
   }
 
   async listBuckets(remote: string): Promise<string[]> {
@@ -55,12 +56,12 @@ export class TestRemotes implements Remotes {
     return store;
   }
 
-  #open({ remote, bucket }: BucketPlace, isUrgent: boolean): S3RemoteBucket {
+  #open({ remote, bucket }: BucketPlace, isUrgent: boolean, owner?: string): S3RemoteBucket {
     const { accessKeyId, secretAccessKey } = this.#store(remote).as ?? alice;
     const sender = (request: HttpRequest): Promise<HttpAnswer> =>
       abortable(request.signal, () => this.#send(request, { remote, bucket, isUrgent }));
     const access = { urls: ['https://s3.test'], ca: undefined, region, accessKeyId, secretAccessKey, sender };
-    return new S3RemoteBucket(new BucketClient(access, bucket), { remote });
+    return new S3RemoteBucket(new BucketClient(access, bucket, owner), { remote });
   }
 
   async #send(request: HttpRequest, to: BucketPlace & { isUrgent: boolean }): Promise<HttpAnswer> {

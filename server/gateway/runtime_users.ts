@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import type { GlobalState } from '../../backend/state/global_state.ts';
 import { LoginThrottle } from '../../base/http/login_throttle.ts';
+import { SiteKeys } from '../../iam/credentials/site_keys.ts';
 import { TokenSealer } from '../../iam/credentials/tokens.ts';
 import { UserCredentials } from '../../iam/credentials/user_credentials.ts';
 import { refreshLastingKeys } from '../../iam/login/lasting_keys.ts';
@@ -36,6 +37,7 @@ export function openUsers(
   readonly sessions: Sessions;
   readonly providers: Providers;
   readonly sealer: SecretSealer;
+  readonly siteKeys: SiteKeys;
   /** The one queue of this thread for hashing passwords. */
   readonly passwords: Passwords;
   /** Counts wrong secrets for `checkGuess`, and for the admin listener with its console. */
@@ -75,9 +77,11 @@ export function openUsers(
       refreshLastingKeys(directory, { accountId, identity: external }, login),
   });
   const tokens = new TokenSealer({ clusterSecret: identity.secret, randomBytes });
+  const siteKeys = new SiteKeys({ state, sealer, monotonicMs: () => performance.now() });
   const credentials = new ThreadCredentials(changes, {
     configured,
     directory,
+    siteKeys,
     clock,
     sealer,
     tokens,
@@ -92,6 +96,7 @@ export function openUsers(
     credentials,
     providers,
     sealer,
+    siteKeys,
     passwords,
     loginThrottle,
     checkGuess: guessChecker({ passwords, throttle: loginThrottle }),

@@ -71,8 +71,8 @@ export class Machine {
       const stream = Readable.from(answer.body.length === 0 ? [] : [Buffer.from(answer.body)]);
       return Object.assign(stream, { statusCode: answer.status, headers: answer.headers });
     };
-    const bucket = (name: string): S3RemoteBucket =>
-      new S3RemoteBucket(new BucketClient({ ...access, urls: [access.endpoint], sender }, name), {
+    const bucket = (name: string, use?: { readonly owner?: string | undefined }): S3RemoteBucket =>
+      new S3RemoteBucket(new BucketClient({ ...access, urls: [access.endpoint], sender }, name, use?.owner), {
         remote: access.name,
       });
     return { bucket, listBuckets: () => bucket('').listBuckets() };

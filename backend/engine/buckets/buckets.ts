@@ -13,7 +13,10 @@ import type { Condition } from '../../../s3db/database.ts';
 import { changeSettings, loadSettings } from '../bucket_settings.ts';
 import { isEncryptedAtRest } from '../content/protection.ts';
 import { checkBucketName } from './bucket_names.ts';
-import { restartRoutes } from '../versions/replication_queue.ts';
+import { pairRow, settingsOfPair } from './paired_buckets.ts';
+import { routesOf } from '../../replication_configuration.ts';
+import { progressRow } from '../rows/replication_rows.ts';
+import { mintEpoch, restartRoutes } from '../versions/replication_queue.ts';
 import { commit } from '../commit.ts';
 import { refuse, type EngineContext } from '../context.ts';
 import { mintId } from '../ids.ts';
@@ -56,13 +59,27 @@ export async function createBucket(
       public: false,
     });
     const marks = await marksOfNewBucket(context, empty, round);
-    const { places, operations } = changeSettings(empty, [...(request.settings ?? []), marks.setting]);
+    // The bucket is paired from its first moment, so that no write misses the other site or the fence.
+    const pair = await pairRow.find(context.state);
+    const paired =
+      pair === undefined || pair.row.isEnding === true ? [] : settingsOfPair(pair.row, empty.name);
+    const { places, operations } = changeSettings(empty, [
+      ...(request.settings ?? []),
+      ...paired,
+      marks.setting,
+    ]);
     const row = { ...empty, settingPlaces: places };
     const key = bucketKey(request.bucket);
+    const routes = routesOf({ name: empty.name, settings: new Map(paired) });
     return {
-      conditions: [...(await nothingThere(context, request.bucket)), ...marks.conditions],
+      conditions: [
+        ...(await nothingThere(context, request.bucket)),
+        ...marks.conditions,
+        pairRow.unchanged(pair),
+      ],
       operations: [
         ...operations,
+        ...routes.map((route) => progressRow(route).put({ epoch: mintEpoch(context) })),
         ...marks.operations,
         { type: 'put', table: 'buckets', key, value: encodeBucket(row) },
       ],

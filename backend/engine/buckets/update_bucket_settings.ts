@@ -1,6 +1,6 @@
 import type { BucketSetting, UpdateBucketSettingsRequest } from '../../backend.ts';
 import { RemoteError } from '../../remotes/remote.ts';
-import type { ReplicationConfiguration } from '../../replication_configuration.ts';
+import { isPaired, type ReplicationConfiguration } from '../../replication_configuration.ts';
 import { changeSettings } from '../bucket_settings.ts';
 import { commit } from '../commit.ts';
 import { refuse, type EngineContext } from '../context.ts';
@@ -25,6 +25,12 @@ export async function updateBucketSettings(
     const changes = Object.entries(request.change(bucket.row)) as [BucketSetting, string | undefined][];
     const texts = new Map(changes);
     await checkEncryptionFormat(context, texts.get('encryption'));
+    if (isPaired(bucket.row) && texts.has('replication') && !texts.has('site')) {
+      refuse(
+        'InvalidBucketState',
+        "The bucket replicates to a paired site, so its rules can't be changed. See 's3d admin site status'.",
+      );
+    }
     const replication = texts.get('replication');
     await checkReplication(context, replication);
     if (replication !== undefined)

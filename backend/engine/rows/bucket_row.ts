@@ -8,6 +8,8 @@ const VERSION = 1;
 const EXTENDED = 2;
 /** The same for format version 5. In a continued migration, an older program would replace what clients have written. */
 const CONTINUED = 3;
+/** The same for format version 9. An older program would ignore the fence of a paired site. */
+const PAIRED = 4;
 
 /** Row of table `buckets`. */
 export interface BucketRow extends BucketInfo {
@@ -34,8 +36,8 @@ export function encodeBucket(row: BucketRow): Uint8Array {
   // An older program would answer 404 for what hasn't arrived, and would accept writes that are never replicated.
   const isExtended =
     row.hasForeignIds ?? (row.settingPlaces.has('migration') || row.settingPlaces.has('replication'));
-  const version = isExtended ? EXTENDED : VERSION;
-  return encodeRecord(isContinued(row) ? CONTINUED : version, {
+  const version = isContinued(row) ? CONTINUED : isExtended ? EXTENDED : VERSION;
+  return encodeRecord(row.settingPlaces.has('site') ? PAIRED : version, {
     id: row.id,
     name: row.name,
     owner: { ...row.owner },
@@ -54,7 +56,7 @@ function isContinued({ settingPlaces }: BucketRow): boolean {
 }
 
 export function decodeBucket(bytes: Uint8Array): BucketRow {
-  const fields = decodeRecord(bytes, { kind: 'bucket', newest: CONTINUED });
+  const fields = decodeRecord(bytes, { kind: 'bucket', newest: PAIRED });
   return {
     id: fields.bytes('id'),
     name: fields.text('name'),

@@ -1,0 +1,58 @@
+/** What the engine knows of a pair of sites. admin/sites/README.md describes the pair, and FORMAT.md beside it the rows. */
+import { given } from '../../../base/given.ts';
+import type { BucketSetting } from '../../backend.ts';
+import type { ReplicationConfiguration } from '../../replication_configuration.ts';
+import { boolean, integer, mapOf, number, oneOf, optional, text } from '../../state/fields.ts';
+import { defineRow, type ValueOf } from '../../state/row.ts';
+
+/** `opening` is fenced until the site has what the other one had accepted. */
+const standing = oneOf(['open', 'fenced', 'opening']);
+
+export const pairRow = defineRow({
+  key: 'site:pair',
+  kind: 'pair of sites',
+  version: 1,
+  fields: {
+    /** Name of the other site, and of the remote that leads to it. */
+    remote: text,
+    pairedMs: integer,
+    deleteVersions: boolean,
+    readThrough: boolean,
+    comparison: optional(mapOf({ intervalMs: integer, sampleShare: number })),
+    /** The operator's last word on which site takes writes. Both sites follow the latest one that they know. */
+    order: mapOf({ atMs: integer, id: text, here: standing, there: standing }),
+    /** Whether the pair is being taken apart. */
+    isEnding: optional(boolean),
+  },
+});
+
+export type Pair = ValueOf<typeof pairRow>;
+
+/** Returns the settings that a pair gives to each of its buckets. */
+export function settingsOfPair(pair: Pair, bucket: string): [BucketSetting, string][] {
+  const replication: ReplicationConfiguration = {
+    remote: pair.remote,
+    pairedMs: pair.pairedMs,
+    ...(pair.readThrough && { readThrough: true }),
+    ...given({ comparison: pair.comparison }),
+    rules: [
+      {
+        id: 'paired-site',
+        isEnabled: true,
+        priority: 1,
+        prefix: '',
+        tags: [],
+        destination: bucket,
+        deleteMarkers: true,
+        ...(pair.deleteVersions && { deleteVersions: true }),
+        existingObjects: true,
+        replicaModifications: true,
+      },
+    ],
+  };
+  return [
+    ['site', pair.order.here === 'open' ? 'open' : 'fenced'],
+    ['versioning', 'Enabled'],
+    ['replication', JSON.stringify(replication)],
+  ];
+}
