@@ -62,7 +62,8 @@ const objectActions: readonly string[] = namesIn([
   'GetObjectVersionAttributes GetObjectVersionForReplication GetObjectVersionTagging',
   'GetObjectVersionTorrent InitiateReplication ListMultipartUploadParts ObjectOwnerOverrideToBucketOwner',
   'PutObject PutObjectAcl PutObjectLegalHold PutObjectRetention PutObjectTagging PutObjectVersionAcl',
-  'PutObjectVersionTagging ReplicateDelete ReplicateObject ReplicateTags RestoreObject',
+  'PutObjectVersionTagging ReplicateDelete ReplicateDeleteVersion ReplicateObject ReplicateTags',
+  'RestoreObject',
 ]);
 
 function namesIn(lines: readonly string[]): string[] {

@@ -36,7 +36,9 @@ export type BackendErrorCode =
   | 'QuotaExceeded'
   | 'ServiceUnavailable'
   | 'SlowDown'
-  | 'VersionAlreadyExists';
+  | 'VersionAlreadyExists'
+  | 'VersionIsLocked'
+  | 'VersionWasDeleted';
 
 /** Refused request. The client may see the message as it is. */
 export class BackendError extends Error {

@@ -131,3 +131,17 @@ export function ruleFor(
   if (row.deleteMarker !== true) return rule;
   return rule?.deleteMarkers === true && row.isExpiry !== true ? rule : undefined;
 }
+
+/** Returns whether a route's rules pass on the deletion of a version or marker. */
+export function deletesVersion(
+  rules: readonly ReplicationRule[],
+  { key, tags }: { readonly key: string; readonly tags?: Tags | undefined },
+): boolean {
+  return ruleFor(rules, { key, row: { tags } })?.deleteVersions === true;
+}
+
+/** Returns whether that holds for any version of a key. The tags of a deleted version are no longer known. */
+export function mayDeleteVersions(rules: readonly ReplicationRule[], key: string): boolean {
+  const widened = rules.map((rule) => (rule.deleteVersions === true ? { ...rule, tags: [] } : rule));
+  return deletesVersion(widened, { key });
+}

@@ -266,6 +266,8 @@ const answers = {
     message: 'The email address you provided does not match any account on record.',
   },
   VersionAlreadyExists: { status: 409, message: 'The key already has a version with this ID.' },
+  VersionIsLocked: { status: 409, message: 'A legal hold or a retention protects this version.' },
+  VersionWasDeleted: { status: 409, message: 'This version was deleted.' },
   XAmzContentSHA256Mismatch: {
     status: 400,
     message: "The provided 'x-amz-content-sha256' header does not match what was computed.",

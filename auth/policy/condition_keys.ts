@@ -234,6 +234,7 @@ export const conditionKeys: readonly ConditionKey[] = [
   ...keys(
     only(
       's3:*ObjectVersion* s3:*Retention s3:*LegalHold s3:RestoreObject s3:ReplicateObject s3:ReplicateTags',
+      's3:ReplicateDeleteVersion',
     ),
     ['s3:VersionId', 'String', 'the version that the request names', (f) => f.versionId],
   ),

@@ -20,7 +20,7 @@ const afterOutage = { firstMs: 500, maxMs: 60_000 };
 const afterRefusal = { firstMs: 30_000, maxMs: 900_000 };
 const maxMessageLength = 500;
 
-interface Attempt {
+export interface Attempt {
   readonly route: Route;
   readonly stored: Row;
   readonly local: LocalVersion;
@@ -98,7 +98,10 @@ async function contentToSend(context: EngineContext, row: VersionRow): Promise<C
   return content.row;
 }
 
-function failureOf(error: unknown, { stored, destination, epoch }: Attempt): Omit<Failure, 'atMs'> {
+export function failureOf(
+  error: unknown,
+  { stored, destination, epoch }: Omit<Attempt, 'local'>,
+): Omit<Failure, 'atMs'> {
   const isPermanent = error instanceof CustomerKeyError;
   const isUnreadable =
     isPermanent || error instanceof ContentMismatchError || error instanceof ContentMissingError;

@@ -20,11 +20,11 @@ export interface ReplicationControl {
 }
 
 export interface RouteStatus extends Route {
-  /** Number of versions that wait, including the failed ones. */
+  /** Number of versions and deletions that wait, including the failed ones. */
   readonly backlog: number;
   readonly backlogBytes: number;
   readonly failed: number;
-  /** Time for which the oldest entry has waited, or 0. Versions that can never be sent (SSE-C) don't count. */
+  /** Time for which the oldest entry has waited, or 0. SSE-C, and deletions that a lock has stopped, don't count. */
   readonly oldestAgeMs: number;
   /** Whether the four numbers come from a sample, because the queue is long. */
   readonly isEstimate: boolean;

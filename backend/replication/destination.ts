@@ -16,7 +16,7 @@ import {
 import { isPaired, type Route } from '../replication_configuration.ts';
 import type { Bucket, Retention } from '../requests/buckets.ts';
 import type { ChangeTimes } from '../requests/foreign.ts';
-import { PROBE_HEADER, probeAnswer } from './protocol.ts';
+import { DELETIONS_HEADER, PROBE_HEADER, probeAnswer } from './protocol.ts';
 
 const pageVersions = 250;
 
@@ -25,6 +25,8 @@ export interface Destination {
   readonly remote: RemoteBucket;
   /** Whether it keeps the IDs and times of replicas. */
   readonly isS3d: boolean;
+  /** Whether it is an s3d that knows the deletions of versions. */
+  readonly takesDeletions: boolean;
   /** The ID that another s3d tells of its bucket. */
   readonly bucketId: string | undefined;
   /** The store's program, if it is known to differ from S3. */
@@ -70,7 +72,9 @@ export async function openDestination(
   if (!text.includes('<Status>Enabled</Status>')) throw unfit(`${name} needs versioning; enable it there`);
   if (headers[PROBE_HEADER] === probeAnswer(source)) throw unfit(`${name} is the source bucket itself`);
   const bucketId = headers[PROBE_HEADER];
-  return { remote, isS3d: bucketId !== undefined, bucketId, product: productOf(headers) };
+  const isS3d = bucketId !== undefined;
+  const takesDeletions = isS3d && headers[DELETIONS_HEADER] !== undefined;
+  return { remote, isS3d, takesDeletions, bucketId, product: productOf(headers) };
 }
 
 /** A proxy may replace the header `Server`, so the form of the request's IDs counts too. */

@@ -117,6 +117,8 @@ export async function handOver(
       .items;
     if (next === undefined) return noChange;
     const [place, before] = [queueEntries.withKey(next.key), queueEntries.decode(next.value)];
+    // Deletions follow all versions of their key.
+    if (before.deletion !== undefined) return noChange;
     const mayCover = [...new Set([...(before.mayCover ?? []), ...ids])].slice(-maxCovered);
     return {
       conditions: [place.unchanged({ bytes: next.value })],

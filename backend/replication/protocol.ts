@@ -2,7 +2,7 @@ import { given } from '../../base/given.ts';
 import { BackendError } from '../errors.ts';
 import type { RemoteHeaders } from '../remotes/remote.ts';
 import type { Bucket, ObjectLock } from '../requests/buckets.ts';
-import type { ChangeTimes, ForeignVersion } from '../requests/foreign.ts';
+import type { ChangeTimes, DeletedVersion, ForeignVersion } from '../requests/foreign.ts';
 
 /**
  * Header of GetBucketVersioning. An s3d that accepts replicas answers it with the same header, whose value is
@@ -12,9 +12,12 @@ export const PROBE_HEADER = 'x-s3d-replication';
 
 /**
  * Header that describes a version, in the form of a query string. It is sent with PutObject, the calls of a multipart
- * upload, DeleteObject (a marker) and PutObjectTagging (later changes of tags and lock).
+ * upload, DeleteObject (a marker, or the deletion of a version) and PutObjectTagging (later changes of tags and lock).
  */
 export const REPLICA_HEADER = 'x-amz-s3d-replica';
+
+/** Header by which an s3d says that it takes deletions of versions: beside `PROBE_HEADER`, and after each of them. */
+export const DELETIONS_HEADER = 'x-s3d-replicated-deletions';
 
 /** Returns the bucket's ID, by which a sender notices that a remote leads back to its own bucket. */
 export function probeAnswer(bucket: Pick<Bucket, 'id'>): string {
@@ -40,6 +43,29 @@ export function encodeReplica(version: Omit<ForeignVersion, 'kind' | 'rows'>): R
   const query = new URLSearchParams();
   for (const [name, value] of Object.entries(fields)) query.set(name, String(value));
   return { [REPLICA_HEADER]: query.toString() };
+}
+
+/** Returns the header of a DeleteObject that replicates a deletion. An earlier release refuses it beside a version ID. */
+export function encodeDeletion(version: DeletedVersion): RemoteHeaders {
+  return { [REPLICA_HEADER]: `${encodeReplica(version)[REPLICA_HEADER]}&deleted=true` };
+}
+
+/**
+ * Returns the deleted version in the value of `REPLICA_HEADER`, or undefined if it describes no deletion.
+ * @throws BackendError InvalidArgument
+ */
+export function decodeDeletion(text: string): DeletedVersion | undefined {
+  if (new URLSearchParams(text).get('deleted') !== 'true') return undefined;
+  const { versionId, mtimeMs, etag, isImported } = decodeReplica(text);
+  return { versionId, mtimeMs, etag: etag ?? refuseField('etag'), ...given({ isImported }) };
+}
+
+/**
+ * Returns the `versionId` in the query of a deletion. If another program has taken the destination's place, it ignores
+ * the header, and must not delete its own `null` version.
+ */
+export function deletionQueryId(versionId: string): string {
+  return versionId === 'null' ? 's3d-null' : versionId;
 }
 
 /**

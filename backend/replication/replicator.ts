@@ -19,6 +19,7 @@ import { asStore } from './local_versions.ts';
 import { RouteSender, type RemoteLanes } from './route_sender.ts';
 import { routesUnder } from './routes.ts';
 import { readStatus, updateProgress } from './status.ts';
+import { TombstoneSweep } from './tombstone_sweep.ts';
 
 const leaseMs = 10_000;
 const pollMs = { idle: 1000, sending: 500 };
@@ -42,6 +43,7 @@ export class Replicator implements ReplicationControl {
   readonly #loop: LeasedLoop;
   readonly #priority: ClientPriority;
   readonly #watch: DestinationWatch;
+  readonly #tombstones: TombstoneSweep;
   readonly #senders = new Map<string, RouteSender>();
   readonly #lanes = new Map<string, RemoteLanes>();
 
@@ -50,6 +52,7 @@ export class Replicator implements ReplicationControl {
     const isLoaded = watchLoad();
     this.#context = context;
     this.#watch = new DestinationWatch(context, (error) => this.job.failed(error));
+    this.#tombstones = new TombstoneSweep(context);
     const demand = (): Demand => {
       if (this.job.admission?.hasClients !== true) return 'none';
       return isLoaded() ? 'high' : 'low';
@@ -141,6 +144,7 @@ export class Replicator implements ReplicationControl {
       await this.#keepOnly(mine);
     }
     for (const route of mine) this.#senderOf(route).wake();
+    await this.#tombstones.step(run);
   }
 
   async #eachSender(call: (sender: RouteSender) => Promise<void>): Promise<void> {

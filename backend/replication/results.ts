@@ -10,12 +10,15 @@ import type { ObjectChange } from '../object_changes.ts';
 import { ruleFor, rulesOf, type Route } from '../replication_configuration.ts';
 import { isAbsenceCertain, type Row } from '../state/state_rows.ts';
 import { findLocal, noChange, rewrite, type LocalVersion } from './local_versions.ts';
+import { isDeletion, proposeDeletionResult } from './send_deletion.ts';
 
-/** How an attempt ended. It has neither `sent` nor `failure` if there was nothing to send. */
+/** How an attempt ended. It has only `stored` if there was nothing to send. */
 export interface Result {
   /** Row of the queue entry. */
   readonly stored: Row;
   readonly sent?: { readonly row: VersionRow; readonly copyId: string };
+  /** Whether the destination has confirmed a deletion. */
+  readonly isDeleted?: boolean;
   readonly failure?: Failure;
   /** `Identity.generation` of the bucket that the version was sent to. */
   readonly generation?: string | undefined;
@@ -76,6 +79,8 @@ export class Results {
 
 async function propose(context: EngineContext, route: Route, result: Result): Promise<Proposal<undefined>> {
   const { stored, failure } = result;
+  const entry = queueEntries.decode(stored.value);
+  if (isDeletion(entry)) return proposeDeletionResult(context, route, { ...result, entry });
   const place = queueEntries.withKey(stored.key);
   const [value, local, identity] = await Promise.all([
     context.state.get('state', place.key),
@@ -102,7 +107,6 @@ async function propose(context: EngineContext, route: Route, result: Result): Pr
     status,
     versionId: result.sent?.copyId ?? before?.versionId,
   });
-  const entry = queueEntries.decode(value);
   const { key, versionId, queuedMs } = entry;
   const left =
     result.sent === undefined

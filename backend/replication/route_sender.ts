@@ -23,6 +23,7 @@ import { addWitness, recognizeDestination, type KnownDestination } from './ident
 import { recheckPage } from './recheck.ts';
 import { isWanted, Results, versionOfEntry } from './results.ts';
 import { handOver } from './newer_side.ts';
+import { attemptToDelete, isDeletion, sourceOfDeletion, type DeletionEntry } from './send_deletion.ts';
 import { updateProgress } from './status.ts';
 import { mayCollide } from './unfit_keys.ts';
 
@@ -239,6 +240,8 @@ export class RouteSender {
           // Sending an older version can change the entries after it.
           const value = isFirst ? stored.value : await this.#context.state.get('state', stored.key);
           if (value === undefined) continue;
+          // Sending an older version may have queued the newest one, which goes before the deletions.
+          if (hasSent && isDeletion(queueEntries.decode(value))) break;
           const outcome = await this.#sendEntry({ key: stored.key, value }, isFirst);
           isFirst = false;
           if (outcome === 'blocked') return;
@@ -257,6 +260,7 @@ export class RouteSender {
     const entry = queueEntries.decode(stored.value);
     if (!this.#isDue(entry)) return entry.failure?.blocksKey === true ? 'blocked' : 'passed';
     if (!isFirst) await this.#makeWay(entry);
+    if (isDeletion(entry)) return this.#sendDeletion(stored, entry);
     const epoch = this.#epoch;
     const local = await versionOfEntry(context, route, stored);
     if (local === undefined || !isWanted(route, local)) {
@@ -284,6 +288,25 @@ export class RouteSender {
     );
     if (failure !== undefined) return failure.blocksKey ? 'blocked' : 'passed';
     return isNewest ? 'passed' : 'sent below newest';
+  }
+
+  async #sendDeletion(stored: Row, entry: DeletionEntry): Promise<'passed' | 'blocked'> {
+    const context = this.#context;
+    const { route } = this.#options;
+    const epoch = this.#epoch;
+    const source = await sourceOfDeletion(context, route, entry);
+    if (source === undefined) {
+      await this.#results.commit({ stored }, 0);
+      return 'passed';
+    }
+    if (this.#outages > 0 && this.#isHalted()) return 'blocked';
+    const destination = await this.#destination(source);
+    if (destination instanceof RemoteError && destination.isTransient) return 'blocked';
+    const { signal } = this.#stop;
+    const result = await attemptToDelete(context, { route, stored, entry, destination, epoch, signal });
+    this.#count(entry, result.failure);
+    await this.#results.commit(result, lingerMs);
+    return result.failure?.blocksKey === true ? 'blocked' : 'passed';
   }
 
   #count(entry: QueueEntry, failure: QueueEntry['failure']): void {

@@ -44,7 +44,7 @@ export async function readStatus(context: EngineContext, route: Route): Promise<
     backlogBytes: scaled(entries.reduce((sum, entry) => sum + entry.sizeBytes, 0)),
     failed: scaled(failures.length),
     oldestAgeMs: entries
-      .filter(({ failure }) => failure?.isPermanent !== true)
+      .filter(({ failure }) => failure?.isPermanent !== true && failure?.isLocked !== true)
       .reduce((oldest, { queuedMs }) => Math.max(oldest, nowMs - queuedMs), 0),
     isEstimate: scale !== undefined,
     isBackfilling,

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import { Readable } from 'node:stream';
+import { endStream, OwnedStream } from '../../base/async/owned_stream.ts';
 import { given } from '../../base/given.ts';
 import type { EngineContext } from '../engine/context.ts';
 import { getObject } from '../engine/objects/get_object.ts';
@@ -15,9 +16,11 @@ import {
 import { retrying } from '../remotes/retry.ts';
 import type { ReplicationRule, Route } from '../replication_configuration.ts';
 import type { Destination } from './destination.ts';
-import { asStore, type KeyVersion } from './local_versions.ts';
+import { asStore, findLocal, type KeyVersion } from './local_versions.ts';
 
 const partPauseMs = 200;
+/** Duration of a request after which its version is looked up again. It is far below the life of a tombstone. */
+const longRequestMs = 60_000;
 
 /** One attempt to bring a version to a destination. */
 export interface Transfer extends KeyVersion, Destination {
@@ -156,7 +159,24 @@ async function bodyOf(
     transfer.isS3d && algorithm !== undefined && checksum !== undefined
       ? { headers: { [`x-amz-checksum-${algorithm.toLowerCase()}`]: checksum } }
       : { contentMd5: await md5Of(await readSection(transfer, section)) };
-  return { ...digest, sizeBytes, body: await readSection(transfer, section) };
+  const body = await readSection(transfer, section);
+  return {
+    ...digest,
+    sizeBytes,
+    body: new OwnedStream(unlessDeleted(transfer, body), () => endStream(body)),
+  };
+}
+
+/** Fails a long request at its end if the version is gone, because the destination may have forgotten its deletion. */
+async function* unlessDeleted(
+  { context, route, key, row }: Transfer,
+  body: AsyncIterable<Uint8Array>,
+): AsyncGenerator<Uint8Array> {
+  const startMs = context.monotonicMs();
+  yield* body;
+  if (context.monotonicMs() - startMs < longRequestMs) return;
+  if ((await findLocal(context, { bucket: route.bucket, key, versionId: row.versionId })) === undefined)
+    throw new Error('the version was deleted while it was sent');
 }
 
 function encryptionHeaders({ content, rule }: Transfer): RemoteHeaders {

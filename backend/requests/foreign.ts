@@ -42,3 +42,9 @@ export interface ForeignVersion extends VersionIdentity {
     readonly operations: readonly Operation[];
   }>;
 }
+
+/** Version that a client has deleted in another store. Its time and ETag tell it from other versions with its ID. */
+export interface DeletedVersion extends Pick<ForeignVersion, 'versionId' | 'mtimeMs' | 'isImported'> {
+  /** Empty for a delete marker. */
+  readonly etag: string;
+}

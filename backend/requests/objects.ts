@@ -10,7 +10,7 @@ import type {
   DecideOwnership,
   BucketRequest,
 } from './buckets.ts';
-import type { ForeignVersion } from './foreign.ts';
+import type { DeletedVersion, ForeignVersion } from './foreign.ts';
 
 /** Headers that are stored and returned unchanged. */
 export interface SystemMetadata {
@@ -216,6 +216,11 @@ export interface DeleteObjectRequest extends BucketRequest {
   readonly bypassGovernance?: Authorize;
   /** Identity of the new delete marker, if another store created it. */
   readonly foreign?: ForeignVersion;
+  /**
+   * Version whose deletion another store replicates, in place of `versionId` and `preconditions`. The deletion isn't
+   * passed on, and fails with VersionIsLocked under any lock.
+   */
+  readonly replicated?: DeletedVersion;
 }
 
 export interface ObjectDeleted {

@@ -155,9 +155,11 @@ export const stateKeys = [
     keys: {
       'replication:lease': 'Lease of the sender.',
       'replication:work:{route}q{hash}{position}': 'A version that waits to be sent.',
+      'replication:work:{route}q{hash}{deletion}': 'A deletion of a version that waits to be sent.',
       'replication:work:{route}b': 'Position of the walk over existing objects.',
       'replication:work:{route}c':
         'Position of the walk that looks for recorded copies in a new destination.',
+      'replication:deleted:{version}': 'A version whose deletion was replicated within the last hour.',
       'replication:destination:{route}': 'What the destination of a route is recognized by.',
       'replication:progress:{route}': 'Last error and last success of a route.',
     },

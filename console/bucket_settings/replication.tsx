@@ -17,7 +17,7 @@ const bucketArn = 'arn:aws:s3:::';
 
 export const replication = xmlSetting({
   title: 'Replication',
-  hint: 'Copies each new version to a bucket in another store. Both buckets need versioning. Deleting a version here never deletes it there.',
+  hint: 'Copies each new version to a bucket in another store. Both buckets need versioning. Deleting a version here deletes it there only if a rule says so.',
   rights: [
     's3:GetReplicationConfiguration',
     's3:PutReplicationConfiguration, and iam:PassRole for the remote',
@@ -167,6 +167,14 @@ function RuleFields({ at, bucket }: { readonly at: At; readonly bucket: string }
         path="SourceSelectionCriteria/ReplicaModifications"
         label="Send back changes to the tags and locks of replicas"
       />
+      <Switch at={at} path="DeleteReplication" label="Delete versions there when they are deleted here" />
+      {isEnabled(find(rule, 'DeleteReplication')) && (
+        <p class="notice warn">
+          A version that is deleted by mistake is then gone in both stores, unless it is locked there. The
+          other store must be an s3d, and the remote's key needs s3:DeleteObjectVersion and
+          s3:ReplicateDeleteVersion.
+        </p>
+      )}
     </>
   );
 }

@@ -90,13 +90,26 @@ test("nothing changes while MinIO's API is off", async () => {
 });
 
 test.each([
-  [rule({ more: `<DeleteReplication>${on}</DeleteReplication>` }), '501 NotImplemented'],
   [rule() + rule({ priority: 2, remote: 'other' }), '501 NotImplemented'],
   [rule({ remote: 'missing' }), '400 InvalidArgument'],
   [rule({ remote: '' }), '400 InvalidArgument'],
   [rule().replace('<Prefix></Prefix>', '<Prefix>b</Prefix>'), '400 MalformedXML'],
 ])('refuses rules that it would not follow: %#', async (rules, answer) => {
   expect(await put(rules)).toBe(answer);
+});
+
+test("deletions of versions replicate if a rule asks for them, but not by mc's defaults", async () => {
+  const deletes = `<DeleteReplication>${on}</DeleteReplication>`;
+  const others =
+    `<ExistingObjectReplication>${on}</ExistingObjectReplication>` +
+    `<SourceSelectionCriteria><ReplicaModifications>${on}</ReplicaModifications></SourceSelectionCriteria>`;
+  const defaults = rule({ priority: 2, more: deletes + others }).replace(off, on);
+  const deleting = async (): Promise<number> => (await send('GET ?replication')).split(deletes).length - 1;
+  await put(rule({ more: deletes }) + defaults);
+  expect(await deleting()).toBe(1);
+  await put(rule({ more: deletes }) + defaults);
+  expect(await deleting()).toBe(2);
+  expect(await send('GET ?replication', { agent: 'aws-cli/2' })).toContain(deletes);
 });
 
 test('a rule keeps its KMS key when mc writes it back', async () => {

@@ -3,13 +3,17 @@
  * names a remote and one of its buckets. What is stored is the same for both forms.
  */
 import { s3Arn } from '../../auth/policy/own_rights.ts';
-import type { ReplicationConfiguration, Route } from '../../backend/replication_configuration.ts';
+import type {
+  ReplicationConfiguration,
+  ReplicationRule,
+  Route,
+} from '../../backend/replication_configuration.ts';
 import { S3Error } from '../errors.ts';
 import { invalidArgument } from '../request/parameters.ts';
 import { readXml, type XmlElement } from '../xml/read.ts';
 import { element, parent, root } from '../xml/write.ts';
-import { readReplicationConfiguration, statusOf } from './read_configuration.ts';
-import { remoteArn, ruleXml, switchXml } from './write_configuration.ts';
+import { readReplicationConfiguration } from './read_configuration.ts';
+import { remoteArn, ruleXml } from './write_configuration.ts';
 
 type Target = Pick<Route, 'remote' | 'destination'>;
 
@@ -38,13 +42,9 @@ export function hasMinioForm(document: XmlElement): boolean {
 
 /**
  * Parses a document by rewriting it to S3's form, so that it passes the same checks.
- * @returns with the configuration, whether a rule has asked for the deletion of versions, and doesn't get it
  * @throws as `readReplicationConfiguration`
  */
-export function readMinioForm(document: XmlElement): {
-  readonly configuration: ReplicationConfiguration;
-  readonly dropsDeletions: boolean;
-} {
+export function readMinioForm(document: XmlElement): ReplicationConfiguration {
   const role = document.text('Role')?.trim() ?? '';
   if (role !== '') throw invalidArgument('Role', role, 'Role must be empty if rules name remote targets.');
   const rules = document.each('Rule', translateRule);
@@ -52,28 +52,17 @@ export function readMinioForm(document: XmlElement): {
   if (others.length > 0)
     throw new S3Error('NotImplemented', 'In s3d, all rules of a bucket replicate to the same remote.');
   const text = root('Rules', element('Role', remoteArn(remote)), ...rules.map(({ xml }) => xml));
-  return {
-    configuration: readReplicationConfiguration(readXml(Buffer.from(text), 'Rules')),
-    dropsDeletions: rules.some((rule) => rule.dropsDeletions),
-  };
+  return readReplicationConfiguration(readXml(Buffer.from(text), 'Rules'));
 }
 
-function translateRule(rule: XmlElement): { remote: string; xml: string; dropsDeletions: boolean } {
+function translateRule(rule: XmlElement): { remote: string; xml: string } {
   const arn = arnOf(rule);
   const target = readTargetArn(arn);
   if (target === undefined)
     throw invalidArgument('Bucket', arn, 'Invalid ARN: it must be arn:minio:replication::REMOTE:BUCKET.');
-  const dropsDeletions = statusOf(rule, 'DeleteReplication') === true;
-  if (dropsDeletions && !hasDefaultsOfMc(rule)) {
-    throw new S3Error(
-      'NotImplemented',
-      "s3d never replicates the deletion of a version. Leave 'delete' out of --replicate.",
-      { Element: 'DeleteReplication' },
-    );
-  }
   const xml = parent(
     'Rule',
-    rule.contentXml('DeleteReplication', 'Filter', 'Destination'),
+    rule.contentXml('Filter', 'Destination'),
     // MinIO's SDK writes every kind of condition, and leaves the unused ones empty.
     ...rule.all('Filter').map((filter) => parent('Filter', filter.contentXml(...emptyChildren(filter)))),
     ...rule
@@ -82,16 +71,28 @@ function translateRule(rule: XmlElement): { remote: string; xml: string; dropsDe
         parent('Destination', element('Bucket', s3Arn(target.destination)), to.contentXml('Bucket')),
       ),
   );
-  return { remote: target.remote, xml, dropsDeletions };
+  return { remote: target.remote, xml };
 }
 
-/** Without `--replicate`, mc asks for everything, so the request says nothing about what its user wants. */
-function hasDefaultsOfMc(rule: XmlElement): boolean {
-  return [
-    statusOf(rule, 'DeleteMarkerReplication'),
-    statusOf(rule, 'ExistingObjectReplication'),
-    statusOf(rule.all('SourceSelectionCriteria')[0], 'ReplicaModifications'),
-  ].every((isEnabled) => isEnabled === true);
+/**
+ * Takes the deletion of versions from new rules that have all of mc's defaults. Without `--replicate`, mc asks for
+ * everything, so such a rule says nothing about what its user wants. A change to an existing rule does.
+ * @returns `after` itself if no rule loses anything
+ */
+export function withoutUnaskedDeletions(
+  after: ReplicationConfiguration,
+  before: ReplicationConfiguration | undefined,
+): ReplicationConfiguration {
+  const known = new Set(before?.rules.map(({ id }) => id));
+  const isUnasked = (rule: ReplicationRule): boolean =>
+    !known.has(rule.id) &&
+    [rule.deleteVersions, rule.deleteMarkers, rule.existingObjects, rule.replicaModifications].every(Boolean);
+  if (!after.rules.some(isUnasked)) return after;
+  const rules = after.rules.map((rule) => {
+    const { deleteVersions: _, ...rest } = rule;
+    return isUnasked(rule) ? rest : rule;
+  });
+  return { ...after, rules };
 }
 
 function arnOf(rule: XmlElement): string {
@@ -120,8 +121,8 @@ export function withKeptKeys(
 export function minioFormXml({ remote, rules }: ReplicationConfiguration): string {
   const written = rules.map((rule, at) =>
     ruleXml(
-      { priority: at, existingObjects: false, replicaModifications: false, ...rule },
-      { arn: targetArn({ remote, ...rule }), more: switchXml('DeleteReplication', false) },
+      { priority: at, existingObjects: false, replicaModifications: false, deleteVersions: false, ...rule },
+      targetArn({ remote, ...rule }),
     ),
   );
   return root('ReplicationConfiguration', ...written, element('Role', ''));

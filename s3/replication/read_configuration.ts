@@ -61,8 +61,6 @@ function readRule(rule: XmlElement): ReplicationRule {
   const id = rule.text('ID') ?? '';
   if (id.length > maxIdLength)
     throw new S3Error('InvalidArgument', `ID length should not exceed allowed limit of ${maxIdLength}`);
-  if (statusOf(rule, 'DeleteReplication') === true)
-    unsupported('DeleteReplication', 'Deletions of versions are never replicated.');
   const [criteria] = rule.all('SourceSelectionCriteria');
   const withKms = statusOf(criteria, 'SseKmsEncryptedObjects');
   if (withKms === false) unsupported('SseKmsEncryptedObjects', 'Objects with SSE-KMS are always replicated.');
@@ -75,6 +73,7 @@ function readRule(rule: XmlElement): ReplicationRule {
     isEnabled: isEnabled(rule),
     ...readSelection(rule),
     ...destination,
+    ...(statusOf(rule, 'DeleteReplication') === true && { deleteVersions: true }),
     ...given({
       existingObjects: statusOf(rule, 'ExistingObjectReplication'),
       replicaModifications: statusOf(criteria, 'ReplicaModifications'),
@@ -171,7 +170,7 @@ function headerValueOf(parent: XmlElement | undefined, name: string): string | u
 }
 
 /** Returns whether a child is enabled, or undefined if it is absent. */
-export function statusOf(parent: XmlElement | undefined, name: string): boolean | undefined {
+function statusOf(parent: XmlElement | undefined, name: string): boolean | undefined {
   const child = parent?.all(name)[0];
   return child && isEnabled(child);
 }

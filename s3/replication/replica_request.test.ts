@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { beforeEach, describe, expect, test } from 'vitest';
 import type { Credential } from '../../auth/credentials.ts';
-import { encodeReplica } from '../../backend/replication/protocol.ts';
+import { encodeDeletion, encodeReplica } from '../../backend/replication/protocol.ts';
 import {
   alice,
   bob,
@@ -83,6 +83,7 @@ test.each([
 
 const retention = { mode: 'GOVERNANCE', untilMs: Date.UTC(2040, 0) } as const;
 const marker = { method: 'DELETE', target: '/bkt/k', headers };
+const deletion = { method: 'DELETE', target: '/bkt/k?versionId=from-afar', headers: encodeDeletion(version) };
 const locked = { ...put, headers: encodeReplica({ ...version, lock: { retention, legalHold: true } }) };
 
 test.each<[string, string, () => Promise<TestRequest>]>([
@@ -96,6 +97,8 @@ test.each<[string, string, () => Promise<TestRequest>]>([
   ['the end of an upload', 's3:ReplicateObject', completion],
   ['a marker', 's3:ReplicateDelete', async () => marker],
   ['a marker', 's3:DeleteObject', async () => marker],
+  ['a deletion', 's3:ReplicateDeleteVersion', async () => deletion],
+  ['a deletion', 's3:DeleteObjectVersion', async () => deletion],
   ['a lock', 's3:PutObjectRetention', async () => locked],
   ['a lock', 's3:PutObjectLegalHold', async () => locked],
   ['a change of tags', 's3:ReplicateTags', () => changeOf({ changedMs: { tags: 1 } })],
@@ -122,6 +125,14 @@ test('a change that names no lock leaves it as it is', async () => {
     'x-amz-object-lock-legal-hold': 'ON',
     'x-amz-object-lock-mode': 'GOVERNANCE',
   });
+});
+
+test('a replicated deletion names one version, and bypasses no retention', async () => {
+  await send({ ...put, headers: encodeReplica({ ...version, lock: { retention } }) });
+  const bypassing = { ...deletion.headers, 'x-amz-bypass-governance-retention': 'true' };
+  expect(await send({ ...deletion, headers: bypassing })).toBe('VersionIsLocked');
+  for (const target of ['/bkt/k', '/bkt/k?versionId=null'])
+    expect(await send({ ...deletion, target })).toBe('InvalidRequest');
 });
 
 describe('no replica is accepted', () => {

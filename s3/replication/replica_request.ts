@@ -1,5 +1,10 @@
-import type { Authorize, ForeignVersion, Tags } from '../../backend/backend.ts';
-import { decodeReplica, REPLICA_HEADER } from '../../backend/replication/protocol.ts';
+import type { Authorize, Bucket, DeletedVersion, ForeignVersion, Tags } from '../../backend/backend.ts';
+import {
+  decodeDeletion,
+  decodeReplica,
+  deletionQueryId,
+  REPLICA_HEADER,
+} from '../../backend/replication/protocol.ts';
 import { authorize, signedOwner } from '../authorization.ts';
 import { S3Error } from '../errors.ts';
 import type { Call } from '../exchange.ts';
@@ -31,9 +36,7 @@ export function replicaRequest(
   const foreign = decodeReplica(header);
   const action = actionsOf.get(call.operation);
   const changedVersion = call.operation === 'PutObjectTagging' ? foreign.versionId : undefined;
-  if (action === undefined || call.query.get('versionId') !== changedVersion) {
-    throw new S3Error('InvalidRequest', `This request can't have the header ${REPLICA_HEADER}.`);
-  }
+  if (action === undefined || call.query.get('versionId') !== changedVersion) refuseHeader();
   const subject = { requestTags: write.tags, requestLock: foreign.lock };
   // Such a change of tags can hide the object, which the right to tag alone must not allow.
   const hides = changedVersion !== undefined && foreign.standing === 'overtaken';
@@ -44,11 +47,44 @@ export function replicaRequest(
     foreign,
     authorize: (bucket, object, upload) => {
       for (const check of [write.authorize, ...checks]) check(bucket, object, upload);
-      if (bucket.settings.get('versioning') !== 'Enabled') {
-        throw new S3Error('InvalidRequest', 'Destination bucket must have versioning enabled.');
-      }
+      requireVersioning(bucket);
     },
   };
+}
+
+/**
+ * Returns the version whose deletion another s3d sends with DeleteObject, and the permission check for it.
+ * @returns undefined for any other request
+ * @throws S3Error AccessDenied, InvalidRequest; BackendError InvalidArgument
+ */
+export function replicatedDeletion(
+  call: Call,
+): { readonly replicated: DeletedVersion; readonly authorize: Authorize } | undefined {
+  const header = call.headers.get(REPLICA_HEADER);
+  const replicated = header === undefined ? undefined : decodeDeletion(header);
+  if (replicated === undefined) return undefined;
+  signedOwner(call);
+  const { versionId } = replicated;
+  if (call.query.get('versionId') !== deletionQueryId(versionId)) refuseHeader();
+  const checks = ['s3:DeleteObjectVersion', 's3:ReplicateDeleteVersion'].map((action) =>
+    authorize(call, action, { versionId, ifMatch: undefined }),
+  );
+  return {
+    replicated,
+    authorize: (bucket, object) => {
+      for (const check of checks) check(bucket, object);
+      requireVersioning(bucket);
+    },
+  };
+}
+
+function requireVersioning(bucket: Bucket): void {
+  if (bucket.settings.get('versioning') === 'Enabled') return;
+  throw new S3Error('InvalidRequest', 'Destination bucket must have versioning enabled.');
+}
+
+function refuseHeader(): never {
+  throw new S3Error('InvalidRequest', `This request can't have the header ${REPLICA_HEADER}.`);
 }
 
 /** A time of change without a value removes the value, which needs the same right as setting it. */

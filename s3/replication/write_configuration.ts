@@ -18,8 +18,8 @@ export function replicationConfigurationXml(setting: string): string {
   return root('ReplicationConfiguration', element('Role', role), ...rules.map((rule) => ruleXml(rule)));
 }
 
-/** @param form the destination's ARN and further elements, for another form than S3's */
-export function ruleXml(rule: ReplicationRule, form = { arn: s3Arn(rule.destination), more: '' }): string {
+/** @param arn the destination's ARN, for another form than S3's */
+export function ruleXml(rule: ReplicationRule, arn = s3Arn(rule.destination)): string {
   const { kmsKeyId } = rule;
   const criteria =
     (kmsKeyId === undefined ? '' : switchXml('SseKmsEncryptedObjects', true)) +
@@ -29,12 +29,12 @@ export function ruleXml(rule: ReplicationRule, form = { arn: s3Arn(rule.destinat
     element('ID', rule.id),
     statusXml(rule.isEnabled),
     ...selectionXml(rule),
-    form.more,
+    switchXml('DeleteReplication', rule.deleteVersions),
     criteria === '' ? '' : parent('SourceSelectionCriteria', criteria),
     switchXml('ExistingObjectReplication', rule.existingObjects),
     parent(
       'Destination',
-      element('Bucket', form.arn),
+      element('Bucket', arn),
       element('StorageClass', rule.storageClass),
       kmsKeyId === undefined ? '' : parent('EncryptionConfiguration', element('ReplicaKmsKeyID', kmsKeyId)),
       disabledXml('ReplicationTime', 'Time', rule.spelling?.disabledTime),
@@ -61,7 +61,7 @@ function disabledXml(name: string, child: string, option: RuleSpelling['disabled
   return parent(name, statusXml(false), time);
 }
 
-export function switchXml(name: string, isEnabled: boolean | undefined): string {
+function switchXml(name: string, isEnabled: boolean | undefined): string {
   return isEnabled === undefined ? '' : parent(name, statusXml(isEnabled));
 }
 

@@ -77,6 +77,7 @@ test.each([
     `<And><Prefix></Prefix>${tag}</And>`,
     '<And><Prefix>a</Prefix></And>',
   ].map((conditions) => rule(filter(conditions))),
+  rule(`${filter(tag)}<DeleteReplication>${on}</DeleteReplication>`),
   rule(filter(tag), {
     destination: `<ReplicationTime>${off}<Time><Minutes>15</Minutes></Time></ReplicationTime><Metrics>${off}</Metrics>`,
   }),
@@ -109,7 +110,6 @@ test.each([
   ['overlaps without priorities', rule('<Prefix>a</Prefix>') + rule('', { id: 'b' }), 'InvalidRequest'],
   ['equal IDs', rule('') + rule(''), 'InvalidArgument'],
   ['a path as the bucket', rule('').replace('copy', 'copy/a'), 'InvalidArgument'],
-  ['deletions of versions', rule(`<DeleteReplication>${on}</DeleteReplication>`), 'NotImplemented'],
   ['a time limit', rule('', { destination: `<ReplicationTime>${on}</ReplicationTime>` }), 'NotImplemented'],
 ])('a configuration with %s is refused', async (_, rules, code) => {
   expect(await put(rules)).toBe(code);

@@ -9,6 +9,7 @@ import {
   minioFormXml,
   readMinioForm,
   withKeptKeys,
+  withoutUnaskedDeletions,
 } from '../replication/minio_form.ts';
 import { readReplicationConfiguration } from '../replication/read_configuration.ts';
 import { remoteArn, replicationConfigurationXml } from '../replication/write_configuration.ts';
@@ -43,7 +44,7 @@ export const replication = documentSetting({
         Prefix: 'text',
         Filter: { Prefix: 'text', Tag: { Key: 'text', Value: 'text' }, And: { Prefix: 'text', ...tags } },
         DeleteMarkerReplication: { Status: 'text' },
-        // An extension of MinIO, which its SDKs send.
+        // An extension of MinIO, for the deletions of versions.
         DeleteReplication: { Status: 'text' },
         ExistingObjectReplication: { Status: 'text' },
         SourceSelectionCriteria: {
@@ -73,19 +74,13 @@ function readBucketReplication(document: XmlElement, call: Call): (bucket: Bucke
     call.services.minioReplication !== undefined && hasMinioForm(document)
       ? readMinioForm(document)
       : undefined;
-  const configuration = ofMinio?.configuration ?? readReplicationConfiguration(document);
+  const configuration = ofMinio ?? readReplicationConfiguration(document);
   const arn = remoteArn(configuration.remote);
   const isOwnTarget = ofMinio !== undefined && isTargetRemoteOf(call.bucket, configuration.remote);
   if (!mayUseRemote(call, { arn, isOwnTarget })) {
     throw new S3Error(
       'AccessDenied',
       `Only administrators, and users of their account with iam:PassRole on ${arn}, may use this remote.`,
-    );
-  }
-  if (ofMinio?.dropsDeletions === true) {
-    call.services.logger.warn(
-      { bucket: call.bucket },
-      "a replication rule has mc's default flags, but s3d never replicates the deletion of a version; the rule has DeleteReplication disabled",
     );
   }
   return ({ settings }) => {
@@ -95,9 +90,16 @@ function readBucketReplication(document: XmlElement, call: Call): (bucket: Bucke
         "Versioning must be 'Enabled' on the bucket to apply a replication configuration.",
       );
     }
-    return JSON.stringify(
-      ofMinio === undefined ? configuration : withKeptKeys(configuration, replicationOf({ settings })),
-    );
+    if (ofMinio === undefined) return JSON.stringify(configuration);
+    const before = replicationOf({ settings });
+    const asked = withoutUnaskedDeletions(configuration, before);
+    if (asked !== configuration) {
+      call.services.logger.warn(
+        { bucket: call.bucket },
+        "a new replication rule has mc's default flags, so it doesn't replicate deletions of versions; 'mc replicate update --replicate' turns that on",
+      );
+    }
+    return JSON.stringify(withKeptKeys(asked, before));
   };
 }
 

@@ -1,4 +1,4 @@
-import { PROBE_HEADER, probeAnswer } from '../../backend/replication/protocol.ts';
+import { DELETIONS_HEADER, PROBE_HEADER, probeAnswer } from '../../backend/replication/protocol.ts';
 import { S3Error } from '../errors.ts';
 import { emptyReply, xmlReply } from '../http/reply.ts';
 import { readXmlBody } from '../request/xml_body.ts';
@@ -29,7 +29,9 @@ const getBucketVersioning: SettingOperation = {
       ...request,
       authorize: (bucket) => {
         request.authorize(bucket);
-        if (call.headers.has(PROBE_HEADER)) headers[PROBE_HEADER] = probeAnswer(bucket);
+        if (!call.headers.has(PROBE_HEADER)) return;
+        headers[PROBE_HEADER] = probeAnswer(bucket);
+        headers[DELETIONS_HEADER] = '1';
       },
     });
     return xmlReply(versioningXml(settings.get('versioning'), settings.get('no-mfa-delete')), { headers });

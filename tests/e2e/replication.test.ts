@@ -1,5 +1,7 @@
 import { hash, randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import * as aws from '@aws-sdk/client-s3';
 import { expect, test } from 'vitest';
 import { testSeed } from '../fuzz/seed.ts';
@@ -160,6 +162,60 @@ test('two clusters with writes on both, partitions and kills end with equal hist
   expect(history.length).toBeLessThanOrEqual(acknowledged.length + 3);
   for (const site of sites)
     expect(await site.admin('replication', 'compare', Bucket)).toContain(' 0 differences');
+});
+
+test('deletions of versions outlast a partition and a kill, and stop at a lock', async () => {
+  await using east = await Site.open({ ...filesystem, top: 'gateways = 2' });
+  await using west = await Site.open({ nodes: 5, databases: 'postgres' });
+  await using toWest = await Link.open(west.endpoint.url);
+  for (const [from, to, url] of [
+    [east, west, toWest.url],
+    [west, east, east.endpoint.url],
+  ] as const) {
+    await from.s3.send(new aws.CreateBucketCommand({ Bucket, ObjectLockEnabledForBucket: true }));
+    const rights = ['s3:DeleteObjectVersion', 's3:ReplicateDeleteVersion', 's3:BypassGovernanceRetention'];
+    await from.remote('add', { ...to.endpoint, name: 'far', url, keys: await to.replicationKey(rights) });
+    const file = join(from.config.directory, 'store.toml');
+    await writeFile(
+      file,
+      `[buckets.${Bucket}.replication]
+      Role = "arn:s3d:remote:::far"
+      [[buckets.${Bucket}.replication.Rules]]
+      Status = "Enabled"
+      Prefix = ""
+      DeleteReplication = { Status = "Enabled" }
+      Destination.Bucket = "arn:aws:s3:::${Bucket}"`,
+    );
+    await from.admin('apply', file);
+  }
+  const locked = { Bucket, Key: 'a', VersionId: (await put(east.s3, 'a')).VersionId };
+  const Retention = { Mode: 'GOVERNANCE', RetainUntilDate: new Date(Date.now() + 86_400_000) } as const;
+  await east.s3.send(new aws.PutObjectRetentionCommand({ ...locked, Retention }));
+  for (const key of keys) await put(east.s3, key);
+  await put(west.s3, 'from west');
+  await remove(east.s3, 'a');
+  await allSent(east, west);
+
+  toWest.set('down');
+  await put(east.s3, 'never sent');
+  const Objects = (await historyOf(east.s3)).map(({ Key, VersionId }) => ({ Key, VersionId }));
+  await east.s3.send(
+    new aws.DeleteObjectsCommand({ Bucket, Delete: { Objects }, BypassGovernanceRetention: true }),
+  );
+  await east.kill();
+  await east.start();
+  toWest.set('up');
+  await expect
+    .poll(() => east.route(Bucket), { timeout: 150_000, interval: 200 })
+    .toMatchObject({ backlog: 1, failed: 1 });
+  expect(await east.admin('replication', 'status')).toMatch(/its deletion was refused.*A retention protects/);
+  expect(await historyOf(west.s3)).toMatchObject([{ VersionId: locked.VersionId }]);
+  await expect(east.s3.send(new aws.DeleteBucketCommand({ Bucket }))).rejects.toThrow('wait for replication');
+
+  await west.s3.send(new aws.DeleteObjectCommand({ ...locked, BypassGovernanceRetention: true }));
+  await east.admin('replication', 'retry', Bucket);
+  await allSent(east, west);
+  for (const { s3 } of [east, west]) await s3.send(new aws.DeleteBucketCommand({ Bucket }));
 });
 
 test("the manual's drill brings a lost site back with all its versions", async () => {

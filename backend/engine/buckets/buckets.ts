@@ -21,6 +21,7 @@ import { commit } from '../commit.ts';
 import { refuse, type EngineContext } from '../context.ts';
 import { mintId } from '../ids.ts';
 import { endStrandedUploads, finishEndedBucket, endedBucket } from './ended_buckets.ts';
+import { noDeletionsWait } from './waiting_deletions.ts';
 import { bucketKey, currentKey, orderedPrefix } from '../rows/row_keys.ts';
 import { decodeBucket, encodeBucket, type BucketRow } from '../rows/bucket_row.ts';
 import { bucketUnchanged, findBucket, readBucket, rowUnchanged } from '../read_bucket.ts';
@@ -246,6 +247,7 @@ export async function deleteBucket(context: EngineContext, request: BucketReques
         { ...guard, equals: bucket.bytes },
         { table: 'objects', prefix: objects, empty: true, guard },
         { table: 'versions', prefix: ordered, empty: true, guard },
+        ...(await noDeletionsWait(context, bucket)),
       ],
       operations: [
         ...changeSettings(bucket.row, everySettingGone(bucket.row)).operations,

@@ -33,6 +33,9 @@ export async function updateBucketSettings(
     }
     const replication = texts.get('replication');
     await checkReplication(context, replication);
+    const sendsDeletions = texts.has('replication')
+      ? deletesVersions(replication)
+      : bucket.row.sendsDeletions === true;
     if (replication !== undefined)
       await sourceOf(context, bucket.row)?.checkReplication?.(bucket.row, replication);
     const written = decodeLifecycle(texts.get('lifecycle') ?? '[]');
@@ -43,7 +46,7 @@ export async function updateBucketSettings(
     const routes = changes.flatMap(([name, text]) =>
       name === 'replication' ? restartRoutes(context, bucket.row, text) : [],
     );
-    const value = encodeBucket({ ...bucket.row, settingPlaces: places });
+    const value = encodeBucket({ ...bucket.row, settingPlaces: places, sendsDeletions });
     return {
       conditions: [bucketUnchanged(bucket), ...tiersExist],
       operations: [...operations, ...routes, { type: 'put', table: 'buckets', key: bucket.key, value }],
@@ -64,5 +67,10 @@ async function checkReplication(context: EngineContext, setting: string | undefi
     if (!(error instanceof RemoteError) || error.code !== 'NoSuchRemote') throw error;
     refuse('InvalidArgument', error.message, { ArgumentName: 'Role' });
   }
-  await context.requireFormat(3);
+  await context.requireFormat(deletesVersions(setting) ? 9 : 3);
+}
+
+function deletesVersions(setting: string | undefined): boolean {
+  if (setting === undefined) return false;
+  return (JSON.parse(setting) as ReplicationConfiguration).rules.some((rule) => rule.deleteVersions === true);
 }

@@ -1,17 +1,19 @@
 import { given } from '../../../base/given.ts';
-import type { DeleteObjectRequest, ObjectDeleted } from '../../backend.ts';
+import type { DeletedVersion, DeleteObjectRequest, ObjectDeleted } from '../../backend.ts';
 import { commit, type Proposal } from '../commit.ts';
 import { commitMany } from '../commit_many.ts';
 import { translateErrors } from '../translate_errors.ts';
 import type { ObjectChange, ObjectEvent } from '../../object_changes.ts';
-import type { EngineContext } from '../context.ts';
+import { refuse, type EngineContext } from '../context.ts';
 import { markDeleted, shownVersionId } from '../versions/current_version.ts';
 import { removesCurrent, type VersionChange } from '../versions/version_change.ts';
 import { checkKey } from '../object_keys.ts';
-import { checkRemovable } from '../versions/object_lock.ts';
+import { isDeletedVersion, putTombstone, queueDeletion } from '../versions/deleted_versions.ts';
+import { checkIdentity } from '../versions/insert_version.ts';
+import { checkRemovable, isLocked } from '../versions/object_lock.ts';
 import { checkDeletePreconditions } from './preconditions.ts';
 import { removeOnly, removeVersion } from '../versions/remove_version.ts';
-import { headOf, readTarget, readVersionTarget, type Target } from '../versions/targets.ts';
+import { headOf, readTarget, readVersionTarget, unchanged, type Target } from '../versions/targets.ts';
 import { NULL_VERSION, versioningOf } from '../versions/versioning.ts';
 
 const nothing = { conditions: [], operations: [] };
@@ -55,7 +57,8 @@ export async function deleteObjects(
 
 function propose(context: EngineContext, request: DeleteObjectRequest): Promise<Proposal<ObjectDeleted>> {
   checkKey(request.key);
-  const { versionId } = request;
+  const { versionId, replicated } = request;
+  if (replicated !== undefined) return removeReplicated(context, request, replicated);
   return versionId === undefined ? hide(context, request) : remove(context, { ...request, versionId });
 }
 
@@ -102,9 +105,42 @@ async function remove(
   const wasMarker = version.row.deleteMarker === true;
   return {
     ...change,
+    operations: [...change.operations, ...queueDeletion(context, target, version.row)],
     changes: [told(context, { request, target, change })],
     freesSpace: true,
     result: wasMarker ? { ...answer, deleteMarker: true } : answer,
+  };
+}
+
+/** Leaves a tombstone also if the version isn't here, because its copy may still be on its way. */
+async function removeReplicated(
+  context: EngineContext,
+  request: DeleteObjectRequest,
+  deleted: DeletedVersion,
+): Promise<Proposal<ObjectDeleted>> {
+  checkIdentity(deleted);
+  const { key } = request;
+  const { versionId } = deleted;
+  const read = () => readVersionTarget(context, { ...request, versionId }, { isForeign: true });
+  const first = await read();
+  // The batch requires the first head. A version that came before that head is certain to show only in a later read.
+  const target = first.version === undefined ? await read() : first;
+  await context.requireFormat(9);
+  const { version, bucket } = target;
+  const tombstone = putTombstone(context, bucket.row.id, { ...deleted, key });
+  const done = { freesSpace: true, result: { versionId } };
+  if (version === undefined || !isDeletedVersion(version.row, deleted))
+    return { ...done, conditions: unchanged(first), operations: [tombstone] };
+  if (isLocked(context, version.row)) {
+    const lock = version.row.lock?.legalHold === true ? 'A legal hold' : 'A retention';
+    refuse('VersionIsLocked', `${lock} protects this version.`, { Key: key, VersionId: versionId });
+  }
+  const change = await removeVersion(context, target, version);
+  return {
+    ...change,
+    ...done,
+    operations: [...change.operations, tombstone],
+    changes: [{ ...told(context, { request, target, change }), foreign: 'replica' }],
   };
 }
 

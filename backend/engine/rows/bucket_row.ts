@@ -8,7 +8,7 @@ const VERSION = 1;
 const EXTENDED = 2;
 /** The same for format version 5. In a continued migration, an older program would replace what clients have written. */
 const CONTINUED = 3;
-/** The same for format version 9. An older program would ignore the fence of a paired site. */
+/** The same for format version 9. An older program would ignore the fence of a paired site, and pass on no deletions. */
 const PAIRED = 4;
 
 /** Row of table `buckets`. */
@@ -27,6 +27,8 @@ export interface BucketRow extends BucketInfo {
   readonly showsAtRest?: true;
   /** Whether the bucket has or had a version whose ID has the form of another store. */
   readonly hasForeignIds?: true;
+  /** Whether a replication rule has `deleteVersions`. The rules themselves may be in a row of their own. */
+  readonly sendsDeletions?: boolean;
 }
 
 /** Text of a setting. For a long text, the digest with which its row in `settings` is found. */
@@ -37,7 +39,7 @@ export function encodeBucket(row: BucketRow): Uint8Array {
   const isExtended =
     row.hasForeignIds ?? (row.settingPlaces.has('migration') || row.settingPlaces.has('replication'));
   const version = isContinued(row) ? CONTINUED : isExtended ? EXTENDED : VERSION;
-  return encodeRecord(row.settingPlaces.has('site') ? PAIRED : version, {
+  return encodeRecord(row.settingPlaces.has('site') || row.sendsDeletions === true ? PAIRED : version, {
     id: row.id,
     name: row.name,
     owner: { ...row.owner },
@@ -45,6 +47,7 @@ export function encodeBucket(row: BucketRow): Uint8Array {
     region: row.region,
     public: row.public,
     ...given({ showsAtRest: row.showsAtRest, hasForeignIds: row.hasForeignIds }),
+    ...(row.sendsDeletions === true ? { sendsDeletions: true } : {}),
     ...(row.settingPlaces.size === 0 ? {} : { settings: Object.fromEntries(row.settingPlaces) }),
   });
 }
@@ -66,6 +69,7 @@ export function decodeBucket(bytes: Uint8Array): BucketRow {
     public: fields.boolean('public'),
     ...(fields.has('showsAtRest') ? { showsAtRest: true } : {}),
     ...(fields.has('hasForeignIds') ? { hasForeignIds: true } : {}),
+    ...(fields.has('sendsDeletions') ? { sendsDeletions: true } : {}),
     settingPlaces: settingPlacesOf(fields.optionalMap('settings')),
   };
 }

@@ -1,13 +1,14 @@
 import { hash } from 'node:crypto';
-import type { VersionIdentity } from '../../backend.ts';
+import type { DeletedVersion, VersionIdentity } from '../../backend.ts';
 import type { Route } from '../../replication_configuration.ts';
 import { arrayOf, boolean, bytes, converted, integer, mapOf, optional, text } from '../../state/fields.ts';
 import { defineRow, type StateRow } from '../../state/row.ts';
+import { timeOfVersionId } from '../ids.ts';
 import { positionOf } from './row_keys.ts';
 
 // backend/replication/FORMAT.md describes these rows of table `state`.
 
-/** A version that waits to be sent on a route. */
+/** A version, or its deletion, that waits to be sent on a route. */
 export interface QueueEntry {
   readonly key: string;
   readonly versionId: string;
@@ -28,6 +29,19 @@ export interface QueueEntry {
   /** Multipart upload that an attempt began at the destination. */
   readonly uploadId?: string;
   readonly failure?: Failure;
+  readonly deletion?: Deletion;
+}
+
+/** What is left of a version whose deletion waits. */
+export interface Deletion extends Omit<DeletedVersion, 'versionId'> {
+  readonly bucketId: Uint8Array;
+  /** When a client released the version's legal hold, if that change may not have been sent. */
+  readonly releasedMs?: number;
+}
+
+/** Record that a version's deletion was sent to another site, or came from one. */
+export interface Tombstone {
+  readonly atMs: number;
 }
 
 /** The last failed attempt to send a version. */
@@ -43,6 +57,8 @@ export interface Failure {
   readonly isPermanent: boolean;
   /** Whether the key's newer versions wait for this one. */
   readonly blocksKey: boolean;
+  /** Whether a lock at the destination has stopped a deletion. */
+  readonly isLocked?: true;
 }
 
 export interface RouteProgress {
@@ -95,6 +111,8 @@ const objectKey = converted(bytes, {
   write: (key: string) => Buffer.from(key),
 });
 
+const flag = optional(converted(boolean, { read: () => true as const, write: () => true }));
+
 export const queueEntries = defineRow<QueueEntry>({
   key: 'replication:work:',
   kind: 'replication entry',
@@ -104,7 +122,7 @@ export const queueEntries = defineRow<QueueEntry>({
     versionId: text,
     sizeBytes: integer,
     queuedMs: integer,
-    isRepeat: optional(converted(boolean, { read: () => true as const, write: () => true })),
+    isRepeat: flag,
     sentAbove: optional(text),
     mayCover: optional(arrayOf(text)),
     lostAbove: optional(text),
@@ -119,9 +137,26 @@ export const queueEntries = defineRow<QueueEntry>({
         isRefusal: boolean,
         isPermanent: boolean,
         blocksKey: boolean,
+        isLocked: flag,
+      }),
+    ),
+    deletion: optional(
+      mapOf<Deletion>({
+        bucketId: bytes,
+        mtimeMs: integer,
+        etag: text,
+        isImported: flag,
+        releasedMs: optional(integer),
       }),
     ),
   },
+});
+
+export const tombstones = defineRow<Tombstone>({
+  key: 'replication:deleted:',
+  kind: 'replication tombstone',
+  version: 1,
+  fields: { atMs: integer },
 });
 
 export const routeProgress = defineRow<RouteProgress>({
@@ -204,4 +239,27 @@ export function entriesOfKey(route: Route, key: string): Uint8Array {
 export function entryKey(route: Route, version: { key: string; row: VersionIdentity }): Uint8Array {
   const position = positionOf({ sequence: 0, ...version.row }).map((byte) => ~byte);
   return Buffer.concat([entriesOfKey(route, version.key), position]);
+}
+
+type KeyedVersion = DeletedVersion & { readonly key: string };
+
+/**
+ * Returns the entry of a deletion. It follows the versions of its key, so that a destination gets a new version before it
+ * loses the old one.
+ */
+export function deletionRow(route: Route, version: KeyedVersion): StateRow<QueueEntry> {
+  return queueEntries.withKey(
+    Buffer.concat([entriesOfKey(route, version.key), Buffer.of(0xff), nameOfDeleted(version)]),
+  );
+}
+
+export function tombstoneRow(bucketId: Uint8Array, version: KeyedVersion): StateRow<Tombstone> {
+  return tombstones.at(Buffer.concat([bucketId, nameOfDeleted(version)]));
+}
+
+/** Returns bytes that all sites derive alike, also from a listing with whole seconds. They sort by age. */
+function nameOfDeleted({ key, versionId, mtimeMs, etag }: KeyedVersion): Buffer {
+  const time = Buffer.alloc(6);
+  time.writeUIntBE(timeOfVersionId(versionId) ?? mtimeMs - (mtimeMs % 1000), 0, 6);
+  return Buffer.concat([time, hash('sha256', `${versionId} ${etag} ${key}`, 'buffer').subarray(0, 16)]);
 }

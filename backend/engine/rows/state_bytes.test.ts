@@ -77,6 +77,13 @@ const recorded: Readonly<Record<string, readonly string[]>> = {
   'an entry that may hide versions': [
     'replication:work: 01a7636b657944efbbbf6b686d6179436f7665728261616162687175657565644d731b000001a3185c5000696c6f737441626f76656163696c6f73744279746573016973697a654279746573096976657273696f6e49646176',
   ],
+  'a deletion that waits': [
+    'replication:work:bbb:far:a%253Ab%252Fc/q%82T%c3)%a9(P%f6%d59%dd7oH%16%ee%ff%01%a3%18\\P%00%e0%a3%01%ee%11%e3#%e9%ce%f8%aa%d6%99%08%07%08 01a5636b657944efbbbf6b6864656c6574696f6ea364657461676165676d74696d654d731b000001a3185c5001686275636b6574496450a1a1a1a1a1a1a1a1a1a1a1a1a1a1a1a1687175657565644d731b000001a3185c50006973697a654279746573096976657273696f6e49646176',
+    'replication:work:bbb:far:a%253Ab%252Fc/q%82T%c3)%a9(P%f6%d59%dd7oH%16%ee%ff%01%a3%18\\P%00%e0%a3%01%ee%11%e3#%e9%ce%f8%aa%d6%99%08%07%08 01a6636b657944efbbbf6b676661696c757265a86461744d731b000001a3185c50006565706f63686165676d657373616765646177617968617474656d707473026869734c6f636b6564f569626c6f636b734b6579f46969735265667573616cf56b69735065726d616e656e74f46864656c6574696f6ea564657461676165676d74696d654d731b000001a3185c5001686275636b6574496450a1a1a1a1a1a1a1a1a1a1a1a1a1a1a1a16a6973496d706f72746564f56a72656c65617365644d731b000001a3185c5000687175657565644d731b000001a3185c50006973697a654279746573096976657273696f6e49646176',
+  ],
+  'a tombstone': [
+    'replication:deleted:%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%01%a3%18\\P%00%e0%a3%01%ee%11%e3#%e9%ce%f8%aa%d6%99%08%07%08 01a16461744d731b000001a3185c5000',
+  ],
   "a route's refusal": [
     'replication:progress:bbb:far:a%253Ab%252Fc/ 01a26565706f63686165677265667573616c6664656e696564',
   ],
@@ -264,6 +271,17 @@ describe('the bytes', () => {
   codec('an entry that may hide versions', replication.queueEntries, [
     { ...entry, mayCover: ['a', 'b'], lostAbove: 'c', lostBytes: 1 },
   ]);
+  const deleted = { key: 'k', versionId: 'null', mtimeMs: nowMs + 1, etag: 'e' };
+  const deletion = { bucketId: id, mtimeMs: nowMs + 1, etag: 'e' };
+  codec('a deletion that waits', replication.deletionRow(route, deleted), [
+    { ...entry, deletion },
+    {
+      ...entry,
+      deletion: { ...deletion, isImported: true, releasedMs: nowMs },
+      failure: { ...failure, isRefusal: true, isPermanent: false, blocksKey: false, isLocked: true },
+    },
+  ]);
+  codec('a tombstone', replication.tombstoneRow(id, deleted), [{ atMs: nowMs }]);
   codec("a route's refusal", replication.progressRow(route), [{ epoch: 'e', refusal: 'denied' }]);
   codec("a route's recheck", replication.recheckRow(route), [
     { epoch: 'e', resendsAll: false },

@@ -13,6 +13,7 @@ import { makeGarbage, type NewHead, type VersionFields } from './version_change.
 import { headAbove, putHead, rewriteVersion } from './heads.ts';
 import { liftVersion } from './late_versions.ts';
 import { stampChanges } from './attributes.ts';
+import { admitReplica } from './deleted_versions.ts';
 import { requireLockOf } from './object_lock.ts';
 import { queueNew } from './replication_queue.ts';
 import { placeInSecond } from './rounded_times.ts';
@@ -27,7 +28,7 @@ const maxSequence = 2 ** 32 - 1;
 
 /**
  * Returns the operations that put a version of another store at its place in the key's history.
- * @throws the errors of `checkForeign`
+ * @throws the errors of `checkForeign` and `admitReplica`
  */
 export async function insertVersion(
   context: EngineContext,
@@ -35,6 +36,7 @@ export async function insertVersion(
   { foreign, fields }: { readonly foreign: ForeignVersion; readonly fields: VersionFields },
 ): Promise<NewHead> {
   const linked = await checkForeign(context, target, foreign);
+  const admitted = foreign.kind === 'replica' ? await admitReplica(context, target, foreign) : undefined;
   const placed = await placeInSecond(context, target, foreign);
   const change =
     linked === undefined
@@ -43,8 +45,13 @@ export async function insertVersion(
   const more = await foreign.rows?.();
   return {
     ...change,
-    conditions: [...unchanged(target), ...change.conditions, ...(more?.conditions ?? [])],
-    operations: [...change.operations, ...(more?.operations ?? [])],
+    conditions: [
+      ...unchanged(target),
+      ...change.conditions,
+      ...(admitted?.conditions ?? []),
+      ...(more?.conditions ?? []),
+    ],
+    operations: [...change.operations, ...(admitted?.operations ?? []), ...(more?.operations ?? [])],
   };
 }
 
@@ -73,9 +80,10 @@ export async function checkForeign(
   return found;
 }
 
-function checkIdentity(
-  { versionId, mtimeMs, sequence = 0, etag = '' }: ForeignVersion,
-  latestMs: number,
+/** @throws BackendError InvalidArgument */
+export function checkIdentity(
+  { versionId, mtimeMs, sequence = 0, etag = '' }: Omit<ForeignVersion, 'kind'>,
+  latestMs = maxTimeMs,
 ): void {
   const isUpTo = (value: number, max: number): boolean =>
     Number.isInteger(value) && value >= 0 && value <= max;

@@ -75,11 +75,13 @@ export async function readTarget(
 
 /**
  * Reads the target of a request that names a version. `version` is undefined if it doesn't exist.
+ * @param options.isForeign whether another store names the version, so that its ID may have any form
  * @throws BackendError NoSuchBucket, InvalidArgument for text that is no version ID, or what `authorize` throws
  */
 export async function readVersionTarget(
   context: EngineContext,
   request: VersionName,
+  { isForeign = false } = {},
 ): Promise<VersionTarget> {
   const { bucket, read } = await readWithBucket(context, request, {
     read: async (inBucket) => {
@@ -93,7 +95,7 @@ export async function readVersionTarget(
     bucketIds: ({ head, version }) => bucketIdsOf([headOf(head), version]),
     object: ({ version }) => existingObject(request.key, version?.row),
   });
-  checkVersionId(request.versionId, { bucket: bucket.row });
+  if (!isForeign) checkVersionId(request.versionId, { bucket: bucket.row });
   return { bucket, ...namesOf(request), ...read.head, version: read.version };
 }
 

@@ -9,7 +9,7 @@ import { Gaps, Loss, useTally } from './tally.tsx';
 import type { Plan } from './targets.ts';
 
 const notEmpty =
-  'The bucket is still not empty. A program writes to it, or it holds something that you may not list.';
+  'The bucket is still not empty. A program writes to it, it holds something that you may not list, or its deletions wait for replication.';
 
 interface RemovalProps {
   readonly session: Session;

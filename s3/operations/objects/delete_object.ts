@@ -1,11 +1,12 @@
 import { given } from '../../../base/given.ts';
 import type { DeleteObjectRequest } from '../../../backend/backend.ts';
+import { DELETIONS_HEADER } from '../../../backend/replication/protocol.ts';
 import { authorize, authorizeConditional } from '../../authorization.ts';
 import { S3Error } from '../../errors.ts';
 import type { Call } from '../../exchange.ts';
 import { emptyReply } from '../../http/reply.ts';
 import type { Operation } from '../../operation.ts';
-import { replicaRequest } from '../../replication/replica_request.ts';
+import { replicaRequest, replicatedDeletion } from '../../replication/replica_request.ts';
 import { bypass, checkingBypass } from './object_lock.ts';
 import { originOf } from '../../request/origin.ts';
 import { invalidArgument, numberHeader, versionId } from '../../request/parameters.ts';
@@ -17,15 +18,20 @@ export const deleteObject: Operation = {
   async handle(call) {
     const version = versionId(call.query);
     const preconditions = deletePreconditions(call);
+    const request = { bucket: call.bucket, key: call.key, origin: originOf(call), signal: call.signal };
+    const replicated = replicatedDeletion(call);
+    if (replicated !== undefined) {
+      if (preconditions !== undefined)
+        throw new S3Error('InvalidRequest', "A replicated deletion can't have conditions.");
+      await call.services.backend.deleteObject({ ...request, ...replicated });
+      return emptyReply(204, { [DELETIONS_HEADER]: '1' });
+    }
     const mayDelete = authorize(call, version === undefined ? 's3:DeleteObject' : 's3:DeleteObjectVersion');
     const check = checkingBypass(call, authorizeConditional(call, mayDelete, { preconditions }));
     const deleted = await call.services.backend.deleteObject({
-      bucket: call.bucket,
-      key: call.key,
+      ...request,
       authorize: check,
       ...replicaRequest(call, { authorize: check }),
-      origin: originOf(call),
-      signal: call.signal,
       ...given({ versionId: version }),
       ...bypass(call),
       ...given({ preconditions }),

@@ -79,6 +79,10 @@ describe.each([
     expect(await mc(near, 'replicate ls root/photos')).toMatchObject([
       { rule: { DeleteReplication: { Status: 'Disabled' } } },
     ]);
+    await mc(near, 'replicate update root/photos --id all --replicate delete,delete-marker,existing-objects');
+    expect(await mc(near, 'replicate ls root/photos')).toMatchObject([
+      { rule: { DeleteReplication: { Status: 'Enabled' } } },
+    ]);
     expect(await admin(near, 'replication status')).toMatch(/photos.*mc-photos-.*copies/);
 
     await mc(far, 'version suspend root/copies');
@@ -88,7 +92,7 @@ describe.each([
     ]);
     await mc(near, 'replicate rm root/photos --all --force');
     const log = await readFile(near.logFile, 'utf8');
-    expect(log).toContain('never replicates the deletion');
+    expect(log).toContain("doesn't replicate deletions of versions");
     expect(log).not.toContain(far.keys.secretAccessKey);
   });
 

@@ -79,8 +79,10 @@ export class Site implements AsyncDisposable {
   }
 
   /** Creates a user with the manual's policy for a destination, and returns its key. */
-  async replicationKey(): Promise<typeof testKeys> {
-    const policy = await fromManual('s3:ReplicateObject');
+  async replicationKey(moreActions: readonly string[] = []): Promise<typeof testKeys> {
+    const grants = JSON.parse(await fromManual('s3:ReplicateObject')) as { actions: string[] }[];
+    grants[0]!.actions.push(...moreActions);
+    const policy = JSON.stringify(grants);
     const output = await this.admin(
       'user',
       'add',

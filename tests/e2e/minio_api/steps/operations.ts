@@ -41,7 +41,10 @@ export const operations: Script = {
     { mc: 'replicate status root/ops-from', fails: true },
     { mc: 'replicate add root/ops-cold --remote-bucket root/ops-to', fails: true },
     { mc: 'replicate add root/ops-from --id all --remote-bucket root/ops-to' },
-    { mc: 'replicate ls root/ops-from', differs: { ...rule, DeleteReplication: 's3d never does that' } },
+    {
+      mc: 'replicate ls root/ops-from',
+      differs: { ...rule, DeleteReplication: "mc's defaults don't turn it on in s3d" },
+    },
     { mc: `replicate update root/ops-from --id all --state disable ${rules}` },
     { mc: `replicate add root/ops-from/logs --id logs --priority 2 --remote-bucket root/ops-to ${rules}` },
     {
