@@ -1,9 +1,10 @@
 /** Holds what an s3d says against what the stores have. */
 import type { Difference } from '../../backend/replication/control.ts';
-import { Violation, type Version } from './model.ts';
+import { isCopy, Violation, type Version } from './model.ts';
 import { isSite, type Party, type Scene } from './scene.ts';
 import { inBucket, type Site } from './site.ts';
 import { bucket, contentOf } from './store.ts';
+import { hourMs } from './world.ts';
 
 /** Returns the error if a listed version can't be read. Wrong bytes are never allowed. */
 export async function tryRead({ store, model }: Party<Site>, version: Version): Promise<string | undefined> {
@@ -43,12 +44,33 @@ export async function settledKeys(sender: Party): Promise<(key: string) => boole
   return (key) => isIdle && !failures.some((one) => one.key === key);
 }
 
+/** Returns the versions that have a retention for at least another hour, whichever site has set it. */
+export async function retainedVersions({ world }: Scene, party: Party): Promise<Version[]> {
+  const retained: Version[] = [];
+  if (!isSite(party) || !world.setup.hasLock) return retained;
+  for (const version of party.model.now.versions.filter(({ write }) => write !== undefined)) {
+    const { key, versionId } = version;
+    const { lock } = await world.withoutOutage(() =>
+      party.store.engine.headObject({ ...inBucket, key, versionId }),
+    );
+    if ((lock?.retention?.untilMs ?? 0) > world.nowMs + hourMs) retained.push(version);
+  }
+  return retained;
+}
+
 /** Checks that whatever no longer waits has arrived, in the right order. */
 export async function checkReplication(scene: Scene, sender: Party<Site>): Promise<void> {
   const { store, model } = sender;
   const receiver = scene.other(sender);
   if (model.now.owed === undefined) return;
   const isSettled = await settledKeys(sender);
+  for (const [version, state] of model.now.deleted) {
+    const isThere = receiver.model.now.versions.some((one) => isCopy(one, version));
+    if (!isThere) model.now.deleted.set(version, 'allowed');
+    if (!isSettled(version.key)) continue;
+    if (isThere && state === 'owed') receiver.model.fail('an empty queue has sent all deletions', version);
+    model.now.deleted.delete(version);
+  }
   const hasArrived = ({ changes }: Version): boolean =>
     changes.some((one) => receiver.model.arrived.has(one));
   for (const version of model.now.versions) {

@@ -22,6 +22,8 @@ export interface Change {
   readonly atMs: number;
   /** Whether a client has removed a copy of it for good. Then an older version may be current again. */
   isRevoked?: boolean;
+  /** Whether a client has locked a copy of it at any time. */
+  wasLocked?: boolean;
 }
 
 export interface Version extends Listed {
@@ -34,7 +36,7 @@ export interface Version extends Listed {
 export type Cause =
   | { readonly by: 'nothing' | 'lifecycle' }
   | { readonly by: 'client'; readonly change: Change; readonly versioning: Versioning }
-  | { readonly by: 'removal'; readonly version: Version }
+  | { readonly by: 'removal'; readonly version: Version; readonly bypasses: boolean }
   | {
       readonly by: 'replication' | 'migration' | 'cancel';
       readonly from: BucketModel;
@@ -49,6 +51,10 @@ export interface Remembered {
   readonly known: Set<Change>;
   /** Changes that replication must bring to the other store. Undefined without a rule. */
   owed: Set<Change> | undefined;
+  /** Whether the replication rule passes on deletions of versions. */
+  deletes: boolean;
+  /** Versions that clients have deleted under such a rule, and whether the other store has yet to lose them. */
+  readonly deleted: Map<Version, 'owed' | 'allowed'>;
   readonly held: Set<Change>;
   readonly retainedUntilMs: Map<Change, number>;
 }
@@ -56,7 +62,7 @@ export interface Remembered {
 export class BucketModel {
   readonly name: string;
   now: Remembered = {
-    ...{ versions: [], rule: {}, owed: undefined },
+    ...{ versions: [], rule: {}, owed: undefined, deletes: false, deleted: new Map() },
     ...{ known: new Set(), held: new Set(), retainedUntilMs: new Map() },
   };
   /** Changes that have arrived. A sender can't know that they were deleted here, or lost in a restore. */
@@ -84,9 +90,15 @@ export class BucketModel {
     return this.now.versions.some(({ changes }) => changes.includes(change));
   }
 
-  isLocked({ changes }: Version): boolean {
+  isLocked({ changes }: Version, { bypasses = false } = {}): boolean {
     const { held, retainedUntilMs } = this.now;
-    return changes.some((change) => held.has(change) || (retainedUntilMs.get(change) ?? 0) > this.#clock());
+    const isRetained = (change: Change): boolean => (retainedUntilMs.get(change) ?? 0) > this.#clock();
+    return changes.some((change) => held.has(change) || (!bypasses && isRetained(change)));
+  }
+
+  /** Accepts that the deletions so far never reach the other store. */
+  forgiveDeletions(): void {
+    for (const version of this.now.deleted.keys()) this.now.deleted.set(version, 'allowed');
   }
 
   /** Takes a new listing. The cause must explain each version that has come or gone. */
@@ -103,7 +115,8 @@ export class BucketModel {
         this.#explain(listed, cause, listing[at + 1]),
     );
     for (const gone of before.filter((version) => !after.includes(version))) {
-      if (cause.by !== 'cancel' && this.isLocked(gone)) this.fail('a locked version stays', gone);
+      if (cause.by !== 'cancel' && this.isLocked(gone, cause.by === 'removal' ? cause : {}))
+        this.fail('a locked version stays', gone);
       if (!isReplaced(gone) && !this.#mayGo(gone, cause)) this.fail('nothing is lost', gone);
       for (const change of gone.changes) {
         this.removed.add(change);
@@ -113,6 +126,14 @@ export class BucketModel {
       }
     }
     this.now.versions = after;
+    for (const [version, state] of this.now.deleted) {
+      if (state !== 'owed' || !after.some((one) => isCopy(one, version))) continue;
+      if (cause.by === 'replication' && !version.changes.some(({ wasLocked }) => wasLocked))
+        this.fail('a version whose deletion waits stays deleted', version);
+      this.now.deleted.set(version, 'allowed');
+    }
+    if (cause.by === 'removal' && this.now.deletes && cause.version.changes[0]?.kind !== 'expiry')
+      this.now.deleted.set(cause.version, 'owed');
     if (cause.by === 'removal' && after.includes(cause.version))
       this.fail('a deletion deletes', cause.version);
     if (cause.by === 'client') {
@@ -196,6 +217,9 @@ export class BucketModel {
     if (cause.by === 'removal') return version === cause.version;
     if (cause.by === 'cancel') return cause.from.history(key).some((theirs) => isSame(theirs, version));
     if (cause.by === 'migration' && versionId === 'null' && version.cameBy === 'migration') return true;
+    const asked =
+      cause.by === 'replication' && this.#keepsIds && cause.from.now.deletes ? cause.from : undefined;
+    if (asked?.now.deleted.keys().some((one) => isCopy(one, version)) === true) return true;
     // A late write may take the place of an expiry's marker.
     if (cause.by !== 'lifecycle') return cause.by !== 'nothing' && changes[0]?.kind === 'expiry';
     const { noncurrentDays, expireDays, removesMarkers = false } = this.now.rule;
@@ -214,15 +238,21 @@ export class BucketModel {
   }
 }
 
-export function copyOf({ versions, rule, known, owed, held, retainedUntilMs }: Remembered): Remembered {
+export function copyOf(now: Remembered): Remembered {
+  const { versions, rule, known, owed, deletes, deleted, held, retainedUntilMs } = now;
   return {
-    ...{ versions, rule, owed: owed && new Set(owed) },
+    ...{ versions, rule, owed: owed && new Set(owed), deletes, deleted: new Map(deleted) },
     ...{ known: new Set(known), held: new Set(held), retainedUntilMs: new Map(retainedUntilMs) },
   };
 }
 
 export function isSame(a: Listed, b: Listed): boolean {
   return a.key === b.key && a.versionId === b.versionId && a.write === b.write;
+}
+
+/** Unlike `isSame`, this tells two `null` markers apart. */
+export function isCopy(a: Version, b: Version): boolean {
+  return isSame(a, b) && a.changes.some((change) => b.changes.includes(change));
 }
 
 export function describe({ versionId, write }: Listed): string {

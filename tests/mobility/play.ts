@@ -92,6 +92,12 @@ function mayFail(
   { key, versionId, error }: RouteStatus['failures'][number],
 ): boolean {
   const theirs = receiver.model.history(key);
+  if (error.startsWith('its deletion')) {
+    const isLocked = theirs.some(
+      (one) => one.versionId === versionId && one.changes.some(({ wasLocked }) => wasLocked),
+    );
+    return !isSite(receiver) || (isLocked && error.includes('protects this version'));
+  }
   if (isSite(receiver)) return versionId === 'null' && theirs.some((one) => one.versionId === 'null');
   if (!error.includes('newer version')) return oddKeys.includes(key) || error.includes('NotImplemented');
   return theirs.some(({ changes }) => !changes.every((one) => sender.model.has(one)));

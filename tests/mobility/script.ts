@@ -19,6 +19,8 @@ export interface Setup {
   readonly cold: StandInKind;
   readonly versioning: Versioning;
   readonly hasLock: boolean;
+  /** Whether retentions have the mode GOVERNANCE, which clients then bypass when they delete. */
+  readonly governs?: boolean;
   readonly keepForBackupBytes: number;
   /** Time between two steps. Some stores list whole seconds. */
   readonly stepMs: number;
@@ -52,10 +54,11 @@ interface Arguments {
   job: { name: JobName; fault?: Fault };
   outage: { of: Side | 'cold' | 'none' };
   space: { left: 'plenty' | 'little' | 'none' };
+  restart: object;
   'new key': object;
   backup: object;
   restore: object;
-  'add rule': { existing: boolean };
+  'add rule': { existing: boolean; deletes?: boolean };
   'remove rule': object;
   retry: object;
   compare: { mend: boolean };
@@ -113,8 +116,16 @@ const night: Draw = ({ random }) => [
 ];
 const addRule: Draw = ({ random, at }) => [
   ...sides.map((side): Step => ({ at: side, do: 'versioning', status: 'Enabled' })),
-  { at, do: 'add rule', existing: random.chance(0.7) },
+  { at, do: 'add rule', existing: random.chance(0.7), deletes: random.chance(0.2) },
 ];
+const deleteBothWays: Draw = () => [
+  ...sides.map((at): Step => ({ at, do: 'versioning', status: 'Enabled' })),
+  ...sides.map((at): Step => ({ at, do: 'add rule', existing: true, deletes: true })),
+];
+const lock: Draw = ({ random, at, key }) => ({
+  ...{ at, do: 'lock', key, index: random.below(2) },
+  lock: random.pick(['hold', 'release', 'retain'] as const),
+});
 const expiry = (random: Random): Rule => ({
   ...(random.chance(0.6) && { expireDays: random.pick([1, 1, 3]) }),
   ...(random.chance(0.6) && { noncurrentDays: random.pick([1, 1, 3]) }),
@@ -218,18 +229,21 @@ const features: Record<string, { chance: number; first?: Draw; draws: typeof cli
       ],
     ],
   },
-  locks: {
-    chance: 0.2,
+  deletions: {
+    chance: 0.3,
+    first: deleteBothWays,
     draws: [
-      [
-        4,
-        ({ random, at, key }) => ({
-          ...{ at, do: 'lock', key, index: random.below(2) },
-          lock: random.pick(['hold', 'release', 'retain'] as const),
-        }),
-      ],
+      [1, deleteBothWays],
+      [4, deleteVersion],
+      [3, ({ random, at, key }) => ({ at, do: 'delete version', key, index: random.below(2) })],
+      [8, ({ random }) => job(random.pick(sides), 'replication')],
+      [3, (dice) => lock({ ...dice, at: dice.random.pick(sides) })],
+      [1, ({ random }) => ({ at: random.pick(sides), do: 'compare', mend: true })],
+      [1, ({ random }) => ({ at: random.pick(sides), do: 'restart' })],
+      [2, ({ random, at }) => ({ at, do: 'outage', of: random.pick([...sides, 'none', 'none'] as const) })],
     ],
   },
+  locks: { chance: 0.2, draws: [[4, lock]] },
   quotas: {
     chance: 0.3,
     first: quota,
@@ -281,12 +295,16 @@ function opposite(side: Side): Side {
 export function drawScript(seed: number): Script {
   const random = new Random(seed);
   const chosen = new Map(Object.entries(features).filter(([, { chance }]) => random.chance(chance)));
+  const hasLock = chosen.has('locks') || (chosen.has('deletions') && random.chance(0.5));
   const setup: Setup = {
     seed,
-    west: random.pick(['s3d', 's3d', 's3d', 's3d', 's3d', 'minio', 'seaweedfs', ...standIns] as const),
+    west: chosen.has('deletions')
+      ? 's3d'
+      : random.pick(['s3d', 's3d', 's3d', 's3d', 's3d', 'minio', 'seaweedfs', ...standIns] as const),
     cold: random.pick(standIns),
-    versioning: chosen.has('locks') || random.chance(0.6) ? 'Enabled' : 'Never',
-    hasLock: chosen.has('locks'),
+    versioning: hasLock || random.chance(0.6) ? 'Enabled' : 'Never',
+    hasLock,
+    governs: random.chance(0.5),
     keepForBackupBytes: random.pick([300, 1_000_000]),
     stepMs: random.pick([20, 1500, 60_000]),
   };

@@ -196,7 +196,8 @@ export class Site implements Store, AsyncDisposable {
   }
 
   async delete(key: string, versionId?: string): Promise<void> {
-    await this.engine.deleteObject({ ...inBucket, key, ...given({ versionId }) });
+    const bypassGovernance = this.#world.setup.governs === true ? authorize : undefined;
+    await this.engine.deleteObject({ ...inBucket, key, ...given({ versionId, bypassGovernance }) });
   }
 
   async list(): Promise<Listed[]> {

@@ -6,7 +6,15 @@ import { encodeLifecycle } from '../../backend/lifecycle/rules.ts';
 import { quotaText } from '../../backend/quotas/quota.ts';
 import { RemoteError } from '../../backend/remotes/remote.ts';
 import type { Difference } from '../../backend/replication/control.ts';
-import { checkComparison, checkReads, checkReplication, isServed, settledKeys, tryRead } from './claims.ts';
+import {
+  checkComparison,
+  checkReads,
+  checkReplication,
+  isServed,
+  retainedVersions,
+  settledKeys,
+  tryRead,
+} from './claims.ts';
 import { copyOf, isSame, Violation, type Change, type Version } from './model.ts';
 import { OtherRefusal } from './other_store.ts';
 import { isSite, type Party, type Scene } from './scene.ts';
@@ -53,19 +61,16 @@ const actions: { [V in Verb]: Action<V> } = {
     const version = party.model.history(key)[index];
     if (version?.write === undefined || !scene.world.setup.hasLock || (await scene.isFrozen(party))) return;
     const untilMs = scene.world.nowMs + 3 * dayMs;
+    const mode = scene.world.setup.governs === true ? 'GOVERNANCE' : 'COMPLIANCE';
     const wanted =
-      lock === 'retain'
-        ? { retention: { mode: 'COMPLIANCE', untilMs } as const }
-        : { legalHold: lock === 'hold' };
+      lock === 'retain' ? { retention: { mode, untilMs } as const } : { legalHold: lock === 'hold' };
     const request = { ...inBucket, key, versionId: version.versionId, ...wanted };
     if (!(await succeeds(scene, party.store.engine.updateObject(request)))) return;
     for (const change of version.changes) {
+      change.wasLocked = true;
       if (lock === 'retain') party.model.now.retainedUntilMs.set(change, untilMs);
       else if (lock === 'hold') party.model.now.held.add(change);
-      // The release may reach the other site at any time, also after its restore.
-      else
-        for (const { model, backup } of scene.parties)
-          for (const one of [model.now, backup?.model]) one?.held.delete(change);
+      else release(scene, change);
     }
   }),
   read: inS3d((scene, party) => scene.world.withoutOutage(() => checkReads(party))),
@@ -104,16 +109,19 @@ const actions: { [V in Verb]: Action<V> } = {
     store.machine.space = left;
   }),
   job: inS3d(runJob),
+  restart: inS3d((_, { store }) => store.restart()),
   'new key': inS3d((_, { store }) => store.replaceKey()),
   backup: inS3d((scene, party) => scene.backUp(party)),
   restore: inS3d(restore),
 
-  'add rule': inS3d(async (scene, { store, model }, { existing }) => {
-    const refusal = await store.configure('replication', replicationRule(existing));
+  'add rule': inS3d(async (scene, { store, model }, { existing, deletes = false }) => {
+    const refusal = await store.configure('replication', replicationRule({ existing, deletes }));
     if (refusal !== undefined) {
       if ((await store.versioning()) !== 'Enabled' || (await scene.isMigrating())) return;
       throw new Violation('a valid rule is accepted', refusal);
     }
+    model.now.deletes = deletes;
+    if (!deletes) model.forgiveDeletions();
     // Without existing objects, the new rule ends the walk that the one before has begun.
     model.now.owed = changesOf(
       existing ? model.now.versions.filter(({ cameBy }) => cameBy !== 'replication') : [],
@@ -123,6 +131,8 @@ const actions: { [V in Verb]: Action<V> } = {
     await dropQueue(scene, party);
     await party.store.set({ replication: undefined });
     party.model.now.owed = undefined;
+    party.model.now.deletes = false;
+    party.model.forgiveDeletions();
   }),
   retry: inS3d(async (_, { store, model }) => {
     if (model.now.owed !== undefined) await store.replicator.retry(bucket);
@@ -206,6 +216,12 @@ const actions: { [V in Verb]: Action<V> } = {
   drill: withTier((scene, party, step) => scene.world.withoutOutage(() => drill(scene, party, step))),
 };
 
+/** The release of a legal hold may reach the other site at any time, also after its restore. */
+function release(scene: Scene, change: Change): void {
+  for (const { model, backup } of scene.parties)
+    for (const one of [model.now, backup?.model]) one?.held.delete(change);
+}
+
 /** Returns false if the work was refused with one of the codes, or met a fault. Any other error fails the script. */
 async function succeeds(scene: Scene, work: Promise<unknown>, ...codes: string[]): Promise<boolean> {
   try {
@@ -247,7 +263,8 @@ async function remove(scene: Scene, party: Party, version: Version | undefined):
   if (!isSite(party) && (isNullMarker || oddKeys.includes(version.key))) return;
   const refusals = scene.world.setup.hasLock ? ['AccessDenied'] : [];
   const isDone = await succeeds(scene, party.store.delete(version.key, version.versionId), ...refusals);
-  await scene.observe(party, isDone ? { by: 'removal', version } : { by: 'nothing' });
+  const bypasses = scene.world.setup.governs === true;
+  await scene.observe(party, isDone ? { by: 'removal', version, bypasses } : { by: 'nothing' });
   if (!isDone || isSite(party)) return;
   const { key } = version;
   // Another store has late copies between newer ones, and a client may uncover one.
@@ -263,6 +280,7 @@ async function runJob(scene: Scene, party: Party<Site>, { name, fault }: Step<'j
   const owed = [...(model.now.owed ?? [])].filter(
     (change) => change.kind === 'write' && !other.model.arrived.has(change),
   );
+  const retained = name === 'replication' && model.now.deletes ? await retainedVersions(scene, other) : [];
   store.machine.fault = fault;
   const isDone = await succeeds(scene, store.run(name));
   store.machine.fault = undefined;
@@ -270,6 +288,8 @@ async function runJob(scene: Scene, party: Party<Site>, { name, fault }: Step<'j
 
   if (name === 'replication') {
     await scene.observe(other, { by: 'replication', from: model });
+    for (const version of retained)
+      if (!other.model.now.versions.includes(version)) other.model.fail('a locked version stays', version);
     await checkReplication(scene, party);
   } else if (name === 'lifecycle') {
     await scene.observe(party, { by: 'lifecycle' });
@@ -308,8 +328,10 @@ async function restore(scene: Scene, party: Party<Site>): Promise<void> {
       const { key, versionId, changes } = version;
       if (!changes.some((one) => model.removed.has(one)) || (await tryRead(party, version)) === undefined)
         continue;
-      if (scene.world.setup.hasLock)
+      if (scene.world.setup.hasLock) {
         await store.engine.updateObject({ ...inBucket, key, versionId, legalHold: false });
+        for (const change of changes) release(scene, change);
+      }
       await remove(scene, party, version);
     }
     await checkReads(party, 'the newest backup restores what nobody deleted');
@@ -404,11 +426,12 @@ function lifecycleRules({ expireDays, noncurrentDays, removesMarkers, movesTo }:
   return parts.map((part, at) => ({ id: String(at), enabled: true, filter: { form: 'filter' }, ...part }));
 }
 
-function replicationRule(existing: boolean): string {
+function replicationRule({ existing, deletes }: { existing: boolean; deletes: boolean }): string {
   const enabled = '<Status>Enabled</Status>';
   return `<ReplicationConfiguration><Role>arn:s3d:remote:::far</Role><Rule>
     <ID>all</ID>${enabled}<Priority>1</Priority><Filter></Filter>
     <DeleteMarkerReplication>${enabled}</DeleteMarkerReplication>
+    ${deletes ? `<DeleteReplication>${enabled}</DeleteReplication>` : ''}
     ${existing ? `<ExistingObjectReplication>${enabled}</ExistingObjectReplication>` : ''}
     <SourceSelectionCriteria><ReplicaModifications>${enabled}</ReplicaModifications></SourceSelectionCriteria>
     <Destination><Bucket>arn:aws:s3:::${bucket}</Bucket></Destination>
