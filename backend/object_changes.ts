@@ -1,5 +1,5 @@
 import type { Condition, Operation } from '../s3db/database.ts';
-import type { Bucket, ForeignVersion, RequestOrigin } from './backend.ts';
+import type { Bucket, ForeignVersion, ObjectMetadata, RequestOrigin } from './backend.ts';
 
 /** S3's event names for changes of objects, without the prefix `s3:`. */
 export type ObjectEvent =
@@ -21,8 +21,8 @@ export interface ObjectChange {
   readonly key: string;
   /** ID of the version that is created or removed. Absent in buckets without versioning. */
   readonly versionId?: string;
-  /** Size and ETag of the new version. Absent for deletions, also those that create a delete marker. */
-  readonly made?: { readonly sizeBytes: number; readonly etag: string };
+  /** The new version. Absent for deletions, also those that create a delete marker. */
+  readonly made?: { readonly sizeBytes: number; readonly etag: string; readonly metadata?: ObjectMetadata };
   /** Time of the change in milliseconds since 1970. Later changes of the same key have later times. */
   readonly atMs: number;
   /** Growth of the bucket by this change, negative if it shrinks. All versions count, delete markers don't. */

@@ -15,7 +15,7 @@ const limits: [RegExp, string][] = [
   [/^RestoreObject$/, 'answers InvalidObjectState, because no object is archived'],
   [/^PutBucketVersioning$/, 'works, without MFA delete'],
   [/^PutBucketLogging$/, 'works, without target grants'],
-  [/^PutBucketNotification/, 'works, for webhooks and NATS'],
+  [/^PutBucketNotification/, 'works, for webhooks and brokers'],
   [/^PutBucketEncryption$/, 'works; SSE-KMS uses a local keyring'],
   [/^PutBucketRequestPayment$/, 'accepts only BucketOwner'],
 ];

@@ -70,12 +70,17 @@ export function rulesOverlap(one: NotificationRule, other: NotificationRule): bo
   return sameEvent && samePrefix && sameSuffix;
 }
 
+/** Types of the destinations that get events in MinIO's format. */
+export const brokerTypes: readonly string[] = ['kafka', 'amqp', 'mqtt', 'redis', 'postgresql'];
+
 /**
  * Parses an ARN of the form `arn:s3d:sqs::NAME:TYPE`. Also accepts `sns` and `lambda` as the service, and any region,
- * because S3 clients accept them too.
+ * because S3 clients accept them too. The ARN of a broker may begin with `arn:minio`, as in scripts for MinIO.
  */
 export function destinationOfArn(arn: string): { readonly name: string; readonly type: string } | undefined {
-  const match = /^arn:s3d:(?:sqs|sns|lambda):[a-z0-9-]*:([A-Za-z0-9_-]{1,64}):([a-z]+)$/.exec(arn);
-  if (match?.[1] === undefined || match[2] === undefined) return undefined;
-  return { name: match[1], type: match[2] };
+  const [, partition, name, type] =
+    /^arn:(s3d|minio):(?:sqs|sns|lambda):[a-z0-9-]*:([A-Za-z0-9_-]{1,64}):([a-z]+)$/.exec(arn) ?? [];
+  if (name === undefined || type === undefined) return undefined;
+  // Earlier releases have the other types, and would drop the events of a rule with such an ARN.
+  return partition === 's3d' || brokerTypes.includes(type) ? { name, type } : undefined;
 }

@@ -5,7 +5,7 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { UnavailableError } from '../../s3db/errors.ts';
 import { alice, anyone, bob, newBucket, put } from '../../tests/contract/requests.ts';
 import { openFixture, type Fixture } from '../engine/testing/fixture.ts';
-import type { NotificationRule } from './configuration.ts';
+import { brokerTypes, type NotificationRule } from './configuration.ts';
 import { DeliveryWorker, type DeliveryOptions } from './delivery_worker.ts';
 import type { QueueObservation } from './destination_queue.ts';
 import type { Destination } from './destination.ts';
@@ -67,8 +67,9 @@ beforeEach(async () => {
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   fixture = await openFixture({
     observers: [
-      () =>
+      (ports) =>
         eventObserver({
+          ...ports,
           region: 'eu-test-1',
           hasDestination: async (name) => ['hook', 'mute'].includes(name),
           randomBytes,
@@ -172,6 +173,19 @@ describe('event notifications', () => {
     expect(String(removed?.s3.object['sequencer']) > String(made?.s3.object['sequencer'])).toBe(true);
   });
 
+  it('for a broker can be asked for only when all gateways know brokers', async () => {
+    const mixed = await fixture.another({ requireFormat: () => Promise.reject(new Error('upgrade')) });
+    const bucket = await newBucket(mixed);
+    const ask = (type: string): Promise<void> =>
+      mixed.updateBucketSettings({
+        bucket,
+        authorize: anyone,
+        change: () => ({ notification: JSON.stringify([{ arn: `arn:s3d:sqs::bus:${type}` }]) }),
+      });
+    await ask('nats');
+    for (const type of brokerTypes) await expect(ask(type)).rejects.toThrow('upgrade');
+  });
+
   it('wait where the change is committed, and only there', async () => {
     const bucket = await bucketWith([{}]);
     await put(fixture.engine, { bucket, key: 'a' }, 'x');
@@ -197,6 +211,24 @@ describe('event notifications', () => {
     await vi.waitFor(async () => expect(await waiting()).toBe(0), patiently);
     const keys = new Set(received.map(({ record }) => record.s3.object['key']));
     expect(keys.size).toBe(20);
+  });
+
+  it('of one key arrive in order, and wait for one that is refused while those of other keys pass', async () => {
+    const bucket = await bucketWith([{}]);
+    // These are more than one page of the queue.
+    const sizes = Array.from({ length: 50 }, (_, at) => at + 1);
+    for (const size of sizes)
+      for (const key of ['held', 'free']) await put(fixture.engine, { bucket, key }, 'x'.repeat(size));
+    const sizesOf = (key: string): unknown[] =>
+      received.flatMap(({ record: { s3 } }) => (s3.object['key'] === key ? [s3.object['size']] : []));
+    answerWith = ({ record: { s3 } }) => (s3.object['key'] === 'held' && s3.object['size'] === 2 ? 500 : 200);
+    deliver();
+    await vi.waitFor(() => expect(sizesOf('free')).toHaveLength(50), patiently);
+    expect(sizesOf('free')).toEqual(sizes);
+    expect([...new Set(sizesOf('held'))]).toEqual([1, 2]);
+    answerWith = () => 200;
+    await vi.waitFor(async () => expect(await waiting()).toBe(0), patiently);
+    expect([...new Set(sizesOf('held'))]).toEqual(sizes);
   });
 
   it('survive the gateway that was to deliver them, and come from one gateway at a time', async () => {

@@ -9,11 +9,12 @@ export interface OutgoingEvent {
 /** Receiver of events. */
 export interface Destination {
   readonly name: string;
-  /** Type of the destination, `webhook` or `nats`. It is the last part of its ARN. */
+  /** Type of the destination, such as `webhook`. It is the last part of its ARN. */
   readonly type: string;
   /**
    * Resolves when the receiver has acknowledged the event. The event is then deleted from the queue. Nobody waits for
-   * the result after the signal has aborted, so the delivery must then end by itself within seconds.
+   * the result after the signal has aborted, so the delivery must then end by itself within seconds. Deliveries
+   * that run at the same time are about different objects.
    * @throws any error if it was not acknowledged; it will be delivered again
    */
   deliver(event: OutgoingEvent, signal: AbortSignal): Promise<void>;

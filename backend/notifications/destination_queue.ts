@@ -7,7 +7,7 @@ import type { GlobalState } from '../state/global_state.ts';
 import { deleteRow, scanPages } from '../state/state_rows.ts';
 import type { ScanPage } from '../../s3db/database.ts';
 import type { Destination } from './destination.ts';
-import { accountOfEvent } from './event_json.ts';
+import { accountOfEvent, objectOfEvent } from './event_json.ts';
 import { eventIdOf, queuedEvents, queuePrefix, timeOfQueueKey } from './queue_rows.ts';
 
 const rowsPerPage = 64;
@@ -16,6 +16,8 @@ const deliveriesAtOnce = 8;
 /** Limits of a pass: its duration, and the number of failures after which it ends early. */
 const passMs = 3000;
 const failuresPerPass = 8;
+/** Maximum number of events that are passed over, because they or an earlier one of their object have failed. */
+const maxPassedOver = 5000;
 const trimEveryMs = 60_000;
 /**
  * Maximum time between two passes of a lease holder. After a longer gap, this gateway must have lost the lease in
@@ -24,6 +26,8 @@ const trimEveryMs = 60_000;
 const longestGapMs = 60_000;
 /** Maximum number of expired events for which the time of the first refusal is stored. */
 const maxRefused = 10_000;
+
+type Row = ScanPage['items'][number];
 
 /** Counts of events for metrics. */
 export interface QueueObservation {
@@ -69,6 +73,8 @@ export function patienceOf(options: { readonly retentionMs: number; readonly pat
 /**
  * Queue of events for one destination, delivered in short passes. Age alone doesn't remove an event: if no gateway was
  * running for a long time, all events are old but nobody has tried to deliver them.
+ *
+ * An event is sent only after all earlier ones of its object were acknowledged or dropped.
  */
 export class DestinationQueue {
   readonly destination: Destination;
@@ -126,18 +132,22 @@ export class DestinationQueue {
         limit: rowsPerPage,
         ...given({ startAfter: this.#after }),
       });
-      const outcome = await this.#deliverAll(page.items, signal);
+      const waiting = await this.#objectsPassedOver();
+      if (waiting === undefined) {
+        this.#startAgain();
+        return;
+      }
+      const outcome = await this.#deliverAll(page.items, { waiting, signal });
       // The next pass begins with the events of this page that are left.
       if (outcome === 'cancelled') return;
-      const { failed, last } = outcome;
+      const { failed } = outcome;
+      // The destination seems to be down.
       if (failed >= failuresPerPass || (failed > 0 && failed === page.items.length)) {
-        // The destination seems to be down. Start again with the oldest event in the next pass.
-        this.#after = undefined;
-        this.#backOff();
+        this.#startAgain();
         return;
       }
       if (failed > 0) this.#failedInRound = true;
-      this.#after = page.next === undefined ? undefined : last;
+      this.#after = page.next;
       if (page.next === undefined) {
         if (this.#failedInRound) this.#backOff();
         else this.#failures = 0;
@@ -147,22 +157,60 @@ export class DestinationQueue {
     }
   }
 
+  /** Lets the next pass begin with the oldest event, after a pause. */
+  #startAgain(): void {
+    this.#after = undefined;
+    this.#backOff();
+  }
+
+  /**
+   * Returns the objects that have an event before the current position, or undefined if there are too many events. Those
+   * have failed, or were committed after their page was read. So this must be read after the page that it is for.
+   */
+  async #objectsPassedOver(): Promise<ReadonlySet<string> | undefined> {
+    const after = this.#after;
+    const objects = new Set<string>();
+    if (after === undefined) return objects;
+    const prefix = queuePrefix(this.destination.name);
+    let startAfter: Uint8Array | undefined;
+    // Usually there are none, and the first row shows that.
+    for (let limit = 1, count = 0; count < maxPassedOver; count += limit, limit = rowsPerCount) {
+      const page = await this.#options.state.scan({
+        table: 'state',
+        prefix,
+        limit,
+        ...given({ startAfter }),
+      });
+      const before = page.items.filter(({ key }) => Buffer.compare(key, after) <= 0);
+      for (const row of before) objects.add(objectOfRow(row));
+      if (page.next === undefined || before.length < page.items.length) return objects;
+      startAfter = page.next;
+    }
+    return undefined;
+  }
+
+  /** @param options.waiting objects whose events must stay in the queue */
   async #deliverAll(
-    items: readonly { readonly key: Uint8Array; readonly value: Uint8Array }[],
-    signal: AbortSignal,
-  ): Promise<{ readonly failed: number; readonly last: Uint8Array | undefined } | 'cancelled'> {
-    const waiting = [...items].reverse();
+    items: readonly Row[],
+    { waiting, signal }: { readonly waiting: ReadonlySet<string>; readonly signal: AbortSignal },
+  ): Promise<{ readonly failed: number } | 'cancelled'> {
+    const objects = [...Map.groupBy(items, objectOfRow)].filter(([object]) => !waiting.has(object));
     const delivered: Uint8Array[] = [];
     const expired: Uint8Array[] = [];
     let failed = 0;
     const lane = async (): Promise<void> => {
-      for (let next = waiting.pop(); next !== undefined; next = waiting.pop()) {
-        if (signal.aborted || failed >= failuresPerPass) return;
-        const outcome = await this.#tryDeliver(next, signal);
-        if (outcome === 'delivered') delivered.push(next.key);
-        if (outcome !== 'failed') continue;
-        failed += 1;
-        if (this.#isExpired(next.key)) expired.push(next.key);
+      for (let next = objects.shift(); next !== undefined; next = objects.shift()) {
+        for (const row of next[1]) {
+          if (signal.aborted || failed >= failuresPerPass) return;
+          const outcome = await this.#tryDeliver(row, signal);
+          if (outcome === 'cancelled') return;
+          if (outcome === 'failed') {
+            failed += 1;
+            if (this.#isExpired(row.key)) expired.push(row.key);
+            break;
+          }
+          delivered.push(row.key);
+        }
       }
     };
     await Promise.all(Array.from({ length: deliveriesAtOnce }, lane));
@@ -176,13 +224,10 @@ export class DestinationQueue {
       failed,
       ...(expired.length === 0 ? {} : { dropped: expired.length }),
     });
-    return signal.aborted ? 'cancelled' : { failed, last: items.at(-1)?.key };
+    return signal.aborted ? 'cancelled' : { failed };
   }
 
-  async #tryDeliver(
-    row: { readonly key: Uint8Array; readonly value: Uint8Array },
-    signal: AbortSignal,
-  ): Promise<'delivered' | 'failed' | 'cancelled'> {
+  async #tryDeliver(row: Row, signal: AbortSignal): Promise<'delivered' | 'failed' | 'cancelled'> {
     const limit = AbortSignal.any([signal, AbortSignal.timeout(this.#options.timeoutMs ?? 10_000)]);
     try {
       const event = { id: eventIdOf(row.key), body: queuedEvents.decode(row.value).body };
@@ -290,6 +335,15 @@ export class DestinationQueue {
 
   #observe(observation: Omit<QueueObservation, 'destination'>): void {
     this.#options.observe?.({ destination: this.destination.name, ...observation });
+  }
+}
+
+function objectOfRow({ key, value }: Row): string {
+  try {
+    return objectOfEvent(queuedEvents.decode(value).body);
+  } catch {
+    // A damaged row must not stop the queue. Its delivery reports the error.
+    return eventIdOf(key);
   }
 }
 

@@ -49,6 +49,15 @@ export function eventJson(
   });
 }
 
+/** Returns a text that is the same for the events of one key in one bucket, from an event's message. */
+export function objectOfEvent(message: string): string {
+  const { Records } = JSON.parse(message) as {
+    Records?: readonly { s3: { bucket: { name: string }; object: { key: string } } }[];
+  };
+  const s3 = Records?.[0]?.s3;
+  return `${s3?.bucket.name}/${s3?.object.key}`;
+}
+
 /** Returns the account that owns the bucket of an event, from the event's message. */
 export function accountOfEvent(message: string): string {
   const { Records } = JSON.parse(message) as {
@@ -63,7 +72,7 @@ export function sequencer(atMs: number): string {
 }
 
 /** Encodes a key as in an HTML form, as S3 does in events: a space becomes a plus sign, slashes stay. */
-function formEncoded(key: string): string {
+export function formEncoded(key: string): string {
   return encodeURIComponent(key.toWellFormed())
     .replaceAll('%2F', '/')
     .replaceAll('%20', '+')

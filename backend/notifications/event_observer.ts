@@ -2,13 +2,18 @@ import type { Logger } from '../../base/logger.ts';
 import type { Operation } from '../../s3db/database.ts';
 import type { ChangeObserver } from '../object_changes.ts';
 import { isPaired } from '../replication_configuration.ts';
-import { destinationOfArn, notificationRulesOf, ruleMatches } from './configuration.ts';
+import type { GlobalState } from '../state/global_state.ts';
+import { brokerTypes, destinationOfArn, notificationRulesOf, ruleMatches } from './configuration.ts';
 import { eventJson } from './event_json.ts';
-import { queuedEvents, queueKey } from './queue_rows.ts';
+import { minioEventJson } from './minio_event.ts';
+import { QueueOrder } from './queue_order.ts';
+import { queuedEvents } from './queue_rows.ts';
 
 interface EventObserverOptions {
+  readonly state: GlobalState;
+  readonly clock: () => number;
   readonly region: string;
-  /** Value of `eventSource`. Default: `aws:s3`. */
+  /** Value of `eventSource` in S3's format. Default: `aws:s3`. */
   readonly source?: string;
   readonly hasDestination: (name: string) => Promise<boolean>;
   readonly randomBytes: (length: number) => Uint8Array;
@@ -20,6 +25,7 @@ interface EventObserverOptions {
  * change, so an event is queued if and only if its change was committed.
  */
 export function eventObserver(options: EventObserverOptions): ChangeObserver {
+  const order = new QueueOrder(options);
   return async (change) => {
     const setting = change.bucket.settings.get('notification');
     if (setting === undefined) return { operations: [] };
@@ -39,8 +45,9 @@ export function eventObserver(options: EventObserverOptions): ChangeObserver {
         );
         continue;
       }
-      const key = queueKey(destination.name, { atMs: change.atMs, unique: options.randomBytes(8) });
-      const body = eventJson(change, { rule, region: options.region, source: options.source });
+      const key = await order.nextKey(destination.name);
+      const context = { rule, region: options.region, source: options.source };
+      const body = (brokerTypes.includes(destination.type) ? minioEventJson : eventJson)(change, context);
       operations.push(queuedEvents.withKey(key).put({ body }));
     }
     return { operations };

@@ -35,7 +35,7 @@ export function ConnectionDialog(props: {
   return (
     <Dialog
       title={existing === undefined ? `New ${variant.title}` : `Change ${existing.name}`}
-      class={ruleFields === undefined ? '' : 'large'}
+      class={ruleFields === undefined && variant.fields.length <= 4 ? '' : 'large'}
       onClose={props.onClose}
     >
       <Form verb="Save" onSubmit={save}>
@@ -77,25 +77,46 @@ export function Inputs(props: {
 }): VNode {
   return (
     <div class="tiles">
-      {props.fields.map(({ key, label, hint, example, type, pattern, isRequired }) => (
-        <div key={key}>
+      {props.fields.map((field) => (
+        <div key={field.key}>
           <label>
-            {label}
-            <input
-              name={props.prefix + key}
-              {...(type === 'secret'
-                ? { type: 'password', autocomplete: 'new-password' }
-                : { type: 'text', autocomplete: 'off' })}
-              defaultValue={textOf(props.table[key])}
-              placeholder={example}
-              pattern={pattern}
-              required={isRequired}
-              autocapitalize="off"
-            />
+            {field.label}
+            <Input field={field} name={props.prefix + field.key} value={textOf(props.table[field.key])} />
           </label>
-          {hint !== undefined && <small class="grow">{hint}</small>}
+          {field.hint !== undefined && <small class="grow">{field.hint}</small>}
         </div>
       ))}
     </div>
+  );
+}
+
+function Input(props: { readonly field: Field; readonly name: string; readonly value: string }): VNode {
+  const { name, value } = props;
+  const { example, type, choices, pattern, isRequired } = props.field;
+  if (choices !== undefined) {
+    return (
+      <select name={name}>
+        {choices.map((choice) => (
+          <option key={choice} selected={choice === value}>
+            {choice}
+          </option>
+        ))}
+      </select>
+    );
+  }
+  if (type === 'pem')
+    return <textarea name={name} rows={2} defaultValue={value} autocomplete="off" spellcheck={false} />;
+  return (
+    <input
+      name={name}
+      {...(type === 'secret'
+        ? { type: 'password', autocomplete: 'new-password' }
+        : { type: 'text', autocomplete: 'off' })}
+      defaultValue={value}
+      placeholder={example}
+      pattern={pattern}
+      required={isRequired}
+      autocapitalize="off"
+    />
   );
 }

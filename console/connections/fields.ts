@@ -8,7 +8,9 @@ export interface Field {
   readonly label: string;
   readonly hint?: string;
   readonly example?: string;
-  readonly type?: 'secret' | 'list';
+  readonly type?: 'secret' | 'list' | 'number' | 'pem';
+  /** The allowed values. The first is the default. */
+  readonly choices?: readonly string[];
   readonly pattern?: string;
   readonly isRequired?: true;
 }
@@ -32,6 +34,22 @@ const name: Field = {
   isRequired: true,
 };
 const label: Field = { key: 'label', label: 'Name on the login page' };
+
+const login: readonly Field[] = [
+  { key: 'username', label: 'User name' },
+  { key: 'password', label: 'Password', type: 'secret' },
+  { key: 'ca', label: 'CA of the server', hint: 'In PEM format. A public CA needs no entry.', type: 'pem' },
+  { key: 'client_cert', label: 'Client certificate', type: 'pem' },
+  { key: 'client_key', label: 'Its key', type: 'pem' },
+];
+
+function broker(title: string, type: string, fields: readonly Field[]): Variant {
+  return { title, kind: 'notifications', fixed: { type }, fields: [name, ...fields, ...login] };
+}
+
+function server(example: string): Field {
+  return { key: 'url', label: 'URL', example, isRequired: true };
+}
 
 export const destinations: readonly Variant[] = [
   {
@@ -61,6 +79,51 @@ export const destinations: readonly Variant[] = [
       { key: 'token', label: 'Token', type: 'secret' },
     ],
   },
+  broker('Kafka topic', 'kafka', [
+    {
+      key: 'servers',
+      label: 'Servers',
+      hint: 'Without TLS, write kafka://.',
+      example: 'tls://kafka.example.com:9093',
+      type: 'list',
+      isRequired: true,
+    },
+    { key: 'topic', label: 'Topic', isRequired: true },
+    { key: 'sasl', label: 'SASL mechanism', choices: ['plain', 'scram-sha-256', 'scram-sha-512'] },
+  ]),
+  broker('AMQP exchange', 'amqp', [
+    server('amqps://rabbitmq.example.com:5671'),
+    { key: 'vhost', label: 'Virtual host', example: '/' },
+    { key: 'exchange', label: 'Exchange', hint: 'A queue must be bound to it.' },
+    { key: 'routing_key', label: 'Routing key', hint: 'Without an exchange, the name of a queue.' },
+  ]),
+  broker('MQTT topic', 'mqtt', [
+    server('mqtts://mqtt.example.com:8883'),
+    { key: 'topic', label: 'Topic', isRequired: true },
+  ]),
+  broker('Redis key', 'redis', [
+    server('rediss://redis.example.com:6380'),
+    { key: 'database', label: 'Database', example: '0', type: 'number', pattern: '\\d+' },
+    { key: 'key', label: 'Key', isRequired: true },
+    {
+      key: 'format',
+      label: 'Format',
+      hint: 'access is a list of events, and namespace a hash of objects.',
+      choices: ['stream', 'access', 'namespace'],
+    },
+  ]),
+  broker('PostgreSQL table', 'postgresql', [
+    server('postgres://db.example.com:5432'),
+    { key: 'sslmode', label: 'TLS', choices: ['verify-full', 'disable'] },
+    { key: 'database', label: 'Database', isRequired: true },
+    { key: 'table', label: 'Table', hint: 'It is created if it is missing.', isRequired: true },
+    {
+      key: 'format',
+      label: 'Format',
+      hint: 'access has a row for each event, and namespace one for each object.',
+      choices: ['access', 'namespace'],
+    },
+  ]),
 ];
 
 export const providers: readonly Variant[] = [
@@ -124,6 +187,7 @@ export const rightsFields: readonly Field[] = [
 ];
 
 export function textOf(value: unknown): string {
+  if (typeof value === 'number') return String(value);
   return Array.isArray(value) ? value.join(', ') : typeof value === 'string' ? value : '';
 }
 
@@ -131,8 +195,15 @@ export function textOf(value: unknown): string {
 export function withTyped(table: Table, fields: readonly Field[], typed: (key: string) => string): Table {
   const values = fields.map(({ key, type }): [string, unknown] => {
     const text = type === 'secret' ? typed(key) : typed(key).trim();
-    if (text === textOf(table[key])) return [key, table[key]];
-    return [key, text === '' ? undefined : type === 'list' ? text.split(/[\s,]+/).filter(Boolean) : text];
+    const before = textOf(table[key]);
+    // A browser changes the line ends in a text area.
+    if (type === 'pem' ? text.replaceAll('\r', '') === before.replaceAll('\r', '').trim() : text === before)
+      return [key, table[key]];
+    if (text === '') return [key, undefined];
+    return [
+      key,
+      type === 'list' ? text.split(/[\s,]+/).filter(Boolean) : type === 'number' ? Number(text) : text,
+    ];
   });
   return { ...table, ...Object.fromEntries(values) };
 }

@@ -26,6 +26,8 @@ export async function writeLibraries(folder: string, imported: readonly string[]
     entryPoints: names.map((name) => ({ in: `library:${name}`, out: `${name}/index` })),
     plugins: [sameExports(names), addonsInside],
     external: absent,
+    // This build has its WebAssembly inside, where the usual one reads a file.
+    alias: { '@platformatic/wasm-utils': '@platformatic/wasm-utils/bundled' },
     outdir: folder,
     bundle: true,
     splitting: true,

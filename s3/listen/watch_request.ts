@@ -1,5 +1,6 @@
 import type { WatchedChange } from '../../backend/change_feed.ts';
 import { eventMatches, isForeignEvent, isKnownEvent } from '../../backend/notifications/configuration.ts';
+import { minioEventName } from '../../backend/notifications/minio_event.ts';
 import { S3Error } from '../errors.ts';
 import type { Query } from '../http/query.ts';
 import { invalidArgument } from '../request/parameters.ts';
@@ -21,7 +22,7 @@ const pingSeconds = { usual: 5, most: 30 };
 
 /** Returns MinIO's name of an event. MinIO reports an expiration like any other deletion. */
 export function eventName({ event }: WatchedChange): string {
-  return `s3:${event.replace('LifecycleExpiration:', 'ObjectRemoved:')}`;
+  return minioEventName(event);
 }
 
 /** @throws S3Error InvalidArgument; NotImplemented if none of the events would ever arrive */

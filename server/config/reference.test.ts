@@ -72,7 +72,7 @@ const tableNotes: Readonly<Record<string, string>> = {
   backup: '[Scheduled backups](scheduled-backups.md) of the metadata, for the distributed backend.',
   tracing: '[OpenTelemetry traces](../operate/monitor.md#opentelemetry-traces).',
   notifications:
-    'Destinations for [events](../use/buckets.md#events). With `tls://`, nothing is sent to NATS without TLS; with `nats://`, TLS is used if the server offers it.',
+    'Destinations for [events](../use/buckets.md#events). With `tls://`, nothing is sent to NATS without TLS; with `nats://`, TLS is used if the server offers it. [Brokers](brokers.md) explains the other kinds. Their files are read for each new connection.',
   events: 'The queue of [events](../use/buckets.md#events). `s3d:s3` is for receivers that expect that name.',
   db: "One table for each database replica, with an odd number of voters. Without `[[db]]`, a process that runs all nodes starts a database of its own on 127.0.0.1:6660, or as far from there as `-port` is from `port`. `require_mark` protects against [a disk that isn't mounted](../operate/disks.md#marks).",
   nodes:
@@ -92,7 +92,7 @@ interface Key {
   readonly name: string;
   readonly schema: z.ZodType;
   /** The `type` of the tables that have this key, if not all do. */
-  readonly only?: string;
+  readonly only?: readonly string[];
 }
 
 interface Table {
@@ -119,11 +119,12 @@ function keysOf(schema: z.ZodType): Key[] | undefined {
     const only = (option.shape['type'] as z.ZodLiteral<string>).value;
     return (keysOf(option) ?? []).map((key) => ({ ...key, only }));
   });
-  return [...Map.groupBy(keys, ({ name }) => name)].flatMap(([name, same]): Key[] => {
-    if (same.length === 1) return same;
-    const { schema: first } = same[0]!;
-    const kinds = z.enum(same.map(({ only }) => only)).describe(first.description ?? '');
-    return [{ name, schema: name === 'type' ? kinds : first }];
+  const groups = Map.groupBy(keys, ({ name, schema: one }) => `${name} ${one.description}`);
+  return [...groups.values()].map((same): Key => {
+    const { name, schema: first } = same[0]!;
+    const only = same.map((key) => key.only);
+    if (same.length < inner.options.length) return { name, schema: first, only };
+    return { name, schema: name === 'type' ? z.enum(only).describe(first.description ?? '') : first };
   });
 }
 
@@ -176,7 +177,7 @@ function defaultOf(schema: z.ZodType): string {
 function section({ path, isRepeated, keys }: Table): string {
   const live = (key: string): string => (key in runtimeKeys ? ' *live*' : '');
   const rows = keys.map(({ name, schema, only }) => {
-    const meaning = `${only === undefined ? '' : `For \`${only}\`: `}${schema.description ?? ''}`;
+    const meaning = `${only === undefined ? '' : `For \`${only.join('`, `')}\`: `}${schema.description ?? ''}`;
     return `| \`${name}\`${live(`${path}.${name}`)} | ${valuesOf(schema)} | ${defaultOf(schema)} | ${meaning} |\n`;
   });
   const heading = path === '' ? 'Top level' : isRepeated ? `\`[[${path}]]\`` : `\`[${path}]\``;

@@ -4,6 +4,7 @@ import { compressionAlgorithms } from '../../backend/content/compression/rules.t
 import { discoverySchema } from './discovery.ts';
 import { ldapSchema, oidcSchema } from './identity.ts';
 import { bindSchema, proxySchema, tlsSchema } from './network.ts';
+import { destinationSchema } from './notifications.ts';
 import { isArchiveTarget } from './archive.ts';
 import { backupSchema } from './backup.ts';
 import { tracingSchema } from './tracing.ts';
@@ -38,29 +39,6 @@ const domain = z
     'expected a name such as "s3.example.com", without scheme, port or star',
   )
   .default('');
-
-const destinationName = z
-  .string()
-  .regex(/^[A-Za-z0-9_-]{1,64}$/, 'expected up to 64 letters, digits, - and _ (it stands in an ARN)')
-  .describe('Name in the ARN `arn:s3d:sqs::NAME:TYPE`');
-
-const destination = z.discriminatedUnion('type', [
-  z.strictObject({
-    name: destinationName,
-    type: z.literal('webhook').describe('Kind of destination'),
-    url: z
-      .url({ protocol: /^https?$/, error: 'expected an http or https URL' })
-      .describe('Where events are posted'),
-    authorization: z.string().min(1).optional().describe('Value of the Authorization header'),
-  }),
-  z.strictObject({
-    name: destinationName,
-    type: z.literal('nats').describe('Kind of destination'),
-    servers: z.array(name).min(1).describe('Servers, as `nats://HOST:PORT` or `tls://HOST:PORT`'),
-    subject: name.describe('Subject of the messages'),
-    token: z.string().min(1).optional().describe('Token for the servers'),
-  }),
-]);
 
 const grant = z.strictObject({
   bucket: name.describe('Name of a bucket, or `*` for all'),
@@ -371,7 +349,7 @@ export const configSchema = z.strictObject({
     .prefault({}),
   backup: backupSchema,
   tracing: tracingSchema,
-  notifications: z.array(destination).default([]),
+  notifications: z.array(destinationSchema).default([]),
   events: z
     .strictObject({
       queue_limit: z.int().min(1).max(1_000_000).default(100_000).describe('Most events per destination'),

@@ -2,20 +2,17 @@ import { randomBytes } from 'node:crypto';
 import { Counter, Gauge, type Registry } from 'prom-client';
 import type { EnginePorts } from '../../backend/engine/engine.ts';
 import { DeliveryWorker } from '../../backend/notifications/delivery_worker.ts';
-import type { Destination } from '../../backend/notifications/destination.ts';
 import type { QueueObservation } from '../../backend/notifications/destination_queue.ts';
-import { NatsDestination, missingNatsPackages } from '../../backend/notifications/destinations/nats.ts';
-import { webhookDestination } from '../../backend/notifications/destinations/webhook.ts';
+import { missingNatsPackages } from '../../backend/notifications/destinations/nats.ts';
 import { eventObserver } from '../../backend/notifications/event_observer.ts';
 import type { Config } from '../config/config.ts';
 import { connectionKey } from '../config/connections.ts';
 import type { Settings } from '../config/settings.ts';
 import { decodeValues, valuesRow } from '../config/stored_values.ts';
 import { UsageError } from '../errors.ts';
+import { openDestination } from './event_destinations.ts';
 import type { Feature } from './feature.ts';
 import { FollowingDelivery } from './following_delivery.ts';
-
-type DestinationConfig = Config['notifications'][number];
 
 /** Records the events of buckets, and delivers them to their destinations. */
 export const events: Feature<FollowingDelivery> = {
@@ -27,8 +24,10 @@ export const events: Feature<FollowingDelivery> = {
       );
     }
   },
-  observer: ({ state, logger }, { context: { settings } }) =>
+  observer: ({ state, logger, clock }, { context: { settings } }) =>
     eventObserver({
+      state,
+      clock,
       region: settings.fromFile.region,
       source: settings.fromFile.events.source,
       hasDestination: (name) => hasDestination(name, { settings, state }),
@@ -41,7 +40,7 @@ export const events: Feature<FollowingDelivery> = {
     const open = (destinations: Config['notifications']): DeliveryWorker =>
       new DeliveryWorker({
         ...engine,
-        destinations: destinations.map(openDestination),
+        destinations: destinations.map((one) => openDestination(one, config.base_path)),
         holder,
         maxQueued: config.events.queue_limit,
         retentionMs: config.events.retention,
@@ -75,19 +74,6 @@ export function notificationTypes(settings: Settings): ReadonlyMap<string, strin
   follow(settings.current);
   settings.onChange(follow);
   return types;
-}
-
-function openDestination(config: DestinationConfig): Destination {
-  switch (config.type) {
-    case 'webhook': {
-      const { name, url, authorization } = config;
-      return webhookDestination({ name, url, authorization });
-    }
-    case 'nats': {
-      const { name, servers, subject, token } = config;
-      return new NatsDestination({ name, servers, subject, token });
-    }
-  }
 }
 
 /** Registers the metrics of event notifications, and returns the function that feeds them. */

@@ -189,11 +189,10 @@ export async function startGateway(
           ]
         : undefined,
     config: served.storedSettings,
-    connections: connectionControl(
-      served.storedSettings,
-      context.settings,
-      providerChecks(context, directory),
-    ),
+    connections: connectionControl(served.storedSettings, context.settings, {
+      ...providerChecks(context, directory),
+      requireFormat: engine.requireFormat,
+    }),
     backend,
     s3: app,
     accounts: credentials,

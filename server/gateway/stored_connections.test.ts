@@ -1,4 +1,4 @@
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import type { ObjectChange } from '../../backend/object_changes.ts';
 import { MemoryState } from '../../backend/testing/memory_state.ts';
 import { quietLogger } from '../../base/testing/quiet_logger.ts';
@@ -26,6 +26,17 @@ const oidc = {
   client_secret: 'secret-word',
 };
 
+const pem = '-----BEGIN CERTIFICATE-----';
+const kafka = { type: 'kafka', servers: ['tls://kafka.example.com'], topic: 'events' };
+const mqtt = { type: 'mqtt', url: 'mqtts://mqtt.example.com', topic: 'events' };
+const postgresql = {
+  type: 'postgresql',
+  url: 'postgres://db.example.com',
+  database: 'd',
+  table: 't',
+  username: 'u',
+};
+
 async function open(state = new MemoryState(), secret = Buffer.alloc(32)) {
   const settings = new Settings(config);
   const shutdown = new Shutdown(quietLogger);
@@ -34,8 +45,12 @@ async function open(state = new MemoryState(), secret = Buffer.alloc(32)) {
     { settings, shutdown, logger: quietLogger, identity: { secret } },
     state,
   );
-  const checks = { rules: async () => [], probe: async () => ({ warnings: [] }) };
-  return { state, settings, stored, control: connectionControl(stored, settings, checks) };
+  const checks = {
+    rules: async () => [],
+    probe: async () => ({ warnings: [] }),
+    requireFormat: vi.fn(async (_version: number) => undefined),
+  };
+  return { checks, state, settings, stored, control: connectionControl(stored, settings, checks) };
 }
 
 test('a connection reaches other gateways beside the settings, and its secrets are neither shown nor stored in plain', async () => {
@@ -74,7 +89,48 @@ test('a stored secret is kept for the same address only', async () => {
   expect(settings.current.oidc).toMatchObject([{ ...oidc, label: 'Company' }]);
 });
 
+test('a broker is stored only when all gateways know brokers', async () => {
+  const { control, checks } = await open();
+  checks.requireFormat.mockRejectedValue(new Error('upgrade first'));
+  await control.set(hook, webhook);
+  await expect(control.set(hook, kafka)).rejects.toThrow('upgrade first');
+  expect(checks.requireFormat.mock.calls).toEqual([[9]]);
+  expect((await control.list())[1]?.table).toMatchObject({ type: 'webhook' });
+});
+
 test.each([
+  [{ ...kafka, sasl: 'scram-sha-512' }, { sasl: 'plain' }],
+  [mqtt, { ca: `${pem} of another CA` }],
+  [postgresql, { url: 'postgres://other.example.com' }],
+  [{ type: 'redis', url: 'rediss://[::1]:1', key: 'events' }, { url: 'redis://[::1]:1' }],
+  [{ type: 'amqp', url: 'amqps://example.com', exchange: 'events' }, { url: 'amqps://example.com:1' }],
+])(
+  'the secrets of a broker are withheld, and kept while they are as safe as before: %j',
+  async (table, change) => {
+    const { control, settings } = await open();
+    const secrets = { password: 'secret-word', client_key: `${pem} secret-key` };
+    const whole = { ...table, username: 'u', ca: pem, client_cert: pem, ...secrets };
+    await control.set(hook, whole);
+    const shown = (await control.list())[1]!.table;
+    expect(shown).toMatchObject({ ...whole, password: '[withheld]', client_key: '[withheld]' });
+    await control.set(hook, { ...shown, username: 'other' });
+    expect(settings.current.notifications[1]).toMatchObject({ username: 'other', ...secrets });
+    await expect(control.set(hook, { ...shown, ...change })).rejects.toThrow('give the value again');
+  },
+);
+
+test.each([
+  [hook, { ...kafka, password_file: '/etc/hostname' }, 'password_file: only a config file'],
+  [hook, { ...kafka, servers: ['tls://a', 'kafka://b'] }, 'servers: either all or none'],
+  [hook, { ...kafka, servers: ['a:9092'] }, 'expected kafka://HOST:PORT or tls://HOST:PORT'],
+  [hook, { ...kafka, password: 'p' }, 'username: is needed'],
+  [hook, { ...kafka, username: 'u' }, 'password: is needed'],
+  [hook, { ...kafka, client_cert: pem }, 'client_cert: needs client_key'],
+  [hook, { ...mqtt, url: 'mqtt://example.com', ca: pem }, 'ca: has no effect'],
+  [hook, { ...mqtt, url: 'mqtts://u:p@example.com' }, 'without a login or a path'],
+  [hook, { ...mqtt, topic: 'events/#' }, 'without the wildcards'],
+  [hook, { ...postgresql, table: 't; drop table u' }, 'table: expected TABLE'],
+  [hook, { type: 'amqp', url: 'amqp://example.com', username: 'u', password: 'p' }, 'give an exchange'],
   [company, { ...oidc, token_file: '/etc/hostname' }, 'token_file: only a config file'],
   [company, { ...oidc, client_secret_env: 'HOME' }, 'client_secret_env: only a config file'],
   [company, { ...oidc, issuer: 'http://id.example.com' }, 'issuer: anybody on the way'],

@@ -5,6 +5,7 @@ import { ControlRefusedError } from '../../admin/http/refused_error.ts';
 import { SealedSecretError } from '../../iam/store/sealed_secret.ts';
 import type { Config } from '../config/config.ts';
 import { connectionKey, connectionOfKey, connectionsOf, withConnection } from '../config/connections.ts';
+import { isBroker } from '../config/notifications.ts';
 import type { Settings } from '../config/settings.ts';
 import { openTable, sealTable } from '../config/stored_values.ts';
 import { PublicConfig, withheld } from '../process/diagnostics/public_config.ts';
@@ -17,13 +18,15 @@ type Table = Connection['table'];
 const maxConnections = 32;
 const maxStoredBytes = 256 * 1024;
 /** Keys that decide where a secret is sent, and whether it is encrypted on the way. */
-const addressKeys = ['url', 'servers', 'issuer', 'start_tls'];
+const addressKeys = ['url', 'servers', 'issuer', 'start_tls', 'sslmode', 'sasl'];
+/** First format version whose gateways know the brokers. Older ones would drop their events. */
+const brokerFormat = 9;
 
 /** Lists and changes the connections among the stored values of the config. */
 export function connectionControl(
   stored: StoredSettings,
   settings: Settings,
-  checks: ProviderChecks,
+  checks: ProviderChecks & { readonly requireFormat: (version: typeof brokerFormat) => Promise<void> },
 ): ConnectionControl {
   return {
     async list() {
@@ -57,6 +60,7 @@ export function connectionControl(
         });
         return { table, config: only(which, withConnection(settings.fromFile, which, table)) };
       });
+      if (config.notifications.some(isBroker)) await checks.requireFormat(brokerFormat);
       const { warnings: failures, ...corrected } = await checks.probe(config);
       const warnings = [...failures, ...(await checks.rules(config))];
       if (isStrict && warnings.length > 0) throw new ControlRefusedError('CheckFailed', warnings.join('; '));
@@ -93,10 +97,13 @@ export function connectionControl(
   }
 }
 
-/** Returns the config without the other providers. */
+/** Returns the config without the other connections. */
 function only({ kind, name }: ConnectionName, config: Config): Config {
   const oidc = config.oidc.filter((table) => kind === 'oidc' && table.name === name);
-  return { ...config, oidc, ldap: kind === 'ldap' ? config.ldap : undefined };
+  const notifications = config.notifications.filter(
+    (table) => kind === 'notifications' && table.name === name,
+  );
+  return { ...config, notifications, oidc, ldap: kind === 'ldap' ? config.ldap : undefined };
 }
 
 function publicTable(kind: Connection['kind'], table: Table): Table {
@@ -111,7 +118,8 @@ function withKeptSecrets(given: Table, readStored: () => Table): Table {
   const table = { ...given };
   const isSame = (key: string): boolean => isDeepStrictEqual(given[key] ?? before[key], before[key]);
   const wrong = kept.find((key) => given[key] !== withheld || before[key] === undefined);
-  if (wrong !== undefined || !addressKeys.every(isSame)) {
+  // Another CA would let another server have the address.
+  if (wrong !== undefined || !isSame('ca') || !addressKeys.every(isSame)) {
     throw new ControlRefusedError(
       'InvalidArgument',
       `${wrong ?? kept.join(', ')}: give the value again; a stored secret is kept only for the same address`,

@@ -38,6 +38,11 @@ export function installNewerRestic(): Promise<string> {
   return installConda('restic', 'restic>=0.15', { ignoresPath: true });
 }
 
+/** Returns the path of `mosquitto_passwd`. The broker is in `sbin` beside its folder. */
+export function installMosquitto(): Promise<string> {
+  return installConda('mosquitto_passwd', 'mosquitto', { ignoresPath: true });
+}
+
 // `make clients` also installs what single tests and campaigns would install when they start, so that they don't wait.
 if (import.meta.main) {
   await installClients();
@@ -47,6 +52,7 @@ if (import.meta.main) {
     ...['nginx-light', 'haproxy', 'caddy', 'pgbouncer', 'patroni', 'python3-etcd', 'etcd-server'],
   ]);
   await installNewerRestic();
+  await installMosquitto();
   await installConda('minio', 'minio-server');
   await installConda('mc', 'minio-client');
   await installConda('weed', 'seaweedfs');

@@ -23,6 +23,7 @@ const subjects: Readonly<Record<string, readonly string[]>> = {
   ],
   audit: ['backend/distributed/audit/', 'backend/state/', 'backend/filesystem/'],
   bind: ['server/config/', 'server/process/', 'transport/'],
+  brokers: ['backend/notifications/', 'backend/engine/', 'server/features/', 'server/config/'],
   console: ['console/', 'admin/'],
   'console/plain_http': ['console/', 'admin/', 'cmd/commands/server/'],
   'console/sign_in': ['console/', 'admin/', ...identities],

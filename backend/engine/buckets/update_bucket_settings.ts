@@ -11,6 +11,9 @@ import { decodeLifecycle, encodeLifecycle } from '../../lifecycle/rules.ts';
 import { checkEncryptionFormat } from '../content/blocked_encryption.ts';
 import { checkTransitions, resolveAliases } from './check_transitions.ts';
 
+/** Finds a rule of events for a broker. Gateways before format 9 have no brokers, and would drop its events. */
+const brokerArn = /:(?:kafka|amqp|mqtt|redis|postgresql)"/;
+
 /**
  * Sets and deletes settings of a bucket in one batch. Writers that have read the old bucket row fail to commit and must
  * read it again. So every write that is acknowledged after this call used the new settings.
@@ -25,6 +28,7 @@ export async function updateBucketSettings(
     const changes = Object.entries(request.change(bucket.row)) as [BucketSetting, string | undefined][];
     const texts = new Map(changes);
     await checkEncryptionFormat(context, texts.get('encryption'));
+    if (brokerArn.test(texts.get('notification') ?? '')) await context.requireFormat(9);
     if (isPaired(bucket.row) && texts.has('replication') && !texts.has('site')) {
       refuse(
         'InvalidBucketState',

@@ -195,7 +195,7 @@ async function propose(
         event: request.event,
         bucket: target.bucket.row,
         key: request.key,
-        made: { sizeBytes: content.sizeBytes, etag },
+        made: { sizeBytes: content.sizeBytes, etag, metadata: request.metadata },
         atMs: row.mtimeMs,
         ...shownVersionId(row),
         growth,

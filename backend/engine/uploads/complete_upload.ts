@@ -109,7 +109,7 @@ async function propose(
         event: 'ObjectCreated:CompleteMultipartUpload',
         bucket: bucket.row,
         key: request.key,
-        made: object,
+        made: { ...object, metadata: upload.row.metadata },
         atMs: row.mtimeMs,
         ...shownVersionId(row),
         growth,

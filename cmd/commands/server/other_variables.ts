@@ -38,6 +38,10 @@ const rules: readonly Rule[] = [
   { name: /^INTERFACE$/, instead: 'give the address of that interface with --address', protects: always },
   { name: /^WORM$/, instead: 's3d has object lock for each bucket', protects: (value) => !isOff(value) },
   { name: /^STS_DURATION$/, instead: "s3d has each role's MaxSessionDuration", protects: always },
+  {
+    name: /^NOTIFY_(?:KAFKA|AMQP|MQTT|REDIS|POSTGRES)_/,
+    instead: 'its destination is off, or s3d has no such setting for it',
+  },
   { name: /^NOTIFY_/, instead: `no events are sent there; ${extra('[[notifications]]')}` },
   { name: /^LOG(?:GER)?_/, instead: 's3d logs to its standard output' },
   { name: /^COMPRESS/, instead: extra('[compression]') },

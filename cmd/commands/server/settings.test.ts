@@ -117,3 +117,59 @@ test('the standard storage class sets the parity', () => {
   ]);
   for (const value of ['EC:0', 'EC:3', '2']) expect(() => code(value, 4)).toThrow(value);
 });
+
+test("MinIO's variables for brokers become destinations, and one that can't be used gets a notice", () => {
+  const targets = {
+    KAFKA: {
+      BROKERS: 'a:1, b:2',
+      TOPIC: 't',
+      TLS: 'on',
+      SASL: 'on',
+      SASL_MECHANISM: 'sha512',
+      SASL_USERNAME: 'u',
+      SASL_PASSWORD: 'p',
+    },
+    AMQP: { URL: 'amqps://u:p%2F@a:1/v', EXCHANGE: 'e', QUEUE_DIR: '/queue' },
+    MQTT: { BROKER: 'ssl://a:1', TOPIC: 't' },
+    REDIS: { ADDRESS: 'a:1', KEY: 'k', PASSWORD: 'p' },
+    POSTGRES: { CONNECTION_STRING: "host=a user=u password='p \\' q' dbname=d sslmode=disable", TABLE: 't' },
+  };
+  const env = Object.entries(targets).flatMap(([kind, values]) =>
+    Object.entries({ ENABLE: 'on', ...values }).map(([name, value]) => [
+      `MINIO_NOTIFY_${kind}_${name}_${kind[0]}`,
+      value,
+    ]),
+  );
+  const { extra, notices } = read({
+    ...(Object.fromEntries(env) as Values),
+    MINIO_NOTIFY_POSTGRES_ENABLE: 'on',
+    MINIO_NOTIFY_POSTGRES_CONNECTION_STRING: 'postgresql://u:p@a/d?sslmode=require',
+    MINIO_NOTIFY_POSTGRES_TABLE: 't',
+    MINIO_NOTIFY_MQTT_ENABLE_WS: 'on',
+    MINIO_NOTIFY_MQTT_BROKER_WS: 'ws://secret',
+    MINIO_NOTIFY_MQTT_TOPIC_WS: 't',
+    S3D_EXTRA_CONFIG: file('hook.toml', '[[notifications]]\nname = "hook"'),
+  });
+  const table = { type: 'postgresql', database: 'd', username: 'u', table: 't', format: 'namespace' };
+  expect(extra['notifications']).toEqual([
+    { name: 'hook' },
+    { name: 'A', type: 'amqp', url: 'amqps://a:1', username: 'u', password: 'p/', vhost: 'v', exchange: 'e' },
+    {
+      name: 'K',
+      type: 'kafka',
+      servers: ['tls://a:1', 'tls://b:2'],
+      topic: 't',
+      sasl: 'scram-sha-512',
+      username: 'u',
+      password: 'p',
+    },
+    { name: 'M', type: 'mqtt', url: 'mqtts://a:1', topic: 't' },
+    { name: '_', ...table, url: 'postgres://a', password: 'p' },
+    { name: 'P', ...table, url: 'postgres://a:5432', password: "p ' q", sslmode: 'disable' },
+    { name: 'R', type: 'redis', url: 'redis://a:1', key: 'k', format: 'namespace', password: 'p' },
+  ]);
+  expect(notices).toEqual([
+    "MINIO_NOTIFY_MQTT_ENABLE_WS has no effect: s3d can't use this destination's url",
+    expect.stringContaining('MINIO_NOTIFY_AMQP_QUEUE_DIR_A has no effect'),
+  ]);
+});

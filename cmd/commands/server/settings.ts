@@ -8,6 +8,7 @@ import { refusal } from '../setup/init/lists.ts';
 import { findCertificates, openKeyWarnings, type ClientCertificates } from './certs_dir.ts';
 import { parseDefaultBuckets, type DefaultBucket } from './default_buckets.ts';
 import { readExtraConfig, type Tables } from './extra_config.ts';
+import { withBrokers } from './notify_variables.ts';
 import { otherVariables } from './other_variables.ts';
 import { readPasswords, type Passwords } from './root_key.ts';
 import { isOff, Variables, type Given } from './variables.ts';
@@ -90,7 +91,7 @@ export function readSettings(line: Line): ServerSettings {
       noRoom: variables.isOn('ACCEPT_NO_ROOM'),
       missingDisks: variables.isOn('ACCEPT_MISSING_DISKS'),
     },
-    extra: readExtraConfig(variables.get('EXTRA_CONFIG')),
+    extra: withBrokers(readExtraConfig(variables.get('EXTRA_CONFIG')), { variables, notices }),
     allowsSystemDisk: variables.isOn('ALLOW_SYSTEM_DISK'),
     logLevel: variables.get('LOG_LEVEL')?.value,
   };

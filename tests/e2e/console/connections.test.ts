@@ -66,6 +66,42 @@ onAnyBackend((visit) => {
     await expect(s3.send(subscribe)).rejects.toMatchObject({ name: 'InvalidArgument' });
   });
 
+  test('a broker is added with its login and certificates, which a later change keeps', async () => {
+    const { page } = visit;
+    const pem = '-----BEGIN CERTIFICATE-----\nMIIB\n-----END CERTIFICATE-----';
+    await visit.open('cluster/events');
+    await button(page, 'Add Redis key').press('Enter');
+    await page.getByLabel('Format').selectOption('namespace');
+    for (const label of ['CA of the server', 'Client certificate', 'Its key'])
+      await page.getByLabel(label).fill(pem);
+    await inspect(visit, 'event-broker');
+    await fill(page, {
+      Name: 'cache',
+      URL: 'rediss://127.0.0.1:1',
+      Database: '3',
+      Key: 'a',
+      Password: 'sesame',
+    });
+    await save(page);
+    await button(page, 'Change cache').press('Enter');
+    await fill(page, { Key: 'objects' });
+    await save(page);
+    await button(page, 'Show cache').press('Enter');
+    const shown = page.locator('dialog pre');
+    await shown.getByText('objects').waitFor();
+    expect(JSON.parse(await shown.innerText())).toMatchObject({
+      database: 3,
+      format: 'namespace',
+      ca: pem,
+      password: '[withheld]',
+      client_key: '[withheld]',
+    });
+    await page.keyboard.press('Escape');
+    await button(page, 'Remove cache').click();
+    await page.keyboard.type('cache');
+    await save(page);
+  });
+
   test('people sign in at a provider that was added in the console, until it is removed', async () => {
     const { page, url } = visit;
     await using provider = await OidcProvider.start({

@@ -111,7 +111,16 @@ test('every library in it loads, and has its notice', async () => {
   expect(lines.filter((line) => !line.endsWith(' 0'))).toEqual([]);
   const names = lines.map((line) => line.split(' ')[0]!);
   expect(names).toEqual(
-    expect.arrayContaining(['@currentspace/http3', 'lz4-napi', 'snappy', 'pg', 'ldapts']),
+    expect.arrayContaining([
+      '@currentspace/http3',
+      'lz4-napi',
+      'snappy',
+      'pg',
+      'ldapts',
+      '@platformatic/kafka',
+      'amqplib',
+      'mqtt',
+    ]),
   );
   const licenses = await readFile(join(folder, 'licenses'), 'utf8');
   for (const name of names) expect(licenses).toContain(`${/^(?:@[^/]+\/)?[^/]+/.exec(name)![0]} (`);

@@ -84,7 +84,16 @@ describe('a filesystem store whose collector hangs', { timeout: 240_000 }, () =>
         type = "nats"
         servers = ["nats://${secret()}:${secret()}@${at}", "${secret()}@${at}"]
         subject = "events"
-        token = "${secret()}"`,
+        token = "${secret()}"
+        [[notifications]]
+        name = "broker"
+        type = "kafka"
+        servers = ["tls://${at}"]
+        topic = "events"
+        username = "s3d"
+        password = "${secret()}"
+        client_cert = "-----BEGIN CERTIFICATE-----"
+        client_key = "-----BEGIN ${secret()}"`,
     });
     await writeFile(join(config.directory, 'token'), secret(), { mode: 0o600 });
     server = await ServerProcess.start({

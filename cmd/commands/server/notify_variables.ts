@@ -1,0 +1,129 @@
+/** Makes tables of `[[notifications]]` from MinIO's variables for brokers. No message shows a value. */
+import { resolve } from 'node:path';
+import { unescape } from 'node:querystring';
+import { given } from '../../../base/given.ts';
+import { urlHost } from '../../../base/http/address.ts';
+import { isTable } from '../../../base/text/declaration_problems.ts';
+import { destinationSchema } from '../../../server/config/notifications.ts';
+import type { Tables } from './extra_config.ts';
+import { isOff, type Variables } from './variables.ts';
+
+/** Returns a variable of one target, by the part of its name after the kind. */
+type Read = (name: string) => string | undefined;
+
+const kinds: Readonly<Record<string, (read: Read) => Tables>> = {
+  KAFKA: (read) => {
+    const isOn = (name: string): boolean => !isOff(read(name) ?? 'off');
+    const path = (name: string): string | undefined => read(name) && resolve(read(name) ?? '');
+    const mechanism = read('SASL_MECHANISM')?.replace(/^sha/, 'scram-sha-');
+    return {
+      type: 'kafka',
+      servers: read('BROKERS')
+        ?.split(',')
+        .map((server) => `${isOn('TLS') ? 'tls' : 'kafka'}://${server.trim()}`),
+      topic: read('TOPIC'),
+      ...(isOn('SASL') && {
+        sasl: mechanism,
+        username: read('SASL_USERNAME'),
+        password: read('SASL_PASSWORD'),
+      }),
+      ...(isOn('TLS') && {
+        client_cert_file: path('CLIENT_TLS_CERT'),
+        client_key_file: path('CLIENT_TLS_KEY'),
+      }),
+    };
+  },
+  AMQP: (read) => {
+    const { origin, path, username = 'guest', password = 'guest' } = partsOf(read('URL'));
+    const place = { vhost: path, exchange: read('EXCHANGE'), routing_key: read('ROUTING_KEY') };
+    return { type: 'amqp', url: origin, username, password, ...place };
+  },
+  MQTT: (read) => ({
+    type: 'mqtt',
+    url: read('BROKER')
+      ?.replace(/^tcp:/, 'mqtt:')
+      .replace(/^(?:ssl|tls|tcps):/, 'mqtts:'),
+    topic: read('TOPIC'),
+    username: read('USERNAME'),
+    password: read('PASSWORD'),
+  }),
+  REDIS: (read) => ({
+    type: 'redis',
+    url: `redis://${read('ADDRESS') ?? ''}`,
+    key: read('KEY'),
+    format: read('FORMAT')?.toLowerCase() ?? 'namespace',
+    username: read('USER'),
+    password: read('PASSWORD'),
+  }),
+  POSTGRES: (read) => ({
+    type: 'postgresql',
+    ...postgresKeys(read('CONNECTION_STRING') ?? ''),
+    table: read('TABLE'),
+    format: read('FORMAT')?.toLowerCase() ?? 'namespace',
+  }),
+};
+
+/**
+ * Returns the extra config with the brokers that variables turn on. One that s3d can't use gets a notice, and doesn't stop
+ * the start.
+ */
+export function withBrokers(
+  extra: Tables,
+  { variables, notices }: { readonly variables: Variables; readonly notices: string[] },
+): Tables {
+  const { notifications = [] } = extra;
+  if (!Array.isArray(notifications)) return extra;
+  const tables: unknown[] = notifications.slice();
+  const switches = variables.unread.toSorted((a, b) => (a.name < b.name ? -1 : 1));
+  for (const { name: variable, value } of switches) {
+    const [, kind = '', suffix = ''] = /^MINIO_NOTIFY_([A-Z]+)_ENABLE(_.+)?$/.exec(variable) ?? [];
+    const tableOf = kinds[kind];
+    if (tableOf === undefined || isOff(value)) continue;
+    const read: Read = (name) => variables.get(`NOTIFY_${kind}_${name}${suffix}`)?.value;
+    read('ENABLE');
+    // `_` is MinIO's name for a target without one.
+    const table = given({ name: suffix.slice(1) || '_', ...tableOf(read) });
+    const problems =
+      destinationSchema.safeParse(table).error?.issues.map(({ path }) => String(path[0])) ?? [];
+    if (tables.some((other) => isTable(other) && other['name'] === table.name))
+      notices.push(`${variable} has no effect: another destination of events has the same name`);
+    else if (problems.length > 0)
+      notices.push(`${variable} has no effect: s3d can't use this destination's ${problems.join(', ')}`);
+    else tables.push(table);
+  }
+  return tables.length === 0 ? extra : { ...extra, notifications: tables };
+}
+
+function partsOf(text = ''): Partial<Record<'origin' | 'path' | 'username' | 'password', string>> {
+  const url = URL.parse(text);
+  if (url === null) return {};
+  const [path, username, password] = [url.pathname.slice(1), url.username, url.password].map((part) =>
+    part === '' ? undefined : unescape(part),
+  );
+  return { origin: `${url.protocol}//${url.host}`, ...given({ path, username, password }) };
+}
+
+/** Reads both forms of a connection string: a URL, and `NAME=VALUE` pairs. Any TLS is verified. */
+function postgresKeys(text: string): Tables {
+  const isUrl = /^postgres(?:ql)?:/.test(text);
+  const pairs = [...text.matchAll(/(?:^|\s)(\w+)=(?:'((?:[^'\\]|\\.)*)'|(\S*))/g)].map(
+    ([, name = '', quoted, plain = '']): [string, string] => [
+      name,
+      (quoted ?? plain).replace(/\\(.)/g, '$1'),
+    ],
+  );
+  const values = new Map(isUrl ? URL.parse(text)?.searchParams : pairs);
+  const url = isUrl ? partsOf(text.replace(/^postgresql:/, 'postgres:')) : {};
+  const path = (name: string): string | undefined => values.get(name) && resolve(values.get(name) ?? '');
+  const username = url.username ?? values.get('user');
+  return {
+    url:
+      url.origin ?? `postgres://${urlHost(values.get('host') ?? 'localhost')}:${values.get('port') ?? 5432}`,
+    database: url.path ?? values.get('dbname') ?? username,
+    username,
+    password: url.password ?? values.get('password'),
+    ...(values.get('sslmode') === 'disable'
+      ? { sslmode: 'disable' }
+      : { ca_file: path('sslrootcert'), client_cert_file: path('sslcert'), client_key_file: path('sslkey') }),
+  };
+}
