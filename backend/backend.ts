@@ -29,6 +29,7 @@ import type {
   ListVersionsRequest,
   VersionPage,
 } from './requests/listings.ts';
+import type { DescribeVersionRequest } from './requests/foreign.ts';
 import type { LifecyclePreview, LifecyclePreviewRequest } from './requests/lifecycle.ts';
 import type {
   CreateUploadRequest,
@@ -81,6 +82,8 @@ export interface Backend {
   copyObject(request: CopyObjectRequest): Promise<ObjectCopied>;
   updateObjectAcl(request: UpdateObjectAclRequest): Promise<ObjectAclUpdated>;
   updateObject(request: UpdateObjectRequest): Promise<ObjectUpdated>;
+  /** Returns the text that tells another s3d about a version and its replication. */
+  describeVersion?(request: DescribeVersionRequest): Promise<string>;
 
   listObjects(request: ListObjectsRequest): Promise<ObjectPage>;
   listObjectVersions(request: ListVersionsRequest): Promise<VersionPage>;

@@ -103,6 +103,11 @@ export function isFenced(bucket: Pick<Bucket, 'settings'>): boolean {
   return bucket.settings.get('site') === 'fenced';
 }
 
+/** Returns whether the other site may answer reads. The source of a migration comes before it. */
+export function readsThrough(bucket: Pick<Bucket, 'settings'>): boolean {
+  return replicationOf(bucket)?.readThrough === true && !bucket.settings.has('migration');
+}
+
 /** Returns a route for each destination of the bucket's enabled rules. */
 export function routesOf(bucket: Configured): Route[] {
   const configuration = replicationOf(bucket);

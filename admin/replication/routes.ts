@@ -1,5 +1,5 @@
 import type { Hono } from 'hono';
-import type { ReplicationControl, RouteStatus } from '../../backend/replication/control.ts';
+import type { ComparisonStatus, ReplicationControl, RouteStatus } from '../../backend/replication/control.ts';
 import { Router } from '../http/router.ts';
 import type { AdminEnv } from '../options.ts';
 import { replication as api, type ReplicationRoute } from './api.ts';
@@ -16,13 +16,14 @@ export function replicationRoutes(replication: ReplicationControl): Hono<AdminEn
   });
   router.serve(
     'POST /replication/{bucket}/compare',
-    async ({ path, body: { mend = false, force, cursor } }, c) => {
+    async ({ path, body: { mend = false, force, cursor, sample_share: sampleShare } }, c) => {
       c.set('subject', { mend, ...(force === true ? { force } : {}) });
       const page = await replication.compare({
         bucket: path.bucket,
         mend,
         force,
         cursor,
+        sampleShare,
         signal: c.req.raw.signal,
       });
       const differences = page.differences.map(({ destination, key, versionId, kind, isQueued }) => ({
@@ -32,7 +33,7 @@ export function replicationRoutes(replication: ReplicationControl): Hono<AdminEn
         kind,
         is_queued: isQueued,
       }));
-      return { compared: page.compared, differences, next: page.next ?? null };
+      return { compared: page.compared, sampled: page.sampled, differences, next: page.next ?? null };
     },
   );
   return router;
@@ -54,6 +55,34 @@ function routeJson(status: RouteStatus): ReplicationRoute {
     last_error: status.lastError?.message ?? null,
     last_error_at: timeJson(status.lastError?.atMs),
     last_success_at: timeJson(status.lastSuccessMs),
+    ...(status.comparison && { comparison: comparisonJson(status.comparison) }),
+  };
+}
+
+function comparisonJson(status: ComparisonStatus): NonNullable<ReplicationRoute['comparison']> {
+  const { last } = status;
+  return {
+    interval_seconds: status.intervalMs / 1000,
+    sample_share: status.sampleShare,
+    verdict: status.verdict,
+    last:
+      last === undefined
+        ? null
+        : {
+            began_at: new Date(last.beganMs).toISOString(),
+            ended_at: new Date(last.endedMs).toISOString(),
+            compared: last.compared,
+            sampled: last.sampled,
+            differences: last.differences,
+            waiting: last.waiting,
+            deleted: last.deleted,
+            examples: last.examples.map(({ key, versionId, kind }) => ({ key, version_id: versionId, kind })),
+          },
+    is_running: status.isRunning,
+    is_overdue: status.isOverdue,
+    is_failing: status.isFailing,
+    last_error: status.lastError?.message ?? null,
+    last_error_at: timeJson(status.lastError?.atMs),
   };
 }
 

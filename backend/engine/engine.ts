@@ -37,7 +37,8 @@ import { SharedReads } from './content/shared_reads.ts';
 import { ContentRowCache } from './rows/content_row_cache.ts';
 import type { RetainedBackups } from '../state/backup_rows.ts';
 import type { ReplicationReports } from '../replication_configuration.ts';
-import type { EngineContext } from './context.ts';
+import { refuse, type EngineContext } from './context.ts';
+import type { OtherSite } from './other_site.ts';
 import { copyObject } from './objects/copy_object.ts';
 import { createMultipartUpload } from './uploads/create_upload.ts';
 import { deleteObject, deleteObjects } from './objects/delete_object.ts';
@@ -168,6 +169,7 @@ export interface EngineWorker {
   /** Without a worker that has this, the objects of migrating buckets are unavailable. */
   readonly migrationSource?: MigrationSource;
   readonly replication?: ReplicationReports;
+  readonly otherSite?: OtherSite;
   start(): void;
   close(): Promise<void>;
 }
@@ -204,6 +206,7 @@ export interface Engine extends api.Backend {
   readonly tiers: Tiers;
   /** Undefined if no worker replicates. */
   readonly replication: ReplicationReports | undefined;
+  describeVersion(request: api.DescribeVersionRequest): Promise<string>;
   /** Changes that any gateway commits. */
   readonly changes: ChangeFeed;
   /** Removes all garbage that is due. Resolves with false if another gateway is doing it. */
@@ -403,6 +406,7 @@ class ObjectEngine implements Engine {
   readonly #rotation: KeyRotation | undefined;
   readonly #lifecycle: LifecycleWorker;
   readonly #workers: readonly EngineWorker[];
+  readonly #otherSite: OtherSite | undefined;
 
   constructor(
     type: api.Backend['type'],
@@ -423,6 +427,7 @@ class ObjectEngine implements Engine {
     this.inspector = new Inspector(context);
     this.tiers = new Tiers(context, behind.tiers, behind.tierChecker);
     this.replication = behind.workers.find((worker) => worker.replication)?.replication;
+    this.#otherSite = behind.workers.find((worker) => worker.otherSite)?.otherSite;
     this.changes = behind.watches;
     this.#context = context;
     this.#cachingContext = { ...context, versionCache: behind.versionCache };
@@ -453,10 +458,20 @@ class ObjectEngine implements Engine {
     return this.#run(putObject, request);
   }
   getObject(request: api.GetObjectRequest): Promise<api.ObjectRead> {
+    const site = request.readsThrough === true ? this.#otherSite : undefined;
+    if (site !== undefined) return translateErrors(this.#context, () => site.getObject(request));
     return this.#run(getObject, request, this.#cachingContext);
   }
   headObject(request: api.HeadObjectRequest): Promise<api.ObjectHead> {
+    const site = request.readsThrough === true ? this.#otherSite : undefined;
+    if (site !== undefined) return translateErrors(this.#context, () => site.headObject(request));
     return this.#run(headObject, request, this.#cachingContext);
+  }
+  describeVersion(request: api.DescribeVersionRequest): Promise<string> {
+    return translateErrors(this.#context, async () => {
+      const site = this.#otherSite ?? refuse('NotImplemented', "This process doesn't replicate.");
+      return site.describeVersion(request);
+    });
   }
   deleteObject(request: api.DeleteObjectRequest): Promise<api.ObjectDeleted> {
     return this.#run(deleteObject, request);

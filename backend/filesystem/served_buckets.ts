@@ -99,6 +99,9 @@ export class ServedBuckets implements Engine {
   headObject(request: api.HeadObjectRequest): Promise<api.ObjectHead> {
     return this.#on(request, (objects) => objects.headObject(request));
   }
+  describeVersion(request: api.DescribeVersionRequest): Promise<string> {
+    return this.#engine.describeVersion(request);
+  }
   deleteObject(request: api.DeleteObjectRequest): Promise<api.ObjectDeleted> {
     return this.#on(request, (objects) => objects.deleteObject(request));
   }

@@ -1,19 +1,29 @@
-import { CorruptRecordError, decodeRecord, encodeRecord } from '../../base/bytes/cbor_record.ts';
+import { isDeepStrictEqual } from 'node:util';
+import {
+  CorruptRecordError,
+  decodeRecord,
+  decodeRecordBody,
+  encodeRecord,
+} from '../../base/bytes/cbor_record.ts';
 import { given } from '../../base/given.ts';
 import { mapConcurrently } from '../../base/async/concurrently.ts';
+import type { LoadedBucket } from '../engine/bucket_settings.ts';
 import { refuse, type EngineContext } from '../engine/context.ts';
+import {
+  comparisonRow,
+  tallyField,
+  type ComparePosition,
+  type Tally,
+} from '../engine/rows/comparison_rows.ts';
 import { orderedPrefix } from '../engine/rows/row_keys.ts';
+import type { VersionRow } from '../engine/rows/version_row.ts';
 import { copyOn, type VersionToQueue } from '../engine/versions/replication_queue.ts';
 import { headOf, readTarget } from '../engine/versions/targets.ts';
-import type { RemotePage, RemoteVersion } from '../remotes/remote.ts';
-import {
-  routesOf,
-  ruleFor,
-  rulesOf,
-  type ReplicationRule,
-  type Route,
-} from '../replication_configuration.ts';
-import type { Bucket } from '../requests/buckets.ts';
+import type { RemoteVersion } from '../remotes/remote.ts';
+import { routesOf, ruleFor, rulesOf, type ReplicationRule } from '../replication_configuration.ts';
+import { mapOf, optional } from '../state/fields.ts';
+import { compareBytes } from './compare_bytes.ts';
+import { emptyTally, recordManual, withPage } from './comparison_results.ts';
 import type { ComparePage, CompareRequest, Difference } from './control.ts';
 import {
   copyIdOf,
@@ -22,26 +32,35 @@ import {
   isIntact,
   lookAt,
   openDestination,
-  type Destination,
   type Subject,
 } from './destination.ts';
-import { asStore, findLocal, queueVersions, versionsIn } from './local_versions.ts';
+import { asStore, findLocal, queueVersions, versionsIn, type KeyVersion } from './local_versions.ts';
 import { topOf } from './newer_side.ts';
+import { explainOurs, explainTheirs, type Sites } from './second_look.ts';
 import { isMisfiled, obstacleTo } from './unfit_keys.ts';
 
 const pageRows = 250;
+/** A page ends with the version at which its sample reaches this size. */
+const pageSampleBytes = 256 * 1024 ** 2;
 const callsAtOnce = 16;
+/** A version that changes during each of this many looks is in flight. */
+const maxLooks = 3;
 
-/** For each route, this store's versions are walked first, and then those of the destination. */
-interface Cursor {
+interface Cursor extends ComparePosition {
   readonly route: number;
-  readonly after?: Uint8Array;
-  readonly listing?: NonNullable<RemotePage['next']>;
+  /** What the route's earlier pages have found. Absent on its first page, and after a page of an earlier release. */
+  readonly tally?: Tally;
 }
 
-interface Comparison extends Destination, Pick<CompareRequest, 'mend' | 'force' | 'signal'> {
-  readonly context: EngineContext;
-  readonly route: Route;
+interface Options extends Sites, Pick<CompareRequest, 'mend' | 'force'> {
+  readonly sampleShare: number;
+  /** Called between steps. It waits while clients come first, and throws to end the comparison. */
+  readonly proceed: () => Promise<void>;
+  /** Returns how many versions are compared at once. */
+  readonly lanes: () => number;
+}
+
+interface Comparison extends Options {
   readonly rules: readonly ReplicationRule[];
 }
 
@@ -51,58 +70,120 @@ interface Finding {
   readonly remedy?: Omit<VersionToQueue, 'key' | 'row'>;
 }
 
-type Step = Omit<ComparePage, 'next'> & { readonly next: Cursor };
+/** `next` is absent after the route's last page. */
+type Step = Omit<ComparePage, 'next'> & { readonly next?: ComparePosition };
 
 /** Does the work of `ReplicationControl.compare`. */
 export async function comparePage(
   context: EngineContext,
-  source: Bucket,
+  source: LoadedBucket,
   request: CompareRequest,
 ): Promise<ComparePage> {
-  const { mend, force, signal } = request;
+  const { mend, force, sampleShare = 0, signal } = request;
   const routes = routesOf(source);
-  const cursor = request.cursor === undefined ? { route: 0 } : decodeCursor(request.cursor);
+  const cursor: Cursor = request.cursor === undefined ? { route: 0 } : decodeCursor(request.cursor);
   const route = routes[cursor.route] ?? refuseCursor();
   const destination = await openDestination(context, { route, source, signal });
-  const comparison = { ...destination, context, route, rules: rulesOf(source, route), mend, force, signal };
-  const { next, ...page } = await ('listing' in cursor ? walkTheirs : walkOurs)(comparison, cursor);
-  if (next.route === routes.length) return page;
-  return { ...page, next: Buffer.from(encodeRecord(1, { ...next })).toString('base64url') };
+  const isFirst = (cursor.after ?? cursor.listing) === undefined;
+  const before = isFirst ? emptyTally(context, destination.bucketId) : cursor.tally;
+  const pacing = { proceed: async () => signal?.throwIfAborted(), lanes: () => callsAtOnce };
+  const options = { ...destination, ...pacing, context, route, source, mend, force, sampleShare, signal };
+  const { next, ...page } = await compareStep(options, cursor);
+  const tally = before?.bucketId === destination.bucketId ? before && withPage(before, page) : undefined;
+  if (next === undefined && tally !== undefined) await recordManual(context, route, tally);
+  if (next === undefined && cursor.route + 1 === routes.length) return page;
+  const fields =
+    next === undefined
+      ? { route: cursor.route + 1 }
+      : { route: cursor.route, ...next, ...given({ tally: tally && tallyField.write(tally) }) };
+  return { ...page, next: Buffer.from(encodeRecord(1, fields)).toString('base64url') };
 }
 
-async function walkOurs(comparison: Comparison, cursor: Cursor): Promise<Step> {
-  const { context, route, rules, mend } = comparison;
-  const { items, next } = await context.state.scan({
-    table: 'versions',
-    prefix: orderedPrefix(route.bucket, ''),
-    limit: pageRows,
-    ...given({ startAfter: cursor.after }),
-  });
-  const versions = versionsIn(route.bucket, items).filter((version) => ruleFor(rules, version) !== undefined);
-  const found = await mapConcurrently(versions, callsAtOnce, async (version) => {
-    const subject = { ...comparison, ...version };
-    const difference = await differenceOf(subject);
-    if (difference === undefined) return [];
-    const { kind, remedy } = await findingOf(subject, difference);
-    return [{ ...version, ...remedy, kind, isQueued: mend && remedy !== undefined }];
+/** Compares the page of a route that begins at the position. */
+export function compareStep(options: Options, position: ComparePosition): Promise<Step> {
+  const comparison = { ...options, rules: rulesOf(options.source, options.route) };
+  return (position.listing === undefined ? walkOurs : walkTheirs)(comparison, position);
+}
+
+async function walkOurs(comparison: Comparison, position: ComparePosition): Promise<Step> {
+  const { context, route, mend, lanes, proceed } = comparison;
+  const { versions, next } = await readPage(comparison, position);
+  const found = await mapConcurrently(versions, lanes, async (version) => {
+    await proceed();
+    const { row, difference, isRead } = await judge(comparison, version);
+    const finding = difference && (await findingOf({ ...comparison, key: version.key, row }, difference));
+    return { key: version.key, row, isRead, ...finding, isQueued: mend && finding?.remedy !== undefined };
   });
   await queueVersions(
     context,
     route,
-    found.flat().filter(({ isQueued }) => isQueued),
+    found.filter(({ isQueued }) => isQueued).map(({ key, row, remedy }) => ({ key, row, ...remedy })),
   );
   const { destination } = route;
   return {
     compared: versions.length,
-    differences: found.flat().map(({ key, row, kind, isQueued }) => ({
-      destination,
-      key,
-      versionId: row.versionId,
-      kind,
-      isQueued,
-    })),
-    next: { route: cursor.route, ...(next === undefined ? { listing: { keyMarker: '' } } : { after: next }) },
+    sampled: found.filter(({ isRead }) => isRead).length,
+    differences: found.flatMap(({ key, row, kind, isQueued }) =>
+      kind === undefined ? [] : [{ destination, key, versionId: row.versionId, kind, isQueued }],
+    ),
+    next: next === undefined ? { listing: { keyMarker: '' } } : { after: next },
   };
+}
+
+type Chosen = KeyVersion & { readonly isSample: boolean };
+
+/** Returns the next versions that the rules select, and draws the sample. */
+async function readPage(
+  { context, route, rules, sampleShare }: Comparison,
+  { after }: ComparePosition,
+): Promise<{ readonly versions: Chosen[]; readonly next: Uint8Array | undefined }> {
+  const { items, next } = await context.state.scan({
+    table: 'versions',
+    prefix: orderedPrefix(route.bucket, ''),
+    limit: pageRows,
+    ...given({ startAfter: after }),
+  });
+  const { examples = [] } = (await comparisonRow(route).read(context.state))?.last ?? {};
+  const isSuspect = ({ key, row }: KeyVersion): boolean =>
+    examples.some((one) => one.kind === 'content' && one.key === key && one.versionId === row.versionId);
+  const isDrawn = (): boolean =>
+    sampleShare > 0 && Buffer.from(context.randomBytes(4)).readUInt32BE() / 2 ** 32 < sampleShare;
+  const versions: Chosen[] = [];
+  let sampleBytes = 0;
+  for (const [at, version] of versionsIn(route.bucket, items).entries()) {
+    if (ruleFor(rules, version) === undefined) continue;
+    const isSample = version.row.deleteMarker !== true && (isSuspect(version) || isDrawn());
+    versions.push({ ...version, isSample });
+    if (isSample) sampleBytes += version.row.sizeBytes;
+    if (sampleBytes >= pageSampleBytes) return { versions, next: items[at]?.key };
+  }
+  return { versions, next };
+}
+
+/** Compares a version. Clients and senders work meanwhile, so a difference counts only if the version hasn't changed. */
+async function judge(
+  comparison: Comparison,
+  { key, isSample, ...first }: Chosen,
+): Promise<{ row: VersionRow; difference: Difference['kind'] | undefined; isRead: boolean }> {
+  const { context, route } = comparison;
+  const name = { key, versionId: first.row.versionId };
+  let { row } = first;
+  for (let looks = 0; looks < maxLooks; looks++) {
+    const subject = { ...comparison, key, row };
+    const seen = await differenceOf(subject);
+    // A change that has failed stays in the queue until its version is sent again.
+    const isFinal = seen === undefined || copyOn(route, row)?.status === 'FAILED';
+    let difference = isFinal ? seen : await explainOurs(comparison, name, seen);
+    const isRead = isSample && [undefined, 'attributes', 'hidden', 'newer'].includes(seen);
+    const bytes = isRead ? await compareBytes(subject) : 'same';
+    if (bytes !== 'same') difference = bytes === 'changed' ? bytes : 'content';
+    if (difference === undefined || difference === 'pending') return { row, difference, isRead };
+    const now = (await findLocal(context, { bucket: route.bucket, ...name }))?.version.row;
+    if (now === undefined) return { row, difference: undefined, isRead: false };
+    if (difference !== 'changed' && isDeepStrictEqual(now, row)) return { row, difference, isRead };
+    row = now;
+  }
+  return { row, difference: 'pending', isRead: false };
 }
 
 async function differenceOf(subject: Subject): Promise<Difference['kind'] | undefined> {
@@ -139,7 +220,7 @@ async function findingOf(subject: Subject & Comparison, kind: Difference['kind']
   if (kind === 'unfit') return { kind, remedy: { copyId: copyOn(route, row)?.versionId } };
   // A replica never replaces a version in another s3d, and takes its place by its time.
   if (isS3d)
-    return kind === 'missing' || kind === 'hidden'
+    return ['missing', 'hidden', 'undeleted', ...(force ? ['deleted'] : [])].includes(kind)
       ? { kind, remedy: { isRepeat: kind === 'hidden' } }
       : { kind };
   const isInQueue = kind === 'pending' || kind === 'failed';
@@ -158,28 +239,26 @@ async function findingOf(subject: Subject & Comparison, kind: Difference['kind']
   };
 }
 
-async function walkTheirs(comparison: Comparison, cursor: Cursor): Promise<Step> {
-  const { route, remote, signal } = comparison;
-  const { versions, next } = await remote.listVersions({ ...cursor.listing, maxKeys: pageRows, signal });
-  const extra = await mapConcurrently(versions, callsAtOnce, (version) => isExtra(comparison, version));
+async function walkTheirs(comparison: Comparison, position: ComparePosition): Promise<Step> {
+  const { route, remote, lanes, proceed, signal } = comparison;
+  const { versions, next } = await remote.listVersions({ ...position.listing, maxKeys: pageRows, signal });
   const { destination } = route;
-  return {
-    compared: 0,
-    differences: versions
-      .filter((_, at) => extra[at])
-      .map(({ key, versionId }) => ({ destination, key, versionId, kind: 'extra', isQueued: false })),
-    next: next === undefined ? { route: cursor.route + 1 } : { route: cursor.route, listing: next },
-  };
+  const found = await mapConcurrently(versions, lanes, async ({ key, versionId }) => {
+    await proceed();
+    const kind = await whyOnlyThere(comparison, { key, versionId });
+    return kind === undefined ? [] : [{ destination, key, versionId, kind, isQueued: false }];
+  });
+  return { compared: 0, sampled: 0, differences: found.flat(), ...(next && { next: { listing: next } }) };
 }
 
 /** No index leads from another store's IDs to ours, so there only whole keys count as extra. */
-async function isExtra(comparison: Comparison, { key, versionId }: RemoteVersion): Promise<boolean> {
-  const { context, route, rules, isS3d } = comparison;
-  if (!rules.some(({ prefix }) => key.startsWith(prefix))) return false;
-  const here = await (isS3d
-    ? findLocal(context, { bucket: route.bucket, key, versionId })
-    : newestIdHere(comparison, key));
-  return here === undefined;
+async function whyOnlyThere(
+  comparison: Comparison,
+  name: Pick<RemoteVersion, 'key' | 'versionId'>,
+): Promise<Difference['kind'] | undefined> {
+  if (!comparison.rules.some(({ prefix }) => name.key.startsWith(prefix))) return undefined;
+  if (comparison.isS3d) return explainTheirs(comparison, name);
+  return (await newestIdHere(comparison, name.key)) === undefined ? 'extra' : undefined;
 }
 
 async function newestIdHere(
@@ -191,13 +270,18 @@ async function newestIdHere(
 
 function decodeCursor(text: string): Cursor {
   try {
-    const fields = decodeRecord(Buffer.from(text, 'base64url'), { kind: 'cursor', newest: 1 });
+    const [bytes, form] = [Buffer.from(text, 'base64url'), { kind: 'cursor', newest: 1 }];
+    const fields = decodeRecord(bytes, form);
+    const { tally } = mapOf({ tally: optional(tallyField) }).read(decodeRecordBody(bytes, form), form);
     const markers = fields.optionalMap('listing');
     const listing = markers && {
       keyMarker: markers.text('keyMarker'),
       ...given({ versionIdMarker: markers.optionalText('versionIdMarker') }),
     };
-    return { route: fields.integer('route'), ...given({ after: fields.optionalBytes('after'), listing }) };
+    return {
+      route: fields.integer('route'),
+      ...given({ after: fields.optionalBytes('after'), listing, tally }),
+    };
   } catch (error) {
     if (error instanceof CorruptRecordError) refuseCursor();
     throw error;

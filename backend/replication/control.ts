@@ -1,3 +1,4 @@
+import type { ComparisonResult, differenceKinds } from '../engine/rows/comparison_rows.ts';
 import type { Route } from '../replication_configuration.ts';
 
 /** What operators can ask of replication. It works on every gateway, whichever of them sends. */
@@ -14,6 +15,7 @@ export interface ReplicationControl {
   retry(bucket: string): Promise<void>;
   /**
    * Compares one page of the versions that the rules select, including replicas and versions from before the rules.
+   * The last page of a route with scheduled comparisons stores the result as that route's.
    * @throws as `retry`; BackendError InvalidArgument for a wrong cursor; RemoteError
    */
   compare(request: CompareRequest): Promise<ComparePage>;
@@ -37,14 +39,33 @@ export interface RouteStatus extends Route {
   /** Absent if nothing waits, and the destination is confirmed. */
   readonly lastError?: { readonly message: string; readonly atMs: number };
   readonly lastSuccessMs?: number;
+  /** Absent unless the configuration has `comparison`. */
+  readonly comparison?: ComparisonStatus;
+}
+
+export interface ComparisonStatus {
+  readonly intervalMs: number;
+  readonly sampleShare: number;
+  /** Of the last complete comparison. `unknown`: there has been none with this destination. */
+  readonly verdict: 'unknown' | 'equal' | 'different';
+  readonly last?: ComparisonResult;
+  readonly isRunning: boolean;
+  /** Whether none has ended for two intervals. */
+  readonly isOverdue: boolean;
+  /** Whether the job has failed several times in a row. */
+  readonly isFailing: boolean;
+  /** Absent once the job has done another step. */
+  readonly lastError?: { readonly message: string; readonly atMs: number };
 }
 
 export interface CompareRequest {
   readonly bucket: string;
   /** Whether to queue what the destination lacks. Nothing is ever deleted. */
   readonly mend: boolean;
-  /** Whether mending may hide newer versions in a store that makes its own IDs. Default: false. */
+  /** Whether mending may hide newer versions in a store that makes its own IDs, and sends what is `deleted`. Default: false. */
   readonly force?: boolean | undefined;
+  /** Share of the versions, from 0 to 1, whose bytes are compared. Default: 0. */
+  readonly sampleShare?: number | undefined;
   /** `next` of the previous page. */
   readonly cursor?: string | undefined;
   readonly signal?: AbortSignal | undefined;
@@ -53,6 +74,8 @@ export interface CompareRequest {
 export interface ComparePage {
   /** Number of this store's versions that were compared. */
   readonly compared: number;
+  /** Number of those whose bytes were compared. */
+  readonly sampled: number;
   readonly differences: readonly Difference[];
   /** Absent on the last page. */
   readonly next?: string;
@@ -64,12 +87,13 @@ export interface Difference {
   readonly versionId: string;
   /**
    * `pending` and `failed`: it is in the queue. `missing`: the destination lacks it. `attributes`: tags or lock differ.
-   * `content`: the destination has other bytes under its ID. `hidden`: it is current here, but not there. `extra`: only
+   * `content`: the destination has other bytes under its ID, or a side can't read them. `hidden`: it is current here, but not there. `extra`: only
    * the destination has it. `newer`: it is current here, and the destination has a later version that this store doesn't know.
-   * `unfit`: the destination doesn't keep this key as it is.
+   * `unfit`: the destination doesn't keep this key as it is. `incoming`: it is in the queue of the other s3d.
+   * `deleted`: a client has deleted it on one side, and the rule doesn't pass that on. `undeleted`: the rule does, but the
+   * other side still has it. Only paired buckets remember deletions.
    */
-  readonly kind:
-    'pending' | 'failed' | 'missing' | 'attributes' | 'content' | 'hidden' | 'extra' | 'newer' | 'unfit';
+  readonly kind: (typeof differenceKinds)[number];
   /** Whether this call queued the version. */
   readonly isQueued: boolean;
 }

@@ -58,10 +58,7 @@ export async function openDestination(
     isUrgent = false,
   }: { route: Route; source: Bucket; signal: AbortSignal | undefined; isUrgent?: boolean },
 ): Promise<Destination> {
-  const remote = await context.remotes.bucket(
-    { remote: route.remote, bucket: route.destination },
-    { isUrgent, owner: isPaired(source) ? source.owner.id : undefined },
-  );
+  const remote = await bucketAt(context, { route, source, isUrgent });
   const { headers, text } = await remote.send({
     method: 'GET',
     query: { versioning: '' },
@@ -75,6 +72,17 @@ export async function openDestination(
   const isS3d = bucketId !== undefined;
   const takesDeletions = isS3d && headers[DELETIONS_HEADER] !== undefined;
   return { remote, isS3d, takesDeletions, bucketId, product: productOf(headers) };
+}
+
+/** Returns the route's destination without a request to it. */
+export function bucketAt(
+  { remotes }: EngineContext,
+  { route, source, isUrgent = false }: { route: Route; source: Bucket; isUrgent?: boolean },
+): Promise<RemoteBucket> {
+  return remotes.bucket(
+    { remote: route.remote, bucket: route.destination },
+    { isUrgent, owner: isPaired(source) ? source.owner.id : undefined },
+  );
 }
 
 /** A proxy may replace the header `Server`, so the form of the request's IDs counts too. */

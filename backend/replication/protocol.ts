@@ -2,7 +2,7 @@ import { given } from '../../base/given.ts';
 import { BackendError } from '../errors.ts';
 import type { RemoteHeaders } from '../remotes/remote.ts';
 import type { Bucket, ObjectLock } from '../requests/buckets.ts';
-import type { ChangeTimes, DeletedVersion, ForeignVersion } from '../requests/foreign.ts';
+import type { ChangeTimes, DeletedVersion, ForeignVersion, VersionQuestion } from '../requests/foreign.ts';
 
 /**
  * Header of GetBucketVersioning. An s3d that accepts replicas answers it with the same header, whose value is
@@ -18,6 +18,38 @@ export const REPLICA_HEADER = 'x-amz-s3d-replica';
 
 /** Header by which an s3d says that it takes deletions of versions: beside `PROBE_HEADER`, and after each of them. */
 export const DELETIONS_HEADER = 'x-s3d-replicated-deletions';
+
+/**
+ * Header of GetBucketVersioning that asks about a version, in the form of a query string. An s3d that knows it answers
+ * with the same header, and with a `Description` in JSON.
+ */
+export const DESCRIBE_HEADER = 'x-s3d-describe';
+
+/** Header of GET and HEAD that keeps an s3d from asking its other site. Each read of a remote has it. */
+export const LOCAL_READ_HEADER = 'x-s3d-local-read';
+
+export function encodeQuestion({ key, versionId, asker, wantsObject }: VersionQuestion): string {
+  const fields = { key, bucket: asker.bucket, 'bucket-id': asker.id };
+  return new URLSearchParams({
+    ...fields,
+    ...given({ id: versionId, object: wantsObject === true ? 'true' : undefined }),
+  }).toString();
+}
+
+/**
+ * Parses the value of `DESCRIBE_HEADER`.
+ * @throws BackendError InvalidArgument
+ */
+export function decodeQuestion(text: string): VersionQuestion {
+  const fields = new URLSearchParams(text);
+  const required = (name: string): string => fields.get(name) || refuseField(name, DESCRIBE_HEADER);
+  return {
+    key: required('key'),
+    versionId: fields.has('id') ? required('id') : undefined,
+    asker: { bucket: required('bucket'), id: required('bucket-id') },
+    wantsObject: fields.get('object') === 'true',
+  };
+}
 
 /** Returns the bucket's ID, by which a sender notices that a remote leads back to its own bucket. */
 export function probeAnswer(bucket: Pick<Bucket, 'id'>): string {
@@ -109,12 +141,8 @@ function numberOf(fields: URLSearchParams, name: string): number | undefined {
   return /^\d{1,15}$/.test(text) ? Number(text) : refuseField(name);
 }
 
-function refuseField(name: string): never {
-  throw new BackendError(
-    'InvalidArgument',
-    `The field '${name}' of ${REPLICA_HEADER} is missing or invalid.`,
-    {
-      ArgumentName: REPLICA_HEADER,
-    },
-  );
+function refuseField(name: string, header = REPLICA_HEADER): never {
+  throw new BackendError('InvalidArgument', `The field '${name}' of ${header} is missing or invalid.`, {
+    ArgumentName: header,
+  });
 }

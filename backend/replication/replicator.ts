@@ -2,6 +2,7 @@ import type { Turn } from '../../base/async/pace.ts';
 import { Job } from '../../base/async/job.ts';
 import { mapConcurrently } from '../../base/async/concurrently.ts';
 import { Waiters } from '../../base/async/waiting.ts';
+import type { LoadedBucket } from '../engine/bucket_settings.ts';
 import { refuse, type EngineContext } from '../engine/context.ts';
 import { readBucket } from '../engine/read_bucket.ts';
 import { queueEntries, routeName, routeProgress } from '../engine/rows/replication_rows.ts';
@@ -9,13 +10,13 @@ import { mintEpoch } from '../engine/versions/replication_queue.ts';
 import type { LeasedRun } from '../jobs/lease.ts';
 import { LeasedLoop } from '../jobs/leased_loop.ts';
 import { routesOf, type ReplicationReports, type Route } from '../replication_configuration.ts';
-import type { Bucket } from '../requests/buckets.ts';
 import { ClientPriority, watchLoad, type Demand } from './client_priority.ts';
 import { comparePage } from './compare.ts';
 import type { ComparePage, CompareRequest, ReplicationControl, RouteStatus } from './control.ts';
 import { openDestination } from './destination.ts';
 import { DestinationWatch } from './destination_watch.ts';
 import { asStore } from './local_versions.ts';
+import { ReadThrough } from './read_through.ts';
 import { RouteSender, type RemoteLanes } from './route_sender.ts';
 import { routesUnder } from './routes.ts';
 import { readStatus, updateProgress } from './status.ts';
@@ -39,6 +40,7 @@ export class Replicator implements ReplicationControl {
   /** Totals since this process started. */
   readonly counts = { sent: 0, sentBytes: 0, errors: 0 };
   readonly replication: ReplicationReports = this;
+  readonly otherSite: ReadThrough;
   readonly #context: EngineContext;
   readonly #loop: LeasedLoop;
   readonly #priority: ClientPriority;
@@ -51,6 +53,7 @@ export class Replicator implements ReplicationControl {
     const { state, holder, logger, randomBytes } = context;
     const isLoaded = watchLoad();
     this.#context = context;
+    this.otherSite = new ReadThrough(context);
     this.#watch = new DestinationWatch(context, (error) => this.job.failed(error));
     this.#tombstones = new TombstoneSweep(context);
     const demand = (): Demand => {
@@ -126,7 +129,7 @@ export class Replicator implements ReplicationControl {
     return comparePage(this.#context, await this.#source(request.bucket), request);
   }
 
-  async #source(bucket: string): Promise<Bucket> {
+  async #source(bucket: string): Promise<LoadedBucket> {
     const { row } = await readBucket(this.#context, { ...asStore, bucket });
     if (routesOf(row).length === 0) refuse('InvalidRequest', 'The bucket has no enabled replication rule.');
     return row;

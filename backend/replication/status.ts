@@ -13,6 +13,7 @@ import {
 } from '../engine/rows/replication_rows.ts';
 import { remoteRows } from '../remotes/remote_rows.ts';
 import type { Route } from '../replication_configuration.ts';
+import { readComparisonStatus } from './comparison_results.ts';
 import type { RouteStatus } from './control.ts';
 import { noChange } from './local_versions.ts';
 
@@ -53,6 +54,7 @@ export async function readStatus(context: EngineContext, route: Route): Promise<
     ...given({
       lastError: entries.length > 0 || isBackfilling || isUnconfirmed ? lastError : undefined,
       lastSuccessMs,
+      comparison: await readComparisonStatus(context, route),
     }),
   };
 }

@@ -15,7 +15,7 @@ import {
 } from '../remotes/remote.ts';
 import { retrying } from '../remotes/retry.ts';
 import type { ReplicationRule, Route } from '../replication_configuration.ts';
-import type { Destination } from './destination.ts';
+import type { Destination, Subject } from './destination.ts';
 import { asStore, findLocal, type KeyVersion } from './local_versions.ts';
 
 const partPauseMs = 200;
@@ -90,7 +90,7 @@ export async function abortLeftover({ context, remote, key, entry, signal }: Tra
 }
 
 /** Reads bytes of the version. They are always verified, or damage would reach the second site as good data. */
-export async function readSection(transfer: Transfer, section: Section): Promise<AsyncIterable<Uint8Array>> {
+export async function readSection(transfer: Subject, section: Section): Promise<AsyncIterable<Uint8Array>> {
   const { context, route, key, row, signal } = transfer;
   if (section.sizeBytes === 0) return Readable.from([]);
   const verifying = context.integrity.verifyObjects
@@ -103,7 +103,7 @@ export async function readSection(transfer: Transfer, section: Section): Promise
     versionId: row.versionId,
     preconditions: { ifMatch: [row.etag] },
     range: { start: section.offset, end: section.offset + section.sizeBytes - 1 },
-    signal,
+    ...given({ signal }),
   });
   return body;
 }

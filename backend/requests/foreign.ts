@@ -1,5 +1,5 @@
 import type { Condition, Operation } from '../../s3db/database.ts';
-import type { ObjectLock } from './buckets.ts';
+import type { BucketRequest, ObjectLock } from './buckets.ts';
 
 /** What places a version in the history of its key. Versions are ordered by time, then sequence, then a hash of the ID. */
 export interface VersionIdentity {
@@ -48,3 +48,16 @@ export interface DeletedVersion extends Pick<ForeignVersion, 'versionId' | 'mtim
   /** Empty for a delete marker. */
   readonly etag: string;
 }
+
+/** What another s3d asks about a version. */
+export interface VersionQuestion {
+  readonly key: string;
+  /** Absent: the key's newest version, which may be a delete marker. */
+  readonly versionId?: string | undefined;
+  /** Name and ID of the bucket that asks. */
+  readonly asker: { readonly bucket: string; readonly id: string };
+  /** Whether it asks for all that it needs to answer a read. Default: false. */
+  readonly wantsObject?: boolean;
+}
+
+export type DescribeVersionRequest = VersionQuestion & Pick<BucketRequest, 'bucket' | 'authorize'>;

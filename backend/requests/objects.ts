@@ -145,6 +145,8 @@ export interface HeadObjectRequest extends BucketRequest {
    * The client's own encryption key (SSE-C). Required if the object is encrypted with one, otherwise it must be absent.
    */
   readonly customerKey?: Uint8Array;
+  /** Whether the other site of a paired bucket may answer with a version that it has yet to send here. Default: false. */
+  readonly readsThrough?: boolean;
 }
 
 /** Part of a completed multipart object. */

@@ -162,6 +162,10 @@ export const stateKeys = [
       'replication:deleted:{version}': 'A version whose deletion was replicated within the last hour.',
       'replication:destination:{route}': 'What the destination of a route is recognized by.',
       'replication:progress:{route}': 'Last error and last success of a route.',
+      'replication:comparison:{route}': 'Last result and checkpoint of the comparisons of a route.',
+      'replication:comparer:lease': 'Lease of the job that compares.',
+      'replication:removed:{hash}': 'A version of a paired bucket that was removed on purpose.',
+      'replication:sweep': 'Position of the walk that drops needless records of removals.',
     },
   },
   {

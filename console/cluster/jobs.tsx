@@ -37,6 +37,7 @@ const purposes: Readonly<Record<string, readonly [string, string]>> = {
   rebalance: ['Rebalancing', 'Moves shards after nodes were added, drained or weighed anew.'],
   repair: ['Repair', 'Rebuilds missing and damaged shards.'],
   'repair-cleanup': ['Cleanup of repairs', 'Cancels the repair of objects that were deleted meanwhile.'],
+  comparison: ['Comparison', 'Compares paired buckets with the other site.'],
   replication: ['Replication', 'Sends new versions to the destinations of replication rules.'],
   scrub: ['Scrubbing', 'Reads all stored data from time to time, to find damage early.'],
   spread: ['Spreading', 'Moves shards out of a host, rack or zone that has too many of one object.'],

@@ -25,7 +25,16 @@ const phrases: Readonly<Record<Difference['kind'], string>> = {
   extra: 'Exists only in',
   unfit: 'Has a key that is hidden or changed in',
   newer: 'Has a later version, which mending leaves current, in',
+  incoming: 'Waits to be sent from',
+  deleted: 'Was deleted on purpose, which is no difference, either here or in',
+  undeleted: "Was deleted on one side, but the deletion hasn't been replicated to or from",
 };
+
+export function noteOn(
+  one: Omit<Difference, 'is_queued'>,
+): Pick<Difference, 'key' | 'version_id'> & { message: string } {
+  return { ...one, message: `${phrases[one.kind]} the remote's bucket ${one.destination}.` };
+}
 
 /** Compares a bucket with its destinations while it is open, and offers to send what they lack. */
 export function CompareDialog(props: {
@@ -48,7 +57,7 @@ export function CompareDialog(props: {
           running.signal,
         );
         setFound(({ count, queued, listed }) => ({
-          count: count + differences.length,
+          count: count + differences.filter(({ kind }) => kind !== 'deleted').length,
           queued: queued + differences.filter(({ is_queued }) => is_queued).length,
           listed: [...listed, ...differences].slice(0, maxListed),
         }));
@@ -69,13 +78,7 @@ export function CompareDialog(props: {
           {counted(progress?.done ?? 0, 'version')} compared, {counted(found.count, 'difference')}.
           {isMending && ` ${counted(found.queued, 'version')} will be sent again.`}
         </p>
-        <VersionNotes
-          label="Differences"
-          notes={found.listed.map((one) => ({
-            ...one,
-            message: `${phrases[one.kind]} the remote's bucket ${one.destination}.`,
-          }))}
-        />
+        <VersionNotes label="Differences" notes={found.listed.map(noteOn)} />
         {found.count > maxListed && <small>These are the first {maxListed}.</small>}
         <Alert message={progress?.error} />
         {!isRunning && found.count > 0 && !(isMending && isComplete) && (

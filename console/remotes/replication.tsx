@@ -11,7 +11,7 @@ import { When } from '../ui/loaded.tsx';
 import type { PageProps } from '../ui/pages.tsx';
 import { Alert, Badge, Card, Empty, Facts, Heading, Sentence } from '../ui/parts.tsx';
 import { hrefOf } from '../ui/route.ts';
-import { CompareDialog } from './compare_dialog.tsx';
+import { CompareDialog, noteOn } from './compare_dialog.tsx';
 import { VersionNotes } from './version_notes.tsx';
 
 /** Shows what waits for each destination of each replicated bucket. */
@@ -63,8 +63,22 @@ function isFailing({ failed, last_error_at, last_success_at }: ReplicationRoute)
 
 function badgeOf(route: ReplicationRoute): VNode {
   if (isFailing(route)) return <Badge tone="bad">Failing</Badge>;
+  if (route.comparison?.verdict === 'different') return <Badge tone="bad">Different</Badge>;
+  if (route.comparison?.is_overdue === true || route.comparison?.is_failing === true)
+    return <Badge tone="warn">Not compared</Badge>;
   if (route.is_backfilling) return <Badge tone="warn">Finding existing objects</Badge>;
   return route.backlog > 0 ? <Badge tone="warn">Behind</Badge> : <Badge tone="good">Nothing waits</Badge>;
+}
+
+function comparisonRows({ comparison }: ReplicationRoute): (readonly [string, string])[] {
+  if (comparison === undefined) return [];
+  const { last } = comparison;
+  if (last === null) return [['Last compared', comparison.is_running ? 'Running now' : 'Not yet']];
+  return [
+    ['Last compared', readableTime(last.ended_at) + (comparison.is_overdue ? ' (overdue)' : '')],
+    ['Found', `${counted(last.differences, 'difference')} in ${counted(last.compared, 'version')}`],
+    ['Deleted on one side', last.deleted === 0 ? '' : counted(last.deleted, 'version')],
+  ];
 }
 
 function RouteCard(props: {
@@ -83,6 +97,7 @@ function RouteCard(props: {
     ['Refused', route.failed === 0 ? '' : about + counted(route.failed, 'version')],
     ['Last sent', readableTime(route.last_success_at ?? '')],
     ['Last error', readableTime(route.last_error_at ?? '')],
+    ...comparisonRows(route),
   ] as const;
   const retry = (): void =>
     action.run(() => session.post(`/replication/${bucket}/retry`).then(props.onChanged));
@@ -93,6 +108,15 @@ function RouteCard(props: {
       <VersionNotes
         label="Refused versions"
         notes={route.failures.map(({ error, ...version }) => ({ ...version, message: error }))}
+      />
+      {typeof route.comparison?.last_error === 'string' && (
+        <Sentence class="notice bad" text={`The comparison has failed: ${route.comparison.last_error}`} />
+      )}
+      <VersionNotes
+        label="Differences"
+        notes={(route.comparison?.last?.examples ?? []).map((one) =>
+          noteOn({ ...one, destination: route.destination }),
+        )}
       />
       <Alert message={action.error} />
       <div class="bar">

@@ -346,6 +346,17 @@ tests:
         eval_time: 21m
         exp_samples: [{ labels: '{alertname="S3dReplicationBehind"}', value: 1 }]
 
+  - name: paired sites differ
+    interval: 1m
+    input_series:
+      - series: 's3d_replication_differences{job="s3d", instance="a", bucket="b", remote="r"}'
+        values: 1+0x60
+    promql_expr_test:
+      - { expr: *firing, eval_time: 29m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 30m
+        exp_samples: [{ labels: '{alertname="S3dSitesDiffer"}', value: 1 }]
+
   - name: a destination refuses replicas
     interval: 1m
     input_series:

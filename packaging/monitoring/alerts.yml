@@ -220,6 +220,14 @@ groups:
           summary: The copy of {{ $labels.bucket }} at {{ $labels.remote }} is {{ $value | humanizeDuration }} behind.
           action: Run "s3d admin replication status" for the last error, and "s3d admin jobs" to see if it is paused.
 
+      - alert: S3dSitesDiffer
+        expr: max by (job, bucket, remote) (s3d_replication_differences) > 0 or max by (job, bucket, remote) (s3d_replication_comparison_stalled) > 0
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: The bucket {{ $labels.bucket }} differs from its copy at {{ $labels.remote }}, or can't be compared with it.
+          action: Run "s3d admin replication status" for examples and the last error.
+
       - alert: S3dReplicationFailed
         expr: max by (job, bucket, remote) (s3d_replication_failed_versions) > 0
         for: 5m

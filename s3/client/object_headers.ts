@@ -1,6 +1,7 @@
 /** The headers of reads and writes of objects, as a client sees them. */
 import type { IncomingHttpHeaders } from 'node:http';
 import type { RemoteHead, RemoteHeaders, RemoteRead, RemoteWrite } from '../../backend/remotes/remote.ts';
+import { LOCAL_READ_HEADER } from '../../backend/replication/protocol.ts';
 import { given } from '../../base/given.ts';
 import { RequestHeaders } from '../http/headers.ts';
 import { metadataOf, writeMetadata } from '../request/metadata.ts';
@@ -16,6 +17,8 @@ export function plainHeaders(headers: IncomingHttpHeaders): RemoteHeaders {
 
 export function headersOfRead({ range, ifMatch, versionId, headers }: RemoteRead): RemoteHeaders {
   return {
+    // Otherwise a sender could take its own version, read back through the destination, for the copy.
+    [LOCAL_READ_HEADER]: '1',
     ...given({
       range: range === undefined ? undefined : `bytes=${rangeText(range)}`,
       // SeaweedFS would compare it with the current version. `readHead` checks the ETag in any case.

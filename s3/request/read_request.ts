@@ -1,12 +1,15 @@
 import { given } from '../../base/given.ts';
 import type {
   Authorize,
+  Bucket,
   GetObjectRequest,
   HeadObjectRequest,
   ObjectHead,
   ObjectRead,
 } from '../../backend/backend.ts';
 import { BackendError } from '../../backend/errors.ts';
+import { LOCAL_READ_HEADER } from '../../backend/replication/protocol.ts';
+import { readsThrough } from '../../backend/replication_configuration.ts';
 import { controlsAccess, isPermitted, readingObject } from '../authorization.ts';
 import { S3Error } from '../errors.ts';
 import type { Call } from '../exchange.ts';
@@ -37,11 +40,20 @@ export async function readObject<T extends ObjectHead>(
   const preconditions = readPreconditions(call.headers, { nowMs: call.services.clock() });
   const customerKey = await refusedToTheAuthorized(call, of, () => readerKey(call));
   let found: Parameters<Authorize> | undefined;
+  let missingIn: Bucket | undefined;
+  // Also a refusal is asked again, because the policy may allow the version by its tags.
+  const readAnywhere = (request: HeadObjectRequest): Promise<T> =>
+    read(request).catch((error: unknown) => {
+      if (missingIn === undefined || !readsThrough(missingIn) || call.headers.has(LOCAL_READ_HEADER))
+        throw error;
+      return read({ ...request, readsThrough: true });
+    });
   const object = await readingObject(call, actions, async (authorize) => {
     const request: GetObjectRequest = {
       bucket: call.bucket,
       key: call.key,
       authorize: (...seen) => {
+        missingIn = seen[1] === undefined ? seen[0] : undefined;
         authorize(...seen);
         found = seen;
       },
@@ -50,10 +62,11 @@ export async function readObject<T extends ObjectHead>(
       signal: call.signal,
       ...given({ versionId: version, partNumber: part, customerKey, preconditions }),
     };
-    if (range === undefined) return read(request);
+    if (range === undefined) return readAnywhere(request);
     const ifRange = call.headers.get('if-range');
-    if (ifRange === undefined) return read({ ...request, range });
-    return readIfRange(request, { read, range, isSame: rangeCondition(ifRange, call.services.clock()) });
+    if (ifRange === undefined) return readAnywhere({ ...request, range });
+    const isSame = rangeCondition(ifRange, call.services.clock());
+    return readIfRange(request, { read: readAnywhere, range, isSame });
   });
   return withReadableLock(call, object, found);
 }

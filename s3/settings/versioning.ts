@@ -1,6 +1,7 @@
 import { DELETIONS_HEADER, PROBE_HEADER, probeAnswer } from '../../backend/replication/protocol.ts';
 import { S3Error } from '../errors.ts';
 import { emptyReply, xmlReply } from '../http/reply.ts';
+import { describedVersion } from '../replication/describe_version.ts';
 import { readXmlBody } from '../request/xml_body.ts';
 import { toXml } from '../xml/aws_json.ts';
 import { readDocument, type XmlDocument } from '../xml/documents.ts';
@@ -23,6 +24,8 @@ const getBucketVersioning: SettingOperation = {
   name: 'GetBucketVersioning',
   action: 's3:GetBucketVersioning',
   async handle(call) {
+    const described = await describedVersion(call);
+    if (described !== undefined) return described;
     const request = bucketRequest(call, getBucketVersioning.action);
     const headers: Record<string, string> = {};
     const { settings } = await call.services.backend.headBucket({

@@ -7,7 +7,7 @@ import { history } from './history.ts';
 import { migration } from './migration.ts';
 import { quotas } from './quotas.ts';
 import { remotes } from './remotes.ts';
-import { replication } from './replication.ts';
+import { comparison, replication } from './replication.ts';
 import { tiers } from './tiers.ts';
 
 /** The features of every gateway. Observers run, workers start and warnings are shown in this order. */
@@ -16,6 +16,7 @@ export const features: readonly Feature<EngineWorker | undefined>[] = [
   events,
   quotas,
   replication,
+  comparison,
   migration,
   remotes,
   tiers,

@@ -9,6 +9,7 @@ import { contentMetrics } from '../gateway/content.ts';
 import { clusterMetrics, filesystemMetrics } from '../gateway/metrics.ts';
 import { queueMetrics } from '../features/events.ts';
 import { features } from '../features/list.ts';
+import { readThroughMetrics } from '../features/replication.ts';
 import { accessLogMetrics, metadataMetrics } from './backlogs.ts';
 import { processMeters } from './meters.ts';
 import { withStandardNames } from './registry.ts';
@@ -35,6 +36,7 @@ const sections: Readonly<Record<string, (registry: Registry) => void>> = {
     adminLoginMetric(registry);
     transferMetrics(registry, { stats: unread });
     for (const feature of features) feature.metrics?.({ registry } as never);
+    readThroughMetrics(registry, { counts: { served: 0, absent: 0, unanswered: 0 } });
     contentMetrics(registry, unread);
     metadataMetrics(registry, { state: { scan: unread, exists: unread }, gcDelayMs: 0, clock: unread });
     jobMetrics(registry, unread);

@@ -1,6 +1,6 @@
 /** Holds what an s3d says against what the stores have. */
 import type { Difference } from '../../backend/replication/control.ts';
-import { isCopy, Violation, type Version } from './model.ts';
+import { isCopy, Violation, type BucketModel, type Version } from './model.ts';
 import { isSite, type Party, type Scene } from './scene.ts';
 import { inBucket, type Site } from './site.ts';
 import { bucket, contentOf } from './store.ts';
@@ -96,16 +96,25 @@ export async function checkReplication(scene: Scene, sender: Party<Site>): Promi
 }
 
 /** Checks the keys for which `compare` has found nothing. */
-export function checkComparison({ model }: Party, receiver: Party, differences: readonly Difference[]): void {
+export function checkComparison(scene: Scene, party: Party, differences: readonly Difference[]): void {
+  const [{ model }, receiver] = [party, scene.other(party)];
+  // Only paired sites remember what their rules have removed.
+  const without = (history: Version[], { now }: BucketModel): Version[] =>
+    history.filter(
+      ({ changes }) => !scene.world.setup.isPaired || !changes.some((one) => now.expired.has(one)),
+    );
   for (const key of model.keys().filter((one) => !differences.some((difference) => difference.key === one))) {
-    const [ours, theirs] = [model.history(key), receiver.model.history(key)];
+    const [ours, theirs] = [
+      without(model.history(key), receiver.model),
+      without(receiver.model.history(key), model),
+    ];
     const isThere = ({ write }: Version): boolean =>
-      write === undefined || theirs.some((one) => one.write === write);
+      write === undefined || receiver.model.history(key).some((one) => one.write === write);
     // Each site runs its own lifecycle rules.
     const newest = (history: Version[]): number | undefined =>
       history.find(({ changes }) => changes[0]?.kind !== 'expiry')?.write;
     const hasExpired = ours[0]?.changes[0]?.kind === 'expiry';
-    if (!ours.every(isThere) || (!hasExpired && newest(ours) !== newest(theirs)))
+    if (!ours.every(isThere) || (ours.length > 0 && !hasExpired && newest(ours) !== newest(theirs)))
       receiver.model.fail('a clean comparison is true', { key });
   }
 }

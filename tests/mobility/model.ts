@@ -55,6 +55,8 @@ export interface Remembered {
   deletes: boolean;
   /** Versions that clients have deleted under such a rule, and whether the other store has yet to lose them. */
   readonly deleted: Map<Version, 'owed' | 'allowed'>;
+  /** Changes whose versions the store's lifecycle rules have removed. */
+  readonly expired: Set<Change>;
   readonly held: Set<Change>;
   readonly retainedUntilMs: Map<Change, number>;
 }
@@ -63,7 +65,7 @@ export class BucketModel {
   readonly name: string;
   now: Remembered = {
     ...{ versions: [], rule: {}, owed: undefined, deletes: false, deleted: new Map() },
-    ...{ known: new Set(), held: new Set(), retainedUntilMs: new Map() },
+    ...{ known: new Set(), expired: new Set(), held: new Set(), retainedUntilMs: new Map() },
   };
   /** Changes that have arrived. A sender can't know that they were deleted here, or lost in a restore. */
   readonly arrived = new Set<Change>();
@@ -120,6 +122,7 @@ export class BucketModel {
       if (!isReplaced(gone) && !this.#mayGo(gone, cause)) this.fail('nothing is lost', gone);
       for (const change of gone.changes) {
         this.removed.add(change);
+        if (cause.by === 'lifecycle') this.now.expired.add(change);
         this.now.owed?.delete(change);
         if (cause.by === 'cancel') this.now.known.delete(change);
         else if (cause.by !== 'lifecycle') change.isRevoked = true;
@@ -242,7 +245,12 @@ export function copyOf(now: Remembered): Remembered {
   const { versions, rule, known, owed, deletes, deleted, held, retainedUntilMs } = now;
   return {
     ...{ versions, rule, owed: owed && new Set(owed), deletes, deleted: new Map(deleted) },
-    ...{ known: new Set(known), held: new Set(held), retainedUntilMs: new Map(retainedUntilMs) },
+    ...{
+      known: new Set(known),
+      expired: new Set(now.expired),
+      held: new Set(held),
+      retainedUntilMs: new Map(retainedUntilMs),
+    },
   };
 }
 

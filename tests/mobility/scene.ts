@@ -29,6 +29,8 @@ export class Scene implements AsyncDisposable {
   isCancelling = false;
   /** Keys that east had when its migration was continued. Only their versions may be reported, or come late. */
   contested = new Set<string>();
+  /** Whether the sites were paired while empty, and no step has upset that since. They can then differ only by work in flight. */
+  isCalm = false;
   #changes = 0;
   readonly #open = new AsyncDisposableStack();
 

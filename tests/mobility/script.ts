@@ -5,7 +5,7 @@ import { Random } from '../sim/random.ts';
 type Side = 'east' | 'west';
 export type Versioning = 'Never' | 'Enabled' | 'Suspended';
 
-export type JobName = 'replication' | 'migration' | 'lifecycle' | 'gc' | 'tiers' | 'keys';
+export type JobName = 'replication' | 'comparison' | 'migration' | 'lifecycle' | 'gc' | 'tiers' | 'keys';
 
 /** Keys that MinIO or SeaweedFS can't keep side by side. Clients write them only to an s3d. */
 export const oddKeys = ['a', 'a/b', 'x', '/x'];
@@ -21,6 +21,8 @@ export interface Setup {
   readonly hasLock: boolean;
   /** Whether retentions have the mode GOVERNANCE, which clients then bypass when they delete. */
   readonly governs?: boolean;
+  /** Whether each replication rule comes with reads from the other site, and with scheduled comparisons. */
+  readonly isPaired?: boolean;
   readonly keepForBackupBytes: number;
   /** Time between two steps. Some stores list whole seconds. */
   readonly stepMs: number;
@@ -59,6 +61,8 @@ interface Arguments {
   backup: object;
   restore: object;
   'add rule': { existing: boolean; deletes?: boolean };
+  pair: { deletes: boolean };
+  'read through': object;
   'remove rule': object;
   retry: object;
   compare: { mend: boolean };
@@ -79,6 +83,15 @@ export type Verb = keyof Arguments;
 export type Step<V extends Verb = Verb> = {
   [One in V]: Readonly<{ at: Side; do: One } & Arguments[One]>;
 }[V];
+
+/** After these steps, paired sites may really differ. */
+export const upsets: readonly Verb[] = [
+  'restore',
+  'add rule',
+  'remove rule',
+  'replace west',
+  'migrate start',
+];
 
 export interface Script {
   readonly setup: Setup;
@@ -243,6 +256,15 @@ const features: Record<string, { chance: number; first?: Draw; draws: typeof cli
       [2, ({ random, at }) => ({ at, do: 'outage', of: random.pick([...sides, 'none', 'none'] as const) })],
     ],
   },
+  'other site': {
+    chance: 0.3,
+    draws: [
+      [5, ({ random }) => ({ at: random.pick(sides), do: 'read through' })],
+      [5, ({ random }) => job(random.pick(sides), 'comparison')],
+      [5, ({ random }) => job(random.pick(sides), 'replication')],
+      [2, deleteVersion],
+    ],
+  },
   locks: { chance: 0.2, draws: [[4, lock]] },
   quotas: {
     chance: 0.3,
@@ -298,12 +320,14 @@ export function drawScript(seed: number): Script {
   const hasLock = chosen.has('locks') || (chosen.has('deletions') && random.chance(0.5));
   const setup: Setup = {
     seed,
-    west: chosen.has('deletions')
-      ? 's3d'
-      : random.pick(['s3d', 's3d', 's3d', 's3d', 's3d', 'minio', 'seaweedfs', ...standIns] as const),
+    west:
+      chosen.has('deletions') || chosen.has('other site')
+        ? 's3d'
+        : random.pick(['s3d', 's3d', 's3d', 's3d', 's3d', 'minio', 'seaweedfs', ...standIns] as const),
     cold: random.pick(standIns),
     versioning: hasLock || random.chance(0.6) ? 'Enabled' : 'Never',
     hasLock,
+    isPaired: chosen.has('other site'),
     governs: random.chance(0.5),
     keepForBackupBytes: random.pick([300, 1_000_000]),
     stepMs: random.pick([20, 1500, 60_000]),
@@ -321,6 +345,7 @@ export function drawScript(seed: number): Script {
   const weighted = (draws: typeof clients): Draw[] =>
     draws.flatMap(([weight, draw]) => Array<Draw>(weight).fill(draw));
 
+  if (chosen.has('other site')) steps.push({ at: 'east', do: 'pair', deletes: random.chance(0.5) });
   const past = weighted([...clients, [3, ({ at }) => ({ at, do: 'versioning', status: 'Enabled' })]]);
   for (let left = random.below(7); left > 0; left--)
     add(random.pick(past), chosen.has('migration') ? 'west' : 'east');
@@ -328,5 +353,7 @@ export function drawScript(seed: number): Script {
   const draws = weighted([...clients, ...chosen.values().flatMap((feature) => feature.draws)]);
   for (let left = random.between(15, 35); left > 0; left--)
     add(random.pick(draws), random.chance(westShare) ? 'west' : 'east');
-  return { setup, steps };
+  // Half of the pairs stay calm, so that any difference that they find is a false alarm.
+  const staysCalm = chosen.has('other site') && random.chance(0.5);
+  return { setup, steps: steps.filter((step) => !staysCalm || !upsets.includes(step.do)) };
 }

@@ -13,6 +13,8 @@ import { recordChange } from '../../backend/migration/tombstones.ts';
 import { MigrationWorker } from '../../backend/migration/worker.ts';
 import { QuotaObserver } from '../../backend/quotas/quota_observer.ts';
 import { StoredRemotes } from '../../backend/remotes/stored_remotes.ts';
+import { Comparer } from '../../backend/replication/comparer.ts';
+import { recordRemoval } from '../../backend/replication/removals.ts';
 import { Replicator } from '../../backend/replication/replicator.ts';
 import { replicationUses } from '../../backend/replication/routes.ts';
 import { backupRows, recordBackup } from '../../backend/state/backup_rows.ts';
@@ -49,6 +51,7 @@ export class Site implements Store, AsyncDisposable {
   engine!: Engine;
   remotes!: RemoteControl;
   replicator!: Replicator;
+  comparer!: Comparer;
   migration!: MigrationWorker;
   #s3!: S3App;
   /** The master key, and those before it. */
@@ -106,6 +109,10 @@ export class Site implements Store, AsyncDisposable {
     const { engine, replicator, migration } = this;
     await {
       replication: () => replicator.runNow(),
+      comparison: () => {
+        this.comparer.job.runNow();
+        return this.comparer.runNow();
+      },
       migration: () => migration.runNow(),
       lifecycle: () => engine.runLifecycle(),
       gc: () => engine.collectGarbage(),
@@ -257,9 +264,10 @@ export class Site implements Store, AsyncDisposable {
         atRest: setup.seed % 2 === 0 && setup.west !== 'minio',
         readKeyring: () => ring('main', { main: this.#keys })(),
       },
-      observers: [(ports) => new QuotaObserver(ports).observe, () => recordChange],
+      observers: [(ports) => new QuotaObserver(ports).observe, () => recordChange, () => recordRemoval],
       workers: [
         (context) => (this.replicator = new Replicator(Object.assign(context, { sleep }))),
+        (context) => (this.comparer = new Comparer(context)),
         (context) => (this.migration = new MigrationWorker(context)),
       ],
     });

@@ -16,9 +16,10 @@ import {
   tryRead,
 } from './claims.ts';
 import { copyOf, isSame, Violation, type Change, type Version } from './model.ts';
+import { addPairSettings, checkReadThrough, checkScheduled } from './other_site.ts';
 import { OtherRefusal } from './other_store.ts';
 import { isSite, type Party, type Scene } from './scene.ts';
-import { oddKeys, type Rule, type Step, type Verb } from './script.ts';
+import { oddKeys, sides, upsets, type Rule, type Step, type Verb } from './script.ts';
 import { inBucket, type Site } from './site.ts';
 import { bucket } from './store.ts';
 import { dayMs, hourMs, injected } from './world.ts';
@@ -30,6 +31,7 @@ type Action<V extends Verb, P = Party> = (scene: Scene, party: P, step: Step<V>)
 export async function take<V extends Verb>(scene: Scene, step: Step<V>): Promise<void> {
   scene.world.nowMs += scene.world.setup.stepMs;
   const verb: V = step.do;
+  if (upsets.includes(verb)) scene.isCalm = false;
   await actions[verb](scene, scene[step.at], step);
 }
 
@@ -120,12 +122,21 @@ const actions: { [V in Verb]: Action<V> } = {
       if ((await store.versioning()) !== 'Enabled' || (await scene.isMigrating())) return;
       throw new Violation('a valid rule is accepted', refusal);
     }
+    if (scene.world.setup.isPaired === true) await addPairSettings(store);
     model.now.deletes = deletes;
     if (!deletes) model.forgiveDeletions();
     // Without existing objects, the new rule ends the walk that the one before has begun.
     model.now.owed = changesOf(
       existing ? model.now.versions.filter(({ cameBy }) => cameBy !== 'replication') : [],
     );
+  }),
+  pair: async (scene, _, { deletes }) => {
+    for (const at of sides) await take(scene, { at, do: 'versioning', status: 'Enabled' });
+    for (const at of sides) await take(scene, { at, do: 'add rule', existing: true, deletes });
+    scene.isCalm = scene.parties.every(({ model }) => model.arrived.size === 0 && model.keys().length === 0);
+  },
+  'read through': inS3d(async (scene, party) => {
+    await succeeds(scene, checkReadThrough(scene, party));
   }),
   'remove rule': inS3d(async (scene, party) => {
     await dropQueue(scene, party);
@@ -281,6 +292,7 @@ async function runJob(scene: Scene, party: Party<Site>, { name, fault }: Step<'j
     (change) => change.kind === 'write' && !other.model.arrived.has(change),
   );
   const retained = name === 'replication' && model.now.deletes ? await retainedVersions(scene, other) : [];
+  const sinceMs = scene.world.nowMs;
   store.machine.fault = fault;
   const isDone = await succeeds(scene, store.run(name));
   store.machine.fault = undefined;
@@ -291,6 +303,9 @@ async function runJob(scene: Scene, party: Party<Site>, { name, fault }: Step<'j
     for (const version of retained)
       if (!other.model.now.versions.includes(version)) other.model.fail('a locked version stays', version);
     await checkReplication(scene, party);
+  } else if (name === 'comparison') {
+    const list = (): Promise<Difference[]> => compare(scene, party, false);
+    if (isDone && fault === undefined) await succeeds(scene, checkScheduled(scene, party, { sinceMs, list }));
   } else if (name === 'lifecycle') {
     await scene.observe(party, { by: 'lifecycle' });
     for (const change of owed)
@@ -338,7 +353,7 @@ async function restore(scene: Scene, party: Party<Site>): Promise<void> {
   });
 }
 
-async function compare(scene: Scene, party: Party<Site>, mend: boolean): Promise<void> {
+async function compare(scene: Scene, party: Party<Site>, mend: boolean): Promise<Difference[]> {
   const differences: Difference[] = [];
   let cursor: string | undefined;
   do {
@@ -346,12 +361,12 @@ async function compare(scene: Scene, party: Party<Site>, mend: boolean): Promise
     differences.push(...page.differences);
     cursor = page.next;
   } while (cursor !== undefined);
-  const receiver = scene.other(party);
-  checkComparison(party, receiver, differences);
+  checkComparison(scene, party, differences);
   for (const { key, versionId, isQueued } of differences) {
     const queued = party.model.history(key).filter((version) => isQueued && version.versionId === versionId);
     for (const change of changesOf(queued)) party.model.now.owed?.add(change);
   }
+  return differences;
 }
 
 async function startMigration(scene: Scene, step: Step<'migrate start'>): Promise<void> {

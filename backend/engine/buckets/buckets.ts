@@ -16,7 +16,7 @@ import { checkBucketName } from './bucket_names.ts';
 import { pairRow, settingsOfPair } from './paired_buckets.ts';
 import { routesOf } from '../../replication_configuration.ts';
 import { progressRow } from '../rows/replication_rows.ts';
-import { mintEpoch, restartRoutes } from '../versions/replication_queue.ts';
+import { changeSchedules, mintEpoch, restartRoutes } from '../versions/replication_queue.ts';
 import { commit } from '../commit.ts';
 import { refuse, type EngineContext } from '../context.ts';
 import { mintId } from '../ids.ts';
@@ -71,7 +71,8 @@ export async function createBucket(
     ]);
     const row = { ...empty, settingPlaces: places };
     const key = bucketKey(request.bucket);
-    const routes = routesOf({ name: empty.name, settings: new Map(paired) });
+    const configured = { name: empty.name, settings: new Map(paired) };
+    const routes = routesOf(configured);
     return {
       conditions: [
         ...(await nothingThere(context, request.bucket)),
@@ -81,6 +82,7 @@ export async function createBucket(
       operations: [
         ...operations,
         ...routes.map((route) => progressRow(route).put({ epoch: mintEpoch(context) })),
+        ...changeSchedules(context, { ...configured, settings: new Map() }, configured),
         ...marks.operations,
         { type: 'put', table: 'buckets', key, value: encodeBucket(row) },
       ],

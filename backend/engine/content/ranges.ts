@@ -1,5 +1,4 @@
 import type { HeadObjectRequest, RangeRequest } from '../../backend.ts';
-import type { ContentRow } from '../rows/content_row.ts';
 import { refuse } from '../context.ts';
 
 /** First and last byte, both within the object. For an empty part, `end` is `start - 1`. */
@@ -8,8 +7,13 @@ export interface ByteRange {
   readonly end: number;
 }
 
+interface Sizes {
+  readonly sizeBytes: number;
+  readonly parts?: readonly { readonly partNumber: number; readonly sizeBytes: number }[] | undefined;
+}
+
 /** Returns the part or range that a request asks for; undefined for the whole object. */
-export function rangeOf(request: HeadObjectRequest, content: ContentRow): ByteRange | undefined {
+export function rangeOf(request: HeadObjectRequest, content: Sizes): ByteRange | undefined {
   if (request.partNumber !== undefined) return resolvePart(content, request.partNumber);
   return request.range === undefined ? undefined : resolveRange(request.range, content.sizeBytes);
 }
@@ -40,7 +44,7 @@ export function rangeBytes(range: ByteRange): number {
  * Returns the range of the part with this number.
  * @throws BackendError InvalidPartNumber when there is no such part
  */
-function resolvePart(content: ContentRow, partNumber: number): ByteRange {
+function resolvePart(content: Sizes, partNumber: number): ByteRange {
   let start = 0;
   for (const part of content.parts ?? [{ partNumber: 1, sizeBytes: content.sizeBytes }]) {
     if (part.partNumber === partNumber) return { start, end: start + part.sizeBytes - 1 };

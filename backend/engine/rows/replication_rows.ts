@@ -106,7 +106,7 @@ export interface Identity {
 }
 
 // A decoder of text drops a byte order mark at its start, so a key is stored as bytes.
-const objectKey = converted(bytes, {
+export const objectKey = converted(bytes, {
   read: (key) => Buffer.from(key).toString(),
   write: (key: string) => Buffer.from(key),
 });
@@ -248,9 +248,7 @@ type KeyedVersion = DeletedVersion & { readonly key: string };
  * loses the old one.
  */
 export function deletionRow(route: Route, version: KeyedVersion): StateRow<QueueEntry> {
-  return queueEntries.withKey(
-    Buffer.concat([entriesOfKey(route, version.key), Buffer.of(0xff), nameOfDeleted(version)]),
-  );
+  return queueEntries.withKey(Buffer.concat([deletionsOfKey(route, version.key), nameOfDeleted(version)]));
 }
 
 export function tombstoneRow(bucketId: Uint8Array, version: KeyedVersion): StateRow<Tombstone> {
@@ -262,4 +260,9 @@ function nameOfDeleted({ key, versionId, mtimeMs, etag }: KeyedVersion): Buffer 
   const time = Buffer.alloc(6);
   time.writeUIntBE(timeOfVersionId(versionId) ?? mtimeMs - (mtimeMs % 1000), 0, 6);
   return Buffer.concat([time, hash('sha256', `${versionId} ${etag} ${key}`, 'buffer').subarray(0, 16)]);
+}
+
+/** Returns the prefix of the entries for deletions of a key's versions. */
+export function deletionsOfKey(route: Route, key: string): Uint8Array {
+  return Buffer.concat([entriesOfKey(route, key), Buffer.of(0xff)]);
 }

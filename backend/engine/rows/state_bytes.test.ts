@@ -12,6 +12,7 @@ import { SharedTasks } from '../shared_tasks.ts';
 import { authorize, bucket, metadata, once, owner, put, ring } from '../testing/encrypted_objects.ts';
 import { openFixture, type Fixture } from '../testing/fixture.ts';
 import { abandonStaleCopies, Staging } from '../tiers/staging.ts';
+import { comparisonRow, removalRow, removalSweep } from './comparison_rows.ts';
 import * as replication from './replication_rows.ts';
 import { deletedKey } from './row_keys.ts';
 import { changeTagEntries, tagBackfills } from './tag_rows.ts';
@@ -94,6 +95,18 @@ const recorded: Readonly<Record<string, readonly string[]>> = {
   "a destination's identity": [
     'replication:destination:bbb:far:a%253Ab%252Fc/ 01a2697769746e6573736573806a67656e65726174696f6e6167',
     'replication:destination:bbb:far:a%253Ab%252Fc/ 01a567637265617465646163686275636b65744964616968656e64706f696e746968747470733a2f2f61697769746e657373657381a2636b657944efbbbf6b6976657273696f6e496461766a67656e65726174696f6e6167',
+  ],
+  "a route's comparisons": [
+    'replication:comparison:bbb:far:a%253Ab%252Fc/ 01a16773696e63654d731b000001a3185c5000',
+    'replication:comparison:bbb:far:a%253Ab%252Fc/ 01a26772756e6e696e67a26574616c6c79a767626567616e4d731b000001a3185c50006764656c65746564036773616d706c6564016777616974696e670268636f6d706172656405686578616d706c6573806b646966666572656e6365730168706f736974696f6ea1656166746572436200ff6773696e63654d731b000001a3185c5000',
+    'replication:comparison:bbb:far:a%253Ab%252Fc/ 01a5646c617374a967626567616e4d731b000001a3185c50006764656c657465640367656e6465644d731b000001a3185c50006773616d706c6564016777616974696e6702686275636b65744964616968636f6d706172656405686578616d706c657381a3636b657944efbbbf6b646b696e6467636f6e74656e746976657273696f6e496461766b646966666572656e63657301656572726f72a36461744d731b000001a3185c5000676d657373616765646177617968617474656d707473026772756e6e696e67a26574616c6c79a767626567616e4d731b000001a3185c50006764656c65746564036773616d706c6564016777616974696e670268636f6d706172656405686578616d706c6573806b646966666572656e6365730168706f736974696f6ea1676c697374696e67a2696b65794d61726b657244efbbbf6b6f76657273696f6e49644d61726b657261766773696e63654d731b000001a3185c50006b7363686564756c65644d731b000001a3185c5000',
+  ],
+  'a removed version': [
+    'replication:removed:%f1%9d+%04%13%18z%ce%0c,%0fx%15%ab%c0%0d0(t~ 01a56262796472756c65636b657944efbbbf6b6461744d731b000001a3185c5000666275636b6574636262626976657273696f6e49646176',
+  ],
+  'the sweep of removed versions': [
+    'replication:sweep 01a16461744d731b000001a3185c5000',
+    'replication:sweep 01a26461744d731b000001a3185c5000656166746572436200ff',
   ],
   marks: [
     'engine:ended-bucket:bbb%00%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1 01a0',
@@ -287,6 +300,35 @@ describe('the bytes', () => {
     { epoch: 'e', resendsAll: false },
     { epoch: 'e', resendsAll: true, after, sendsNothing: false },
   ]);
+  const tally = {
+    beganMs: nowMs,
+    compared: 5,
+    sampled: 1,
+    differences: 1,
+    waiting: 2,
+    deleted: 3,
+    examples: [],
+  };
+  codec("a route's comparisons", comparisonRow(route), [
+    { sinceMs: nowMs },
+    { sinceMs: nowMs, running: { tally, position: { after } } },
+    {
+      sinceMs: nowMs,
+      scheduledMs: nowMs,
+      last: {
+        ...tally,
+        bucketId: 'i',
+        endedMs: nowMs,
+        examples: [{ key: '\ufeffk', versionId: 'v', kind: 'content' }],
+      },
+      running: { tally, position: { listing: { keyMarker: '\ufeffk', versionIdMarker: 'v' } } },
+      error: { message: 'away', atMs: nowMs, attempts: 2 },
+    },
+  ]);
+  codec('a removed version', removalRow(id, { key: 'k', versionId: 'v' }), [
+    { bucket, key: '\ufeffk', versionId: 'v', by: 'rule', atMs: nowMs },
+  ]);
+  codec('the sweep of removed versions', removalSweep, [{ atMs: nowMs }, { atMs: nowMs, after }]);
   codec("a destination's identity", replication.identityRow(route), [
     { generation: 'g', witnesses: [] },
     {

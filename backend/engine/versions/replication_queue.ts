@@ -1,8 +1,9 @@
 import { given } from '../../../base/given.ts';
 import type { Operation } from '../../../s3db/database.ts';
 import type { Bucket } from '../../backend.ts';
-import { routesOf, ruleFor, rulesOf, type Route } from '../../replication_configuration.ts';
+import { replicationOf, routesOf, ruleFor, rulesOf, type Route } from '../../replication_configuration.ts';
 import type { EngineContext } from '../context.ts';
+import { comparisonRow } from '../rows/comparison_rows.ts';
 import {
   backfillRow,
   entryKey,
@@ -13,6 +14,8 @@ import {
 } from '../rows/replication_rows.ts';
 import type { Copy, VersionRow } from '../rows/version_row.ts';
 import { headOf, type Target } from './targets.ts';
+
+type Configured = Pick<Bucket, 'name' | 'settings'>;
 
 /** The row of a version, and the queue entries that must be stored in the same batch. */
 export interface Queued {
@@ -164,7 +167,21 @@ export function restartRoutes(context: EngineContext, before: Bucket, text: stri
       ...(rechecks ? [recheckRow(route).put({ epoch, resendsAll: false })] : []),
     ];
   });
-  return [...ended.map((row) => row.delete()), ...begun];
+  return [...ended.map((row) => row.delete()), ...begun, ...changeSchedules(context, before, after)];
+}
+
+/** Returns the operations that begin and end scheduled comparisons. A route that keeps its schedule keeps the result of its last comparison. */
+export function changeSchedules(context: EngineContext, before: Configured, after: Configured): Operation[] {
+  const only = (bucket: Configured, other: Configured): Route[] =>
+    routesOf(bucket).filter((route) => isCompared(bucket, route) && !isCompared(other, route));
+  return [
+    ...only(before, after).map((route) => comparisonRow(route).delete()),
+    ...only(after, before).map((route) => comparisonRow(route).put({ sinceMs: Math.floor(context.clock()) })),
+  ];
+}
+
+function isCompared(bucket: Configured, route: Route): boolean {
+  return replicationOf(bucket)?.comparison !== undefined && rulesOf(bucket, route).length > 0;
 }
 
 export function mintEpoch(context: Pick<EngineContext, 'randomBytes'>): string {

@@ -11,6 +11,8 @@ import { AdminClient, change } from '../client/admin_client.ts';
 const advice: Readonly<Record<string, string>> = {
   newer: '; only the destination has a later write or deletion, so repeat that here, or see -force',
   unfit: '; the destination hides or changes this key, and -mend makes it FAILED with the reason',
+  deleted: '; a client has deleted it on one side, and -mend -force at the other sends it again',
+  undeleted: '; delete it on the other side too, or send it again from there with -mend',
 };
 
 /** `s3d admin replication status`. */
@@ -55,12 +57,14 @@ export async function compareReplication(call: Call): Promise<number> {
   // Earlier releases refuse a field that they don't know.
   const force = call.has('force') ? true : undefined;
   if (force && !mend) throw new UsageError('-force needs -mend');
+  const sampleShare = sampleShareOf(call);
   const total = { compared: 0, differences: 0, queued: 0 };
+  const more = { sampled: 0, deleted: 0 };
   let cursor: string | undefined;
   do {
     const page = await client.call('POST /replication/{bucket}/compare', {
       path,
-      body: { mend, force, cursor },
+      body: { mend, force, cursor, sample_share: sampleShare },
     });
     for (const difference of page.differences) {
       const { kind, destination, key, version_id: versionId, is_queued: isQueued } = difference;
@@ -68,19 +72,32 @@ export async function compareReplication(call: Call): Promise<number> {
         difference,
         `${kind}${isQueued ? ', queued' : ''}: ${destination}/${key} (${versionId})${isQueued ? '' : (advice[kind] ?? '')}`,
       );
-      if ((isQueued && kind !== 'unfit') || kind === 'pending') total.queued++;
+      if (kind === 'deleted' && !isQueued) more.deleted++;
+      else total.differences++;
+      if ((isQueued && kind !== 'unfit') || kind === 'pending' || kind === 'incoming') total.queued++;
     }
     total.compared += page.compared;
-    total.differences += page.differences.length;
+    more.sampled += page.sampled ?? 0;
     cursor = page.next ?? undefined;
     if (cursor !== undefined) call.output.progress(`${counted(total.compared, 'version')} compared`);
   } while (cursor !== undefined);
   const { compared, differences, queued } = total;
+  const sampled = more.sampled === 0 ? '' : `, ${more.sampled} of them by their bytes`;
+  const deleted = more.deleted === 0 ? '' : `, ${more.deleted} deleted on one side`;
   call.output.result(
-    total,
-    `${counted(compared, 'version')} compared: ${counted(differences, 'difference')}, ${queued} queued`,
+    { ...total, ...more },
+    `${counted(compared, 'version')} compared${sampled}: ${counted(differences, 'difference')}, ${queued} queued${deleted}`,
   );
   return differences > (mend ? queued : 0) ? exitCodes.failure : exitCodes.ok;
+}
+
+function sampleShareOf(call: Call): number | undefined {
+  const text = call.text('sample');
+  if (text === undefined) return undefined;
+  const share = text.endsWith('%') ? Number(text.slice(0, -1)) / 100 : Number(text);
+  if (!/^\d/.test(text) || !(share <= 1))
+    throw new UsageError(`-sample must be a share from 0 to 1, or from 0% to 100%, not '${text}'`);
+  return share;
 }
 
 /** A queue vanishes with its rule, which must not look as if it had been sent. */
@@ -132,5 +149,25 @@ function remarksOn(route: ReplicationRoute): string[] {
     ...route.failures.map(
       ({ key, version_id: versionId, error }) => `${key} (${versionId}) failed: ${error}`,
     ),
+    ...(route.comparison === undefined ? [] : remarksOnComparison(route.comparison)),
   ].map((remark) => `${nameOf(route)}: ${remark}`);
+}
+
+function remarksOnComparison(comparison: NonNullable<ReplicationRoute['comparison']>): string[] {
+  const { last, last_error: error } = comparison;
+  const remarks =
+    last === null
+      ? ['not compared yet']
+      : [
+          `${counted(last.compared, 'version')} compared at ${last.ended_at}, ${last.sampled} by their bytes: ` +
+            counted(last.differences, 'difference') +
+            (last.deleted === 0 ? '' : `, ${last.deleted} deleted on one side`),
+          ...last.examples.map(({ kind, key, version_id: versionId }) => `${kind}: ${key} (${versionId})`),
+        ];
+  return [
+    ...remarks,
+    ...(comparison.is_running ? ['a comparison is running'] : []),
+    ...(comparison.is_overdue ? ['the comparison is overdue'] : []),
+    ...(error === null ? [] : [`the comparison has failed: ${error}`]),
+  ];
 }

@@ -31,7 +31,13 @@ export const replicationCommands: readonly Command[] = [
       "The exit code is 1 if there is a difference; with -mend, if there is one that the queue won't remove.",
     flags: {
       mend: { help: 'queue what a destination lacks; nothing is deleted' },
-      force: { help: 'with -mend: also hide newer versions in a destination that is no s3d' },
+      force: {
+        help: 'with -mend: also hide newer versions in a destination that is no s3d, and send what a client has deleted at a paired site',
+      },
+      sample: {
+        value: 'SHARE',
+        help: 'also compare the bytes of this share of the versions, such as 0.01 or 100%',
+      },
     },
     shared: accessFlags,
     load: () => import('./replication.ts').then(({ compareReplication }) => compareReplication),

@@ -1198,19 +1198,21 @@ class Client(Transport):
         *,
         mend: bool | None = None,
         force: bool | None = None,
+        sample_share: float | None = None,
         cursor: str | None = None,
     ) -> models.ReplicationComparison:
         """Compares one page of a bucket's versions with its destinations. It never deletes.
 
         :param mend: Queues what a destination lacks.
-        :param force: Lets `mend` hide newer versions in a store that is no s3d.
+        :param force: Lets `mend` hide newer versions in a store that is no s3d, and send what is `deleted`.
+        :param sample_share: Share of the versions whose bytes are compared. Default: 0.
         :param cursor: `next` of the previous page.
         """
         return self._json(
             "POST",
             "/replication/{bucket}/compare",
             path={"bucket": bucket},
-            fields={"mend": mend, "force": force, "cursor": cursor},
+            fields={"mend": mend, "force": force, "sample_share": sample_share, "cursor": cursor},
         )
 
     def list_tiers(self) -> models.TierList:

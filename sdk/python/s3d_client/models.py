@@ -240,6 +240,29 @@ CodeStatus = TypedDict("CodeStatus", {
     "recode": "RecodeStatus | None",
 })
 
+ComparisonExample = TypedDict("ComparisonExample", {
+    "key": str,
+    "version_id": str,
+    # `pending`, `failed`: in the queue. `missing`: only here. `attributes`: other tags or lock. `content`: other or unreadable bytes. `hidden`: current here, but not there. `extra`: only there. `newer`: current here, but a later version is only there. `unfit`: the destination hides or changes this key. `incoming`: in the queue of the other s3d. `deleted`: a client has deleted it on one side, and the rule doesn't pass that on. `undeleted`: the rule does, but the other side still has it.
+    "kind": Literal["pending", "failed", "missing", "attributes", "content", "hidden", "extra", "newer", "unfit", "incoming", "deleted", "undeleted"],
+})
+
+ComparisonResult = TypedDict("ComparisonResult", {
+    "began_at": str,
+    "ended_at": str,
+    # Number of this store's versions.
+    "compared": int,
+    # Number of those whose bytes were compared.
+    "sampled": int,
+    "differences": int,
+    # Versions and changes that were on their way. They are no differences.
+    "waiting": int,
+    # Versions of the kind `deleted`. They are no differences.
+    "deleted": int,
+    # Up to ten of the differences.
+    "examples": "list[ComparisonExample]",
+})
+
 Config = TypedDict("Config", {
     "settings": "dict[str, Setting]",
 })
@@ -1295,6 +1318,8 @@ ReplicaLag = TypedDict("ReplicaLag", {
 ReplicationComparison = TypedDict("ReplicationComparison", {
     # Number of this store's versions on the page.
     "compared": int,
+    # Number of those whose bytes were compared. Absent before release 0.16.
+    "sampled": NotRequired[int],
     "differences": "list[ReplicationDifference]",
     # Null on the last page.
     "next": str | None,
@@ -1304,8 +1329,8 @@ ReplicationDifference = TypedDict("ReplicationDifference", {
     "destination": str,
     "key": str,
     "version_id": str,
-    # `pending`, `failed`: in the queue. `missing`: only here. `attributes`: other tags or lock. `content`: other bytes. `hidden`: current here, but not there. `extra`: only there. `newer`: current here, but a later version is only there. `unfit`: the destination hides or changes this key.
-    "kind": Literal["pending", "failed", "missing", "attributes", "content", "hidden", "extra", "newer", "unfit"],
+    # `pending`, `failed`: in the queue. `missing`: only here. `attributes`: other tags or lock. `content`: other or unreadable bytes. `hidden`: current here, but not there. `extra`: only there. `newer`: current here, but a later version is only there. `unfit`: the destination hides or changes this key. `incoming`: in the queue of the other s3d. `deleted`: a client has deleted it on one side, and the rule doesn't pass that on. `undeleted`: the rule does, but the other side still has it.
+    "kind": Literal["pending", "failed", "missing", "attributes", "content", "hidden", "extra", "newer", "unfit", "incoming", "deleted", "undeleted"],
     # Whether this call queued the version.
     "is_queued": bool,
 })
@@ -1340,6 +1365,8 @@ ReplicationRoute = TypedDict("ReplicationRoute", {
     "last_error": str | None,
     "last_error_at": str | None,
     "last_success_at": str | None,
+    # Only a paired bucket has scheduled comparisons.
+    "comparison": NotRequired["ScheduledComparison"],
 })
 
 ReplicationStatus = TypedDict("ReplicationStatus", {
@@ -1403,6 +1430,22 @@ Ring = TypedDict("Ring", {
     # The largest partitions.
     "partitions": "list[Partition]",
     "moving": "Moving | None",
+})
+
+ScheduledComparison = TypedDict("ScheduledComparison", {
+    "interval_seconds": float,
+    # Share of the versions, from 0 to 1, whose bytes are compared.
+    "sample_share": float,
+    # Of the last complete comparison. `unknown`: there has been none with this destination.
+    "verdict": Literal["unknown", "equal", "different"],
+    "last": "ComparisonResult | None",
+    "is_running": bool,
+    # Whether none has ended for two intervals.
+    "is_overdue": bool,
+    # Whether the job has failed several times in a row.
+    "is_failing": bool,
+    "last_error": str | None,
+    "last_error_at": str | None,
 })
 
 Scrub = TypedDict("Scrub", {

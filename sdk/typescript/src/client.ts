@@ -241,6 +241,41 @@ export interface CodeStatus {
   recode: RecodeStatus | null;
 }
 
+export interface ComparisonExample {
+  key: string;
+  version_id: string;
+  /** `pending`, `failed`: in the queue. `missing`: only here. `attributes`: other tags or lock. `content`: other or unreadable bytes. `hidden`: current here, but not there. `extra`: only there. `newer`: current here, but a later version is only there. `unfit`: the destination hides or changes this key. `incoming`: in the queue of the other s3d. `deleted`: a client has deleted it on one side, and the rule doesn't pass that on. `undeleted`: the rule does, but the other side still has it. */
+  kind:
+    | 'pending'
+    | 'failed'
+    | 'missing'
+    | 'attributes'
+    | 'content'
+    | 'hidden'
+    | 'extra'
+    | 'newer'
+    | 'unfit'
+    | 'incoming'
+    | 'deleted'
+    | 'undeleted';
+}
+
+export interface ComparisonResult {
+  began_at: string;
+  ended_at: string;
+  /** Number of this store's versions. */
+  compared: number;
+  /** Number of those whose bytes were compared. */
+  sampled: number;
+  differences: number;
+  /** Versions and changes that were on their way. They are no differences. */
+  waiting: number;
+  /** Versions of the kind `deleted`. They are no differences. */
+  deleted: number;
+  /** Up to ten of the differences. */
+  examples: ComparisonExample[];
+}
+
 export interface Config {
   settings: Record<string, Setting>;
 }
@@ -1296,6 +1331,8 @@ export interface ReplicaLag {
 export interface ReplicationComparison {
   /** Number of this store's versions on the page. */
   compared: number;
+  /** Number of those whose bytes were compared. Absent before release 0.16. */
+  sampled?: number | undefined;
   differences: ReplicationDifference[];
   /** Null on the last page. */
   next: string | null;
@@ -1305,8 +1342,20 @@ export interface ReplicationDifference {
   destination: string;
   key: string;
   version_id: string;
-  /** `pending`, `failed`: in the queue. `missing`: only here. `attributes`: other tags or lock. `content`: other bytes. `hidden`: current here, but not there. `extra`: only there. `newer`: current here, but a later version is only there. `unfit`: the destination hides or changes this key. */
-  kind: 'pending' | 'failed' | 'missing' | 'attributes' | 'content' | 'hidden' | 'extra' | 'newer' | 'unfit';
+  /** `pending`, `failed`: in the queue. `missing`: only here. `attributes`: other tags or lock. `content`: other or unreadable bytes. `hidden`: current here, but not there. `extra`: only there. `newer`: current here, but a later version is only there. `unfit`: the destination hides or changes this key. `incoming`: in the queue of the other s3d. `deleted`: a client has deleted it on one side, and the rule doesn't pass that on. `undeleted`: the rule does, but the other side still has it. */
+  kind:
+    | 'pending'
+    | 'failed'
+    | 'missing'
+    | 'attributes'
+    | 'content'
+    | 'hidden'
+    | 'extra'
+    | 'newer'
+    | 'unfit'
+    | 'incoming'
+    | 'deleted'
+    | 'undeleted';
   /** Whether this call queued the version. */
   is_queued: boolean;
 }
@@ -1341,6 +1390,8 @@ export interface ReplicationRoute {
   last_error: string | null;
   last_error_at: string | null;
   last_success_at: string | null;
+  /** Only a paired bucket has scheduled comparisons. */
+  comparison?: ScheduledComparison | undefined;
 }
 
 export interface ReplicationStatus {
@@ -1404,6 +1455,22 @@ export interface Ring {
   /** The largest partitions. */
   partitions: Partition[];
   moving: Moving | null;
+}
+
+export interface ScheduledComparison {
+  interval_seconds: number;
+  /** Share of the versions, from 0 to 1, whose bytes are compared. */
+  sample_share: number;
+  /** Of the last complete comparison. `unknown`: there has been none with this destination. */
+  verdict: 'unknown' | 'equal' | 'different';
+  last: ComparisonResult | null;
+  is_running: boolean;
+  /** Whether none has ended for two intervals. */
+  is_overdue: boolean;
+  /** Whether the job has failed several times in a row. */
+  is_failing: boolean;
+  last_error: string | null;
+  last_error_at: string | null;
 }
 
 export interface Scrub {
@@ -3346,8 +3413,10 @@ export class Client {
       bucket: string;
       /** Queues what a destination lacks. */
       mend?: boolean | undefined;
-      /** Lets `mend` hide newer versions in a store that is no s3d. */
+      /** Lets `mend` hide newer versions in a store that is no s3d, and send what is `deleted`. */
       force?: boolean | undefined;
+      /** Share of the versions whose bytes are compared. Default: 0. */
+      sample_share?: number | undefined;
       /** `next` of the previous page. */
       cursor?: string | undefined;
     },
@@ -3357,7 +3426,12 @@ export class Client {
       method: 'POST',
       route: '/replication/{bucket}/compare',
       path: { bucket: request.bucket },
-      fields: { mend: request.mend, force: request.force, cursor: request.cursor },
+      fields: {
+        mend: request.mend,
+        force: request.force,
+        sample_share: request.sample_share,
+        cursor: request.cursor,
+      },
       options,
     });
   }

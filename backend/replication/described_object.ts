@@ -1,0 +1,86 @@
+import { checksumAlgorithms } from '../content/checksums/checksums.ts';
+import type { ObjectEncryption, ObjectLock, Retention, Tags } from '../requests/buckets.ts';
+import type {
+  Checksum,
+  ObjectHead,
+  ObjectMetadata,
+  ObjectPart,
+  SystemMetadata,
+} from '../requests/objects.ts';
+import {
+  arrayOf,
+  boolean,
+  converted,
+  integer,
+  mapOf,
+  oneOf,
+  optional,
+  text,
+  type Field,
+} from '../state/fields.ts';
+
+/** What a site needs to answer for a version that it doesn't have. `parts` has all of them. */
+export type DescribedObject = Pick<
+  ObjectHead,
+  'sizeBytes' | 'etag' | 'lastModifiedMs' | 'metadata' | 'checksum' | 'encryption' | 'tags' | 'lock' | 'parts'
+>;
+
+const checksum = mapOf<Checksum>({
+  algorithm: oneOf(checksumAlgorithms),
+  type: oneOf(['FULL_OBJECT', 'COMPOSITE']),
+  value: text,
+});
+
+const pairs: Field<Tags> = converted(arrayOf(mapOf({ name: text, value: text })), {
+  read: (list): Tags => new Map(list.map(({ name, value }) => [name, value])),
+  write: (map) => [...map].map(([name, value]) => ({ name, value })),
+});
+
+const metadata = mapOf<ObjectMetadata>({
+  system: mapOf<SystemMetadata>({
+    contentType: optional(text),
+    cacheControl: optional(text),
+    contentDisposition: optional(text),
+    contentEncoding: optional(text),
+    contentLanguage: optional(text),
+    expires: optional(text),
+    websiteRedirectLocation: optional(text),
+  }),
+  user: converted(pairs, {
+    read: (map): ObjectMetadata['user'] => Object.fromEntries(map),
+    write: (user) => new Map(Object.entries(user)),
+  }),
+});
+
+const encryption = converted(
+  mapOf<{ type: ObjectEncryption['type']; keyId?: string; bucketKey?: boolean }>({
+    type: oneOf(['AES256', 'aws:kms', 'customer']),
+    keyId: optional(text),
+    bucketKey: optional(boolean),
+  }),
+  {
+    read: ({ type, keyId = '', bucketKey = false }): ObjectEncryption =>
+      type === 'aws:kms' ? { type, keyId, bucketKey } : { type },
+    write: (value) => value,
+  },
+);
+
+/** The form of a `DescribedObject` in JSON. */
+export const describedObject = mapOf<DescribedObject>({
+  sizeBytes: integer,
+  etag: text,
+  lastModifiedMs: integer,
+  metadata,
+  checksum: optional(checksum),
+  encryption: optional(encryption),
+  tags: optional(pairs),
+  lock: optional(
+    mapOf<ObjectLock>({
+      retention: optional(mapOf<Retention>({ mode: oneOf(['GOVERNANCE', 'COMPLIANCE']), untilMs: integer })),
+      legalHold: optional(boolean),
+    }),
+  ),
+  parts: optional(
+    arrayOf(mapOf<ObjectPart>({ partNumber: integer, sizeBytes: integer, checksum: optional(checksum) })),
+  ),
+});

@@ -1,0 +1,207 @@
+/** What one s3d tells another about a version, beyond what S3 can say. */
+import { given } from '../../base/given.ts';
+import { messageOf } from '../../base/text/error_causes.ts';
+import type { LoadedBucket } from '../engine/bucket_settings.ts';
+import { contentOf } from '../engine/content/find_content.ts';
+import type { EngineContext } from '../engine/context.ts';
+import { headObject } from '../engine/objects/get_object.ts';
+import { readBucket } from '../engine/read_bucket.ts';
+import { removalRow, type Removal } from '../engine/rows/comparison_rows.ts';
+import {
+  backfillRow,
+  deletionsOfKey,
+  identityRow,
+  queueEntries,
+  recheckRow,
+} from '../engine/rows/replication_rows.ts';
+import { versionKey } from '../engine/rows/row_keys.ts';
+import { copyOn, isWaiting } from '../engine/versions/replication_queue.ts';
+import { existingObject, headOf, readTarget } from '../engine/versions/targets.ts';
+import { BackendError } from '../errors.ts';
+import { RemoteError, type RemoteBucket, type RemoteName } from '../remotes/remote.ts';
+import {
+  isPaired,
+  mayDeleteVersions,
+  routesOf,
+  ruleFor,
+  rulesOf,
+  type Route,
+} from '../replication_configuration.ts';
+import type { Bucket } from '../requests/buckets.ts';
+import type { DescribeVersionRequest } from '../requests/foreign.ts';
+import { boolean, mapOf, oneOf, optional, text } from '../state/fields.ts';
+import { describedObject, type DescribedObject } from './described_object.ts';
+import { asStore, findLocal, type KeyVersion } from './local_versions.ts';
+import { DESCRIBE_HEADER, encodeQuestion, probeAnswer } from './protocol.ts';
+
+const maxParts = 10_000;
+
+export interface Description {
+  /** Absent if the site has no such version. */
+  readonly versionId?: string;
+  /** Whether it is the marker of a lifecycle rule, and names the version that it has expired. */
+  readonly isExpiry?: boolean;
+  /** What the site has yet to send to the one that asks. */
+  readonly owes?: 'version' | 'attributes' | 'deletion';
+  /** Who has removed the version, if the site has a record for it. */
+  readonly removedBy?: Removal['by'];
+  /** Whether its rule passes on a client's deletion of the version. */
+  readonly sendsDeletions?: boolean;
+  /** Present if it was asked for, the site owes the version, and the version can be read without a client's key. */
+  readonly object?: DescribedObject;
+}
+
+const description = mapOf<Description>({
+  versionId: optional(text),
+  isExpiry: optional(boolean),
+  owes: optional(oneOf(['version', 'attributes', 'deletion'])),
+  removedBy: optional(oneOf(['client', 'rule'])),
+  sendsDeletions: optional(boolean),
+  object: optional(describedObject),
+});
+
+/**
+ * Asks another s3d about a version, or without an ID about the key's newest one, which may be a marker.
+ * @returns undefined if the store doesn't know the question, as before release 0.16
+ * @throws RemoteError
+ */
+export async function askAbout(
+  remote: RemoteBucket,
+  { source, signal, ...name }: RemoteName & { readonly source: Bucket; readonly wantsObject?: boolean },
+): Promise<Description | undefined> {
+  const question = encodeQuestion({ ...name, asker: { bucket: source.name, id: probeAnswer(source) } });
+  const answer = await remote.send({
+    method: 'GET',
+    query: { versioning: '' },
+    headers: { [DESCRIBE_HEADER]: question },
+    signal,
+  });
+  if (answer.headers[DESCRIBE_HEADER] !== '1') return undefined;
+  try {
+    return description.read(JSON.parse(answer.text), { kind: 'description' });
+  } catch (error) {
+    const message = `the other site's description of a version is invalid: ${messageOf(error)}`;
+    throw new RemoteError(message, { code: 'InvalidAnswer', isTransient: false });
+  }
+}
+
+/** Does the work of `Backend.describeVersion`. It never asks another site. */
+export async function describeVersion(
+  context: EngineContext,
+  request: DescribeVersionRequest,
+): Promise<string> {
+  const { found, version } = await describe(context, request);
+  // Rights are those of the moment after the reads, and may depend on the version's tags.
+  await readBucket(context, {
+    bucket: request.bucket,
+    authorize: (bucket) => request.authorize(bucket, version && existingObject(version.key, version.row)),
+  });
+  // The client of remotes takes an answer with `<Error>` in it for a failure.
+  return JSON.stringify(description.write(found)).replaceAll('<', '\\u003c');
+}
+
+async function describe(
+  context: EngineContext,
+  request: DescribeVersionRequest,
+): Promise<{ readonly found: Description; readonly version?: KeyVersion }> {
+  const { key, versionId } = request;
+  const bucket = (await readBucket(context, { ...asStore, bucket: request.bucket })).row;
+  const route = await routeTo(context, bucket, request.asker);
+  // A walk moves on only after it has queued the versions, so its position is read before them.
+  const owes = route && (await debtsOf(context, bucket, route));
+  const name = { ...asStore, bucket: bucket.name, key };
+  const stored =
+    versionId === undefined
+      ? headOf(await readTarget(context, name))
+      : (await findLocal(context, { ...name, versionId }))?.version;
+  if (stored === undefined) {
+    if (versionId === undefined) return { found: {} };
+    return { found: await removalOf(context, { bucket, route, key, versionId }) };
+  }
+  const version = { key, row: stored.row };
+  const debt = owes?.(version);
+  const isWanted = request.wantsObject === true && debt === 'version';
+  const object = isWanted ? await objectOf(context, bucket, version) : undefined;
+  const isExpiry = stored.row.expired !== undefined;
+  return { version, found: { versionId: stored.row.versionId, isExpiry, ...given({ owes: debt, object }) } };
+}
+
+/** Returns what this store knows of a version that it lacks. */
+export async function removalOf(
+  { state }: EngineContext,
+  name: Pick<Removal, 'key' | 'versionId'> & {
+    readonly bucket: LoadedBucket;
+    readonly route: Route | undefined;
+  },
+): Promise<Description> {
+  const { bucket, route, key, versionId } = name;
+  const removedBy = (await removalRow(bucket.id, name).read(state))?.by;
+  if (removedBy !== 'client' || route === undefined) return given({ removedBy });
+  const sendsDeletions = mayDeleteVersions(rulesOf(bucket, route), key);
+  for await (const { row } of queueEntries.withKey(deletionsOfKey(route, key)).scan(state)) {
+    if (row.versionId === versionId && row.failure?.isRefusal !== true)
+      return { removedBy, sendsDeletions, owes: 'deletion' };
+  }
+  return { removedBy, sendsDeletions };
+}
+
+async function routeTo(
+  { state }: EngineContext,
+  bucket: Bucket,
+  asker: DescribeVersionRequest['asker'],
+): Promise<Route | undefined> {
+  const route = routesOf(bucket).find(({ destination }) => destination === asker.bucket);
+  if (route === undefined) return undefined;
+  // A route that has never reached its destination knows only its name.
+  const { bucketId = asker.id } = (await identityRow(route).read(state)) ?? {};
+  return bucketId === asker.id ? route : undefined;
+}
+
+/** Returns a function that tells what of a version is in the route's queue, or will be put there by a running walk. */
+async function debtsOf(
+  { state }: EngineContext,
+  bucket: Bucket,
+  route: Route,
+): Promise<(version: KeyVersion) => Description['owes']> {
+  const [backfill, recheck] = await Promise.all([
+    backfillRow(route).read(state),
+    recheckRow(route).read(state),
+  ]);
+  return ({ key, row }) => {
+    const copy = copyOn(route, row);
+    if (isWaiting(copy)) return copy?.versionId === undefined ? 'version' : 'attributes';
+    const rule = ruleFor(rulesOf(bucket, route), { key, row });
+    const wasThere = copy !== undefined || (isPaired(bucket) && row.replication === 'REPLICA');
+    const walk = wasThere ? recheck : backfill;
+    if (rule === undefined || walk === undefined) return undefined;
+    const rowKey = versionKey(bucket.name, { ...row, key });
+    if (walk.after !== undefined && Buffer.compare(rowKey, walk.after) <= 0) return undefined;
+    const isWanted = !wasThere
+      ? rule.existingObjects === true && row.replication !== 'REPLICA'
+      : recheck?.sendsNothing !== true && (recheck?.resendsAll === true || rule.existingObjects === true);
+    return isWanted ? 'version' : undefined;
+  };
+}
+
+async function objectOf(
+  context: EngineContext,
+  bucket: Bucket,
+  { key, row }: KeyVersion,
+): Promise<DescribedObject | undefined> {
+  // An overtaken version arrives below a marker.
+  if (row.deleteMarker === true || row.isOvertaken === true) return undefined;
+  if ((await contentOf(context, row.contentId))?.row.sse?.type === 'customer') return undefined;
+  try {
+    const parts = { after: 0, max: maxParts };
+    return await headObject(context, {
+      ...asStore,
+      bucket: bucket.name,
+      key,
+      versionId: row.versionId,
+      parts,
+    });
+  } catch (error) {
+    if (error instanceof BackendError && error.code === 'NoSuchVersion') return undefined;
+    throw error;
+  }
+}
