@@ -8,7 +8,7 @@ const floors = {
   // The file system opens LevelDB databases, and those use it.
   base: ['text', 'bytes', 'time', 'async', 'threads', '(files|level)', 'http'],
   backend: [
-    ...['state', 'jobs', 'requests', 'remotes', 'content', 'lifecycle', 'engine'],
+    ...['state', 'jobs', 'rate_limits', 'requests', 'remotes', 'content', 'lifecycle', 'engine'],
     ...['distributed', 'minio_disks', 'filesystem', 'notifications', 'quotas', 'replication', 'migration'],
   ],
   'backend/content': ['cache', 'checksums', 'compression', 'encryption', 'frames'],
@@ -55,6 +55,7 @@ const floors = {
     'recovery_key',
     'access',
     'account',
+    'rate_limits',
     'apply',
     'remotes',
     'migration',

@@ -14,6 +14,7 @@ import { keys } from './keys/api.ts';
 import { locks } from './locks/api.ts';
 import { maintenance } from './maintenance/api.ts';
 import { migrations } from './migration/api.ts';
+import { rateLimits } from './rate_limits/api.ts';
 import { recoveryKey } from './recovery_key/api.ts';
 import { remotes } from './remotes/api.ts';
 import { replication } from './replication/api.ts';
@@ -31,7 +32,7 @@ export const subjects = {
   objects,
   account: { ...account, ...transitionClasses },
   locks,
-  users: { ...users, ...keys, ...minioUsers, ...access },
+  users: { ...users, ...keys, ...minioUsers, ...access, ...rateLimits },
   cluster,
   maintenance: { ...maintenance, ...jobs, ...recoveryKey, ...usage, ...code },
   remotes,

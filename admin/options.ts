@@ -8,6 +8,7 @@ import type { PayloadCheck } from '../auth/request.ts';
 import type { Backend, Owner } from '../backend/backend.ts';
 import type { EngineContext } from '../backend/engine/context.ts';
 import type { Tiers } from '../backend/engine/tiers/tiers.ts';
+import type { StoredRateLimits } from '../backend/rate_limits/rows.ts';
 import type { Usage } from '../backend/state/usage_rows.ts';
 import type { Logger } from '../base/logger.ts';
 import type { LoginThrottle } from '../base/http/login_throttle.ts';
@@ -51,6 +52,8 @@ export interface AdminOptions {
   readonly maintenance?: Maintenance | undefined;
   /** The remotes, and the engine that uses them. */
   readonly remotes?: { readonly control: RemoteControl; readonly engine: EngineContext };
+  /** If absent, a declaration can't have rate limits. */
+  readonly rateLimits?: StoredRateLimits;
   /** Storage classes in remotes. If absent, there are no routes for them. */
   readonly tiers?: Tiers | undefined;
   /** Absent for the filesystem backend. */

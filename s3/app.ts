@@ -8,6 +8,7 @@ import { siteBucket, type SiteApi } from '../auth/site_calls.ts';
 import type { Backend } from '../backend/backend.ts';
 import type { ChangeFeed } from '../backend/change_feed.ts';
 import { Checksums } from '../backend/content/checksums/checksums.ts';
+import type { RateLimiter } from '../backend/rate_limits/rate_limiter.ts';
 import { endOfTurn } from '../base/async/end_of_turn.ts';
 import { refuseBeforeBody } from './access/early_refusal.ts';
 import { accessPolicies } from './access/condition_keys.ts';
@@ -25,6 +26,7 @@ import { beginExchange } from './middleware/exchange.ts';
 import { inFlightLimit } from './middleware/in_flight_limit.ts';
 import { minioApi, type Health } from './middleware/minio_api.ts';
 import { answerQueryCall } from './middleware/query_call.ts';
+import { limitRates, pacedBody, pacedReply } from './middleware/rate_limit.ts';
 import { sampleBodies } from './middleware/request_log.ts';
 import { findResource } from './middleware/resource.ts';
 import type { S3Metrics } from './observe.ts';
@@ -68,6 +70,8 @@ export interface S3AppOptions {
   readonly limits?: Partial<S3Limits>;
   /** Limits the memory of uploads and downloads. Default: only their number is limited. */
   readonly transferMemory?: TransferMemory | undefined;
+  /** Holds tenants to their rates. Default: they have no limits. */
+  readonly rateLimiter?: RateLimiter | undefined;
   /** Records every answered request in the access log of its bucket. Absent: no access logs are written. */
   readonly accessLog?: RequestLog | undefined;
   /** For warnings about policies. Default: every provider and claim may exist. */
@@ -105,7 +109,7 @@ export type S3App = Hono<S3Env>;
  * Creates the S3 API over HTTP in front of a backend. Serve it with `serveS3`, or call `app.request()` in process.
  *
  * Each request passes these steps in order: begin the exchange (id, log), find the resource, answer what is meant for
- * MinIO, add CORS headers, authenticate, check the limit on parallel requests, choose the operation, call the backend,
+ * MinIO, add CORS headers, authenticate, check the limits on rates and on parallel requests, choose the operation, call the backend,
  * answer. Every error that is thrown on the way reaches `onError`, which answers with an S3 error.
  */
 export function createS3App(options: S3AppOptions): S3App {
@@ -159,6 +163,11 @@ export function createS3App(options: S3AppOptions): S3App {
     if (answered !== undefined) return answered;
     await crossOrigin(exchange, services);
     await identifyCaller(exchange, c.env, services);
+    if (options.rateLimiter !== undefined) {
+      const refreshing = options.rateLimiter.refresh();
+      if (refreshing !== undefined) await refreshing;
+      limitRates(exchange, c.env, options.rateLimiter);
+    }
     limitInFlight(exchange);
     if (exchange.isQueryCall === true && options.queryApi !== undefined) {
       return answerer.answer(c, await answerQueryCall(exchange, options.queryApi, c.env));
@@ -188,7 +197,7 @@ export function createS3App(options: S3AppOptions): S3App {
     await refuseBeforeBody(call);
     refuseUnsupportedFeatures(call);
     await reserveForRequest(exchange, call);
-    return answerer.answer(c, await operation.handle(call));
+    return answerer.answer(c, pacedReply(exchange, await operation.handle(call)));
   });
   app.onError((error, c) => answerer.answerError(c, error));
   return app;
@@ -224,7 +233,7 @@ function callOf(
     key: resource.key,
     caller,
     payload,
-    body: exchange.body,
+    body: pacedBody(exchange),
     access: exchange.access,
     takeSlot,
     reserveMemory,

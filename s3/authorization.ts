@@ -207,6 +207,7 @@ function authorizing(
     // The other site must name the owner, because here the bucket's name may belong to another account.
     if ((isSite || expectedOwner !== undefined) && expectedOwner !== bucket.owner.id) throw accessDenied();
     if (!isSite) refuseIfFenced(action, bucket);
+    call.access.rates?.admitBucket(bucket, call.caller);
   };
 }
 

@@ -19,7 +19,7 @@ import type { Reply } from './http/reply.ts';
 import type { RawTarget } from './http/target.ts';
 import type { S3Limits } from './limits.ts';
 import type { RequestLogSettings } from './log_settings.ts';
-import type { S3Metrics } from './observe.ts';
+import type { RateRefusal, S3Metrics } from './observe.ts';
 import type { Resource } from './resource.ts';
 import type { Direction } from './transfer_memory.ts';
 
@@ -131,10 +131,30 @@ export type AccessCall = Pick<
   | 'access'
 > & { readonly services: Pick<Services, 'policies' | 'region' | 'clock'> };
 
+/** The rate limits of tenants, for one request. */
+export interface RequestRates {
+  /**
+   * Counts the request for its user and account. Call it once the signature is verified.
+   * @throws S3Error SlowDown
+   */
+  admitCaller(caller: Caller | undefined): void;
+  /**
+   * Counts the request for a bucket, once. Call it only if access is allowed, so that strangers use up nothing.
+   * @throws S3Error SlowDown
+   */
+  admitBucket(bucket: Bucket, caller: Caller): void;
+  /** Announces content of this size, or Infinity if that isn't known. Returns the error if it is refused. */
+  admitTransfer(sizeBytes: number): Error | undefined;
+  /** Returns the same bytes, no faster than the limits allow. */
+  pace(source: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array>;
+}
+
 /** Data that becomes known only while the operation runs, most of it for the access logs. */
 export interface AccessNotes {
   /** Steps that the request may still spend on evaluating policies. */
   policySteps?: StepBudget;
+  /** Absent if no tenant has a rate limit. */
+  rates?: RequestRates;
   /** Bucket of the request, as it was when access was decided. */
   bucket?: Bucket;
   /** Whether only an ACL allowed the request. */
@@ -176,6 +196,10 @@ export interface Exchange {
   takeSlot?: (caller: Caller | undefined) => void;
   /** Text of the `<Code>` element, if the answer is an error. */
   errorCode?: string;
+  /** The rate limit that refused the request. */
+  rateRefusal?: RateRefusal;
+  /** Whether a rate limit made the content wait. */
+  wasPaced?: boolean;
   /** Reason for a failure of the server, for the log alone. */
   failure?: string;
   /** ID of the request's trace in hexadecimal digits, if it has one. */

@@ -14,6 +14,14 @@ export const authFailures = [
 
 export type AuthFailure = (typeof authFailures)[number];
 
+/** The limit of a tenant that refused a request. */
+export interface RateRefusal {
+  readonly kind: 'account' | 'user' | 'bucket';
+  /** For a user, ACCOUNT:NAME. */
+  readonly name: string;
+  readonly rate: 'requests' | 'bytes';
+}
+
 /** Measurements of one finished request. */
 export interface RequestObservation {
   /** Name of the operation, such as `GetObject`; `none` if none was chosen. */
@@ -36,6 +44,9 @@ export interface RequestObservation {
   /** S3's code of the error, such as `NoSuchKey`. */
   readonly errorCode?: string | undefined;
   readonly authFailure?: AuthFailure | undefined;
+  readonly rateRefusal?: RateRefusal | undefined;
+  /** Whether a rate limit made the content wait, so that the times say nothing about the store. */
+  readonly wasPaced?: boolean | undefined;
 }
 
 /** Counts requests. The HTTP layer calls these functions synchronously, so they must be fast. */

@@ -98,6 +98,7 @@ function gateway(ofProcess: RoleContext, main: Calls<GatewayHostOffer>): Gateway
       const identities = openUsers(context, state);
       app = openS3App(context, {
         backend,
+        state,
         credentials: identities.credentials,
         queryApi: openQueryApi(context, {
           identities: { ...identities, checkGuess: (guess) => main.call('checkGuess', guess) },

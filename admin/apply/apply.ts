@@ -1,5 +1,6 @@
 import type { SignInFacts } from '../../auth/policy/warnings.ts';
 import { BackendError } from '../../backend/errors.ts';
+import type { StoredRateLimits } from '../../backend/rate_limits/rows.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Actor, Directory } from '../../iam/store/directory.ts';
 import { isRefusal } from '../../s3/errors.ts';
@@ -9,6 +10,7 @@ import type { Declaration } from './declaration.ts';
 import { changeIdentities, type IdentityOptions, type IdentityOutcome } from './identities.ts';
 import { refuse } from '../../base/text/declaration_problems.ts';
 import { declaredPolicyWarnings } from './policy_warnings.ts';
+import { planRateLimits } from './rate_limits.ts';
 import { send, type S3Caller } from './s3_calls.ts';
 
 /** For more, reading the whole directory at once is faster than reading row by row. */
@@ -19,6 +21,7 @@ export interface ApplyOptions
   readonly caller: S3Caller;
   readonly actor: Actor;
   readonly directory: Directory;
+  readonly rateLimits?: StoredRateLimits | undefined;
   readonly signIn?: SignInFacts | undefined;
   readonly isDryRun: boolean;
   readonly logger: Logger;
@@ -27,12 +30,12 @@ export interface ApplyOptions
 }
 
 /**
- * Checks a declaration against the store, and makes its changes: first those of buckets, so that no new key finds a bucket
+ * Checks a declaration against the store, and makes its changes: first those of buckets and rate limits, so that no new key finds a bucket
  * without its protections, and then the identities. A step that fails is reported in `failure`.
  * @throws DeclarationError, and errors of the store during the check. Nothing was changed then.
  */
 export async function applyDeclaration(declaration: Declaration, options: ApplyOptions): Promise<Applied> {
-  const { caller, actor, directory, prune, configured, usedKeys, isDryRun } = options;
+  const { caller, actor, directory, prune, configured, usedKeys, isDryRun, rateLimits } = options;
   const { credential } = caller;
   const { buckets, account_id: accountId = credential.accountId } = declaration;
   if (buckets !== undefined && accountId !== credential.accountId)
@@ -51,6 +54,7 @@ export async function applyDeclaration(declaration: Declaration, options: ApplyO
     );
 
   const plan = await planBuckets(caller, { buckets, prune, configured });
+  const rates = await planRateLimits(declaration, { accountId, prune, rateLimits });
   let outcome = await identities(true);
   const done = new Set<Omit<Change, 'done'>>();
   let place = '';
@@ -61,6 +65,12 @@ export async function applyDeclaration(declaration: Declaration, options: ApplyO
       await options.beforeStep();
       await makeStep(caller, step);
       done.add(step.change);
+    }
+    for (const { change, limit } of isDryRun ? [] : rates.steps) {
+      place = change.place;
+      await options.beforeStep();
+      await rateLimits?.set(limit);
+      done.add(change);
     }
     if (!isDryRun && outcome.changes.length > 0) {
       place = 'policies, groups, roles and users';
@@ -79,12 +89,12 @@ export async function applyDeclaration(declaration: Declaration, options: ApplyO
           : String(error),
     };
   }
-  const changes = [...plan.steps.map(({ change }) => change), ...outcome.changes];
+  const changes = [...[...plan.steps, ...rates.steps].map(({ change }) => change), ...outcome.changes];
   return {
     account_id: accountId,
     dry_run: isDryRun,
     changes: changes.map((change) => ({ ...change, done: done.has(change) })),
-    leftovers: [...plan.leftovers, ...outcome.leftovers],
+    leftovers: [...plan.leftovers, ...rates.leftovers, ...outcome.leftovers],
     warnings: [
       ...declaration.warnings,
       ...outcome.warnings,

@@ -13,6 +13,7 @@ import { pastedCharacter } from '../../base/text/pasted_characters.ts';
 import { importableKeyId, importableSecret } from '../../iam/store/path_names.ts';
 import { settingsInOrder } from '../../s3/settings/table.ts';
 import { oneOf, text } from '../http/route.ts';
+import { byteRate, requestRate } from '../rate_limits/api.ts';
 import {
   below,
   DeclarationError,
@@ -102,6 +103,10 @@ const size = z.preprocess(
   (value) => (typeof value === 'string' ? (parseBytes(value) ?? value) : value),
   z.int('expected a size such as "10GiB"').min(0),
 );
+const rateLimit = table({
+  requests_per_second: requestRate.optional(),
+  bytes_per_second: size.pipe(byteRate).optional(),
+}).optional();
 /** Accepts a short value in place of a document. */
 const orShort = (expand: (value: unknown) => object | undefined, expected: string) =>
   z
@@ -147,6 +152,7 @@ const bucketKeys = settingsInOrder(
 const bucket = table({
   ...Object.fromEntries(bucketKeys.map((one) => [one, document.optional()])),
   ...ownForms,
+  rate_limit: rateLimit,
 });
 
 const name = (max: number): z.ZodString =>
@@ -201,6 +207,7 @@ const user = table({
   email: z.email().optional(),
   tags,
   keys: z.array(key).max(104).default([]),
+  rate_limit: rateLimit,
 });
 export type DeclaredUser = z.output<typeof user>;
 
@@ -232,6 +239,7 @@ const schema = table({
   groups: byName(name(128), group),
   roles: byName(name(64), role),
   users: byName(name(64), user),
+  rate_limit: rateLimit,
 });
 export type Declaration = z.output<typeof schema> & { readonly warnings: readonly string[] };
 

@@ -22,6 +22,7 @@ export function applyRoutes({
   configuredBuckets = [],
   logger,
   signIn,
+  rateLimits,
 }: AdminOptions): Hono<AdminEnv> {
   const router = new Router(apply);
   if (directory === undefined) return router;
@@ -38,6 +39,7 @@ export function applyRoutes({
         caller: { s3, credential, client },
         actor: adminActor(c, 'apply'),
         directory,
+        rateLimits,
         configured: configuredBuckets,
         signIn: signIn?.(),
         prune,

@@ -1,14 +1,17 @@
 import { buffer } from 'node:stream/consumers';
 import { unzipSync } from 'fflate';
-import { expect, test, vi } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { ManualClock } from '../../base/testing/manual_clock.ts';
+import type { S3AppOptions } from '../../s3/app.ts';
 import { alice, openHarness, region } from '../../s3/testing/harness.ts';
+import { limiterWith } from '../../s3/testing/rate_limits.ts';
 import { zipEntries, zipOf } from './zip_archive.ts';
 import { ZipSource, type SourceObject } from './zip_source.ts';
 
 const everything = { prefix: '', objects: [], folders: [''] };
 
-async function bucketWith(objects: Record<string, string>) {
-  const { app, send, log } = await openHarness();
+async function bucketWith(objects: Record<string, string>, options: Partial<S3AppOptions> = {}) {
+  const { app, send, log } = await openHarness(options);
   await send({ method: 'PUT', target: '/files' });
   for (const [key, body] of Object.entries(objects))
     await send({ method: 'PUT', target: `/files/${key}`, body });
@@ -22,7 +25,7 @@ async function bucketWith(objects: Record<string, string>) {
     signal: end.signal,
   });
   const reads = () => log.filter(({ fields }) => fields['operation'] === 'GetObject');
-  return { source, send, end, reads };
+  return { source, send, end, reads, log };
 }
 
 test('a zip has the announced size, keeps empty files and folders, and has each object once', async () => {
@@ -41,6 +44,20 @@ test('a zip has the announced size, keeps empty files and folders, and has each 
     ['e', ''],
   ]);
   expect(JSON.stringify(reads())).toContain('192.0.2.1');
+});
+
+test('a zip waits when its bucket reaches a rate limit', async () => {
+  const clock = new ManualClock();
+  const limit = { kind: 'bucket', accountId: alice.accountId, name: 'files', requestsPerSecond: 3 } as const;
+  const rateLimiter = await limiterWith(limit, clock);
+  const { source, log } = await bucketWith({ a: 'A', b: 'B' }, { rateLimiter });
+  const zipping = zipEntries(source, everything).then(async (entries) =>
+    buffer((await zipOf(source, entries)).stream),
+  );
+  await expect.poll(() => log.some(({ fields }) => fields['status'] === 503), { timeout: 20_000 }).toBe(true);
+  const refilling = setInterval(() => void clock.advance(1000), 20);
+  onTestFinished(() => clearInterval(refilling));
+  expect(Object.keys(unzipSync(await zipping))).toEqual(['a', 'b']);
 });
 
 test.each([

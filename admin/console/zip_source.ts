@@ -1,5 +1,7 @@
 import type { ContentfulStatusCode } from 'hono/utils/http-status';
+import { backoffMs } from '../../base/async/backoff.ts';
 import type { RequestClient } from '../../base/http/request_client.ts';
+import { sleep } from '../../base/time/clock.ts';
 import type { S3App } from '../../s3/app.ts';
 import { signedHeaders, type Signer } from '../../s3/client/signing.ts';
 import { errorTable } from '../../s3/errors.ts';
@@ -8,6 +10,10 @@ import { HttpError } from '../http/errors.ts';
 import { forwardedHost as host } from './s3_routes.ts';
 
 const codesOfHead: Readonly<Record<number, string>> = { 403: 'AccessDenied', 404: 'NoSuchKey' };
+
+/** The pauses add up to about half a minute. */
+const maxRetries = 30;
+const retryPauses = { firstMs: 100, maxMs: 1000 };
 
 export interface SourceObject {
   readonly key: string;
@@ -97,14 +103,21 @@ export class ZipSource {
     { rest, purpose }: { readonly rest: string; readonly purpose: string },
   ): Promise<Response> {
     const { app, bucket, signer, client, signal } = this.#options;
-    signal.throwIfAborted();
     const target = `/${bucket}${rest}`;
-    const headers = signedHeaders({ method, target, headers: { ...this.#options.headers, host } }, signer());
-    const answer = await app.fetch(new Request(`http://${host}/`, { method, headers }), {
-      target,
-      client,
-      signal,
-    });
+    const send = async (): Promise<Response> => {
+      signal.throwIfAborted();
+      const headers = signedHeaders(
+        { method, target, headers: { ...this.#options.headers, host } },
+        signer(),
+      );
+      return app.fetch(new Request(`http://${host}/`, { method, headers }), { target, client, signal });
+    };
+    let answer = await send();
+    // A browser can't repeat a part of an archive, and many small objects soon reach a rate limit.
+    for (let attempt = 0; attempt < maxRetries && (await isSlowDown(answer)); attempt++) {
+      await sleep(backoffMs(attempt, retryPauses), { signal });
+      answer = await send();
+    }
     if (answer.status === 200) return answer;
     // An error that repeats a key with control characters isn't valid XML, and the answer to HEAD has no body.
     const named = /<Code>(\w+)</.exec(await answer.text())?.[1] ?? codesOfHead[answer.status];
@@ -118,4 +131,10 @@ export class ZipSource {
       status: answer.status as ContentfulStatusCode,
     });
   }
+}
+
+/** The answer to HEAD has no body that would tell the reason for a 503. */
+async function isSlowDown(answer: Response): Promise<boolean> {
+  if (answer.status !== 503) return false;
+  return answer.body === null || (await answer.clone().text()).includes('<Code>SlowDown<');
 }

@@ -16,6 +16,7 @@ import type { AdminOptions } from '../options.ts';
 import { quotaRoutes } from '../buckets/quota_routes.ts';
 import { historyRoutes } from '../history/routes.ts';
 import { migrationRoutes } from '../migration/routes.ts';
+import { rateLimitRoutes } from '../rate_limits/routes.ts';
 import { remoteRoutes } from '../remotes/routes.ts';
 import { replicationRoutes } from '../replication/routes.ts';
 import { serveAdmin, type AdminServer } from '../server.ts';
@@ -37,6 +38,7 @@ const logger = { debug: ignore, info: ignore, warn: ignore, error: ignore };
 const requests: Readonly<Record<string, { readonly query?: string; readonly json?: object }>> = {
   'POST /buckets': { query: '?name=mine' },
   'PUT /buckets/{bucket}/quota': { json: { max_bytes: 1 } },
+  'PUT /rate-limits/{kind}/{name}': { json: { requests_per_second: 1 } },
   'GET /buckets/{bucket}/inspect': { query: '?key=k' },
   'POST /buckets/{bucket}/uploads/clean': { json: { older_than_s: 60 } },
   'PUT /code': { json: { data: 4, parity: 2 } },
@@ -128,6 +130,7 @@ beforeAll(async () => {
     connections: failing(),
     featureRoutes: [
       quotaRoutes,
+      (admin) => rateLimitRoutes({ ...admin, limits: failing(), providerAccounts: () => [] }),
       historyRoutes,
       () => remoteRoutes(failing()),
       () => replicationRoutes(failing()),
@@ -172,7 +175,7 @@ async function send(line: string, body?: string | Buffer): Promise<{ status: num
   const target =
     path
       .replace('{id}', '1')
-      .replace('{kind}', 'oidc')
+      .replace('{kind}', path.startsWith('/rate-limits') ? 'bucket' : 'oidc')
       .replace(/\{\w+\}/g, 'mine') + query;
   const response = await fetch(`http://127.0.0.1:${server.port}${target}`, {
     method,

@@ -132,7 +132,7 @@ export class ServedBuckets implements Engine {
     await this.#run(() => readBucket(this.#context, request));
     const read = await this.#openSource(source, request.signal);
     const algorithm = request.checksumAlgorithm ?? read.checksum?.algorithm ?? 'CRC64NVME';
-    return ingestFrom(read.body, (stream) =>
+    return ingestFrom({ source, body: read.body }, (stream) =>
       this.putObject({
         ...request,
         metadata: metadataOfCopy(request, read.metadata),
@@ -172,7 +172,7 @@ export class ServedBuckets implements Engine {
     }
     const read = await this.#openSource(source, request.signal, range);
     const lengthBytes = read.range === undefined ? read.sizeBytes : read.range.end - read.range.start + 1;
-    return ingestFrom(read.body, (stream) => {
+    return ingestFrom({ source, body: read.body }, (stream) => {
       // The file may have been replaced by a shorter one since its size was checked.
       if (range !== undefined && read.range?.end !== range.end) refuseSourceRange(range, read.sizeBytes);
       return this.#engine.uploadPart({ ...request, body: { stream, sizeBytes: lengthBytes } });

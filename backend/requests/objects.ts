@@ -240,6 +240,8 @@ export interface ObjectSource {
   readonly preconditions?: Preconditions;
   /** The client's own encryption key for the source (SSE-C), if the source is encrypted with one. */
   readonly customerKey?: Uint8Array;
+  /** Returns the same content at the speed at which it may be copied. */
+  readonly pace?: (content: AsyncIterable<Uint8Array>) => AsyncIterable<Uint8Array>;
 }
 
 export interface CopyObjectRequest extends BucketRequest {

@@ -133,6 +133,14 @@ export const stateKeys = [
     },
   },
   {
+    subject: 'Rate limits',
+    format: 'backend/rate_limits/README.md',
+    keys: {
+      'rate-limits': 'Requests and bytes a second that accounts, users and buckets may use.',
+      'rate-use/{ID}': 'What one gateway has let limited tenants use in the last second.',
+    },
+  },
+  {
     subject: 'Migration',
     format: 'backend/migration/FORMAT.md',
     keys: {

@@ -7,6 +7,7 @@ import { exportCommands } from './export/table.ts';
 import { diagnosticCommands } from './diagnostics/table.ts';
 import { diskCommands } from './disks/table.ts';
 import { jobCommands } from './jobs/table.ts';
+import { limitCommands } from './limits/table.ts';
 import { lockCommands } from './lock/table.ts';
 import { maintenanceCommands } from './maintenance/table.ts';
 import { migrateCommands } from './migrate/table.ts';
@@ -37,6 +38,7 @@ export const commands: readonly Command[] = [
   ...settingCommands,
   ...userCommands,
   ...accessCommands,
+  ...limitCommands,
   ...applyCommands,
   ...remoteCommands,
   ...migrateCommands,

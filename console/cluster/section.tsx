@@ -14,6 +14,11 @@ const pages: readonly [Page, ...Page[]] = [
   },
   { id: 'jobs', title: 'Jobs', View: lazy(() => import('./jobs.tsx').then(({ Jobs }) => Jobs)) },
   {
+    id: 'limits',
+    title: 'Rate limits',
+    View: lazy(() => import('./rate_limits.tsx').then(({ RateLimits }) => RateLimits)),
+  },
+  {
     id: 'settings',
     title: 'Settings',
     View: lazy(() => import('./config.tsx').then(({ Config }) => Config)),

@@ -289,6 +289,15 @@ tests:
           exp_samples: [{ labels: '{alertname="S3dServerErrors"}', value: 1 }],
         }
 
+  - name: a tenant is above its rate limit
+    interval: 1m
+    input_series:
+      - { series: 's3d_s3_requests_total{job="s3d", instance="a", status="200"}', values: 0+10x20 }
+      - { series: 's3d_s3_requests_total{job="s3d", instance="a", status="503"}', values: 0+90x20 }
+      - { series: 's3d_s3_rate_limited_total{job="s3d", instance="a", kind="user"}', values: 0+90x20 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 20m, exp_samples: [] }
+
   - name: UDP is blocked
     interval: 1m
     input_series:

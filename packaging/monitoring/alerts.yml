@@ -164,9 +164,10 @@ groups:
           action: Renew it with "s3d certs" or at its issuer, copy it to the host, and send SIGHUP to each process there.
 
       - alert: S3dServerErrors
-        # 501 answers an operation that s3d doesn't have, which is no fault.
+        # 501 answers an operation that s3d doesn't have, which is no fault. Nor is the 503 for a tenant above its limit.
         expr: >-
-          sum by (job) (rate(s3d_s3_requests_total{status=~"5..", status!="501"}[5m]))
+          (sum by (job) (rate(s3d_s3_requests_total{status=~"5..", status!="501"}[5m]))
+          - (sum by (job) (rate(s3d_s3_rate_limited_total[5m])) or 0 * sum by (job) (rate(s3d_s3_requests_total[5m]))))
           / sum by (job) (rate(s3d_s3_requests_total[5m])) > 0.05
         for: 10m
         labels: { severity: critical }

@@ -60,6 +60,7 @@ export function authorizeTags(call: Call, action: TagAction, facts: BucketFacts 
         : own === 'implicitDeny' && isPermitted(call, older, [bucket]);
     const expectedOwner = call.headers.get('x-amz-expected-bucket-owner') ?? owner.id;
     if (!isAllowed || expectedOwner !== owner.id) throw new S3Error('AccessDenied');
+    call.access.rates?.admitBucket(bucket, call.caller);
   };
 }
 

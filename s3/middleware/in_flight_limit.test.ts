@@ -19,6 +19,7 @@ function limited(max: number) {
     const exchange = {
       caller: { kind: next.signed ? 'signed' : 'anonymous', credential: { accessKeyId: next.key ?? 'AK' } },
       remoteAddress: next.address,
+      access: {},
       onSettled: [],
     } as unknown as Exchange;
     c.set('exchange', exchange);

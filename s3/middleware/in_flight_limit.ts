@@ -31,7 +31,8 @@ export function inFlightLimit(options: InFlightLimitOptions): (exchange: Exchang
   let inFlight = 0;
   let anonymous = 0;
 
-  function takeSlot({ onSettled, remoteAddress }: Exchange, caller: Caller | undefined): void {
+  function takeSlot({ onSettled, remoteAddress, access }: Exchange, caller: Caller | undefined): void {
+    access.rates?.admitCaller(caller);
     const key = countedKey(caller);
     const mayUseReserve = key !== undefined && ofKeys.of(key) < fewRequests;
     if (inFlight >= (mayUseReserve ? max + reserve : max)) throw new S3Error('SlowDown');

@@ -32,6 +32,8 @@ export function observationOf(exchange: Exchange, durationMs: number): RequestOb
     isSigned: exchange.caller?.kind === 'signed',
     errorCode: exchange.errorCode,
     authFailure: authFailureOf(exchange),
+    rateRefusal: exchange.status === 503 ? exchange.rateRefusal : undefined,
+    wasPaced: exchange.wasPaced,
   };
 }
 

@@ -13,7 +13,7 @@ export function memoryReserver(
   }: { readonly memory: TransferMemory | undefined; readonly outgoing: ServerResponse | undefined },
 ): Call['reserveMemory'] {
   let isReserved = false;
-  return (direction, sizeBytes) => {
+  const reserve: Call['reserveMemory'] = (direction, sizeBytes) => {
     if (memory === undefined || isReserved || !needsMemory(sizeBytes)) return undefined;
     const keep = (release: Release): void => {
       isReserved = true;
@@ -26,6 +26,12 @@ export function memoryReserver(
     if (release === undefined) return memory.wait(transfer, exchange.signal).then(keep);
     keep(release);
     return undefined;
+  };
+  const { rates } = exchange.access;
+  if (rates === undefined) return reserve;
+  return (direction, sizeBytes) => {
+    const refusal = rates.admitTransfer(sizeBytes);
+    return refusal === undefined ? reserve(direction, sizeBytes) : Promise.reject(refusal);
   };
 }
 

@@ -24,11 +24,13 @@ export function copySource(call: Call): ObjectSource {
     nowMs: call.services.clock(),
     prefix: 'x-amz-copy-source-',
   });
+  const { rates } = call.access;
   return {
     bucket,
     key,
     authorize,
     ...given({ customerKey: sourceKey(call), versionId, preconditions }),
+    ...(rates && { pace: (content) => rates.pace(content) }),
   };
 }
 

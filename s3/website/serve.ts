@@ -161,7 +161,10 @@ function errorPage(call: Call, refusal: Refusal): Reply {
     ['HostId', call.services.hostId],
   ].map(([name = '', value = '']) => `<li>${name}: ${escapeXml(value)}</li>`);
   const title = `${status} ${escapeXml(wireCode(refusal.code))}`;
-  const headers = { 'content-type': 'text/html; charset=utf-8' };
+  const headers = {
+    'content-type': 'text/html; charset=utf-8',
+    ...(status === 503 && { 'retry-after': '1' }),
+  };
   if (call.method === 'HEAD') return { status, headers };
   return {
     status,

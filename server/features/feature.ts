@@ -32,7 +32,9 @@ export interface Feature<Worker extends EngineWorker | undefined = undefined> {
   /** Returns the function that reads what `health` suggests to administrators. Suggestions don't change its verdict. */
   suggestions?(gateway: FeatureGateway<Worker>): () => Promise<readonly Suggestion[]>;
   /** Runs before the admin listener opens. Returns what the routes of other subjects need from this feature. */
-  start?(gateway: FeatureGateway<Worker>): Pick<AdminOptions, 'history' | 'eventTargets' | 'remotes'>;
+  start?(
+    gateway: FeatureGateway<Worker>,
+  ): Pick<AdminOptions, 'history' | 'eventTargets' | 'rateLimits' | 'remotes'>;
   /** Runs before the S3 port opens, in a process that serves clients. Returns lines for the start's output. */
   prepare?(
     admin: Pick<AdminOptions, 's3'> & { readonly directory: Directory },

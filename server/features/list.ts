@@ -6,6 +6,7 @@ import type { Feature } from './feature.ts';
 import { history } from './history.ts';
 import { migration } from './migration.ts';
 import { quotas } from './quotas.ts';
+import { rateLimits } from './rate_limits.ts';
 import { remotes } from './remotes.ts';
 import { comparison, replication } from './replication.ts';
 import { tiers } from './tiers.ts';
@@ -15,6 +16,7 @@ export const features: readonly Feature<EngineWorker | undefined>[] = [
   damage,
   events,
   quotas,
+  rateLimits,
   replication,
   comparison,
   migration,

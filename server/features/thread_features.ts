@@ -48,7 +48,10 @@ export class ThreadFeatures {
     readonly warnings: readonly (() => Promise<Problem[]>)[];
     readonly suggestions: readonly (() => Promise<readonly Suggestion[]>)[];
     readonly preparations: readonly Preparation[];
-    readonly admin: Pick<AdminOptions, 'featureRoutes' | 'history' | 'eventTargets' | 'remotes'>;
+    readonly admin: Pick<
+      AdminOptions,
+      'featureRoutes' | 'history' | 'eventTargets' | 'rateLimits' | 'remotes'
+    >;
   } {
     const remotes = this.#remotes;
     assert(remotes !== undefined, 'the engine is not open yet');

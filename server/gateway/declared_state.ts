@@ -11,6 +11,7 @@ import { UsedKeys } from '../../admin/apply/used_keys.ts';
 import type { ClusterView } from '../../admin/cluster/cluster_view.ts';
 import { BackendError } from '../../backend/errors.ts';
 import type { SignInFacts } from '../../auth/policy/warnings.ts';
+import type { StoredRateLimits } from '../../backend/rate_limits/rows.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
 import { backoffMs } from '../../base/async/backoff.ts';
 import { abortable, withTimeout } from '../../base/async/waiting.ts';
@@ -41,6 +42,7 @@ interface Parts {
   readonly directory: Directory;
   readonly state: GlobalState;
   readonly signIn?: () => SignInFacts;
+  readonly rateLimits?: StoredRateLimits | undefined;
   /** Health of the store, without the declaration. */
   readonly view: Pick<ClusterView, 'obstacles'>;
 }
@@ -140,7 +142,7 @@ export class DeclaredState {
     }
   }
 
-  async #apply({ declaration: whole, caller, directory, state, signIn }: Work): Promise<void> {
+  async #apply({ declaration: whole, caller, directory, state, signIn, rateLimits }: Work): Promise<void> {
     const { config, logger, identity } = this.#context;
     const { file, keep_buckets: keepsBuckets } = config.apply;
     if (keepsBuckets) this.#newBuckets ??= await missingBuckets(caller, whole);
@@ -155,6 +157,7 @@ export class DeclaredState {
       caller,
       actor: { principal: 'the config', action: 'apply' },
       directory,
+      rateLimits,
       configured: config.buckets,
       usedKeys: keys.used,
       signIn: signIn?.(),

@@ -138,7 +138,16 @@ export async function startGateway(
     );
     return (await minioApi)(request);
   };
-  const app = openS3App(context, { backend, credentials, queryApi, minioAdmin, metrics, health, jobs });
+  const app = openS3App(context, {
+    backend,
+    state,
+    credentials,
+    queryApi,
+    minioAdmin,
+    metrics,
+    health,
+    jobs,
+  });
   jobs.include(() => context.threads?.figures.flatMap((thread) => thread.jobs) ?? []);
   const usages: OpenBackend['usages'] = () => readUsages(engine.state, { maxRows: maxUsageRows });
   const features = served.features.start({
@@ -275,7 +284,14 @@ export async function startGateway(
 
   const prepared: string[] = [];
   for (const prepare of features.preparations) prepared.push(...(await prepare({ s3: app, directory })));
-  await declared.start({ s3: app, directory, state, signIn, view: ofStore });
+  await declared.start({
+    s3: app,
+    directory,
+    state,
+    signIn,
+    view: ofStore,
+    rateLimits: features.admin.rateLimits,
+  });
   // PostgreSQL may have connections only for the main thread.
   const gatewayThreads = threads?.gateways === 1 ? undefined : threads;
   if (threads !== undefined && (config.tls || config.backend === 'distributed')) {

@@ -3,8 +3,11 @@ import type { ServedRequest } from '../../base/async/admission.ts';
 import type { MinioAdminApi } from '../../auth/minio_admin_api.ts';
 import type { QueryApi } from '../../auth/query_api.ts';
 import type { Engine } from '../../backend/engine/engine.ts';
+import { RateLimiter } from '../../backend/rate_limits/rate_limiter.ts';
+import type { GlobalState } from '../../backend/state/global_state.ts';
 import type { CertificateFor } from '../../base/http/server_names.ts';
 import type { PortSharer } from '../../base/threads/connection_spread.ts';
+import { systemClock } from '../../base/time/clock.ts';
 import type { UserCredentials } from '../../iam/credentials/user_credentials.ts';
 import { AccessLog } from '../../s3/access_log/access_log.ts';
 import { createS3App, type S3App } from '../../s3/app.ts';
@@ -31,6 +34,8 @@ export function openS3App(
   context: ProcessContext,
   gateway: {
     readonly backend: Engine;
+    /** Database with the users. */
+    readonly state: GlobalState;
     readonly credentials: UserCredentials;
     readonly queryApi: QueryApi;
     readonly minioAdmin: MinioAdminApi;
@@ -52,6 +57,8 @@ export function openS3App(
   if (context.meters !== undefined) accessLogMetrics(context.meters.registry, accessLog);
   // Parts are closed in reverse order. Register the log before the listener, so that it also gets the last requests.
   shutdown.add('access log', () => accessLog.close());
+  const rateLimiter = new RateLimiter({ state: gateway.state, clock: systemClock, logger });
+  shutdown.add('rate limits', () => rateLimiter.close());
   return createS3App({
     backend,
     credentials,
@@ -94,6 +101,7 @@ export function openS3App(
     minioAdmin: config.minio.api ? gateway.minioAdmin : undefined,
     changes: config.minio.api ? backend.changes : undefined,
     accessLog,
+    rateLimiter,
     transferMemory: openTransferMemory(context),
     watcher: context.diagnostics?.requests,
     requestLog: () => {
@@ -105,10 +113,11 @@ export function openS3App(
   });
 }
 
-/** Returns what a request tells about clients. Probes and refused strangers must not slow repair down. */
+/** Returns what a request tells about clients. Probes, refused strangers and tenants at their limits must not slow repair down. */
 function servedRequest(request: RequestObservation): ServedRequest | undefined {
   const { operation, method, status, durationMs, firstByteMs = durationMs, receivedBytes } = request;
-  if (operation === 'MinioMetrics') return undefined;
+  if (operation === 'MinioMetrics' || request.rateRefusal !== undefined || request.wasPaced === true)
+    return undefined;
   if (request.isSigned !== true && status < 500 && (operation === 'none' || status >= 400)) return undefined;
   const kind = method === 'GET' || method === 'HEAD' ? 'read' : 'write';
   return { kind, durationMs, latencyMs: receivedBytes > maxTimedBytes ? undefined : firstByteMs };

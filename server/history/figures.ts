@@ -10,9 +10,10 @@ const longestMs = 60_000;
 
 /** Returns the S3 requests of all threads since the process started. */
 export async function readTotals(registry: Registry): Promise<Traffic> {
-  // All three are read in one turn of the event loop, so that they cover the same requests.
-  const [requests, bytes, seconds] = await Promise.all([
+  // All are read in one turn of the event loop, so that they cover the same requests.
+  const [requests, limited, bytes, seconds] = await Promise.all([
     seriesOf(registry, 's3d_s3_requests_total'),
+    seriesOf(registry, 's3d_s3_rate_limited_total'),
     seriesOf(registry, 's3d_s3_bytes_total'),
     seriesOf(registry, 's3d_s3_request_seconds'),
   ]);
@@ -22,6 +23,10 @@ export async function readTotals(registry: Registry): Promise<Traffic> {
     totals.requests += value;
     if (status >= 400) totals[status >= 500 ? 'serverErrors' : 'clientErrors'] += value;
   }
+  // A tenant above its limit gets status 503, but that is no fault of the server.
+  const refused = sum(limited.map(({ value }) => value));
+  totals.serverErrors -= refused;
+  totals.clientErrors += refused;
   for (const { labels, value } of bytes)
     totals[labels['direction'] === 'in' ? 'receivedBytes' : 'sentBytes'] += value;
   // Prometheus's buckets include all lower ones, and each operation has its own.

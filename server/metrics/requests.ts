@@ -57,6 +57,13 @@ export function s3Metrics(registry: Registry): S3Metrics {
     'reason',
   );
   for (const reason of authFailures) refusals.inc({ reason }, 0);
+  const limited = counter(
+    's3d_s3_rate_limited_total',
+    'Requests refused by the rate limit of an account, a user or a bucket; the rate is requests or bytes',
+    'kind',
+    'name',
+    'rate',
+  );
   const seconds = histogram(
     's3d_s3_request_seconds',
     'From the first byte of the request to the last of the answer',
@@ -97,6 +104,7 @@ export function s3Metrics(registry: Registry): S3Metrics {
       if (request.objectBytes !== undefined) series.size(request.objectBytes);
       if (request.errorCode !== undefined) errors.inc({ code: request.errorCode });
       if (request.authFailure !== undefined) refusals.inc({ reason: request.authFailure });
+      if (request.rateRefusal !== undefined) limited.inc({ ...request.rateRefusal });
       buckets.count(request);
     },
   };

@@ -24,6 +24,7 @@ export interface Load {
   /** Rate at which requests start. Default: as fast as they are answered. */
   readonly perSecond?: number;
   readonly onLatency?: (ms: number) => void;
+  readonly onStatus?: (status: number) => void;
 }
 
 export interface Result {
@@ -54,6 +55,7 @@ export async function drive(target: Target, load: Load): Promise<Result> {
       const answer = await send({ agent, url, method: load.method, body, keys: target.keys ?? testKeys });
       latencies.push(performance.now() - at);
       load.onLatency?.(latencies.at(-1)!);
+      load.onStatus?.(answer.status);
       if (answer.status >= 300) failed++;
       bytes += answer.bytes + (body?.length ?? 0);
     }

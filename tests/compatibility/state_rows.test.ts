@@ -54,6 +54,7 @@ import { Lease } from '../../backend/jobs/lease.ts';
 import { diskBuckets, diskStore, diskUsers } from '../../backend/migration/disks/rows.ts';
 import { migrationRows, ROWS, settingOf, storeMigration } from '../../backend/migration/rows.ts';
 import { queuedEvents, queueKey } from '../../backend/notifications/queue_rows.ts';
+import { limitsRow, useRows } from '../../backend/rate_limits/rows.ts';
 import { remoteRows, sharerRows } from '../../backend/remotes/remote_rows.ts';
 import { auditReportRow } from '../../backend/state/audit_report.ts';
 import { readBackups, recordBackup } from '../../backend/state/backup_rows.ts';
@@ -649,6 +650,22 @@ describe('rows of remotes and migrations', () => {
     'remote with all fields': { ...remote, ca: 'PEM', bytesPerSecond: 1000 },
   });
   testCodec(sharerRows.at('old'), { 'sharers of bandwidth': { sharers: [{ id: 'p', atMs: timeMs + 0.5 }] } });
+  testCodec(limitsRow, {
+    'rate limits': {
+      limits: [
+        { kind: 'account', accountId: 'a', name: 'a', requestsPerSecond: 10 },
+        { kind: 'user', accountId: 'a', name: 'Ann', bytesPerSecond: 2 ** 40 },
+        { kind: 'bucket', accountId: 'a', name: 'b', requestsPerSecond: 1, bytesPerSecond: 16384 },
+      ],
+    },
+  });
+  const [requests, bytes] = [
+    { perSecond: 9.5, wantsMore: true },
+    { perSecond: 0, wantsMore: false },
+  ];
+  testCodec(useRows.at('g'), {
+    'rate use': { atMs: timeMs, tenants: [{ key: 'bucket:b', requests, bytes }] },
+  });
 
   const migration = {
     id: 'm',

@@ -43,7 +43,7 @@ export async function copyObject(context: EngineContext, request: CopyObjectRequ
   const { found, body } = await openObject(context, asked, checkSourcePreconditions);
   const algorithm = request.checksumAlgorithm ?? algorithmOf(found);
   const metadata = metadataOfCopy(request, found.head.metadata);
-  const content = await ingestFrom(body, async (stream) =>
+  const content = await ingestFrom({ source, body }, async (stream) =>
     ingest(context, {
       contentId: contentIdOf(request.bucket, request.key, mintId(context)),
       body: { stream, sizeBytes: found.head.sizeBytes },
@@ -99,13 +99,13 @@ export function refuseOntoItself(request: CopyObjectRequest): void {
 
 /** Runs `work` on the source's stream, then closes the stream, even if `work` never started to read it. */
 export async function ingestFrom<Result>(
-  source: AsyncIterable<Uint8Array>,
+  { source, body }: { readonly source: ObjectSource; readonly body: AsyncIterable<Uint8Array> },
   work: (source: AsyncIterable<Uint8Array>) => Promise<Result>,
 ): Promise<Result> {
   try {
-    return await work(source);
+    return await work(source.pace?.(body) ?? body);
   } finally {
-    await endStream(source);
+    await endStream(body);
   }
 }
 

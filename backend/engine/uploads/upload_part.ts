@@ -67,7 +67,7 @@ export async function uploadPartCopy(
     checkSourcePreconditions,
   );
   const answered = found.head.range ?? { start: 0, end: found.head.sizeBytes - 1 };
-  return ingestFrom(body, (stream) => {
+  return ingestFrom({ source: request.source, body }, (stream) => {
     // The source may have been replaced since its size was checked, by an object that ends within the range.
     if (range !== undefined && answered.end !== range.end) refuseSourceRange(range, found.head.sizeBytes);
     return writePart(context, request, { target, body: { stream, sizeBytes: rangeBytes(answered) } });

@@ -6,8 +6,10 @@ import { deriveSigningKey } from '../../../auth/signature.ts';
 import { staticCredentials } from '../../../auth/static_credentials.ts';
 import { formatBasicIso } from '../../../auth/timestamp.ts';
 import { encodeReplica } from '../../../backend/replication/protocol.ts';
+import { ManualClock } from '../../../base/testing/manual_clock.ts';
 import { FormReader } from '../../http/multipart_form.ts';
 import { alice, bob, openHarness, type Harness, region, textOf } from '../../testing/harness.ts';
+import { limiterWith } from '../../testing/rate_limits.ts';
 
 const boundary = 'xYzZY';
 
@@ -102,6 +104,16 @@ describe('uploads of forms', () => {
     expect(await send([...plain, file])).toBe('403 AccessDenied');
     expect(await stored('b', 'in/k')).toBe(undefined);
     expect((await s3.backend.ownershipOf('open', 'in/k'))?.owner.id).toBe(alice.accountId);
+  });
+
+  it("count for their signer's rate limit, unless they are forged", async () => {
+    const limit = { kind: 'user', accountId: alice.accountId, name: 'alice', requestsPerSecond: 1 } as const;
+    s3 = await openHarness({ rateLimiter: await limiterWith(limit, new ManualClock()) });
+    await s3.backend.addBucket('b', { owner: { id: alice.accountId, displayName: 'alice' } });
+    const forged = signed({}, { ...alice, secretAccessKey: 'guessed' });
+    expect(await send([...plain, ...forged, file])).toBe('403 SignatureDoesNotMatch');
+    expect(await send([...plain, ...signed(), file])).toBe('204');
+    expect(await send([...plain, ...signed(), file])).toBe('503 SlowDown');
   });
 
   it('store no replica, even if the signer could', async () => {

@@ -625,6 +625,40 @@ class Client(Transport):
         """
         return self._json("POST", "/access/check", fields={"mend": mend, "marker": marker})
 
+    def list_rate_limits(self) -> models.RateLimitList:
+        """Lists the rate limits of accounts, users and buckets."""
+        return self._json("GET", "/rate-limits")
+
+    def set_rate_limit(
+        self,
+        kind: Literal["account", "user", "bucket"],
+        name: str,
+        *,
+        requests_per_second: int | None = None,
+        bytes_per_second: int | None = None,
+    ) -> models.RateLimit:
+        """Sets the rates of an account, a user or a bucket, for all gateways together. A rate that is left out has no limit.
+
+        :param name: An account's ID, a bucket, or a user as NAME or ACCOUNT:NAME.
+        """
+        return self._json(
+            "PUT",
+            "/rate-limits/{kind}/{name}",
+            path={"kind": kind, "name": name},
+            fields={"requests_per_second": requests_per_second, "bytes_per_second": bytes_per_second},
+        )
+
+    def remove_rate_limit(
+        self,
+        kind: Literal["account", "user", "bucket"],
+        name: str,
+    ) -> models.Outcome:
+        """Removes a rate limit, also that of a tenant that is gone.
+
+        :param name: An account's ID, a bucket, or a user as NAME or ACCOUNT:NAME.
+        """
+        return self._json("DELETE", "/rate-limits/{kind}/{name}", path={"kind": kind, "name": name})
+
     def get_cluster(self) -> models.Cluster:
         """Returns the state of databases, shard nodes, ring and repair."""
         return self._json("GET", "/cluster")

@@ -1206,6 +1206,21 @@ Quota = TypedDict("Quota", {
     "used_objects": int,
 })
 
+RateLimit = TypedDict("RateLimit", {
+    "kind": Literal["account", "user", "bucket"],
+    # For an account, its ID.
+    "name": str,
+    "account_id": str,
+    "requests_per_second": int | None,
+    "bytes_per_second": int | None,
+    # False if the tenant is gone. The limit holds again if it returns.
+    "exists": bool,
+})
+
+RateLimitList = TypedDict("RateLimitList", {
+    "limits": "list[RateLimit]",
+})
+
 Readiness = TypedDict("Readiness", {
     "status": Literal["ok", "unavailable"],
     "obstacles": NotRequired[list[str]],

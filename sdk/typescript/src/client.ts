@@ -1219,6 +1219,21 @@ export interface Quota {
   used_objects: number;
 }
 
+export interface RateLimit {
+  kind: 'account' | 'user' | 'bucket';
+  /** For an account, its ID. */
+  name: string;
+  account_id: string;
+  requests_per_second: number | null;
+  bytes_per_second: number | null;
+  /** False if the tenant is gone. The limit holds again if it returns. */
+  exists: boolean;
+}
+
+export interface RateLimitList {
+  limits: RateLimit[];
+}
+
 export interface Readiness {
   status: 'ok' | 'unavailable';
   obstacles?: string[] | undefined;
@@ -2635,6 +2650,51 @@ export class Client {
       method: 'POST',
       route: '/access/check',
       fields: { mend: request.mend, marker: request.marker },
+      options,
+    });
+  }
+
+  /** Lists the rate limits of accounts, users and buckets. */
+  listRateLimits(options?: CallOptions): Promise<RateLimitList> {
+    return this.#transport.json({ method: 'GET', route: '/rate-limits', options });
+  }
+
+  /** Sets the rates of an account, a user or a bucket, for all gateways together. A rate that is left out has no limit. */
+  setRateLimit(
+    request: {
+      kind: 'account' | 'user' | 'bucket';
+      /** An account's ID, a bucket, or a user as NAME or ACCOUNT:NAME. */
+      name: string;
+      requests_per_second?: number | undefined;
+      bytes_per_second?: number | undefined;
+    },
+    options?: CallOptions,
+  ): Promise<RateLimit> {
+    return this.#transport.json({
+      method: 'PUT',
+      route: '/rate-limits/{kind}/{name}',
+      path: { kind: request.kind, name: request.name },
+      fields: {
+        requests_per_second: request.requests_per_second,
+        bytes_per_second: request.bytes_per_second,
+      },
+      options,
+    });
+  }
+
+  /** Removes a rate limit, also that of a tenant that is gone. */
+  removeRateLimit(
+    request: {
+      kind: 'account' | 'user' | 'bucket';
+      /** An account's ID, a bucket, or a user as NAME or ACCOUNT:NAME. */
+      name: string;
+    },
+    options?: CallOptions,
+  ): Promise<Outcome> {
+    return this.#transport.json({
+      method: 'DELETE',
+      route: '/rate-limits/{kind}/{name}',
+      path: { kind: request.kind, name: request.name },
       options,
     });
   }

@@ -233,6 +233,16 @@ describe('the OpenAPI document', () => {
     await ok('DELETE /remotes/self');
   });
 
+  it('describes rate limits', async () => {
+    const json = { requests_per_second: 1000, bytes_per_second: 1e9 };
+    expect((await ok('PUT /rate-limits/bucket/theirs', { json })).json).toMatchObject(json);
+    expect((await ok('GET /rate-limits')).json).toMatchObject({
+      limits: [{ kind: 'bucket', name: 'theirs', account_id: '222222222222', exists: true }],
+    });
+    expect((await api.send('PUT /rate-limits/bucket/theirs', { json: {} })).status).toBe(400);
+    await ok('DELETE /rate-limits/bucket/theirs');
+  });
+
   it('describes replication', async () => {
     const endpoint = `https://127.0.0.1:${store.config.port}`;
     const key = { access_key_id: testKeys.accessKeyId, secret_access_key: testKeys.secretAccessKey };
