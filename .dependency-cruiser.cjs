@@ -53,6 +53,7 @@ const floors = {
     'users',
     'keys',
     'recovery_key',
+    'encryption',
     'access',
     'account',
     'rate_limits',

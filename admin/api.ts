@@ -7,6 +7,7 @@ import { cluster, health } from './cluster/api.ts';
 import { code } from './code/api.ts';
 import { connections } from './connections/api.ts';
 import { diagnostics } from './diagnostics/api.ts';
+import { encryption } from './encryption/api.ts';
 import { history } from './history/api.ts';
 import { anyObject, type AnswerOf, type Json, type PathNames, type Routes } from './http/route.ts';
 import { jobs } from './jobs/api.ts';
@@ -34,7 +35,7 @@ export const subjects = {
   locks,
   users: { ...users, ...keys, ...minioUsers, ...access, ...rateLimits },
   cluster,
-  maintenance: { ...maintenance, ...jobs, ...recoveryKey, ...usage, ...code },
+  maintenance: { ...maintenance, ...jobs, ...recoveryKey, ...encryption, ...usage, ...code },
   remotes,
   migrations,
   replication,

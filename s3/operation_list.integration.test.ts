@@ -16,7 +16,7 @@ const limits: [RegExp, string][] = [
   [/^PutBucketVersioning$/, 'works, without MFA delete'],
   [/^PutBucketLogging$/, 'works, without target grants'],
   [/^PutBucketNotification/, 'works, for webhooks and brokers'],
-  [/^PutBucketEncryption$/, 'works; SSE-KMS uses a local keyring'],
+  [/^PutBucketEncryption$/, 'works; SSE-KMS uses a key file or Vault'],
   [/^PutBucketRequestPayment$/, 'accepts only BucketOwner'],
 ];
 /** The SDK sends these to other services than S3's buckets. */

@@ -14,6 +14,7 @@ import { administrators } from './authenticate.ts';
 import { openApiDocument } from '../openapi/document.ts';
 import type { AdminOptions } from '../options.ts';
 import { quotaRoutes } from '../buckets/quota_routes.ts';
+import { encryptionRoutes } from '../encryption/routes.ts';
 import { historyRoutes } from '../history/routes.ts';
 import { migrationRoutes } from '../migration/routes.ts';
 import { rateLimitRoutes } from '../rate_limits/routes.ts';
@@ -133,6 +134,7 @@ beforeAll(async () => {
       (admin) => rateLimitRoutes({ ...admin, limits: failing(), providerAccounts: () => [] }),
       historyRoutes,
       () => remoteRoutes(failing()),
+      () => encryptionRoutes(failing()),
       () => replicationRoutes(failing()),
       (admin) =>
         migrationRoutes(admin, {

@@ -1,3 +1,4 @@
+import type { Owner } from '../../backend/backend.ts';
 import type { BucketEncryption } from '../../backend/content/encryption/bucket_encryption.ts';
 import type { MigrationControl } from '../../backend/migration/control.ts';
 import type { Freeing } from '../../backend/migration/disks/freeing.ts';
@@ -15,6 +16,6 @@ export interface DisksPorts {
 export interface MigrationPorts {
   readonly control: MigrationControl;
   readonly remotes: Remotes;
-  /** Throws a BackendError if this store lacks the key. S3 accepts such a setting, but then no object could be copied. */
-  readonly checkEncryption: (encryption: BucketEncryption) => void;
+  /** Throws a BackendError if this store lacks the key, or the bucket's owner may not use it. S3 accepts such a setting, but then no object could be copied. */
+  readonly checkEncryption: (encryption: BucketEncryption, owner: Owner) => void;
 }

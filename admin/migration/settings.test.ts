@@ -39,7 +39,7 @@ async function open(answers: Readonly<Record<string, string | number>> = {}, hea
   const carry = async (...without: BucketSetting[]) => {
     const source = await SourceBucket.open(remotes, { remote: 'old', bucket });
     return reading({ s3: here.app, credential: alice, client }, (call) =>
-      carrySettings(source, { call, without, checkEncryption }),
+      carrySettings(source, { call, without, owner: { id: '1', displayName: 'one' }, checkEncryption }),
     );
   };
   return { old, here, carry };

@@ -1,5 +1,5 @@
 /** Turns the settings of a bucket in another store into those of a bucket here. */
-import type { Bucket, BucketSetting } from '../../backend/backend.ts';
+import type { Bucket, BucketSetting, Owner } from '../../backend/backend.ts';
 import { parseBucketEncryption } from '../../backend/content/encryption/bucket_encryption.ts';
 import { BackendError } from '../../backend/errors.ts';
 import { RemoteError } from '../../backend/remotes/remote.ts';
@@ -34,6 +34,8 @@ interface CarriedSettings {
 interface CarryOptions extends Pick<MigrationPorts, 'checkEncryption'> {
   /** The administrator's call, whose rights apply. */
   readonly call: Call;
+  /** The account that gets the bucket. */
+  readonly owner: Owner;
   readonly without: readonly BucketSetting[];
 }
 
@@ -43,7 +45,7 @@ interface CarryOptions extends Pick<MigrationPorts, 'checkEncryption'> {
  */
 export async function carrySettings(
   source: SourceBucket,
-  { call, without, checkEncryption }: CarryOptions,
+  { call, without, owner, checkEncryption }: CarryOptions,
 ): Promise<CarriedSettings> {
   const settings = new Map<BucketSetting, string>();
   const notes: string[] = [];
@@ -68,7 +70,7 @@ export async function carrySettings(
       });
       if (text === undefined) return;
       const encryption = setting === 'encryption' ? parseBucketEncryption(text) : undefined;
-      if (encryption?.type !== undefined) checkEncryption(encryption);
+      if (encryption?.type !== undefined) checkEncryption(encryption, owner);
       settings.set(setting, text);
     } catch (error) {
       if (!isRefusal(error)) throw error;

@@ -16,6 +16,7 @@ import { Checksums } from '../content/checksums/checksums.ts';
 import type { DataStore } from '../data_store.ts';
 import type { KeyUse } from '../content/encryption/key_register.ts';
 import { type KeySources, openKeys } from '../content/encryption/open_keys.ts';
+import { placeInVault, type VaultState } from '../content/encryption/vault_keys.ts';
 import { StartCheck } from '../content/encryption/start_check.ts';
 import { Vault } from '../content/frames/vault.ts';
 import type { GlobalState } from '../state/global_state.ts';
@@ -236,8 +237,16 @@ export interface EncryptionStatus {
   /** ID of the master key for new content. */
   readonly active: string;
   /** Master keys that stored content needs. */
-  readonly needed: readonly { readonly id: string; readonly fingerprint: string; readonly use: KeyUse }[];
+  readonly needed: readonly {
+    readonly id: string;
+    readonly fingerprint: string;
+    readonly use: KeyUse;
+    /** Name and version of the key in Vault, if it is there. */
+    readonly vault?: { readonly key: string; readonly version: number };
+  }[];
   readonly rotation?: RotationProgress;
+  /** Whether the keys in Vault can be used. Absent if the key file names none. */
+  readonly vault?: VaultState;
 }
 
 /** Opens the object engine. It owns `state` and `data`: `close()` closes both. */
@@ -304,15 +313,21 @@ async function openContext(
   const sleep: EngineContext['sleep'] = async (ms, signal) =>
     delay(ms, undefined, signal === undefined ? {} : { signal });
   const { encryption, state, logger, readGcDelayMs, monotonicClock = () => performance.now() } = options;
-  const { keys, verify } = await openKeys(encryption ?? {}, { state, logger, randomBytes: random });
+  const requireFormat = options.requireFormat ?? (() => Promise.resolve());
+  const { keys, verify } = await openKeys(encryption ?? {}, {
+    state,
+    logger,
+    randomBytes: random,
+    requireFormat,
+  });
   const ports = { state, logger, clock: options.clock ?? Date.now, randomBytes: random };
   const context: EngineContext = {
     state: options.state,
     data: options.data,
     remotes: options.remotes?.(state) ?? noRemotes,
     migration: {},
-    requireFormat: options.requireFormat ?? (() => Promise.resolve()),
-    vault: new Vault({ data: options.data, ring: () => keys?.ring, randomBytes: random }),
+    requireFormat,
+    vault: new Vault({ data: options.data, keys, randomBytes: random }),
     protection: {
       keys,
       start: new StartCheck({ verify, logger, sleep }),
@@ -326,6 +341,7 @@ async function openContext(
     contents: new ContentRowCache(
       options.cache?.locationBytes ?? cacheDefaults.locationBytes,
       options.cache?.locationTtlMs,
+      () => keys?.ring.vault?.cacheTtlMs,
     ),
     cache: new ObjectCache(options.cache ?? {}, { logger, clock: systemClock }),
     integrity: { verifyObjects: options.verifyObjects ?? false, mismatches: 0 },
@@ -541,15 +557,20 @@ class ObjectEngine implements Engine {
   async encryptionStatus(): Promise<EncryptionStatus | undefined> {
     const { keys } = this.#context.protection;
     if (keys === undefined || this.#rotation === undefined) return undefined;
-    const [needed, rotation] = await Promise.all([keys.needed(), this.#rotation.progress()]);
+    const [needed, rotation, vault] = await Promise.all([
+      keys.needed(),
+      this.#rotation.progress(),
+      keys.checkVault(),
+    ]);
     return {
       active: keys.ring.active.id,
-      needed: needed.map(({ id, fingerprint, use }) => ({
-        id,
-        fingerprint: Buffer.from(fingerprint).toString('hex'),
-        use,
+      needed: needed.map((key) => ({
+        id: key.id,
+        fingerprint: Buffer.from(key.fingerprint).toString('hex'),
+        use: key.use,
+        ...given({ vault: placeInVault(key) }),
       })),
-      ...given({ rotation }),
+      ...given({ rotation, vault }),
     };
   }
 
@@ -570,6 +591,7 @@ class ObjectEngine implements Engine {
       // Rotation can have run on request even if it is not among the workers.
       await this.#rotation?.close();
       await closeAll(this.#workers);
+      await this.#context.protection.keys?.close();
     } finally {
       try {
         await this.#context.data.close();

@@ -1,7 +1,7 @@
 import { UnavailableError, UnknownOutcomeError } from '../../s3db/errors.ts';
 import { MissingCodecError } from '../content/compression/codecs.ts';
 import { ContentDamagedError, ContentMissingError } from '../data_store.ts';
-import { KeyNotFoundError } from '../content/encryption/errors.ts';
+import { KeyNotFoundError, KeyRefusedError } from '../content/encryption/errors.ts';
 import { BackendError } from '../errors.ts';
 import { RemoteError } from '../remotes/remote.ts';
 import type { EngineContext } from './context.ts';
@@ -20,6 +20,9 @@ export async function translateErrors<Answer>(
     if (error instanceof UnavailableError) throw unavailable(error);
     if (error instanceof UnknownOutcomeError) throw unavailable(error);
     if (error instanceof RemoteError) throw unavailable(error);
+    // The check of Vault logs this once, and not for each request.
+    if (error instanceof KeyRefusedError)
+      throw withCause('ServiceUnavailable', 'The key service refuses the encryption key.', error);
     if (error instanceof KeyNotFoundError) {
       context.logger.error({ err: error }, 'content cannot be decrypted: its key is not in the keyring');
       throw unavailable(error);

@@ -3,6 +3,7 @@ import { accessCommands } from './access/table.ts';
 import { applyCommands } from './apply/table.ts';
 import { codeCommands } from './code/table.ts';
 import { databaseCommands } from './database/table.ts';
+import { encryptionCommands } from './encryption/table.ts';
 import { exportCommands } from './export/table.ts';
 import { diagnosticCommands } from './diagnostics/table.ts';
 import { diskCommands } from './disks/table.ts';
@@ -46,6 +47,7 @@ export const commands: readonly Command[] = [
   ...tierCommands,
   ...databaseCommands,
   ...recoveryKeyCommands,
+  ...encryptionCommands,
   ...lockCommands,
   ...exportCommands,
   ...walCommands,

@@ -398,6 +398,17 @@ tests:
         eval_time: 5m
         exp_samples: [{ labels: '{alertname="S3dTierDamaged"}', value: 1 }]
 
+  - name: Vault refuses a key
+    interval: 1m
+    input_series:
+      - { series: 's3d_vault_up{job="s3d", instance="a"}', values: 1+0x5 }
+      - { series: 's3d_vault_key_usable{job="s3d", instance="a", key="k"}', values: 0+0x5 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 1m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 2m
+        exp_samples: [{ labels: '{alertname="S3dVaultUnusable"}', value: 1 }]
+
   - name: another store owns a tier
     interval: 1m
     input_series:

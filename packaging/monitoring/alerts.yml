@@ -263,6 +263,14 @@ groups:
           summary: This store may not own tier {{ $labels.tier }}, or has not checked its content.
           action: Run "s3d admin tier list" for the reason.
 
+      - alert: S3dVaultUnusable
+        expr: min by (job) (s3d_vault_up) == 0 or min by (job) (s3d_vault_key_usable) == 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: A gateway can't use Vault, or one of its keys.
+          action: Run "s3d admin encryption" for the reason.
+
       - alert: S3dJobLate
         expr: >-
           (max by (job, name, node) (s3d_job_overrun_ratio)

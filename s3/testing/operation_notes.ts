@@ -18,7 +18,7 @@ export const operationNotes: Readonly<Record<string, string>> = {
   PostObject: 'The log shows the upload without its key and access key ID.',
   PutBucketAcl: '`aws-exec-read` gets 501.',
   PutBucketEncryption:
-    'Every account may name the keys. `aws:kms:dsse` is refused (501). New buckets allow SSE-C. A block of it, or a default, stays if the rule omits it, unless the request has `x-amz-s3d-replace: true`. `NONE` lifts a block. A bucket key is remembered, but changes nothing.',
+    '`aws:kms:dsse` is refused (501). New buckets allow SSE-C. A block of it, or a default, stays if the rule omits it, unless the request has `x-amz-s3d-replace: true`. `NONE` lifts a block. A bucket key is remembered, but changes nothing.',
   PutBucketLifecycleConfiguration:
     "Transitions have no order of classes and no minimum age. One pass a day looks at every version under the rules' prefixes.",
   PutBucketLogging:

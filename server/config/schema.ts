@@ -228,6 +228,11 @@ export const configSchema = z.strictObject({
       key_file: z.string().default('').describe('Key file, with mode 0600'),
       key_command: z.array(name).default([]).describe('Program and arguments that print the key file'),
       at_rest: z.boolean().default(true).describe('With keys, encrypt new objects without being asked'),
+      rotation_delay: durationFrom('1s', '1d')
+        .optional()
+        .describe(
+          'Time for all gateways to get a new key, before the old one is replaced. Default: 10m, or none for the filesystem backend with one thread',
+        ),
       customer_keys_over_http: z.boolean().default(false).describe('Accept SSE-C keys over plain HTTP'),
     })
     .prefault({}),

@@ -1,6 +1,7 @@
 import type { EngineWorker } from '../../backend/engine/engine.ts';
 import { backups } from './backups.ts';
 import { damage } from './damage.ts';
+import { encryption } from './encryption.ts';
 import { events } from './events.ts';
 import type { Feature } from './feature.ts';
 import { history } from './history.ts';
@@ -22,6 +23,7 @@ export const features: readonly Feature<EngineWorker | undefined>[] = [
   migration,
   remotes,
   tiers,
+  encryption,
   backups,
   history,
 ];

@@ -55,6 +55,6 @@ function portsOf({ worker, engine }: FeatureGateway<MigrationWorker>): Migration
   return {
     control: worker.control,
     remotes: engine.remotes,
-    checkEncryption: (encryption) => void sseFor(engine, encryption),
+    checkEncryption: (encryption, owner) => void sseFor(engine, encryption, owner),
   };
 }

@@ -27,7 +27,7 @@ export async function openWithKeys<Opened extends { readonly engine: Engine }>(
   try {
     const opened = await open({
       encryption: {
-        ...given({ readKeyring }),
+        ...given({ readKeyring, rotationDelayMs: config.encryption.rotation_delay }),
         clusterSecret: context.identity.secret,
         atRest: config.encryption.at_rest,
         onRefused: (error) => context.fatal(namingKeys(config, error)),

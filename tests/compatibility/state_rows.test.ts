@@ -252,6 +252,20 @@ describe('rows of the whole store', () => {
     expect((await read('retired master key')).needed).toMatchObject([keys[2], keys[1]]);
   });
 
+  test('master keys in Vault', async () => {
+    const state = new MemoryState();
+    const register = new KeyRegister({ state, randomBytes: filled });
+    const key = { use: 'rest', id: 'k', fingerprint: filled(8), vaultKey: 'v' } as const;
+    await register.activate([key]);
+    await register.use({ ...key, probe: 'vault:v1:p' });
+    await expectRows('master keys in Vault', state);
+    const read = await new KeyRegister({
+      state: await stateOf('master keys in Vault'),
+      randomBytes: filled,
+    }).read();
+    expect([read.history, read.needed]).toMatchObject([[key], [{ ...key, probe: 'vault:v1:p' }]]);
+  });
+
   test('declared key', async () => {
     const state = new MemoryState();
     const declaration = { users: { ann: { keys: [{ access_key_id: 'id', secret_access_key: 'secret' }] } } };

@@ -57,5 +57,6 @@ if (import.meta.main) {
   await installConda('mc', 'minio-client');
   await installConda('weed', 'seaweedfs');
   await installConda('helm', 'kubernetes-helm');
+  await installConda('vault');
   for (const program of ['docker-compose', 'garage', 'mdbook', 'traefik']) await installConda(program);
 }

@@ -111,6 +111,14 @@ const subjects: Readonly<Record<string, readonly string[]>> = {
   three_machines: setup,
   tiers: [...remotes, 'backend/engine/tiers/', 'backend/engine/lifecycle/', 'backend/engine/garbage/'],
   tools: ['s3/', 'auth/'],
+  vault: [
+    'backend/content/',
+    'backend/engine/',
+    'server/features/encryption.ts',
+    'server/gateway/encryption.ts',
+    'admin/encryption/',
+    'cmd/commands/encryption/',
+  ],
   webtransport: ['transport/', 'server/certificates/'],
   wrong_clock: ['base/time/', 's3db/time/', 'backend/engine/', 'tests/harness/shifted_clock_preload.ts'],
 };

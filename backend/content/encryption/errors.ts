@@ -34,7 +34,23 @@ export class KeyringError extends Error {
  * once the key is back. The data key may also have been re-encrypted with another master key since the row was read.
  */
 export class KeyNotFoundError extends Error {
-  override readonly name = 'KeyNotFoundError';
+  override readonly name: string = 'KeyNotFoundError';
+}
+
+/** Vault answers, but a key can't be used: it may be deleted, forbidden by a policy, or another one than before. */
+export class KeyRefusedError extends KeyNotFoundError {
+  override readonly name = 'KeyRefusedError';
+  /** Status of Vault's answer, if that was the refusal. */
+  readonly status: number | undefined;
+  constructor(vaultKey: string, reason: string, status?: number) {
+    super(`Vault's key '${vaultKey}' can't be used: ${reason}`);
+    this.status = status;
+  }
+}
+
+/** Vault can't be used at all: it is away or sealed, or the login fails. The message names no key. */
+export class KeyServiceError extends UnavailableError {
+  override readonly name = 'KeyServiceError';
 }
 
 /**

@@ -1,3 +1,4 @@
+import { given } from '../../../base/given.ts';
 import { UnavailableError } from '../../../s3db/errors.ts';
 import { CorruptRecordError, decodeRecord, encodeRecord } from '../../../base/bytes/cbor_record.ts';
 import type { GlobalState } from '../../state/global_state.ts';
@@ -5,7 +6,7 @@ import { putRow, scanPages, tryBatch, unchanged } from '../../state/state_rows.t
 import { KeyRetiredError } from './errors.ts';
 import type { KeyName } from './keyring.ts';
 import { stateKey } from '../../state/keys.ts';
-import { arrayOf, bytes, listOf, oneOf, text, withDefault } from '../../state/fields.ts';
+import { arrayOf, bytes, listOf, oneOf, optional, text, withDefault } from '../../state/fields.ts';
 import { defineRow, type ReadRow } from '../../state/row.ts';
 
 /** Format version of the rows of master keys that may be used to encrypt. */
@@ -29,7 +30,19 @@ const historyRow = defineRow({
   key: 'encryption/history',
   kind: 'history of encryption keys',
   version: 1,
-  fields: { keys: withDefault(arrayOf(listOf<UsedKey>({ use: keyUse, id: text, fingerprint: bytes })), []) },
+  fields: {
+    keys: withDefault(
+      arrayOf(
+        listOf<Omit<UsedKey, 'probe'>>({
+          use: keyUse,
+          id: text,
+          fingerprint: bytes,
+          vaultKey: optional(text),
+        }),
+      ),
+      [],
+    ),
+  },
 });
 
 /** Use of a key: `rest` for encryption at rest and SSE-S3, `kms` for SSE-KMS. */
@@ -37,6 +50,8 @@ export type KeyUse = 'rest' | 'kms';
 
 export interface UsedKey extends KeyName {
   readonly use: KeyUse;
+  /** For a key in Vault: a ciphertext that only this version of it can decrypt. The history doesn't have it. */
+  readonly probe?: string | undefined;
 }
 
 /** Master key together with its row in table `state`, so that a batch can require the row to be unchanged. */
@@ -98,7 +113,18 @@ export class KeyRecords {
         const newest = this.newest(key);
         return newest !== undefined && nameOf(newest) !== nameOf(key) && !this.isRetired(key);
       })
-      .map((key) => ({ ...key, key: rowKey(key), value: this.#rows.get(nameOf(key))?.value }));
+      .map((key) => this.#rows.get(nameOf(key)) ?? { ...key, key: rowKey(key), value: undefined });
+  }
+
+  /**
+   * Returns whether this is a new version of a key in Vault that another key has replaced. Vault makes versions at any
+   * time, so a gateway with an old key file must not take one for the newest key of the store.
+   */
+  isSuperseded(key: UsedKey): boolean {
+    if (key.vaultKey === undefined || this.#history.some((old) => nameOf(old) === nameOf(key))) return false;
+    const isSibling = (other: UsedKey | undefined): boolean =>
+      other?.use === key.use && other.id === key.id && other.vaultKey === key.vaultKey;
+    return this.#history.some(isSibling) && !isSibling(this.newest(key));
   }
 
   /** Returns the history with the `current` keys added, or undefined if it already contains them. */
@@ -110,7 +136,15 @@ export class KeyRecords {
     const others = this.needed.filter((row) => !names.has(nameOf(row)));
     // Keys outside the history have no order. The only sign that one is older is that it is being retired.
     const isRetiring = (key: UsedKey): boolean => this.#rows.get(nameOf(key))?.standing === 'retiring';
-    const unordered = [...others.map(({ use, id, fingerprint }) => ({ use, id, fingerprint })), ...added];
+    const unordered = [
+      ...others.map(({ use, id, fingerprint, vaultKey }) => ({
+        use,
+        id,
+        fingerprint,
+        ...given({ vaultKey }),
+      })),
+      ...added,
+    ];
     return [
       ...this.#history,
       ...unordered.filter(isRetiring),
@@ -144,13 +178,18 @@ export class KeyRegister {
 
   /**
    * Adds the keys that are now in use to the end of the history, unless it already contains them.
+   * @param check is called between the read and the write, and throws if the keys must not be added
    * @returns the updated register
    */
-  async activate(current: readonly UsedKey[]): Promise<KeyRecords> {
+  async activate(
+    current: readonly UsedKey[],
+    check?: (records: KeyRecords) => Promise<void>,
+  ): Promise<KeyRecords> {
     for (let attempt = 0; attempt < maxAttempts; attempt++) {
       const { records, history } = await this.#readAll();
       const extended = records.extended(current);
       if (extended === undefined) return records;
+      await check?.(records);
       await historyRow.replace(this.#state, { from: history, to: { keys: extended } });
     }
     throw new UnavailableError(
@@ -235,6 +274,7 @@ export class KeyRegister {
       fingerprint: name.fingerprint,
       token: this.#randomBytes(tokenBytes),
       retiring: standing === 'retiring',
+      ...given({ vaultKey: name.vaultKey, probe: name.probe }),
     });
   }
 }
@@ -246,7 +286,8 @@ export class KeyRegister {
  */
 export function neededKeyOf(key: Uint8Array, value: Uint8Array): UsedKey | undefined {
   if (Buffer.compare(key.subarray(0, keyRowPrefix.length), keyRowPrefix) !== 0) return undefined;
-  if (isOfRetiredKey(key, value)) return undefined;
+  const row = readableRow(key, value);
+  if (row?.standing === 'retired') return undefined;
   const name = Buffer.from(key.subarray(keyRowPrefix.length));
   const fingerprintAt = name.indexOf('/') + 1;
   const idAt = fingerprintAt + fingerprintBytes;
@@ -254,14 +295,15 @@ export function neededKeyOf(key: Uint8Array, value: Uint8Array): UsedKey | undef
     use: name.toString('latin1', 0, fingerprintAt) === 'kms/' ? 'kms' : 'rest',
     id: name.toString('utf8', idAt),
     fingerprint: new Uint8Array(name.subarray(fingerprintAt, idAt)),
+    ...given({ vaultKey: row?.vaultKey, probe: row?.probe }),
   };
 }
 
-function isOfRetiredKey(key: Uint8Array, value: Uint8Array): boolean {
+function readableRow(key: Uint8Array, value: Uint8Array): DecodedRow | undefined {
   try {
-    return decodeKeyRow(key, value).standing === 'retired';
+    return decodeKeyRow(key, value);
   } catch (error) {
-    if (error instanceof CorruptRecordError) return false;
+    if (error instanceof CorruptRecordError) return undefined;
     throw error;
   }
 }
@@ -284,6 +326,7 @@ function decodeKeyRow(key: Uint8Array, value: Uint8Array): DecodedRow {
     id: fields.text('id'),
     fingerprint: fields.bytes('fingerprint'),
     use: keyUse.read(fields.text('use'), { kind: 'encryption key', name: 'use' }),
+    ...given({ vaultKey: fields.optionalText('vaultKey'), probe: fields.optionalText('probe') }),
     standing: fields.version === retiredVersion ? 'retired' : retiring ? 'retiring' : 'usable',
   };
 }

@@ -70,7 +70,7 @@ function checkSource(source: unknown): void {
 }
 
 /** Reads a file after checking its mode. Both steps use the same open file, so it can't be replaced in between. */
-async function readPrivateFile(file: string): Promise<Buffer> {
+export async function readPrivateFile(file: string): Promise<Buffer> {
   const handle = await open(file, 'r').catch((error: unknown) => {
     throw codeOf(error) === 'ENOENT'
       ? new KeyringError(

@@ -12,6 +12,29 @@ const one = Buffer.alloc(32, 1);
 const two = Buffer.alloc(32, 2);
 const three = Buffer.alloc(32, 3);
 
+describe('a key file that names Vault', () => {
+  const keys = 'active = "a"\n[[keys]]\nid = "a"\nkey = "vault:a"\n';
+  const table = '[vault]\naddress = "https://vault.example.com"\ntoken_file = "/token"\n';
+
+  it.each([
+    ['need the table [vault]', keys],
+    ['keys[0].key is no key', keys.replace('vault:a', 'vault:../sys') + table],
+    ['every account uses the active key', `${keys}accounts = ["1"]\n${table}`],
+    ['accounts must be a list', `${keys}accounts = [1]\n${table}`],
+    ['must begin with https://', keys + table.replace('https', 'http')],
+    ['vault.address must be a URL', keys + table.replace('//', '//user:sesame@')],
+    ['vault.token_file must be an absolute path', keys + table.replace('/token', 'sesame')],
+    ['vault.token is unknown', `${keys}${table}token = "sesame"`],
+    ['vault.token_file is unknown', `${keys}${table}auth = "approle"`],
+    ['vault.mount must be a path', `${keys}${table}mount = "../sys"`],
+    ['vault.cache_ttl must be', `${keys}${table}cache_ttl = "2h"`],
+    ['vault.cache_keys must be', `${keys}${table}cache_keys = 0`],
+  ])('is refused: %s', (message, text) => {
+    expect(() => Keyring.parse(text, 'keys')).toThrow(message);
+    expect(() => Keyring.parse(text, 'keys')).not.toThrow('sesame');
+  });
+});
+
 describe('the text of a key file', () => {
   it.each([one.toString('hex'), one.toString('base64'), `\n${one.toString('base64')}\n`])(
     'may be a key alone: %j',

@@ -3,6 +3,7 @@ import { isTable } from '../../../base/text/declaration_problems.ts';
 import { pastedInLine } from '../../../base/text/pasted_characters.ts';
 import { toHex } from '../../../s3db/key_bytes.ts';
 import { KeyNotFoundError, KeyringError } from './errors.ts';
+import { parseVaultSettings, type VaultSettings } from './transit/settings.ts';
 import { fingerprintOf, keyBytes } from './wrapping.ts';
 
 /**
@@ -15,12 +16,39 @@ export interface RingKey {
   readonly material: Uint8Array;
 }
 
-export type KeyName = Pick<RingKey, 'id' | 'fingerprint'>;
+/** Master key that stays in Vault. Only Vault knows its versions, each of which has a fingerprint. */
+export interface VaultEntry {
+  readonly id: string;
+  /** Name of the key in Vault's transit engine. */
+  readonly vaultKey: string;
+  readonly fingerprint?: undefined;
+  readonly material?: undefined;
+}
+
+/** Key of the key file. */
+export type RingEntry = RingKey | VaultEntry;
+
+export interface KeyName extends Pick<RingKey, 'id' | 'fingerprint'> {
+  /** Present if the key is a version of this key in Vault. */
+  readonly vaultKey?: string | undefined;
+}
+
+interface Choices {
+  readonly active: RingEntry;
+  readonly kmsDefault: RingEntry | undefined;
+  /** Setting `kms` of the keys that have one, by key ID: whether clients may name the key for SSE-KMS. */
+  readonly kms: ReadonlyMap<string, boolean>;
+  /** Setting `accounts` of the keys that have one, by key ID. */
+  readonly accounts?: ReadonlyMap<string, ReadonlySet<string>>;
+  readonly vault?: VaultSettings | undefined;
+  readonly builtIn?: RingKey;
+}
 
 /** ID of the key in a file that contains nothing but one key. */
 const loneKeyId = 'default';
 const maxKeys = 1000;
 const idPattern = /^[A-Za-z0-9][A-Za-z0-9._:/@+=-]{0,255}$/;
+const vaultPattern = /^vault:(\w(?:[\w.-]{0,126}\w)?)$/;
 const shape = 'give 32 bytes as 64 hexadecimal digits or as base64';
 
 /**
@@ -31,31 +59,21 @@ export class Keyring {
   /** Where the keys were read from, for messages. */
   readonly source: string;
   /** Master key for requests that name no key: encryption at rest and SSE-S3. */
-  readonly active: RingKey;
+  readonly active: RingEntry;
   /** Master key for SSE-KMS requests that name no key. If absent, clients must name one. */
-  readonly kmsDefault: RingKey | undefined;
-  readonly #keys: ReadonlyMap<string, readonly RingKey[]>;
-  /** Setting `kms` of the keys that have one, by key ID: whether clients may name the key for SSE-KMS. */
-  readonly #kms: ReadonlyMap<string, boolean>;
-  /** Key from the cluster secret. Beside configured keys it only decrypts, and clients can never name it. */
-  readonly #builtIn: RingKey | undefined;
+  readonly kmsDefault: RingEntry | undefined;
+  /** How to reach Vault, if the key file says so. */
+  readonly vault: VaultSettings | undefined;
+  readonly #keys: ReadonlyMap<string, readonly RingEntry[]>;
+  readonly #chosen: Choices;
 
-  private constructor(
-    source: string,
-    keys: ReadonlyMap<string, readonly RingKey[]>,
-    chosen: {
-      readonly active: RingKey;
-      readonly kmsDefault: RingKey | undefined;
-      readonly kms: ReadonlyMap<string, boolean>;
-      readonly builtIn?: RingKey;
-    },
-  ) {
+  private constructor(source: string, keys: ReadonlyMap<string, readonly RingEntry[]>, chosen: Choices) {
     this.source = source;
     this.#keys = keys;
     this.active = chosen.active;
     this.kmsDefault = chosen.kmsDefault;
-    this.#kms = chosen.kms;
-    this.#builtIn = chosen.builtIn;
+    this.vault = chosen.vault;
+    this.#chosen = chosen;
   }
 
   /** Returns the keyring of a store without configured keys. */
@@ -70,13 +88,12 @@ export class Keyring {
 
   /** Returns a keyring that also decrypts what was stored before keys were configured. */
   withBuiltIn(builtIn: RingKey): Keyring {
-    const { active, kmsDefault } = this;
-    return new Keyring(this.source, this.#keys, { active, kmsDefault, kms: this.#kms, builtIn });
+    return new Keyring(this.source, this.#keys, { ...this.#chosen, builtIn });
   }
 
   /**
-   * Parses a key file: a single key, or TOML with `active`, `[[keys]]` (`id`, `key`, `previous` and `kms`) and
-   * `kms_default`.
+   * Parses a key file: a single key, or TOML with `active`, `[[keys]]` (`id`, `key`, `previous`, `kms` and
+   * `accounts`), `kms_default` and `[vault]`.
    * @throws KeyringError `malformed`; the message contains nothing of the text
    */
   static parse(text: string, source: string): Keyring {
@@ -87,7 +104,7 @@ export class Keyring {
       return new Keyring(source, new Map([[loneKeyId, [key]]]), { active: key, ...none });
     }
     const table = parseTable(text, source);
-    refuseUnknown(table, ['active', 'kms_default', 'keys'], { source, where: '' });
+    refuseUnknown(table, ['active', 'kms_default', 'keys', 'vault'], { source, where: '' });
     const keys = readKeys(table['keys'], source);
     const active = chosen(table, { name: 'active', keys, source });
     if (active === undefined) throw malformed(source, 'active must name one of the [[keys]]');
@@ -96,11 +113,34 @@ export class Keyring {
     if (kmsDefault !== undefined && kms.get(kmsDefault.id) === false) {
       throw malformed(source, `kms_default names '${kmsDefault.id}', which has kms = false`);
     }
-    return new Keyring(source, keys, { active, kmsDefault, kms });
+    const accounts = readAccounts(table['keys'], source);
+    if (accounts.has(active.id)) {
+      throw malformed(
+        source,
+        `active names '${active.id}', which has accounts; every account uses the active key`,
+      );
+    }
+    const vault = table['vault'] === undefined ? undefined : parseVaultSettings(table['vault'], source);
+    const ring = new Keyring(source, keys, { active, kmsDefault, kms, accounts, vault });
+    if (vault === undefined && ring.vaultKeys.length > 0)
+      throw malformed(source, 'keys in Vault need the table [vault]');
+    return ring;
+  }
+
+  /** Names of all keys in Vault, current and previous ones. */
+  get vaultKeys(): readonly string[] {
+    return [
+      ...new Set([...this.#keys.values()].flat().flatMap((key) => (isInVault(key) ? key.vaultKey : []))),
+    ];
+  }
+
+  /** Returns whether the account may store content under the key. */
+  allows(id: string, accountId: string): boolean {
+    return this.#chosen.accounts?.get(id)?.has(accountId) ?? true;
   }
 
   /** Current key of each ID. */
-  get currentKeys(): readonly RingKey[] {
+  get currentKeys(): readonly RingEntry[] {
     return [...this.#keys.values()].flatMap(([current]) => current ?? []);
   }
 
@@ -110,11 +150,12 @@ export class Keyring {
    */
   isForKms(id: string): boolean | undefined {
     if (id === this.kmsDefault?.id) return true;
-    return this.#kms.size === 0 ? undefined : this.#kms.get(id) === true;
+    const { kms } = this.#chosen;
+    return kms.size === 0 ? undefined : kms.get(id) === true;
   }
 
   /** Returns the current key with this ID. */
-  current(id: string): RingKey | undefined {
+  current(id: string): RingEntry | undefined {
     return this.#keys.get(id)?.[0];
   }
 
@@ -124,7 +165,7 @@ export class Keyring {
    */
   find(name: KeyName): RingKey {
     const keys = this.#withId(name.id);
-    const found = keys.find((key) => Buffer.compare(key.fingerprint, name.fingerprint) === 0);
+    const found = keys.find((key) => hasFingerprint(key, name.fingerprint));
     if (found !== undefined) return found;
     const shown = `'${name.id}' (fingerprint ${toHex(name.fingerprint)})`;
     throw new KeyNotFoundError(
@@ -136,33 +177,51 @@ export class Keyring {
 
   /** Returns the ID of the key with this fingerprint, if the keyring has it. */
   idOf(fingerprint: Uint8Array): string | undefined {
-    return [...this.#keys.values()].flat().find((key) => Buffer.compare(key.fingerprint, fingerprint) === 0)
-      ?.id;
+    return [...this.#keys.values()].flat().find((key) => hasFingerprint(key, fingerprint))?.id;
   }
 
+  /** Returns whether the keyring has the key. For one in Vault, this says only that the key file names it. */
   has(name: KeyName): boolean {
-    return this.#withId(name.id).some((key) => Buffer.compare(key.fingerprint, name.fingerprint) === 0);
+    return this.#withId(name.id).some((key) => isEntryOf(key, name));
   }
 
-  #withId(id: string): readonly RingKey[] {
-    return id === this.#builtIn?.id ? [this.#builtIn] : (this.#keys.get(id) ?? []);
+  #withId(id: string): readonly RingEntry[] {
+    // The key from the cluster secret only decrypts beside configured keys, and clients can never name it.
+    const { builtIn } = this.#chosen;
+    return id === builtIn?.id ? [builtIn] : (this.#keys.get(id) ?? []);
   }
 
   /** Returns whether new content may be encrypted with the key. */
-  isCurrent(name: KeyName): boolean {
+  isCurrent(name: KeyName | RingEntry): boolean {
     const current = this.current(name.id);
-    return current !== undefined && Buffer.compare(current.fingerprint, name.fingerprint) === 0;
+    return (
+      current !== undefined && (name.fingerprint === undefined ? current === name : isEntryOf(current, name))
+    );
   }
 }
 
-function readKeys(value: unknown, source: string): ReadonlyMap<string, readonly RingKey[]> {
+export function isInVault(entry: RingEntry): entry is VaultEntry {
+  return entry.material === undefined;
+}
+
+/** Returns whether the entry stands for the key. One for Vault stands for all versions. */
+export function isEntryOf(entry: RingEntry, name: KeyName): boolean {
+  if (entry.id !== name.id) return false;
+  return isInVault(entry) ? entry.vaultKey === name.vaultKey : hasFingerprint(entry, name.fingerprint);
+}
+
+function hasFingerprint(entry: RingEntry, fingerprint: Uint8Array): entry is RingKey {
+  return !isInVault(entry) && Buffer.compare(entry.fingerprint, fingerprint) === 0;
+}
+
+function readKeys(value: unknown, source: string): ReadonlyMap<string, readonly RingEntry[]> {
   if (!Array.isArray(value) || value.length === 0) throw malformed(source, 'there must be [[keys]]');
   if (value.length > maxKeys) throw malformed(source, `there may be at most ${maxKeys} [[keys]]`);
-  const keys = new Map<string, readonly RingKey[]>();
+  const keys = new Map<string, readonly RingEntry[]>();
   for (const [i, entry] of (value as readonly unknown[]).entries()) {
     const where = `keys[${i}]`;
     if (!isTable(entry)) throw malformed(source, `${where} must be a table`);
-    refuseUnknown(entry, ['id', 'key', 'previous', 'kms'], { source, where: `${where}.` });
+    refuseUnknown(entry, ['id', 'key', 'previous', 'kms', 'accounts'], { source, where: `${where}.` });
     const { id } = entry;
     if (typeof id !== 'string' || !idPattern.test(id)) {
       throw malformed(source, `${where}.id must be a name of letters, digits and ._:/@+=-`);
@@ -185,18 +244,34 @@ function readMarks(value: unknown, source: string): ReadonlyMap<string, boolean>
   return marks;
 }
 
+function readAccounts(value: unknown, source: string): ReadonlyMap<string, ReadonlySet<string>> {
+  const limits = new Map<string, ReadonlySet<string>>();
+  for (const [i, { id, accounts }] of (value as readonly Readonly<Record<string, unknown>>[]).entries()) {
+    if (accounts === undefined) continue;
+    if (!Array.isArray(accounts) || !accounts.every((account) => typeof account === 'string'))
+      throw malformed(source, `keys[${i}].accounts must be a list of account IDs in quotes`);
+    limits.set(String(id), new Set(accounts));
+  }
+  return limits;
+}
+
 function readMaterials(
   entry: Readonly<Record<string, unknown>>,
   at: { readonly id: string; readonly where: string; readonly source: string },
-): readonly RingKey[] {
+): readonly RingEntry[] {
   const previous = entry['previous'] ?? [];
   if (!Array.isArray(previous)) throw malformed(at.source, `${at.where}.previous must be a list of keys`);
-  const all = [entry['key'], ...(previous as readonly unknown[])].map((value, i) => {
+  const all = [entry['key'], ...(previous as readonly unknown[])].map((value, i): RingEntry => {
+    const vaultKey = typeof value === 'string' ? vaultPattern.exec(value)?.[1] : undefined;
+    if (vaultKey !== undefined) return { id: at.id, vaultKey };
     const material = typeof value === 'string' ? parseKey(value) : undefined;
     if (material !== undefined) return ringKey(at.id, material);
-    throw malformed(at.source, `${at.where}.${i === 0 ? 'key' : `previous[${i - 1}]`} is no key; ${shape}`);
+    throw malformed(
+      at.source,
+      `${at.where}.${i === 0 ? 'key' : `previous[${i - 1}]`} is no key; ${shape}, or "vault:NAME"`,
+    );
   });
-  if (new Set(all.map((key) => toHex(key.fingerprint))).size < all.length) {
+  if (new Set(all.map((key) => (isInVault(key) ? key.vaultKey : toHex(key.fingerprint)))).size < all.length) {
     throw malformed(at.source, `${at.where} has the same key twice`);
   }
   return all;
@@ -206,10 +281,10 @@ function chosen(
   table: Readonly<Record<string, unknown>>,
   options: {
     readonly name: string;
-    readonly keys: ReadonlyMap<string, readonly RingKey[]>;
+    readonly keys: ReadonlyMap<string, readonly RingEntry[]>;
     readonly source: string;
   },
-): RingKey | undefined {
+): RingEntry | undefined {
   const id = table[options.name];
   if (id === undefined) return undefined;
   const key = typeof id === 'string' ? options.keys.get(id)?.[0] : undefined;

@@ -22,6 +22,7 @@ export async function openKeys(
     readonly state: GlobalState;
     readonly logger: Logger;
     readonly randomBytes: (length: number) => Uint8Array;
+    readonly requireFormat: (version: 9) => Promise<void>;
   },
 ): Promise<{ readonly keys: MasterKeys | undefined; readonly verify: () => Promise<void> }> {
   const builtIn = clusterSecret === undefined ? undefined : builtInKey(clusterSecret);

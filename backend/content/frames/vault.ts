@@ -13,19 +13,23 @@ import {
 } from '../../data_store.ts';
 import { KeyNotFoundError, SealDamagedError } from '../encryption/errors.ts';
 import { FrameCipher } from '../encryption/frame_cipher.ts';
-import type { Keyring, RingKey } from '../encryption/keyring.ts';
-import { keyBytes, unwrapDataKey, wrapDataKey } from '../encryption/wrapping.ts';
+import { isSameKey } from '../encryption/key_register.ts';
+import type { MasterKey, MasterKeys } from '../encryption/master_keys.ts';
+import type { Transit } from '../encryption/transit/transit.ts';
+import { decodeWrapped } from '../encryption/transit/wrapped_key.ts';
+import { keyBytes, unwrapDataKey, wrapDataKey, type WrapPurpose } from '../encryption/wrapping.ts';
 import { readFrames } from './frame_reader.ts';
 import { FrameWriter } from './frame_writer.ts';
 import { defaultFrameBytes, sealedBytes } from './geometry.ts';
 import type { SealedRow, WrappedKey } from './sealed_row.ts';
 
 const wrapNonceBytes = 12;
+const noContext = new Uint8Array(0);
 
 /** Key with which a data key is encrypted ("wrapped"). */
 export type WrapUnder =
   | {
-      readonly key: RingKey;
+      readonly key: MasterKey;
       /**
        * Canonical bytes of the KMS encryption context. Present only for SSE-KMS. Key rotation then uses the current key
        * with the same ID; otherwise it uses the keyring's active key.
@@ -35,7 +39,8 @@ export type WrapUnder =
   | { readonly customerKey: Uint8Array };
 
 export interface VaultWriteOptions extends WriteContentOptions {
-  readonly encrypt?: boolean;
+  /** Key that would wrap the data key now. Absent: no encryption. */
+  readonly encrypt?: WrapUnder | undefined;
   /** Compression of the frames. Absent: no compression. */
   readonly compression?: Compression | undefined;
 }
@@ -49,7 +54,7 @@ export interface VaultWritten extends WrittenContent {
    * how the content was stored. Call it when the content is committed, because the key that was active at the start of
    * the upload may be retired. Absent if the content was stored unchanged.
    */
-  readonly seal?: (under: WrapUnder | undefined) => SealedRow;
+  readonly seal?: (under: WrapUnder | undefined) => Promise<SealedRow>;
 }
 
 export interface StoredContent {
@@ -66,8 +71,8 @@ export function needsClientKey({ sealed }: Pick<StoredContent, 'sealed'>): boole
 
 interface VaultOptions {
   readonly data: DataStore;
-  /** Returns the current keyring. Undefined if no keys are configured. */
-  readonly ring: () => Keyring | undefined;
+  /** Undefined if no keys are configured. */
+  readonly keys: Pick<MasterKeys, 'ring' | 'transit'> | undefined;
   readonly randomBytes: (length: number) => Uint8Array;
   readonly frameBytes?: number;
 }
@@ -87,15 +92,15 @@ export class Vault {
     body: AsyncIterable<Uint8Array>,
     options: VaultWriteOptions,
   ): Promise<VaultWritten> {
-    const { encrypt = false, compression, sizeBytes, ...passed } = options;
+    const { encrypt, compression, sizeBytes, ...passed } = options;
     const { data } = this.#options;
-    if (!encrypt && compression === undefined) {
+    if (encrypt === undefined && compression === undefined) {
       return data.write(id, body, { ...passed, ...given({ sizeBytes }) });
     }
-    const dataKey = encrypt ? this.#options.randomBytes(keyBytes) : undefined;
+    const key = encrypt && (await this.#newDataKey(id, encrypt));
     const writer = new FrameWriter({
       frameBytes: this.#frameBytes,
-      cipher: dataKey === undefined ? undefined : new FrameCipher(dataKey, id),
+      cipher: key && new FrameCipher(key.dataKey, id),
       compressor: compression === undefined ? undefined : new Compressor(compression),
       sizeBytes,
     });
@@ -109,13 +114,13 @@ export class Vault {
       throw new Error(`the data store stored ${written.sizeBytes} of ${row.storedBytes} bytes`);
     }
     const content = { ...written, sizeBytes: writer.contentBytes };
-    if (dataKey === undefined) return row.table === undefined ? content : { ...content, seal: () => row };
+    if (key === undefined) return row.table === undefined ? content : { ...content, seal: async () => row };
     return {
       ...content,
-      seal: (under) => {
+      seal: async (under) => {
         if (under === undefined)
           throw new Error('encrypted content needs a master key that encrypts its data key');
-        return { ...row, key: this.#wrap(id, dataKey, under) };
+        return { ...row, key: await key.wrap(under) };
       },
     };
   }
@@ -124,7 +129,7 @@ export class Vault {
    * Reads a range of the content.
    * @param options.customerKey the client's key, if the content is encrypted with one; it was checked before
    * @param options.source supplies the stored bytes instead of the data store
-   * @throws KeyNotFoundError when the content's key isn't in the keyring, and errors of a data store's `read`
+   * @throws KeyNotFoundError when the content's key isn't in the keyring, KeyServiceError, and errors of a data store's `read`
    */
   async read(
     content: StoredContent,
@@ -146,7 +151,7 @@ export class Vault {
       key === undefined
         ? undefined
         : new FrameCipher(
-            this.#unwrap(content.contentId, key, options.customerKey),
+            await this.#unwrap(content.contentId, key, options.customerKey),
             key.boundTo ?? content.contentId,
           );
     return readFrames({ sizeBytes: content.sizeBytes, row: sealed, cipher, read }, range);
@@ -154,49 +159,86 @@ export class Vault {
 
   /**
    * Returns the data key of content under a master key. Undefined if the content isn't encrypted.
-   * @throws KeyNotFoundError, ContentDamagedError
+   * @throws KeyNotFoundError, KeyServiceError, ContentDamagedError
    */
-  dataKeyOf({ contentId, sealed }: StoredContent): Uint8Array | undefined {
+  async dataKeyOf({ contentId, sealed }: StoredContent): Promise<Uint8Array | undefined> {
     return sealed?.key === undefined ? undefined : this.#unwrap(contentId, sealed.key, undefined);
   }
 
   /**
-   * Re-encrypts a data key with the current master key. Returns undefined if it is already encrypted with that key, or
-   * with a client's own key.
-   * @throws KeyNotFoundError when the keyring lacks the old or the new key; ContentDamagedError
+   * Re-encrypts a data key with the master key `to`. Returns undefined if it is already encrypted with that key.
+   * @throws KeyNotFoundError, KeyServiceError, ContentDamagedError
    */
-  rewrap(contentId: ContentId, key: WrappedKey): WrappedKey | undefined {
-    const ring = this.#options.ring();
+  async rewrap(
+    contentId: ContentId,
+    { key, to }: { readonly key: WrappedKey; readonly to: MasterKey },
+  ): Promise<WrappedKey | undefined> {
     const { under } = key;
-    if (under === undefined) return undefined;
-    const target = under.context === undefined ? ring?.active : ring?.current(under.id);
-    if (target === undefined) throw new KeyNotFoundError(`the key '${under.id}' is not in the keyring`);
-    if (target.id === under.id && Buffer.compare(target.fingerprint, under.fingerprint) === 0)
-      return undefined;
-    const dataKey = this.#unwrap(contentId, key, undefined);
-    const wrapping = { key: target, ...given({ context: under.context }) };
-    return { ...key, ...this.#wrap(key.boundTo ?? contentId, dataKey, wrapping) };
+    if (under === undefined || isSameKey(under, to)) return undefined;
+    const dataKey = await this.#unwrap(contentId, key, undefined);
+    const wrapping = { key: to, ...given({ context: under.context }) };
+    return { ...key, ...(await this.#wrap(key.boundTo ?? contentId, { dataKey, under: wrapping })) };
   }
 
-  #wrap(contentId: ContentId, dataKey: Uint8Array, under: WrapUnder): WrappedKey {
-    const nonce = this.#options.randomBytes(wrapNonceBytes);
-    if ('customerKey' in under) {
-      const purpose = { contentId, context: new Uint8Array(0) };
-      return { wrapped: wrapDataKey(dataKey, { under: under.customerKey, purpose, nonce }) };
+  /** Vault makes the data keys for its own master keys, so an outage refuses a write before its body is read. */
+  async #newDataKey(
+    contentId: ContentId,
+    first: WrapUnder,
+  ): Promise<{ readonly dataKey: Uint8Array; readonly wrap: (under: WrapUnder) => Promise<WrappedKey> }> {
+    if (!('key' in first && 'probe' in first.key)) {
+      const dataKey = this.#options.randomBytes(keyBytes);
+      return { dataKey, wrap: (under) => this.#wrap(contentId, { dataKey, under }) };
     }
-    const { key, context } = under;
-    const purpose = { contentId, context: context ?? new Uint8Array(0) };
+    const { dataKey, wrapped } = await this.#transit().newDataKey(first.key, purposeOf(contentId, first));
+    let sealed: WrappedKey | undefined;
     return {
-      wrapped: wrapDataKey(dataKey, { under: key.material, purpose, nonce }),
-      under: { id: key.id, fingerprint: key.fingerprint, ...given({ context }) },
+      dataKey,
+      wrap: async (under) => {
+        if (!('key' in under && isSameKey(under.key, first.key)))
+          return this.#wrap(contentId, { dataKey, under });
+        // A commit that has to be tried again doesn't ask Vault again.
+        return (sealed ??= await this.#wrap(contentId, { dataKey, under, wrapped }));
+      },
     };
   }
 
-  #unwrap(contentId: ContentId, key: WrappedKey, customerKey: Uint8Array | undefined): Uint8Array {
+  /** @param wrapping.wrapped the data key as Vault has already wrapped it with this master key */
+  async #wrap(
+    contentId: ContentId,
+    wrapping: { readonly dataKey: Uint8Array; readonly under: WrapUnder; readonly wrapped?: Uint8Array },
+  ): Promise<WrappedKey> {
+    const { dataKey, under } = wrapping;
+    const wrapWith = (material: Uint8Array, purpose: WrapPurpose): Uint8Array =>
+      wrapDataKey(dataKey, { under: material, purpose, nonce: this.#options.randomBytes(wrapNonceBytes) });
+    if ('customerKey' in under)
+      return { wrapped: wrapWith(under.customerKey, purposeOf(contentId, undefined)) };
+    const { key, context } = under;
+    const purpose = purposeOf(contentId, under);
+    const name = { id: key.id, fingerprint: key.fingerprint, ...given({ context }) };
+    if ('material' in key) return { wrapped: wrapWith(key.material, purpose), under: name };
+    const wrapped = wrapping.wrapped ?? (await this.#transit().wrap(key, { dataKey, purpose }));
+    await this.#transit().confirm(key);
+    return { wrapped, under: name };
+  }
+
+  async #unwrap(
+    contentId: ContentId,
+    key: WrappedKey,
+    customerKey: Uint8Array | undefined,
+  ): Promise<Uint8Array> {
     const { under } = key;
-    const wrapping = under === undefined ? customerKey : this.#find(under);
+    const purpose = purposeOf(key.boundTo ?? contentId, under);
+    const ring = this.#options.keys?.ring;
+    if (under !== undefined) {
+      if (ring === undefined)
+        throw new KeyNotFoundError(`no keys are configured, and content needs '${under.id}'`);
+      const inVault = decodeWrapped(key.wrapped);
+      // A refusal by Vault is never taken for damage: a key that was made again gives the same one.
+      if (inVault !== undefined && ring.has({ ...under, vaultKey: inVault.vaultKey }))
+        return this.#transit().unwrap(inVault, purpose);
+    }
+    const wrapping = under === undefined ? customerKey : ring?.find(under).material;
     if (wrapping === undefined) throw new Error("content under a client's key was read without that key");
-    const purpose = { contentId: key.boundTo ?? contentId, context: under?.context ?? new Uint8Array(0) };
     try {
       return unwrapDataKey(key.wrapped, { under: wrapping, purpose });
     } catch (error) {
@@ -205,11 +247,10 @@ export class Vault {
     }
   }
 
-  #find(name: NonNullable<WrappedKey['under']>): Uint8Array {
-    const ring = this.#options.ring();
-    if (ring === undefined)
-      throw new KeyNotFoundError(`no keys are configured, and content needs '${name.id}'`);
-    return ring.find(name).material;
+  #transit(): Transit {
+    const transit = this.#options.keys?.transit;
+    if (transit === undefined) throw new KeyNotFoundError('the key file no longer names a Vault');
+    return transit;
   }
 
   /**
@@ -232,6 +273,10 @@ export class Vault {
       sizeBytes: pieces.reduce((sum, piece) => sum + piece.length, 0),
     };
   }
+}
+
+function purposeOf(contentId: ContentId, under: { readonly context?: Uint8Array } | undefined): WrapPurpose {
+  return { contentId, context: under?.context ?? noContext };
 }
 
 async function* piecesOf(pieces: readonly Uint8Array[]): AsyncGenerator<Uint8Array> {

@@ -1,6 +1,6 @@
 import type { CachedRead } from '../../content/cache/object_cache.ts';
 import { ContentDamagedError } from '../../data_store.ts';
-import { KeyNotFoundError } from '../../content/encryption/errors.ts';
+import { KeyNotFoundError, KeyServiceError } from '../../content/encryption/errors.ts';
 import { needsClientKey, type StoredContent } from '../../content/frames/vault.ts';
 import type { EngineContext } from '../context.ts';
 
@@ -23,14 +23,14 @@ export async function readCached(
   try {
     // Each read unwraps the data key, so cached content too needs its master key.
     return await context.cache.read(
-      { contentId, sizeBytes, dataKey: context.vault.dataKeyOf(content) },
+      { contentId, sizeBytes, dataKey: await context.vault.dataKeyOf(content) },
       read,
     );
   } catch (error) {
     // A read from the store may still succeed: it finds a rewrapped key, and its range may avoid the damage.
     const isRange = read.range.lengthBytes < sizeBytes;
-    if (error instanceof KeyNotFoundError || (isRange && error instanceof ContentDamagedError))
-      return undefined;
+    const lacksKey = error instanceof KeyNotFoundError || error instanceof KeyServiceError;
+    if (lacksKey || (isRange && error instanceof ContentDamagedError)) return undefined;
     throw error;
   }
 }

@@ -33,7 +33,7 @@ export interface IngestedContent {
    * Returns the key with which to encrypt the data key. Called at each attempt to commit, because the master key may
    * have changed.
    */
-  readonly under: () => WrapUnder | undefined;
+  readonly under: () => Promise<WrapUnder | undefined>;
   /** Raw checksums by algorithm: those that were requested and the one that the client sent. */
   readonly checksums: ReadonlyMap<ChecksumAlgorithm, Uint8Array>;
 }

@@ -1,16 +1,17 @@
 import { given } from '../../../base/given.ts';
 import { createHmac } from 'node:crypto';
 import type { Condition } from '../../../s3db/database.ts';
-import type { EncryptionRequest, ObjectEncryption, ObjectMetadata } from '../../backend.ts';
+import type { EncryptionRequest, ObjectEncryption, ObjectMetadata, Owner } from '../../backend.ts';
 import { mayShrink } from '../../content/compression/compressible.ts';
 import { chooseCompression, type ContentDestination } from '../../content/compression/rules.ts';
 import { checkOfCustomerKey, isCustomerKey } from '../../content/encryption/customer_key.ts';
+import { KeyNotFoundError } from '../../content/encryption/errors.ts';
 import { canonicalContext } from '../../content/encryption/wrapping.ts';
-import type { Keyring, RingKey } from '../../content/encryption/keyring.ts';
+import type { Keyring, RingEntry } from '../../content/encryption/keyring.ts';
 import type { KeyUse } from '../../content/encryption/key_register.ts';
-import type { MasterKeys } from '../../content/encryption/master_keys.ts';
+import type { MasterKey, MasterKeys } from '../../content/encryption/master_keys.ts';
 import { encryptionOf, type SseRow } from '../../content/encryption/sse_row.ts';
-import type { SealedRow } from '../../content/frames/sealed_row.ts';
+import type { SealedRow, WrappedKey } from '../../content/frames/sealed_row.ts';
 import type { VaultWriteOptions, VaultWritten, WrapUnder } from '../../content/frames/vault.ts';
 import type { LoadedBucket } from '../bucket_settings.ts';
 import { bucketEncryption } from '../../content/encryption/bucket_encryption.ts';
@@ -27,7 +28,7 @@ export interface Protection {
   readonly sse: SseRow | undefined;
   readonly store: Pick<VaultWriteOptions, 'encrypt' | 'compression'>;
   /** Returns the key with which to encrypt the data key now. Undefined if the content isn't encrypted. */
-  readonly under: () => WrapUnder | undefined;
+  readonly under: () => Promise<WrapUnder | undefined>;
   /**
    * Key for the HMAC that turns the content's MD5 into the ETag, if the MD5 must stay secret. Absent: the ETag is the
    * MD5.
@@ -44,13 +45,14 @@ interface PartPlace {
 /**
  * Returns the compression and encryption of a new object. It is encrypted as the client asked, else by the bucket's
  * setting, else at rest if that is configured.
- * @throws BackendError NotImplemented when no keys are configured, KMS.NotFoundException;
- *   KeyRetiredError; KeyringError when the configured keys don't match the store
+ * @throws BackendError NotImplemented when no keys are configured, KMS.NotFoundException, AccessDenied;
+ *   KeyRetiredError; KeyServiceError; KeyRefusedError; KeyringError when the configured keys don't match the store
  */
 export async function protectionOf(
   context: EngineContext,
   object: {
     readonly asked: EncryptionRequest | undefined;
+    readonly writer: Owner;
     readonly bucket: LoadedBucket;
     readonly storageClass: string;
     readonly metadata: ObjectMetadata;
@@ -58,7 +60,7 @@ export async function protectionOf(
 ): Promise<Protection> {
   await context.protection.start.passed();
   checkNotBlocked(object.bucket, object.asked);
-  const sse = sseFor(context, object.asked ?? defaultEncryption(context, object.bucket));
+  const sse = sseFor(context, object.asked ?? defaultEncryption(context, object.bucket), object.writer);
   const customerKey = object.asked?.type === 'customer' ? object.asked.key : undefined;
   const { bucket, storageClass, metadata } = object;
   return protect(context, { sse, customerKey, metadata, bucket: bucket.name, storageClass });
@@ -87,6 +89,8 @@ export async function protectionOfPart(
   context: EngineContext,
   part: ContentDestination & {
     readonly place: PartPlace;
+    /** The account that began the upload. */
+    readonly writer: Owner;
     readonly sse: SseRow | undefined;
     readonly metadata: ObjectMetadata;
     readonly customerKey: Uint8Array | undefined;
@@ -94,21 +98,22 @@ export async function protectionOfPart(
 ): Promise<Protection> {
   await context.protection.start.passed();
   checkUploadKey(part.sse, part.customerKey);
+  if (part.sse?.type === 'aws:kms') checkAccount(keysOf(context).ring, part.sse.keyId, part.writer);
   return protect(context, part);
 }
 
-function protect(context: EngineContext, object: ProtectedObject): Protection {
+async function protect(context: EngineContext, object: ProtectedObject): Promise<Protection> {
   const compression = chooseCompression(context.protection.compression, object);
-  const under = (): WrapUnder | undefined => wrapUnder(context, object.sse, object.customerKey);
-  const today = under();
+  const under = (): Promise<WrapUnder | undefined> => wrapUnder(context, object.sse, object.customerKey);
+  const today = await under();
   if (today !== undefined && 'key' in today) {
     keysOf(context).checkUsable({ ...today.key, use: useOf(today) });
   }
-  const etagKey = etagKeyFor(context, object, today);
+  const etagKey = await etagKeyFor(context, object, today);
   return {
     sse: object.sse,
     store: {
-      encrypt: today !== undefined,
+      encrypt: today,
       ...(compression !== undefined && mayShrink(object.metadata.system) ? { compression } : {}),
     },
     under,
@@ -122,17 +127,23 @@ function protect(context: EngineContext, object: ProtectedObject): Protection {
  * they could store a guess and compare the two ETags. Only a part that is sent again gets the same ETag, because clients
  * may use the first one. So its HMAC key depends on the upload and the part number.
  */
-function etagKeyFor(
+async function etagKeyFor(
   context: EngineContext,
   object: ProtectedObject,
   under: WrapUnder | undefined,
-): Uint8Array | undefined {
+): Promise<Uint8Array | undefined> {
   if (under === undefined || object.sse === undefined || object.sse.type === 'AES256') return undefined;
   const { place } = object;
   if (place === undefined) return context.randomBytes(etagKeyBytes);
-  const key = 'customerKey' in under ? under.customerKey : under.key.material;
-  const hmac = createHmac('sha256', key).update('s3d etag v2\0').update(place.uploadId);
-  return hmac.update(`\0${place.partNumber}`).digest();
+  const input = Buffer.concat([
+    Buffer.from('s3d etag v2\0'),
+    place.uploadId,
+    Buffer.from(`\0${place.partNumber}`),
+  ]);
+  const key = 'customerKey' in under ? { material: under.customerKey } : under.key;
+  if ('material' in key) return createHmac('sha256', key.material).update(input).digest();
+  // Without Vault the write fails anyway. The ETag must not become the MD5 in any case.
+  return (await keysOf(context).transit?.digest(key, input)) ?? context.randomBytes(etagKeyBytes);
 }
 
 /**
@@ -142,19 +153,24 @@ function etagKeyFor(
  */
 export async function protectUpload(
   context: EngineContext,
-  asked: EncryptionRequest | undefined,
+  { asked, writer }: { readonly asked: EncryptionRequest | undefined; readonly writer: Owner },
   round: number,
 ): Promise<{ readonly sse: SseRow | undefined; readonly conditions: readonly Condition[] }> {
   await context.protection.start.passed();
-  const sse = sseFor(context, asked);
+  const sse = sseFor(context, asked, writer);
   if (sse?.type !== 'aws:kms') return { sse, conditions: [] };
   const keys = keysOf(context);
   if (isManaged(keys.ring, sse.keyId)) return { sse, conditions: [] };
-  const condition = await keys.inUse(kmsKey(keys.ring, sse.keyId), { use: 'kms', fresh: round > 0 });
+  const key = await keys.current(kmsKey(keys.ring, sse.keyId), 'kms');
+  const condition = await keys.inUse(key, { use: 'kms', fresh: round > 0 });
   return { sse, conditions: [condition] };
 }
 
-export function sseFor(context: EngineContext, asked: EncryptionRequest | undefined): SseRow | undefined {
+export function sseFor(
+  context: EngineContext,
+  asked: EncryptionRequest | undefined,
+  writer: Owner,
+): SseRow | undefined {
   switch (asked?.type) {
     case undefined:
       return undefined;
@@ -167,6 +183,7 @@ export function sseFor(context: EngineContext, asked: EncryptionRequest | undefi
       const keys = keysOf(context);
       const keyId = asked.keyId ?? keys.ring.kmsDefault?.id ?? managedKeyId;
       if (!isManaged(keys.ring, keyId) && !keys.mayBeNamed(kmsKey(keys.ring, keyId).id)) refuseKey(keyId);
+      checkAccount(keys.ring, keyId, writer);
       return {
         type: 'aws:kms',
         keyId,
@@ -185,23 +202,25 @@ interface ProtectedObject extends ContentDestination {
   readonly metadata: ObjectMetadata;
 }
 
-function wrapUnder(
+async function wrapUnder(
   context: EngineContext,
   sse: SseRow | undefined,
   customerKey: Uint8Array | undefined,
-): WrapUnder | undefined {
+): Promise<WrapUnder | undefined> {
+  const active = async (keys: MasterKeys): Promise<WrapUnder> => ({
+    key: await keys.current(keys.ring.active, 'rest'),
+  });
   switch (sse?.type) {
     case undefined: {
       const { keys, atRest } = context.protection;
-      return keys === undefined || !atRest ? undefined : { key: keys.ring.active };
+      return keys === undefined || !atRest ? undefined : active(keys);
     }
     case 'AES256':
-      return { key: keysOf(context).ring.active };
+      return active(keysOf(context));
     case 'aws:kms': {
-      const { ring } = keysOf(context);
-      return isManaged(ring, sse.keyId)
-        ? { key: ring.active }
-        : { key: kmsKey(ring, sse.keyId), context: sse.context };
+      const keys = keysOf(context);
+      if (isManaged(keys.ring, sse.keyId)) return active(keys);
+      return { key: await keys.current(kmsKey(keys.ring, sse.keyId), 'kms'), context: sse.context };
     }
     case 'customer':
       if (customerKey === undefined)
@@ -224,9 +243,14 @@ function isManaged(ring: Keyring, keyId: string): boolean {
 }
 
 /** Finds a master key for SSE-KMS by its ID or by an ARN that ends with the ID. */
-function kmsKey(ring: Keyring, keyId: string): RingKey {
+function kmsKey(ring: Keyring, keyId: string): RingEntry {
   const short = /^arn:aws:kms:[^:]*:[^:]*:(?:key|alias)\/(.+)$/.exec(keyId)?.[1];
   return ring.current(keyId) ?? (short === undefined ? undefined : ring.current(short)) ?? refuseKey(keyId);
+}
+
+function checkAccount(ring: Keyring, keyId: string, writer: Owner): void {
+  if (isManaged(ring, keyId) || ring.allows(kmsKey(ring, keyId).id, writer.id)) return;
+  refuse('AccessDenied', `The key '${keyId}' is limited to other accounts.`);
 }
 
 function refuseKey(keyId: string): never {
@@ -290,15 +314,41 @@ export function encryptionField(sse: SseRow | undefined): { readonly encryption?
  */
 export async function sealContent(
   context: EngineContext,
-  content: { readonly written: Pick<VaultWritten, 'seal'>; readonly under: () => WrapUnder | undefined },
+  content: { readonly written: Pick<VaultWritten, 'seal'>; readonly under: Protection['under'] },
   round: number,
 ): Promise<{ readonly sealed?: SealedRow; readonly conditions: readonly Condition[] }> {
-  const sealed = content.written.seal?.(content.under());
-  if (sealed === undefined) return { conditions: [] };
-  const under = sealed.key?.under;
-  if (under === undefined) return { sealed, conditions: [] };
-  const condition = await keysOf(context).inUse(under, { use: useOf(under), fresh: round > 0 });
+  const { seal } = content.written;
+  if (seal === undefined) return { conditions: [] };
+  const under = await content.under();
+  const sealed = await seal(under);
+  if (sealed.key === undefined || under === undefined || !('key' in under)) return { sealed, conditions: [] };
+  const condition = await keysOf(context).inUse(under.key, { use: useOf(under), fresh: round > 0 });
   return { sealed, conditions: [condition] };
+}
+
+/** Data key under the master key for new content. */
+export interface CurrentKey {
+  /** The very object that was given if it was under that master key already. */
+  readonly key: WrappedKey;
+  readonly master: MasterKey;
+  readonly use: KeyUse;
+}
+
+/**
+ * Returns a data key as the current master key wraps it. Undefined if it is under a client's own key.
+ * @throws KeyNotFoundError, KeyServiceError, ContentDamagedError
+ */
+export async function underCurrentKey(
+  context: EngineContext,
+  contentId: Uint8Array,
+  key: WrappedKey,
+): Promise<CurrentKey | undefined> {
+  const { keys } = context.protection;
+  if (key.under === undefined) return undefined;
+  if (keys === undefined) throw new KeyNotFoundError(`the key '${key.under.id}' is not in the keyring`);
+  const use = useOf(key.under);
+  const master = await keys.successorOf({ id: key.under.id, use });
+  return { key: (await context.vault.rewrap(contentId, { key, to: master })) ?? key, master, use };
 }
 
 export function useOf(under: { readonly context?: Uint8Array }): KeyUse {

@@ -1,10 +1,14 @@
+import { mapConcurrently } from '../../../base/async/concurrently.ts';
 import { Job } from '../../../base/async/job.ts';
 import { given } from '../../../base/given.ts';
 import { createHash } from 'node:crypto';
 import type { Condition, Operation } from '../../../s3db/database.ts';
+import { toHex } from '../../../s3db/key_bytes.ts';
 import { systemClock, type Clock } from '../../../base/time/clock.ts';
-import { isSameKey, type KeyRow } from '../../content/encryption/key_register.ts';
+import { KeyServiceError } from '../../content/encryption/errors.ts';
+import { isSameKey, rowKey, type KeyRow, type UsedKey } from '../../content/encryption/key_register.ts';
 import type { MasterKeys } from '../../content/encryption/master_keys.ts';
+import { placeInVault } from '../../content/encryption/vault_keys.ts';
 import type { LeasedRun } from '../../jobs/lease.ts';
 import { awaitArchived } from '../../state/archive_hold.ts';
 import { bytes, integer, optional } from '../../state/fields.ts';
@@ -12,13 +16,15 @@ import { defineRow } from '../../state/row.ts';
 import { isAbsenceCertain, tryBatch } from '../../state/state_rows.ts';
 import type { EngineContext } from '../context.ts';
 import { EngineJob } from '../engine_job.ts';
-import { useOf } from '../content/protection.ts';
+import { underCurrentKey, useOf, type CurrentKey } from '../content/protection.ts';
 import { ARN_PREFIX } from '../rows/row_keys.ts';
 import { decodeContent, encodeContent } from '../rows/content_row.ts';
 
 const contentIdBytes = 32;
 const rowsPerPage = 500;
 const rowsPerBatch = 50;
+/** Each row can take several calls to Vault. */
+const rowsAtOnce = 8;
 const rowsPerSecond = 5000;
 const attemptsPerRow = 8;
 const leaseMs = 30_000;
@@ -49,6 +55,12 @@ interface Cursor extends RotationProgress {
   readonly marks: Uint8Array;
   /** Key of the last content row that was processed. */
   readonly after?: Uint8Array;
+}
+
+interface Begun {
+  readonly cursor: Cursor;
+  /** The master keys that are being retired. */
+  readonly marked: readonly KeyRow[];
 }
 
 const cursorRow = defineRow<Cursor>({
@@ -153,7 +165,7 @@ export class KeyRotation extends EngineJob {
     if (!(await run.keep())) return false;
     const begun = await this.#begin(used);
     if (begun === undefined) return false;
-    const cursor = await this.#scan(begun.cursor, run);
+    const cursor = await this.#scan(begun, run);
     if (cursor === undefined || cursor.failed > 0) return false;
     // Content that a damaged file hides may still need the key.
     if (!(await isAbsenceCertain(this.#context.state, run.signal))) return false;
@@ -177,7 +189,7 @@ export class KeyRotation extends EngineJob {
 
   async #retire(key: KeyRow): Promise<boolean> {
     const retired = await this.#keys.retire(key);
-    const fields = { key: key.id, use: key.use };
+    const fields = { key: key.id, use: key.use, ...given({ vault: placeInVault(key) }) };
     if (!retired) {
       this.#context.logger.warn(
         fields,
@@ -185,23 +197,32 @@ export class KeyRotation extends EngineJob {
       );
       return false;
     }
-    const needed = (await this.#keys.needed()).some((other) => isSameKey(other, key));
-    if (needed)
+    const needed = await this.#keys.needed();
+    if (needed.some((other) => isSameKey(other, key)))
       this.#context.logger.info(
         fields,
         'this key is no longer needed for this use, but still for its other one',
       );
+    // Whoever reads the last message may delete the key, and in Vault that takes all its versions.
+    else if (key.vaultKey !== undefined && this.#isStillUsed(key.vaultKey, needed))
+      this.#context.logger.info(fields, "this version is retired; keep Vault's key, which is still in use");
     else this.#context.logger.info(fields, 'nothing is under this key any more');
     return true;
+  }
+
+  #isStillUsed(vaultKey: string, needed: readonly UsedKey[]): boolean {
+    const { ring } = this.#keys;
+    const forNewContent = ring.currentKeys.filter(
+      ({ id }) => id === ring.active.id || this.#keys.mayBeNamed(id),
+    );
+    return [...needed, ...forNewContent].some((key) => 'vaultKey' in key && key.vaultKey === vaultKey);
   }
 
   /**
    * Continues the unfinished rotation if it is for exactly these master keys. Otherwise marks them as being retired and
    * starts a new rotation. Resolves with undefined if another gateway changed one of their rows first.
    */
-  async #begin(
-    replaced: readonly KeyRow[],
-  ): Promise<{ readonly cursor: Cursor; readonly marked: readonly KeyRow[] } | undefined> {
+  async #begin(replaced: readonly KeyRow[]): Promise<Begun | undefined> {
     const before = await cursorRow.read(this.#context.state);
     if (isUnderWay(before, replaced)) return { cursor: before, marked: replaced };
     const marked: KeyRow[] = [];
@@ -220,10 +241,11 @@ export class KeyRotation extends EngineJob {
   /**
    * Re-encrypts the data keys of all content. Resolves with undefined if it was stopped or another gateway took over.
    */
-  async #scan(begun: Cursor, { signal, keep }: LeasedRun): Promise<Cursor | undefined> {
+  async #scan(begun: Begun, run: LeasedRun): Promise<Cursor | undefined> {
     const { state } = this.#context;
-    let cursor = begun;
-    let { after } = begun;
+    const { signal, keep } = run;
+    let { cursor } = begun;
+    let { after } = cursor;
     do {
       if (signal.aborted || !(await keep())) return undefined;
       const page = await state.scan({
@@ -233,7 +255,9 @@ export class KeyRotation extends EngineJob {
         ...given({ startAfter: after }),
       });
       const contents = page.items.filter(({ key }) => isContentRow(key));
-      const { rewrapped, failed } = await this.#rewrapAll(contents);
+      const counts = await this.#rewrapAll(contents, { ...run, marked: begun.marked });
+      if (counts === undefined) return undefined;
+      const { rewrapped, failed } = counts;
       after = page.next === undefined ? undefined : pastVersions(page.next);
       cursor = {
         ...cursor,
@@ -255,15 +279,19 @@ export class KeyRotation extends EngineJob {
     return cursor;
   }
 
+  /** Resolves with undefined if it was stopped or another gateway took over. */
   async #rewrapAll(
-    rows: readonly { readonly key: Uint8Array; readonly value: Uint8Array }[],
-  ): Promise<{ readonly rewrapped: number; readonly failed: number }> {
+    rows: readonly StoredRow[],
+    { marked, signal, keep }: LeasedRun & Pick<Begun, 'marked'>,
+  ): Promise<{ readonly rewrapped: number; readonly failed: number } | undefined> {
     let rewrapped = 0;
     let failed = 0;
     for (let at = 0; at < rows.length; at += rowsPerBatch) {
       const changes: RowChange[] = [];
-      for (const row of rows.slice(at, at + rowsPerBatch)) {
-        const change = this.#tryRewrap(row.key, row.value);
+      // With a slow Vault, a page can take longer than the lease.
+      if (at > 0 && this.#keys.transit !== undefined && (signal.aborted || !(await keep()))) return undefined;
+      const batch = rows.slice(at, at + rowsPerBatch);
+      for (const change of await mapConcurrently(batch, rowsAtOnce, (row) => this.#tryRewrap(row, marked))) {
         if (change === 'failed') failed++;
         else if (change !== undefined) changes.push(change);
       }
@@ -274,7 +302,7 @@ export class KeyRotation extends EngineJob {
       }
       // One of the rows was moved, deleted or re-encrypted in the meantime, so try them one by one.
       for (const { contentId } of changes) {
-        const outcome = await this.#rewrapOne(contentId);
+        const outcome = await this.#rewrapOne(contentId, marked);
         if (outcome === 'failed') failed++;
         else if (outcome === 'rewrapped') rewrapped++;
       }
@@ -282,10 +310,13 @@ export class KeyRotation extends EngineJob {
     return { rewrapped, failed };
   }
 
-  async #rewrapOne(contentId: Uint8Array): Promise<'rewrapped' | 'needless' | 'failed'> {
+  async #rewrapOne(
+    contentId: Uint8Array,
+    marked: Begun['marked'],
+  ): Promise<'rewrapped' | 'needless' | 'failed'> {
     for (let attempt = 0; attempt < attemptsPerRow; attempt++) {
       const value = await this.#context.state.get('objects', contentId);
-      const change = value === undefined ? undefined : this.#tryRewrap(contentId, value);
+      const change = value && (await this.#tryRewrap({ key: contentId, value }, marked));
       if (change === undefined) return 'needless';
       if (change === 'failed') return change;
       if (await this.#commit([change])) return 'rewrapped';
@@ -293,20 +324,29 @@ export class KeyRotation extends EngineJob {
     return 'failed';
   }
 
-  /** Returns the content row with its data key re-encrypted, or undefined if this isn't needed. */
-  #tryRewrap(contentId: Uint8Array, value: Uint8Array): RowChange | 'failed' | undefined {
+  /**
+   * Returns the content row with its data key re-encrypted, or undefined if this isn't needed.
+   * @throws KeyServiceError, which says nothing about the row: the rotation continues at the same page later
+   */
+  async #tryRewrap(
+    { key: contentId, value }: StoredRow,
+    marked: Begun['marked'],
+  ): Promise<RowChange | 'failed' | undefined> {
     try {
       const row = decodeContent(value);
       const { sealed } = row;
-      const key = sealed?.key === undefined ? undefined : this.#context.vault.rewrap(contentId, sealed.key);
-      if (sealed === undefined || key?.under === undefined) return undefined;
-      return {
-        contentId,
-        before: value,
-        under: key.under,
-        after: encodeContent({ ...row, sealed: { ...sealed, key } }),
-      };
+      const under = sealed?.key?.under;
+      if (sealed?.key === undefined || under === undefined) return undefined;
+      // Content under a revoked key in Vault must not hold up the rotation of other keys.
+      const isMarked = marked.some((key) => key.use === useOf(under) && isSameKey(key, under));
+      if (!isMarked && this.#keys.transit !== undefined) return undefined;
+      const current = await underCurrentKey(this.#context, contentId, sealed.key);
+      // After a reload, the marked key may be the current one again, and is then still needed.
+      if (current === undefined || current.key === sealed.key) return isMarked ? 'failed' : undefined;
+      const after = encodeContent({ ...row, sealed: { ...sealed, key: current.key } });
+      return { contentId, before: value, current, after };
     } catch (error) {
+      if (error instanceof KeyServiceError) throw error;
       const id = Buffer.from(contentId).toString('hex');
       this.job.failed(error);
       this.#context.logger.error(
@@ -323,9 +363,11 @@ export class KeyRotation extends EngineJob {
       key: contentId,
       equals: before,
     }));
-    const uses = new Map(changes.map(({ under }) => [`${useOf(under)} ${under.id}`, under]));
-    for (const under of uses.values()) {
-      conditions.push(await this.#keys.inUse(under, { use: useOf(under), fresh: changes.length === 1 }));
+    const uses = new Map(
+      changes.map(({ current }) => [toHex(rowKey({ ...current.master, use: current.use })), current]),
+    );
+    for (const { master, use } of uses.values()) {
+      conditions.push(await this.#keys.inUse(master, { use, fresh: changes.length === 1 }));
     }
     const operations: Operation[] = changes.map(({ contentId, after }) => ({
       type: 'put',
@@ -343,7 +385,12 @@ interface RowChange {
   readonly contentId: Uint8Array;
   readonly before: Uint8Array;
   readonly after: Uint8Array;
-  readonly under: NonNullable<NonNullable<ReturnType<EngineContext['vault']['rewrap']>>['under']>;
+  readonly current: CurrentKey;
+}
+
+interface StoredRow {
+  readonly key: Uint8Array;
+  readonly value: Uint8Array;
 }
 
 function isContentRow(key: Uint8Array): boolean {

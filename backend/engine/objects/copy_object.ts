@@ -51,6 +51,7 @@ export async function copyObject(context: EngineContext, request: CopyObjectRequ
       storageClass,
       protection: await protectionOf(context, {
         asked: request.encryption,
+        writer: request.owner,
         bucket: target.bucket.row,
         storageClass,
         metadata,

@@ -31,6 +31,7 @@ export async function putObject(context: EngineContext, request: PutObjectReques
     storageClass,
     protection: await protectionOf(context, {
       asked: request.encryption,
+      writer: request.owner,
       bucket: target.bucket.row,
       storageClass,
       metadata: request.metadata,

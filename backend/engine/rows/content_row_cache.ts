@@ -17,7 +17,18 @@ export class ContentRowCache {
   /** Maximum age of cached rows, because the old location of moved content is deleted after some time. */
   keepMs: number;
 
-  constructor(limitBytes: number, keepMs = Number.POSITIVE_INFINITY) {
+  readonly #keepKeysMs: () => number | undefined;
+
+  /**
+   * @param keepKeysMs returns the maximum age of rows with a data key, if there is one. After a rotation, such a row would
+   *   still open its content with the old master key when the new one is revoked.
+   */
+  constructor(
+    limitBytes: number,
+    keepMs = Number.POSITIVE_INFINITY,
+    keepKeysMs = (): number | undefined => undefined,
+  ) {
+    this.#keepKeysMs = keepKeysMs;
     this.#rows = new BoundedCache(limitBytes, ({ row }) => sizeOf(row));
     this.keepMs = keepMs;
   }
@@ -25,7 +36,9 @@ export class ContentRowCache {
   get(contentId: Uint8Array): ContentRow | undefined {
     const entry = this.#rows.get(slotOf(contentId));
     if (entry === undefined || !isSameId(entry.id, contentId)) return undefined;
-    return performance.now() - entry.cachedMs < this.keepMs ? entry.row : undefined;
+    const ageMs = performance.now() - entry.cachedMs;
+    if (entry.row.sealed?.key !== undefined && ageMs >= (this.#keepKeysMs() ?? Infinity)) return undefined;
+    return ageMs < this.keepMs ? entry.row : undefined;
   }
 
   set(contentId: Uint8Array, row: ContentRow): void {

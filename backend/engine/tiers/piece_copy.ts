@@ -14,7 +14,7 @@ import { needsClientKey, type StoredContent } from '../../content/frames/vault.t
 import { retrying } from '../../remotes/retry.ts';
 import { CommitUnknownError } from '../commit.ts';
 import type { OpenedContent } from '../content/find_content.ts';
-import { useOf } from '../content/protection.ts';
+import { underCurrentKey } from '../content/protection.ts';
 import { envelopeBytes, intoEnvelope, remoteReader } from '../content/remote_content.ts';
 import { reportMismatch, verified, type ExpectedChecksum } from '../content/verification.ts';
 import type { EngineContext } from '../context.ts';
@@ -136,15 +136,16 @@ export class PieceCopy {
   }
 
   #putRow(place: Pick<ContentRow, 'locator' | 'remote' | 'tier'>, written?: WrittenContent): Promise<void> {
-    const { vault, protection } = this.#context;
+    const { protection } = this.#context;
     const { sourceId, copyId, staging } = this.#options;
     return staging.commit(async (round) => {
       // A key rotation may have changed the source's row, and may have passed the place of the new row already.
       const { row } = await readContent(this.#context, sourceId);
       const { locator: _locator, remote: _remote, tier: _tier, sealed, ...kept } = row;
-      const key = sealed?.key && { boundTo: sourceId, ...(vault.rewrap(sourceId, sealed.key) ?? sealed.key) };
-      const under = key?.under;
-      const inUse = under && (await protection.keys?.inUse(under, { use: useOf(under), fresh: round > 0 }));
+      const current = sealed?.key && (await underCurrentKey(this.#context, sourceId, sealed.key));
+      const key = sealed?.key && { boundTo: sourceId, ...(current?.key ?? sealed.key) };
+      const inUse =
+        current && (await protection.keys?.inUse(current.master, { use: current.use, fresh: round > 0 }));
       const copy = { ...kept, ...place, ...given({ sealed: sealed && { ...sealed, ...given({ key }) } }) };
       return {
         conditions: inUse === undefined ? [] : [inUse],

@@ -32,7 +32,11 @@ export async function createMultipartUpload(
     checkLockAsked(context, request.lock, bucket.row);
     checkNotBlocked(bucket.row, request.encryption);
     const asked = request.encryption ?? defaultEncryption(context, bucket.row);
-    const { sse: encryption, conditions } = await protectUpload(context, asked, round);
+    const { sse: encryption, conditions } = await protectUpload(
+      context,
+      { asked, writer: request.owner },
+      round,
+    );
     await sourceOf(context, bucket.row)?.admit(bucket.row, request);
     const newest = headOf(await readHead(context, request, Promise.resolve(bucket.row)));
     const value = encodeUpload({

@@ -101,6 +101,7 @@ async function writePart(
     storageClass: upload.row.storageClass,
     protection: await protectionOfPart(context, {
       place: { uploadId, partNumber: request.partNumber },
+      writer: upload.row.initiator ?? upload.row.owner,
       bucket: request.bucket,
       storageClass: upload.row.storageClass,
       sse,

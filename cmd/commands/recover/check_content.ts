@@ -1,4 +1,5 @@
 import type { Keyring } from '../../../backend/content/encryption/keyring.ts';
+import { decodeWrapped } from '../../../backend/content/encryption/transit/wrapped_key.ts';
 import { isArchiveId } from '../../../backend/distributed/archive_ids.ts';
 import { isContentKey } from '../../../backend/distributed/content_index.ts';
 import { decodeLocator, encodeLocator, type ContentLayout } from '../../../backend/distributed/locator.ts';
@@ -113,8 +114,11 @@ async function markLost(
     for (const [at, { key, value }] of items.entries()) {
       if (!isContentKey(key) || isArchiveId(key)) continue;
       const row = decodeContent(value);
-      const under = row.sealed?.key?.under;
-      if (under !== undefined && !keyring.has(under))
+      const { under, wrapped } = row.sealed?.key ?? {};
+      if (
+        under !== undefined &&
+        !keyring.has({ ...under, vaultKey: wrapped && decodeWrapped(wrapped)?.vaultKey })
+      )
         lose(key, `the encryption key '${under.id}' is missing`);
       if (row.remote !== undefined) counts.remote++;
       const content = row.locator && decodeLocator(row.locator);

@@ -6,6 +6,7 @@ import { KeyringError } from '../../../backend/content/encryption/errors.ts';
 import { keyRowPrefix, neededKeyOf } from '../../../backend/content/encryption/key_register.ts';
 import { readKeyring } from '../../../backend/content/encryption/key_source.ts';
 import { Keyring } from '../../../backend/content/encryption/keyring.ts';
+import { placeInVault } from '../../../backend/content/encryption/vault_keys.ts';
 import { epochPrefix } from '../../../backend/distributed/epochs.ts';
 import { diskArchiveRow } from '../../../backend/state/archive_rows.ts';
 import { backupRows, recordBackup } from '../../../backend/state/backup_rows.ts';
@@ -206,13 +207,22 @@ async function openKeyring({ config, secret }: Host): Promise<{ keyring: Keyring
 /** A state from before a rotation needs the retired key, even if none of its objects is under it. */
 async function warningsOfKeys(state: StateMachine, keyring: Keyring): Promise<string[]> {
   const missing = new Set<string>();
+  const inVault = new Set<string>();
   for await (const { items } of scanPages(state, { table: 'state', prefix: keyRowPrefix, limit: 1000 })) {
-    for (const needed of items.flatMap(({ key, value }) => neededKeyOf(key, value) ?? []))
+    for (const needed of items.flatMap(({ key, value }) => neededKeyOf(key, value) ?? [])) {
       if (!keyring.has(needed)) missing.add(needed.id);
+      const place = placeInVault(needed);
+      if (place !== undefined) inVault.add(`version ${place.version} of '${place.key}'`);
+    }
   }
-  return [...missing].map(
+  const warnings = [...missing].map(
     (id) => `s3d won't start until you put back the encryption key '${id}' that this state was written with`,
   );
+  if (inVault.size === 0) return warnings;
+  return [
+    ...warnings,
+    `Vault was not asked whether it has the keys that this state needs: ${[...inVault].join(', ')}. After the start, 's3d admin health' says so`,
+  ];
 }
 
 /**

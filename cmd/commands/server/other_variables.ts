@@ -17,7 +17,11 @@ const extra = (keys: string): string => `s3d has ${keys}, in the file that S3D_E
 
 /** The first rule that matches counts. */
 const rules: readonly Rule[] = [
-  { name: /^KMS_/, instead: extra('[encryption] key_command for a key service'), protects: always },
+  {
+    name: /^KMS_/,
+    instead: extra('[encryption] key_file with keys in Vault, or key_command'),
+    protects: always,
+  },
   { name: /^IDENTITY_OPENID_/, instead: extra('[[oidc]]'), protects: always },
   { name: /^IDENTITY_LDAP_/, instead: extra('[ldap]'), protects: always },
   { name: /^IDENTITY_/, instead: extra('only [[oidc]] and [ldap] for logins'), protects: always },

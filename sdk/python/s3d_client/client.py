@@ -921,6 +921,10 @@ class Client(Transport):
             fields={"replace": replace, "administrators": administrators},
         )
 
+    def get_encryption(self) -> models.EncryptionStatus:
+        """Lists the master keys that stored content needs, and says whether a rotation is left to do."""
+        return self._json("GET", "/encryption")
+
     def list_usage(self) -> models.UsageList:
         """Returns about how much each bucket holds."""
         return self._json("GET", "/usage")

@@ -412,6 +412,16 @@ DisksMayFail = TypedDict("DisksMayFail", {
     "text": str,
 })
 
+EncryptionStatus = TypedDict("EncryptionStatus", {
+    # ID of the master key for new objects on this gateway.
+    "active": str,
+    "keys": "list[MasterKey]",
+    # What keeps this gateway from encrypting or decrypting.
+    "problems": list[str],
+    # Whether all keys are current and there is no problem: no rotation is left to do.
+    "settled": bool,
+})
+
 ErasureCode = TypedDict("ErasureCode", {
     "data": int,
     "parity": int,
@@ -784,6 +794,18 @@ LockStatus = TypedDict("LockStatus", {
 
 LockWaiter = TypedDict("LockWaiter", {
     "owner": str,
+})
+
+MasterKey = TypedDict("MasterKey", {
+    "id": str,
+    # rest: encryption at rest and SSE-S3. kms: SSE-KMS.
+    "use": Literal["rest", "kms"],
+    "fingerprint": str,
+    # Name of the key in Vault, if it is there.
+    "vault_key": str | None,
+    "vault_version": int | None,
+    # An old key is needed until it leaves this list.
+    "state": Literal["current", "old", "unknown"],
 })
 
 MayFail = TypedDict("MayFail", {

@@ -425,6 +425,16 @@ export interface DisksMayFail {
   text: string;
 }
 
+export interface EncryptionStatus {
+  /** ID of the master key for new objects on this gateway. */
+  active: string;
+  keys: MasterKey[];
+  /** What keeps this gateway from encrypting or decrypting. */
+  problems: string[];
+  /** Whether all keys are current and there is no problem: no rotation is left to do. */
+  settled: boolean;
+}
+
 export interface ErasureCode {
   data: number;
   parity: number;
@@ -797,6 +807,18 @@ export interface LockStatus {
 
 export interface LockWaiter {
   owner: string;
+}
+
+export interface MasterKey {
+  id: string;
+  /** rest: encryption at rest and SSE-S3. kms: SSE-KMS. */
+  use: 'rest' | 'kms';
+  fingerprint: string;
+  /** Name of the key in Vault, if it is there. */
+  vault_key: string | null;
+  vault_version: number | null;
+  /** An old key is needed until it leaves this list. */
+  state: 'current' | 'old' | 'unknown';
 }
 
 export interface MayFail {
@@ -3058,6 +3080,11 @@ export class Client {
       fields: { replace: request.replace, administrators: request.administrators },
       options,
     });
+  }
+
+  /** Lists the master keys that stored content needs, and says whether a rotation is left to do. */
+  getEncryption(options?: CallOptions): Promise<EncryptionStatus> {
+    return this.#transport.json({ method: 'GET', route: '/encryption', options });
   }
 
   /** Returns about how much each bucket holds. */

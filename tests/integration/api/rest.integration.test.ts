@@ -437,6 +437,10 @@ describe('the OpenAPI document', () => {
     for (const line of ['GET /nodes', 'POST /audit/resume', 'POST /audit/approve']) await ok(line);
   });
 
+  it('lists the master keys', async () => {
+    expect(JSON.parse((await ok('GET /encryption')).text)).toMatchObject({ problems: [], settled: true });
+  });
+
   it('describes the erasure code', async () => {
     await ok('POST /code/recode');
     await ok('GET /code');

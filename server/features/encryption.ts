@@ -1,0 +1,62 @@
+import type { Registry } from 'prom-client';
+import type { Problem } from '../../admin/cluster/verdict.ts';
+import { encryptionRoutes } from '../../admin/encryption/routes.ts';
+import { readKeyStatus } from '../../backend/content/encryption/key_status.ts';
+import { problemsOf } from '../../backend/content/encryption/vault_keys.ts';
+import { refuse } from '../../backend/engine/context.ts';
+import { VaultCheck } from '../../backend/engine/key_rotation/vault_check.ts';
+import { counted } from '../../base/text/counted.ts';
+import { readGauge } from '../metrics/instruments.ts';
+import type { Feature } from './feature.ts';
+
+/** Reports the master keys, and whether this gateway can use those that are in Vault. */
+export const encryption: Feature<VaultCheck> = {
+  worker: (engine) => new VaultCheck(engine),
+  metrics: ({ registry, worker }) => vaultMetrics(registry, worker),
+  warnings:
+    ({ worker }) =>
+    async () =>
+      vaultWarnings(worker.state),
+  suggestions:
+    ({ worker }) =>
+    async () =>
+      problemsOf(worker.state === 'unknown' ? undefined : worker.state).map((problem) => ({
+        problem,
+        remedy: 'correct this in Vault, or in the key file and send SIGHUP',
+      })),
+  routes: (_admin, { engine }) =>
+    encryptionRoutes({
+      // A server always has the key from its cluster secret.
+      status: () =>
+        readKeyStatus(engine.protection.keys ?? refuse('NotImplemented', 'This store has no keys.')),
+    }),
+};
+
+/** Returns the warnings for `/health`. They name no key and no address, because they are public. */
+function vaultWarnings(state: VaultCheck['state']): Problem[] {
+  if (state === undefined) return [];
+  if (state === 'unknown') return [{ unknown: 'the keys in Vault have not been checked' }];
+  if (state.outage !== undefined) return ["Vault can't be used, so requests that need its keys fail"];
+  const refused = state.keys.filter(({ problem }) => problem !== undefined).length;
+  return refused === 0 ? [] : [`${counted(refused, 'key')} in Vault can't be used for all content`];
+}
+
+function vaultMetrics(registry: Registry, check: Pick<VaultCheck, 'state'>): void {
+  readGauge(registry, {
+    name: 's3d_vault_up',
+    help: '1 if the last check found that this gateway can use Vault, else 0; absent without keys in Vault',
+    read: () => {
+      const { state } = check;
+      return state === undefined ? [] : [[{}, Number(state !== 'unknown' && state.outage === undefined)]];
+    },
+  });
+  readGauge(registry, {
+    name: 's3d_vault_key_usable',
+    help: "1 if Vault's key encrypts, and decrypts all that is stored under it, else 0; absent while Vault can't be used",
+    labelNames: ['key'],
+    read: () =>
+      typeof check.state === 'object'
+        ? check.state.keys.map(({ name, problem }) => [{ key: name }, Number(problem === undefined)] as const)
+        : [],
+  });
+}
