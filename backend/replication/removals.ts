@@ -56,6 +56,7 @@ export async function sweepPage(
     ...given({ startAfter: stored?.row.after }),
   });
   const outage = new AbortController();
+  let failure: RemoteError | undefined;
   await mapConcurrently(items, callsAtOnce, async (row) => {
     try {
       if (!(await isNeeded(context, row, AbortSignal.any([signal, outage.signal]))))
@@ -63,10 +64,11 @@ export async function sweepPage(
     } catch (error) {
       if (!(error instanceof RemoteError) || signal.aborted) throw error;
       // The record stays until the next sweep.
-      if (!outage.signal.aborted) onError(error);
+      failure ??= error;
       if (error.isTransient) outage.abort(error);
     }
   });
+  if (failure !== undefined) onError(failure);
   // A site that hangs would make each further page wait.
   const after = outage.signal.aborted ? undefined : next;
   const to = { atMs: Math.floor(context.clock()), ...given({ after }) };
