@@ -68,3 +68,19 @@ it.each([
     await take(scene, step);
   expect((await scene[at].store.list()).map(({ write }) => write)).toEqual([2, 1]);
 });
+
+it('reads no deleted version from a site that has missed the answer to its upload', async () => {
+  for (let after = 0; after < 8; after++) {
+    await keepsAllPromises(
+      [
+        { at: 'east', do: 'pair', deletes: false },
+        send,
+        put,
+        { ...send, fault: { kind: 'lost answer', after } },
+        { at: 'west', do: 'delete version', key: 'k', index: 0 },
+        { at: 'west', do: 'read through' },
+      ],
+      { isPaired: true },
+    );
+  }
+}, 120_000);
