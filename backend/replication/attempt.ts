@@ -5,6 +5,7 @@ import type { EngineContext } from '../engine/context.ts';
 import { queueEntries, type Failure, type QueueEntry } from '../engine/rows/replication_rows.ts';
 import type { ContentRow } from '../engine/rows/content_row.ts';
 import type { VersionRow } from '../engine/rows/version_row.ts';
+import { KeyRefusedError } from '../content/encryption/errors.ts';
 import { ContentMismatchError, ContentMissingError } from '../data_store.ts';
 import { RemoteError } from '../remotes/remote.ts';
 import { ruleFor, rulesOf, type Route } from '../replication_configuration.ts';
@@ -106,7 +107,9 @@ export function failureOf(
   const isUnreadable =
     isPermanent || error instanceof ContentMismatchError || error instanceof ContentMissingError;
   const isLeftOut = isUnreadable || error instanceof ConflictError;
-  const isRefusal = isLeftOut || (error instanceof RemoteError && !error.isTransient);
+  // As an outage, each version under a revoked key would pause the route for all others.
+  const isRefusal =
+    isLeftOut || error instanceof KeyRefusedError || (error instanceof RemoteError && !error.isTransient);
   // Another s3d puts a late version at its place, so the newer ones needn't wait long for it.
   const mayBeOvertaken = isLeftOut || (isRefusal && 'isS3d' in destination && destination.isS3d);
   const before = queueEntries.decode(stored.value).failure;

@@ -3,6 +3,7 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { mapConcurrently } from '../../base/async/concurrently.ts';
 import type { Retention, UpdateObjectRequest } from '../backend.ts';
 import type { EngineOptions } from '../engine/engine.ts';
+import { KeyRefusedError, KeyServiceError } from '../content/encryption/errors.ts';
 import { once, ring } from '../engine/testing/encrypted_objects.ts';
 import { enqueue } from '../engine/versions/replication_queue.ts';
 import { createHarness } from '../../s3/testing/harness.ts';
@@ -261,6 +262,20 @@ describe.each<Kind>(['s3d', 'other'])('to a destination of the kind %s', (kind) 
     expect(
       (await far.engine.listMultipartUploads({ ...inBucket, prefix: '', maxUploads: 9 })).uploads,
     ).toEqual([]);
+  });
+
+  test.each([
+    ['PENDING', new KeyServiceError('sealed')],
+    ['FAILED', new KeyRefusedError('k', 'revoked')],
+  ])('keeps a version as %s while Vault withholds its key', async (status, error) => {
+    const [near, far] = await openPair(kind);
+    await near.put('k', 'v');
+    const read = vi.spyOn(near.context.vault, 'read').mockRejectedValue(error);
+    await near.send();
+    expect([await near.statusOf('k'), await far.contents()]).toEqual([status, []]);
+    read.mockRestore();
+    await near.send();
+    expect(await far.contents()).toEqual(['k=v']);
   });
 
   test('sends while the disk is nearly full', async () => {

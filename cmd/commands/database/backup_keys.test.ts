@@ -68,3 +68,12 @@ test('a row that this version can not read counts as that of a needed key', asyn
   await state.set('state', rowKey(key('team', 'kms')), Buffer.from([]));
   expect(await keysOfBackup()).toEqual([key('team', 'kms'), key('new', 'rest')]);
 });
+
+test('a backup names the version of a key in Vault that it needs', async () => {
+  await new KeyRegister({ state, randomBytes }).use({
+    ...key('a', 'rest'),
+    vaultKey: 's3d',
+    probe: 'vault:v3:p',
+  });
+  expect(describeKeys(await keysOfBackup())).toEqual([expect.stringContaining('a (version 3 of vault:s3d)')]);
+});

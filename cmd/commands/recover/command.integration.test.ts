@@ -16,6 +16,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { encode } from 'cborg';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
+import { encodeRecord } from '../../../base/bytes/cbor_record.ts';
 import { rowKey } from '../../../backend/content/encryption/key_register.ts';
 import { isArchiveId } from '../../../backend/distributed/archive_ids.ts';
 import { epochPrefix } from '../../../backend/distributed/epochs.ts';
@@ -292,6 +293,13 @@ test('it says what tiers, replication and a migration need, and calls their cont
 test("it warns that s3d won't start without a key of the state, although no object is under it", async () => {
   await appendToLogs(putRow(rowKey({ use: 'rest', id: 'old', fingerprint: Buffer.alloc(8) }), Buffer.of(0)));
   expect(await recover()).toMatchObject({ warnings: [saying("put back the encryption key 'old'")] });
+});
+
+test('it names the versions in Vault that the state needs', async () => {
+  const key = { use: 'rest', id: 'main', fingerprint: Buffer.alloc(8) } as const;
+  const row = { ...key, retiring: false, vaultKey: 's3d', probe: 'vault:v3:p' };
+  await appendToLogs(putRow(rowKey(key), encodeRecord(1, row)));
+  expect(await recover()).toMatchObject({ warnings: [saying("key 'main'"), saying("version 3 of 's3d'")] });
 });
 
 test("it warns if the config's external archive is out of reach", async () => {

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { Keyring } from '../../../backend/content/encryption/keyring.ts';
 import { decodeLocator, encodeLocator } from '../../../backend/distributed/locator.ts';
 import { repairRows } from '../../../backend/distributed/transfer/repair_rows.ts';
 import { retireOperation } from '../../../backend/distributed/transfer/retired_rows.ts';
@@ -76,7 +77,10 @@ test.each([
 const contentId = Buffer.alloc(32, 7);
 
 /** Checks one object whose shards belong on the nodes 1 and 2. Only node 3 is there, with the first shard. */
-async function check(fields: Partial<ContentRow>): Promise<Unreadable[]> {
+async function check(
+  fields: Partial<ContentRow>,
+  keyring: Pick<Keyring, 'has'> = { has: () => false },
+): Promise<Unreadable[]> {
   const size = { contentId, sizeBytes: 10, blockSizeBytes: 10 };
   const locator = encodeLocator({ ...size, data: 1, parity: 1, layout: 0, placement: [1, 2] });
   const version = {
@@ -108,7 +112,7 @@ async function check(fields: Partial<ContentRow>): Promise<Unreadable[]> {
   const named: Unreadable[] = [];
   await checkContent(state, {
     nodes: [{ id: 3, storage: { scan, get } as ShardStorage }],
-    keyring: { has: () => false },
+    keyring,
     readsShards: false,
     onUnreadable: async (versions) => void named.push(...versions),
     onProgress: () => undefined,
@@ -139,3 +143,20 @@ test('a version whose encryption key is missing is named', async () => {
     { bucket: 'data', key: 'a\0ä', version_id: 'v1', reason: "the encryption key 'main' is missing" },
   ]);
 });
+
+test.each([
+  ['known', 0],
+  ['other', 1],
+])(
+  'a version under the key %s in Vault is missing only if the key file does not name it',
+  async (name, count) => {
+    const vault = '[vault]\naddress = "https://vault.example.com"\ntoken_file = "/token"';
+    const keyring = Keyring.parse(
+      `active = "main"\n[[keys]]\nid = "main"\nkey = "vault:known"\n${vault}`,
+      'keys',
+    );
+    const wrapped = Buffer.from(`${name}:vault:v1:${'A'.repeat(80)}`);
+    const key = { wrapped, under: { id: 'main', fingerprint: contentId } };
+    expect(await check({ sealed: { frameBytes: 10, storedBytes: 10, key } }, keyring)).toHaveLength(count);
+  },
+);
