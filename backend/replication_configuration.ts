@@ -93,6 +93,9 @@ export function replicationOf(bucket: Pick<Bucket, 'settings'>): ReplicationConf
   return text === undefined ? undefined : parse(text);
 }
 
+/** Account in whose name the other site of a pair signs. It owns nothing. */
+export const siteAccountId = 's3d:site';
+
 /** Returns whether the bucket belongs to a pair of sites, which then owns its rules. */
 export function isPaired(bucket: Pick<Bucket, 'settings'>): boolean {
   return bucket.settings.has('site');

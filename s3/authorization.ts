@@ -21,7 +21,7 @@ import { grantsPermission } from './access/acl.ts';
 import { bucketAcl, hasAcls } from './access/bucket_access.ts';
 import { conditionValues, type BucketFacts } from './access/condition_keys.ts';
 import { decide, type Decision } from './access/decide.ts';
-import { refuseIfFenced } from './access/paired_sites.ts';
+import { isOtherSite, refuseIfFenced } from './access/paired_sites.ts';
 import { policySteps } from './access/policy_steps.ts';
 import { S3Error } from './errors.ts';
 import type { AccessCall, Call } from './exchange.ts';
@@ -145,6 +145,8 @@ export function authorizeAnyPart(call: Call, action: string): Authorize {
     if (!own && !dependsOnKey && !bucket.settings.has('policy')) check(bucket);
     const expectedOwner = call.headers.get('x-amz-expected-bucket-owner');
     if (expectedOwner !== undefined && expectedOwner !== bucket.owner.id) throw accessDenied();
+    // Clients repeat a request that fails as a whole, but not the keys that an answer lists as failed.
+    if (!isOtherSite(caller)) refuseIfFenced(action, bucket);
   };
 }
 
@@ -194,7 +196,7 @@ function authorizing(
 ): Authorize {
   const { action, subject } = asked;
   const expectedOwner = call.headers.get(asked.ownerHeader);
-  const isSite = call.caller.kind === 'signed' && call.caller.credential.isSite === true;
+  const isSite = isOtherSite(call.caller);
   return (bucket, object, upload) => {
     if (asked.ownerHeader === sourceOwnerHeader) {
       call.access.source = { bucket, key: subject.key ?? '', versionId: subject.versionId };

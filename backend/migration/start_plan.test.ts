@@ -1,5 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { region } from '../../s3/testing/harness.ts';
+import { pairRow } from '../engine/buckets/paired_buckets.ts';
+import { pairWith } from '../replication/testing/site.ts';
 import {
   bucket,
   inBucket,
@@ -17,6 +19,12 @@ async function end({ run, verify, worker }: Stores, how: 'finish' | 'cancel' = '
   await worker.control[how](bucket);
   await run();
 }
+
+test('a fenced site starts no migration', async () => {
+  const { context, start } = await openStores();
+  await context.state.batch({ conditions: [], operations: [pairRow.put(pairWith('fenced'))] });
+  await expect(start()).rejects.toThrow('takes no writes');
+});
 
 describe.each([{}, { versioning: 'Enabled' }])('a continued migration (%o)', (settings) => {
   test.each([

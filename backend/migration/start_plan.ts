@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { bytesEqual } from '../../s3db/key_bytes.ts';
 import type { BucketSetting, Owner } from '../backend.ts';
 import type { LoadedBucket } from '../engine/bucket_settings.ts';
+import { pairRow } from '../engine/buckets/paired_buckets.ts';
 import { checkBucketName } from '../engine/buckets/bucket_names.ts';
 import { checkRouteToSource } from './route_to_source.ts';
 import { refuse, type EngineContext } from '../engine/context.ts';
@@ -47,6 +48,11 @@ export async function readPlace(context: EngineContext, request: StartPlace): Pr
   const { bucket: name } = request;
   checkBucketName(name);
   await context.requireFormat(3);
+  // A migration that is running goes on, because clients already see its objects.
+  if (((await pairRow.read(context.state))?.order.here ?? 'open') !== 'open')
+    refuseState(
+      'This site takes no writes, because the other site of its pair has taken over. Migrate there.',
+    );
   const source = await context.remotes.bucket(request, { isUrgent: true, isSource: true });
   const onDisks = request.remote === disksRemote ? await diskBuckets.at(name).find(context.state) : undefined;
   if (onDisks?.row.stage === 'freeing' || onDisks?.row.stage === 'freed')

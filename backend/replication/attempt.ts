@@ -8,7 +8,7 @@ import type { VersionRow } from '../engine/rows/version_row.ts';
 import { KeyRefusedError } from '../content/encryption/errors.ts';
 import { ContentMismatchError, ContentMissingError } from '../data_store.ts';
 import { RemoteError } from '../remotes/remote.ts';
-import { ruleFor, rulesOf, type Route } from '../replication_configuration.ts';
+import { isPaired, ruleFor, rulesOf, type Route } from '../replication_configuration.ts';
 import { unchanged, type Row } from '../state/state_rows.ts';
 import { ConflictError, type Destination } from './destination.ts';
 import type { LocalVersion } from './local_versions.ts';
@@ -73,6 +73,7 @@ export async function attemptToSend(context: EngineContext, attempt: Attempt): P
       row,
       rules,
       rule: ruleFor(rules, { key, row }),
+      isToSite: isPaired(local.bucket.row),
       content,
       entry,
       remember,

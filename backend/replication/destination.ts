@@ -17,6 +17,7 @@ import { isPaired, type Route } from '../replication_configuration.ts';
 import type { Bucket, Retention } from '../requests/buckets.ts';
 import type { ChangeTimes } from '../requests/foreign.ts';
 import { DELETIONS_HEADER, PROBE_HEADER, probeAnswer } from './protocol.ts';
+import { hasOtherAccess } from './site_protocol.ts';
 
 const pageVersions = 250;
 
@@ -181,7 +182,7 @@ export function isSameVersion(found: RemoteHead | 'marker', row: VersionRow): bo
 export async function differingAttributes(
   context: EngineContext,
   copy: { remote: RemoteBucket; name: RemoteName; head: RemoteHead; row: VersionRow },
-): Promise<(keyof ChangeTimes)[]> {
+): Promise<(keyof ChangeTimes | 'access')[]> {
   const { remote, name, head, row } = copy;
   const none = new Map<string, string>();
   const isUntagged = (row.tags ?? row.changedMs?.tags) === undefined && (head.tagCount ?? 0) === 0;
@@ -189,7 +190,8 @@ export async function differingAttributes(
   const [ours, theirs] = [row, head].map(({ lock }) => inForce(context, lock?.retention));
   // The destination's default retention applies to versions that have none in force.
   const isDefault = ours === undefined && row.changedMs?.retention === undefined;
-  const differing: (keyof ChangeTimes)[] = [];
+  const differing: (keyof ChangeTimes | 'access')[] = [];
+  if (hasOtherAccess(head.headers, row)) differing.push('access');
   if (!isDeepStrictEqual(tags, row.tags ?? none)) differing.push('tags');
   if (!isDefault && !satisfies(theirs, ours)) differing.push('retention');
   if ((head.lock?.legalHold ?? false) !== (row.lock?.legalHold ?? false)) differing.push('legalHold');

@@ -19,6 +19,7 @@ import {
   versionsIn,
   type KeyVersion,
 } from './local_versions.ts';
+import { hasOtherAccess } from './site_protocol.ts';
 
 const pageRows = 256;
 const callsAtOnce = 16;
@@ -96,6 +97,9 @@ async function lostAmong(
     });
     if (found === 'refused') return [{ ...version, copyId: copyIdOf(subject) }];
     if (!isIntact(subject, found)) return [version];
+    // A copy from before the pairing lacks the owner and the ACL.
+    if (found !== undefined && found !== 'marker' && hasOtherAccess(found.headers, version.row))
+      return [{ ...version, copyId: copyIdOf(subject) }];
     if (found !== 'marker')
       await addWitness(context, destination, {
         route,

@@ -1,13 +1,14 @@
-import { isDeepStrictEqual } from 'node:util';
 import { given } from '../../base/given.ts';
 import type { Proposal } from '../engine/commit.ts';
 import { commitMany } from '../engine/commit_many.ts';
 import type { EngineContext } from '../engine/context.ts';
 import { queueEntries, entryKey, identityRow, type Failure } from '../engine/rows/replication_rows.ts';
 import type { Copy, VersionRow } from '../engine/rows/version_row.ts';
+import { sharedAcl } from '../engine/versions/acl_writes.ts';
+import { hasSameChanges } from '../engine/versions/attributes.ts';
 import { copyOn, isWaiting, withCopy } from '../engine/versions/replication_queue.ts';
 import type { ObjectChange } from '../object_changes.ts';
-import { ruleFor, rulesOf, type Route } from '../replication_configuration.ts';
+import { isPaired, ruleFor, rulesOf, type Route } from '../replication_configuration.ts';
 import { isAbsenceCertain, type Row } from '../state/state_rows.ts';
 import { findLocal, noChange, rewrite, type LocalVersion } from './local_versions.ts';
 import { isDeletion, proposeDeletionResult } from './send_deletion.ts';
@@ -102,7 +103,7 @@ async function propose(context: EngineContext, route: Route, result: Result): Pr
   }
   const before = copyOn(route, local.version.row);
   const status = statusAfter(route, { local, result });
-  const row = withCopy(local.version.row, {
+  const row = withCopy(isPaired(local.bucket.row) ? sharedAcl(local.version.row) : local.version.row, {
     route,
     status,
     versionId: result.sent?.copyId ?? before?.versionId,
@@ -134,8 +135,8 @@ function statusAfter(
   const { row } = local.version;
   const copy = copyOn(route, row);
   if (result.sent !== undefined) {
-    // Tags or lock may have changed while the version was on its way.
-    return isDeepStrictEqual(result.sent.row.changedMs, row.changedMs) ? 'COMPLETED' : 'PENDING';
+    // Tags, lock or ACL may have changed while the version was on its way.
+    return hasSameChanges(result.sent.row, row) ? 'COMPLETED' : 'PENDING';
   }
   if (!isWanted(route, local))
     return copy?.versionId === undefined || copy.status === 'FAILED' ? undefined : 'COMPLETED';

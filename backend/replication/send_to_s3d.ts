@@ -3,9 +3,10 @@ import type { ForeignVersion, Retention } from '../backend.ts';
 import type { VersionRow } from '../engine/rows/version_row.ts';
 import { inForce } from '../engine/versions/object_lock.ts';
 import { copyOn } from '../engine/versions/replication_queue.ts';
-import { RemoteError } from '../remotes/remote.ts';
+import { RemoteError, type RemoteHeaders } from '../remotes/remote.ts';
 import { ConflictError, isSameVersion, lookAt, lostCopy, unfit } from './destination.ts';
 import { encodeReplica } from './protocol.ts';
+import { encodeOriginal } from './site_protocol.ts';
 import { standingOf } from './standing.ts';
 import { upload, type Transfer } from './upload.ts';
 
@@ -34,7 +35,7 @@ export async function sendToS3d(transfer: Transfer): Promise<string> {
 async function createCopy(transfer: Transfer): Promise<void> {
   const { remote, key, row, signal } = transfer;
   const standing = await standingOf(transfer);
-  const headers = encodeReplica({ ...row, standing });
+  const headers = { ...encodeReplica({ ...row, standing }), ...originalOf(transfer) };
   const { versionId = 'null' } = await (row.deleteMarker === true
     ? remote.delete({ key, headers, signal })
     : upload(transfer, { headers }));
@@ -46,7 +47,11 @@ async function createCopy(transfer: Transfer): Promise<void> {
     await updateCopy(transfer, 'overtaken');
 }
 
-/** Sends the tags and lock. Returns false if the destination doesn't have the version. */
+function originalOf({ isToSite, row }: Transfer): RemoteHeaders {
+  return isToSite ? encodeOriginal(row) : {};
+}
+
+/** Sends what can change in a version. Returns false if the destination doesn't have the version. */
 async function updateCopy(transfer: Transfer, news?: 'overtaken'): Promise<boolean> {
   const { remote, key, row, signal } = transfer;
   const name = { key, versionId: row.versionId, signal };
@@ -66,14 +71,15 @@ async function updateCopy(transfer: Transfer, news?: 'overtaken'): Promise<boole
 
 /** @throws ConflictError if the destination takes all but the retention */
 async function sendAttributes(
-  { context, remote, key, row, signal }: Transfer,
+  transfer: Transfer,
   {
     standing,
     retention: theirs,
   }: { readonly standing: ForeignVersion['standing']; readonly retention: Retention | undefined },
 ): Promise<void> {
+  const { context, remote, key, row, signal } = transfer;
   const send = (changes: Pick<VersionRow, 'lock' | 'changedMs'>): Promise<unknown> => {
-    const headers = encodeReplica({ ...row, ...changes, standing });
+    const headers = { ...encodeReplica({ ...row, ...changes, standing }), ...originalOf(transfer) };
     return remote.putTags({ key, versionId: row.versionId, signal, tags: row.tags ?? new Map(), headers });
   };
   const ours = inForce(context, row.lock?.retention);
@@ -88,7 +94,7 @@ async function sendAttributes(
     );
   } catch (error) {
     if (!(error instanceof RemoteError) || error.code !== 'AccessDenied' || theirs === undefined) throw error;
-    // A legal hold must not wait for the retention.
+    // A legal hold or an ACL must not wait for the retention.
     await send({ lock: given({ legalHold: row.lock?.legalHold }), changedMs: otherTimes });
     const advice =
       theirs.mode === 'COMPLIANCE'

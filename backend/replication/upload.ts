@@ -29,6 +29,8 @@ export interface Transfer extends KeyVersion, Destination {
   readonly rules: readonly ReplicationRule[];
   /** Undefined if only tags and lock are sent, and no rule selects the version any more. */
   readonly rule: ReplicationRule | undefined;
+  /** Whether the destination is the other site of a pair. */
+  readonly isToSite: boolean;
   /** Undefined for a delete marker. */
   readonly content: ContentRow | undefined;
   /** The entry as it was before this attempt. */
@@ -50,7 +52,7 @@ export async function upload(
   transfer: Transfer,
   more: Pick<RemoteWrite, 'headers' | 'lock'>,
 ): Promise<RemoteWritten> {
-  const { remote, key, row, rule, content, signal } = transfer;
+  const { remote, key, row, rule, isToSite, content, signal } = transfer;
   const write: RemoteWrite = {
     key,
     signal,
@@ -58,7 +60,8 @@ export async function upload(
       metadata: content?.metadata,
       tags: row.tags,
       lock: more.lock,
-      storageClass: rule?.storageClass,
+      // Each site has its own tiers, and moves versions there by its own rules.
+      storageClass: isToSite && content?.tier === undefined ? row.storageClass : rule?.storageClass,
     }),
     headers: { ...more.headers, ...encryptionHeaders(transfer) },
   };
@@ -179,13 +182,14 @@ async function* unlessDeleted(
     throw new Error('the version was deleted while it was sent');
 }
 
-function encryptionHeaders({ content, rule }: Transfer): RemoteHeaders {
+function encryptionHeaders({ content, rule, isToSite }: Transfer): RemoteHeaders {
   const sse = content?.sse;
   if (sse?.type !== 'aws:kms') return given({ 'x-amz-server-side-encryption': sse?.type });
   const hasContext = sse.context.length > '{}'.length;
   return given({
     'x-amz-server-side-encryption': sse.type,
-    'x-amz-server-side-encryption-aws-kms-key-id': rule?.kmsKeyId,
+    'x-amz-server-side-encryption-aws-kms-key-id': isToSite ? sse.keyId : rule?.kmsKeyId,
+    'x-amz-server-side-encryption-bucket-key-enabled': isToSite ? String(sse.bucketKey) : undefined,
     'x-amz-server-side-encryption-context': hasContext
       ? Buffer.from(sse.context).toString('base64')
       : undefined,

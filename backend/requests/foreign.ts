@@ -1,5 +1,5 @@
 import type { Condition, Operation } from '../../s3db/database.ts';
-import type { BucketRequest, ObjectLock } from './buckets.ts';
+import type { BucketRequest, ObjectLock, Owner } from './buckets.ts';
 
 /** What places a version in the history of its key. Versions are ordered by time, then sequence, then a hash of the ID. */
 export interface VersionIdentity {
@@ -11,6 +11,28 @@ export interface VersionIdentity {
 
 /** Times of the last changes to a replicated version, by which two stores choose the same value. Absent: never changed. */
 export type ChangeTimes = Readonly<Partial<Record<'tags' | 'retention' | 'legalHold', number>>>;
+
+/** The last PutObjectAcl that a version got at one site of a pair. */
+export interface AclWrite {
+  /** ID of the bucket at that site, in hex. */
+  readonly writer: string;
+  readonly atMs: number;
+  /** Whether a later write has seen this one. Then `acl` is dropped. */
+  readonly isReplaced?: boolean;
+  /** Absent: the default ACL. */
+  readonly acl?: string;
+}
+
+/** Owner and ACL of a version at the other site of a pair. */
+export interface Original {
+  readonly owner: Owner;
+  readonly acl?: string;
+  readonly aclWrites?: readonly AclWrite[];
+  /** Whether the version is a replica there too. */
+  readonly isReplica: boolean;
+  /** Returns the ACL that grants only what each of these grants. Undefined stands for the default ACL. */
+  readonly commonAcl: (acls: readonly (string | undefined)[], ownerId: string) => string | undefined;
+}
 
 /**
  * Version that was created in another store. A request with it keeps that store's ID, time and ETag, and inserts the
@@ -36,6 +58,8 @@ export interface ForeignVersion extends VersionIdentity {
   /** Lock in the other store, in place of the request's. Its retention may have ended. */
   readonly lock?: ObjectLock;
   readonly changedMs?: ChangeTimes;
+  /** Present if the other site of a pair sends the replica. None of the bucket's defaults applies to it then. */
+  readonly original?: Original;
   /** Returns more conditions and operations for the batch. Called at each attempt to commit; throws to refuse. */
   readonly rows?: () => Promise<{
     readonly conditions: readonly Condition[];

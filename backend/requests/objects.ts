@@ -223,6 +223,8 @@ export interface DeleteObjectRequest extends BucketRequest {
    * passed on, and fails with VersionIsLocked under any lock.
    */
   readonly replicated?: DeletedVersion;
+  /** Whether that store is the other site of the pair. The deletion of a third store is passed on to that site. */
+  readonly isFromSite?: boolean;
 }
 
 export interface ObjectDeleted {
@@ -289,7 +291,7 @@ export interface UpdateObjectRequest extends BucketRequest {
    * The version's state in a store that replicates it, together with `tags`. Tags, retention and legal hold are each taken
    * if they are newer than those here.
    */
-  readonly foreign?: Pick<ForeignVersion, 'lock' | 'changedMs' | 'standing'>;
+  readonly foreign?: Pick<ForeignVersion, 'lock' | 'changedMs' | 'standing' | 'original'>;
   /**
    * Checks whether the caller may bypass GOVERNANCE retention, and throws if not. Needed to weaken such a retention.
    */

@@ -24,6 +24,8 @@ export interface CreateUploadRequest extends BucketRequest {
   readonly encryption?: EncryptionRequest;
   readonly tags?: Tags;
   readonly lock?: ObjectLock;
+  /** Version of another store that the upload will become. The completion names it again. */
+  readonly foreign?: ForeignVersion;
   /** Facts about this request that `authorize` gets again for each part and for the completion. */
   readonly accessFacts?: Readonly<Record<string, string>>;
 }

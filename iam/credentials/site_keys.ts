@@ -1,5 +1,6 @@
 /** The key with which the other site of a pair signs its requests to this one. It is no user's, so it isn't replicated. */
 import type { Credential } from '../../auth/credentials.ts';
+import { siteAccountId } from '../../backend/replication_configuration.ts';
 import { arrayOf, bytes, mapOf, text } from '../../backend/state/fields.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
 import { defineRow } from '../../backend/state/row.ts';
@@ -76,7 +77,7 @@ export class SiteKeys {
     return ((await keysRow.read(this.#state))?.keys ?? []).map(({ accessKeyId, sealedSecret }) => ({
       accessKeyId,
       secretAccessKey: this.#sealer.open(sealedSecret, accessKeyId),
-      accountId: 's3d:site',
+      accountId: siteAccountId,
       displayName: 'paired-site',
       admin: false,
       policy: [],

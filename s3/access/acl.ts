@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import type { Owner } from '../../backend/backend.ts';
 
 export const permissions = ['FULL_CONTROL', 'READ', 'WRITE', 'READ_ACP', 'WRITE_ACP'] as const;
@@ -102,6 +103,21 @@ export function grantsPermission(acl: Acl, account: string | undefined, permissi
 function includes(grantee: Grantee, account: string | undefined): boolean {
   if ('account' in grantee) return grantee.account === account;
   return grantee.group === 'AllUsers' || (grantee.group === 'AuthenticatedUsers' && account !== undefined);
+}
+
+/** Returns the stored ACL that has only the grants which each of the stored ACLs has, by itself or by FULL_CONTROL. */
+export function commonAcl(texts: readonly (string | undefined)[], ownerId: string): string | undefined {
+  const acls = texts.map((text) => decodeAcl(text, ownerId));
+  const covers = (acl: Acl, { grantee, permission }: Grant): boolean =>
+    acl.some(
+      (one) =>
+        [permission, 'FULL_CONTROL'].includes(one.permission) && isDeepStrictEqual(one.grantee, grantee),
+    );
+  const common: Grant[] = [];
+  for (const grant of acls.flat()) {
+    if (!covers(common, grant) && acls.every((acl) => covers(acl, grant))) common.push(grant);
+  }
+  return encodeAcl(common, ownerId);
 }
 
 const groups = Object.keys(groupUris) as Group[];

@@ -2,10 +2,15 @@
 import type { Bucket } from '../../backend/backend.ts';
 import { isFenced, isPaired } from '../../backend/replication_configuration.ts';
 import { S3Error } from '../errors.ts';
+import type { Caller } from '../exchange.ts';
 
 /** What replication, comparisons and reads from the other site need. */
 const siteActions =
   /^s3:(?:Replicate\w+|(?:Get|Put|Delete)Object\w*|List(?:Bucket\w*|MultipartUploadParts)|AbortMultipartUpload|GetBucketVersioning|BypassGovernanceRetention)$/;
+
+export function isOtherSite(caller: Caller): boolean {
+  return caller.kind === 'signed' && caller.credential.isSite === true;
+}
 
 /**
  * Returns whether the other site may do this. No policy binds it, because the same policy has decided there, about the

@@ -5,6 +5,9 @@ import {
   deletionQueryId,
   REPLICA_HEADER,
 } from '../../backend/replication/protocol.ts';
+import { decodeOriginal, ORIGINAL_HEADER } from '../../backend/replication/site_protocol.ts';
+import { commonAcl, decodeAcl } from '../access/acl.ts';
+import { isOtherSite } from '../access/paired_sites.ts';
 import { authorize, signedOwner } from '../authorization.ts';
 import { S3Error } from '../errors.ts';
 import type { Call } from '../exchange.ts';
@@ -33,7 +36,7 @@ export function replicaRequest(
   if (header === undefined) return undefined;
   // Authentication has refused the header if it is unsigned, as it does with all that begin with `x-amz-`.
   signedOwner(call);
-  const foreign = decodeReplica(header);
+  const foreign = { ...decodeReplica(header), ...originalOf(call) };
   const action = actionsOf.get(call.operation);
   const changedVersion = call.operation === 'PutObjectTagging' ? foreign.versionId : undefined;
   if (action === undefined || call.query.get('versionId') !== changedVersion) refuseHeader();
@@ -59,7 +62,9 @@ export function replicaRequest(
  */
 export function replicatedDeletion(
   call: Call,
-): { readonly replicated: DeletedVersion; readonly authorize: Authorize } | undefined {
+):
+  | { readonly replicated: DeletedVersion; readonly isFromSite: boolean; readonly authorize: Authorize }
+  | undefined {
   const header = call.headers.get(REPLICA_HEADER);
   const replicated = header === undefined ? undefined : decodeDeletion(header);
   if (replicated === undefined) return undefined;
@@ -71,11 +76,21 @@ export function replicatedDeletion(
   );
   return {
     replicated,
+    isFromSite: isOtherSite(call.caller),
     authorize: (bucket, object) => {
       for (const check of checks) check(bucket, object);
       requireVersioning(bucket);
     },
   };
+}
+
+/** Only the other site may name an owner, and it must. Its key is valid only for paired buckets. */
+function originalOf(call: Call): Pick<ForeignVersion, 'original'> {
+  const header = call.headers.get(ORIGINAL_HEADER);
+  if (isOtherSite(call.caller))
+    return { original: { ...decodeOriginal(header ?? '', (acl) => decodeAcl(acl, '')), commonAcl } };
+  if (header === undefined) return {};
+  throw new S3Error('AccessDenied', "Only the other site of a pair can set a replica's owner.");
 }
 
 function requireVersioning(bucket: Bucket): void {

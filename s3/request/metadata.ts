@@ -1,5 +1,7 @@
 import type { ObjectMetadata, SystemMetadata } from '../../backend/backend.ts';
+import { isOtherSite } from '../access/paired_sites.ts';
 import { S3Error } from '../errors.ts';
+import type { Call } from '../exchange.ts';
 import type { RequestHeaders } from '../http/headers.ts';
 import { decodeHeaderText, headerValue, isHeaderName, rfc2047Decode, rfc2047Encode } from './header_text.ts';
 
@@ -38,6 +40,11 @@ export function readMetadata(headers: RequestHeaders): ObjectMetadata {
     });
   }
   return metadata;
+}
+
+/** Like `readMetadata`, but takes all that the other site has, which a migration may have brought there. */
+export function newMetadata({ caller, headers }: Pick<Call, 'caller' | 'headers'>): ObjectMetadata {
+  return isOtherSite(caller) ? metadataOf(headers) : readMetadata(headers);
 }
 
 /** Returns the metadata in headers without checking it, because other stores have other limits. */

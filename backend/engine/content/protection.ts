@@ -1,7 +1,7 @@
 import { given } from '../../../base/given.ts';
 import { createHmac } from 'node:crypto';
 import type { Condition } from '../../../s3db/database.ts';
-import type { EncryptionRequest, ObjectEncryption, ObjectMetadata, Owner } from '../../backend.ts';
+import type { EncryptionRequest, ForeignVersion, ObjectEncryption, ObjectMetadata, Owner } from '../../backend.ts';
 import { mayShrink } from '../../content/compression/compressible.ts';
 import { chooseCompression, type ContentDestination } from '../../content/compression/rules.ts';
 import { checkOfCustomerKey, isCustomerKey } from '../../content/encryption/customer_key.ts';
@@ -13,6 +13,7 @@ import type { MasterKey, MasterKeys } from '../../content/encryption/master_keys
 import { encryptionOf, type SseRow } from '../../content/encryption/sse_row.ts';
 import type { SealedRow, WrappedKey } from '../../content/frames/sealed_row.ts';
 import type { VaultWriteOptions, VaultWritten, WrapUnder } from '../../content/frames/vault.ts';
+import { isPaired, siteAccountId } from '../../replication_configuration.ts';
 import type { LoadedBucket } from '../bucket_settings.ts';
 import { bucketEncryption } from '../../content/encryption/bucket_encryption.ts';
 import { refuse, type EngineContext } from '../context.ts';
@@ -56,24 +57,33 @@ export async function protectionOf(
     readonly bucket: LoadedBucket;
     readonly storageClass: string;
     readonly metadata: ObjectMetadata;
+    readonly foreign?: ForeignVersion | undefined;
   },
 ): Promise<Protection> {
   await context.protection.start.passed();
   checkNotBlocked(object.bucket, object.asked);
-  const sse = sseFor(context, object.asked ?? defaultEncryption(context, object.bucket), object.writer);
+  const sse = sseFor(context, object.asked ?? defaultEncryption(context, object.bucket, object.foreign), object.writer);
   const customerKey = object.asked?.type === 'customer' ? object.asked.key : undefined;
   const { bucket, storageClass, metadata } = object;
-  return protect(context, { sse, customerKey, metadata, bucket: bucket.name, storageClass });
+  const unshown = unshownEncryption(bucket);
+  return protect(context, { sse, unshown, customerKey, metadata, bucket: bucket.name, storageClass });
 }
 
 /** Returns the encryption of new objects for which the client asks for none. */
 export function defaultEncryption(
   context: EngineContext,
   bucket: LoadedBucket,
+  foreign?: ForeignVersion,
 ): EncryptionRequest | undefined {
+  if (foreign?.original !== undefined) return undefined;
   return (
     bucketEncryption(bucket) ?? (isEncryptedAtRest(context, bucket.name) ? { type: 'AES256' } : undefined)
   );
+}
+
+/** A replica from the other site shows no encryption if its original doesn't. The bucket's default still protects its bytes. */
+export function unshownEncryption(bucket: LoadedBucket): SseRow | undefined {
+  return isPaired(bucket) && bucketEncryption(bucket) !== undefined ? { type: 'AES256' } : undefined;
 }
 
 export function isEncryptedAtRest({ protection }: EngineContext, bucket: string): boolean {
@@ -92,6 +102,7 @@ export async function protectionOfPart(
     /** The account that began the upload. */
     readonly writer: Owner;
     readonly sse: SseRow | undefined;
+    readonly unshown: SseRow | undefined;
     readonly metadata: ObjectMetadata;
     readonly customerKey: Uint8Array | undefined;
   },
@@ -104,7 +115,7 @@ export async function protectionOfPart(
 
 async function protect(context: EngineContext, object: ProtectedObject): Promise<Protection> {
   const compression = chooseCompression(context.protection.compression, object);
-  const under = (): Promise<WrapUnder | undefined> => wrapUnder(context, object.sse, object.customerKey);
+  const under = (): Promise<WrapUnder | undefined> => wrapUnder(context, object.sse ?? object.unshown, object.customerKey);
   const today = await under();
   if (today !== undefined && 'key' in today) {
     keysOf(context).checkUsable({ ...today.key, use: useOf(today) });
@@ -198,6 +209,8 @@ interface ProtectedObject extends ContentDestination {
   /** Absent for content that becomes an object of its own. */
   readonly place?: PartPlace;
   readonly sse: SseRow | undefined;
+  /** Encryption for content without `sse`, which clients don't see. */
+  readonly unshown?: SseRow | undefined;
   readonly customerKey: Uint8Array | undefined;
   readonly metadata: ObjectMetadata;
 }
@@ -249,6 +262,8 @@ function kmsKey(ring: Keyring, keyId: string): RingEntry {
 }
 
 function checkAccount(ring: Keyring, keyId: string, writer: Owner): void {
+  // The other site has checked the real writer, whom a version doesn't record.
+  if (writer.id === siteAccountId) return;
   if (isManaged(ring, keyId) || ring.allows(kmsKey(ring, keyId).id, writer.id)) return;
   refuse('AccessDenied', `The key '${keyId}' is limited to other accounts.`);
 }

@@ -4,6 +4,7 @@ import { commit, type Proposal } from '../commit.ts';
 import { commitMany } from '../commit_many.ts';
 import { translateErrors } from '../translate_errors.ts';
 import type { ObjectChange, ObjectEvent } from '../../object_changes.ts';
+import { isPaired } from '../../replication_configuration.ts';
 import { refuse, type EngineContext } from '../context.ts';
 import { markDeleted, shownVersionId } from '../versions/current_version.ts';
 import { removesCurrent, type VersionChange } from '../versions/version_change.ts';
@@ -136,10 +137,15 @@ async function removeReplicated(
     refuse('VersionIsLocked', `${lock} protects this version.`, { Key: key, VersionId: versionId });
   }
   const change = await removeVersion(context, target, version);
+  const isPassedOn = isPaired(bucket.row) && request.isFromSite !== true;
   return {
     ...change,
     ...done,
-    operations: [...change.operations, tombstone],
+    operations: [
+      ...change.operations,
+      tombstone,
+      ...(isPassedOn ? queueDeletion(context, target, version.row) : []),
+    ],
     changes: [{ ...told(context, { request, target, change }), foreign: 'replica' }],
   };
 }

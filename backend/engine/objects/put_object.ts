@@ -35,6 +35,7 @@ export async function putObject(context: EngineContext, request: PutObjectReques
       bucket: target.bucket.row,
       storageClass,
       metadata: request.metadata,
+      foreign: request.foreign,
     }),
     signal: request.signal,
   });

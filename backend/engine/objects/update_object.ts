@@ -1,6 +1,7 @@
 import { given } from '../../../base/given.ts';
 import type { Bucket, ObjectLock, ObjectUpdated, UpdateObjectRequest } from '../../backend.ts';
 import type { EngineContext } from '../context.ts';
+import { mergeAccess } from '../versions/acl_writes.ts';
 import { mergeAttributes } from '../versions/attributes.ts';
 import { checkInFuture, checkRetentionChange, requireLockOf } from '../versions/object_lock.ts';
 import type { VersionRow } from '../rows/version_row.ts';
@@ -18,6 +19,7 @@ export async function updateObject(
   return updateVersion(context, {
     ...request,
     isReplicated: request.foreign !== undefined,
+    isFromSite: request.foreign?.original !== undefined,
     standing: request.foreign?.standing,
     change: (bucket, row) => {
       if (request.foreign !== undefined) return merged(context, request, { bucket, row });
@@ -43,7 +45,8 @@ function merged(
   if (attributes.lock !== undefined) requireLockOf(version.bucket);
   checkRetentionChange(context, { key, ...version }, { to: attributes.lock?.retention, bypassGovernance });
   const { lock: _lock, tags: _tags, ...rest } = version.row;
-  return { ...rest, ...attributes };
+  const row = { ...rest, ...attributes };
+  return foreign?.original === undefined ? row : mergeAccess(row, foreign.original);
 }
 
 function lockAfter(

@@ -1,6 +1,6 @@
 import type { ObjectAclUpdated, UpdateObjectAclRequest } from '../../backend.ts';
 import type { EngineContext } from '../context.ts';
-import type { VersionRow } from '../rows/version_row.ts';
+import { writeAcl } from '../versions/acl_writes.ts';
 import { existingObject } from '../versions/targets.ts';
 import { updateVersion } from '../versions/update_version.ts';
 
@@ -14,11 +14,9 @@ export async function updateObjectAcl(
 ): Promise<ObjectAclUpdated> {
   return updateVersion(context, {
     ...request,
-    change: (bucket, row) => withAcl(row, request.change(bucket, existingObject(request.key, row))),
+    change: (bucket, row) => {
+      const acl = request.change(bucket, existingObject(request.key, row));
+      return writeAcl(row, { acl, bucket, nowMs: context.clock() });
+    },
   });
-}
-
-function withAcl(row: VersionRow, acl: string | undefined): VersionRow {
-  const { acl: _, ...rest } = row;
-  return acl === undefined ? rest : { ...rest, acl };
 }

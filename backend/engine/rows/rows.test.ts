@@ -116,6 +116,17 @@ const kinds: Readonly<Record<string, Kind>> = {
   'bucket with settings': { row: configuredBucket, encode: encodeBucket, decode: decodeBucket },
   version: { row: version, encode: encodeVersion, decode: decodeVersion },
   'protected version': { row: protectedVersion, encode: encodeVersion, decode: decodeVersion },
+  'version in a paired bucket': {
+    row: {
+      ...version,
+      aclWrites: [
+        { writer: '01', atMs: 5, isReplaced: true },
+        { writer: '02', atMs: 6, acl: '[]' },
+      ],
+    },
+    encode: encodeVersion,
+    decode: decodeVersion,
+  },
   'delete marker': { row: marker, encode: encodeVersion, decode: decodeVersion },
   content: { row: content, encode: encodeContent, decode: decodeContent },
   'content in parts': { row: joined, encode: encodeContent, decode: decodeContent },

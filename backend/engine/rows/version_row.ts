@@ -1,6 +1,7 @@
 import { given } from '../../../base/given.ts';
 import type { ChecksumAlgorithm, ChecksumType, ObjectLock, Owner, Tags } from '../../backend.ts';
-import type { ChangeTimes, VersionIdentity } from '../../requests/foreign.ts';
+import type { AclWrite, ChangeTimes, VersionIdentity } from '../../requests/foreign.ts';
+import { arrayOf, boolean, integer, mapOf, optional, text } from '../../state/fields.ts';
 import {
   CorruptRecordError,
   decodeRecord,
@@ -13,6 +14,10 @@ const VERSION = 1;
 /** Record version of the rows that a program without format version 3 would misread. It refuses them instead. */
 const EXTENDED = 2;
 const replicationStatuses = ['PENDING', 'COMPLETED', 'FAILED', 'REPLICA'] as const;
+
+export const aclWritesField = arrayOf(
+  mapOf<AclWrite>({ writer: text, atMs: integer, isReplaced: optional(boolean), acl: optional(text) }),
+);
 
 /**
  * Row of a version, with what listings and access decisions need. The rest is in the content row. Each version has a
@@ -42,6 +47,8 @@ export interface VersionRow {
   readonly checksum?: { readonly algorithm: ChecksumAlgorithm; readonly type: ChecksumType };
   /** ACL, if it isn't the default. */
   readonly acl?: string;
+  /** What `acl` follows from, by the rules of `acl_writes.ts`. Only in buckets that are or were paired. */
+  readonly aclWrites?: readonly AclWrite[];
   readonly tags?: Tags;
   readonly lock?: ObjectLock;
   /**
@@ -90,6 +97,7 @@ export function decodeVersion(bytes: Uint8Array): VersionRow {
   const fields = decodeRecord(bytes, { kind: 'version', newest: EXTENDED });
   const checksum = fields.optionalMap('checksum');
   const acl = fields.optionalText('acl');
+  const aclWrites = fields.optionalArray('aclWrites');
   const nullMtimeMs = fields.optionalInteger('nullMtimeMs');
   const storedMs = fields.optionalInteger('storedMs');
   return {
@@ -105,7 +113,7 @@ export function decodeVersion(bytes: Uint8Array): VersionRow {
     ...(checksum === undefined
       ? {}
       : { checksum: { algorithm: algorithmOf(checksum), type: typeOf(checksum) } }),
-    ...given({ acl }),
+    ...given({ acl, aclWrites: aclWrites && aclWritesField.read(aclWrites, { kind: 'version' }) }),
     ...(fields.has('deleteMarker') && fields.boolean('deleteMarker') ? { deleteMarker: true } : {}),
     ...given({
       nullMtimeMs,

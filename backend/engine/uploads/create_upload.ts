@@ -5,7 +5,7 @@ import { commit } from '../commit.ts';
 import { refuse, type EngineContext } from '../context.ts';
 import { mintId, uploadIdText } from '../ids.ts';
 import { checkKey } from '../object_keys.ts';
-import { checkLockAsked } from '../versions/object_lock.ts';
+import { checkLockAsked, requireLockOf } from '../versions/object_lock.ts';
 import { ownershipOf } from '../objects/commit_content.ts';
 import { encryptionOf, type SseRow } from '../../content/encryption/sse_row.ts';
 import { defaultEncryption, protectUpload } from '../content/protection.ts';
@@ -30,8 +30,10 @@ export async function createMultipartUpload(
     const bucket = await readBucket(context, request);
     const { owner, acl } = ownershipOf(request, bucket.row);
     checkLockAsked(context, request.lock, bucket.row);
+    if (request.foreign?.original !== undefined && request.foreign.lock !== undefined)
+      requireLockOf(bucket.row);
     checkNotBlocked(bucket.row, request.encryption);
-    const asked = request.encryption ?? defaultEncryption(context, bucket.row);
+    const asked = request.encryption ?? defaultEncryption(context, bucket.row, request.foreign);
     const { sse: encryption, conditions } = await protectUpload(
       context,
       { asked, writer: request.owner },

@@ -21,7 +21,13 @@ import { findObject, openObject } from '../objects/get_object.ts';
 import { contentIdOf, mintId } from '../ids.ts';
 import { checkKey } from '../object_keys.ts';
 import { checkSourcePreconditions } from '../objects/preconditions.ts';
-import { checkUploadKey, encryptionField, protectionOfPart, sealContent } from '../content/protection.ts';
+import {
+  checkUploadKey,
+  encryptionField,
+  protectionOfPart,
+  unshownEncryption,
+  sealContent,
+} from '../content/protection.ts';
 import { rangeBytes } from '../content/ranges.ts';
 import { partKey } from '../rows/row_keys.ts';
 import { encodeContent } from '../rows/content_row.ts';
@@ -105,6 +111,7 @@ async function writePart(
       bucket: request.bucket,
       storageClass: upload.row.storageClass,
       sse,
+      unshown: unshownEncryption(part.target.bucket.row),
       metadata,
       customerKey: request.customerKey,
     }),

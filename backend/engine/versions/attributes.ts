@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import { given } from '../../../base/given.ts';
 import type { VersionRow } from '../rows/version_row.ts';
 
@@ -20,6 +21,12 @@ export function stampChanges(
   const changedMs = { ...before.changedMs };
   for (const name of changed) changedMs[name] = Math.max(Math.floor(nowMs), rankOf(name, before) + 1);
   return { ...row, changedMs };
+}
+
+/** Returns whether two rows of a version have had the same changes, of those that are replicated. */
+export function hasSameChanges(a: VersionRow, b: VersionRow): boolean {
+  const [ofA, ofB] = [a, b].map((row) => [row.changedMs ?? {}, row.aclWrites ?? []]);
+  return isDeepStrictEqual(ofA, ofB);
 }
 
 /** Returns the newer value of each attribute. The order in which a store learns of changes doesn't matter. */

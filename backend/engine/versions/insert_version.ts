@@ -2,6 +2,7 @@ import { given } from '../../../base/given.ts';
 import type { Operation } from '../../../s3db/database.ts';
 import type { Bucket, ForeignVersion } from '../../backend.ts';
 import { defaultRetentionAt } from '../../object_lock_configuration.ts';
+import { isPaired } from '../../replication_configuration.ts';
 import { refuse, type EngineContext } from '../context.ts';
 import { timeOfVersionId } from '../ids.ts';
 import { rowUnchanged, type ReadRow } from '../read_bucket.ts';
@@ -12,6 +13,7 @@ import { storedAt } from '../store_time.ts';
 import { makeGarbage, type NewHead, type VersionFields } from './version_change.ts';
 import { headAbove, putHead, rewriteVersion } from './heads.ts';
 import { liftVersion } from './late_versions.ts';
+import { sharedAcl } from './acl_writes.ts';
 import { stampChanges } from './attributes.ts';
 import { admitReplica } from './deleted_versions.ts';
 import { requireLockOf } from './object_lock.ts';
@@ -40,7 +42,7 @@ export async function insertVersion(
   const placed = await placeInSecond(context, target, foreign);
   const change =
     linked === undefined
-      ? await insert(context, target, rowOf(context, target, { foreign: placed, fields }))
+      ? await insert(context, target, { foreign: placed, fields })
       : fill(context, target, { linked, fields });
   const more = await foreign.rows?.();
   return {
@@ -139,6 +141,10 @@ function rowOf(
     ...(kind === 'replica' ? { replication: 'REPLICA' } : {}),
     ...(kind === 'import' || foreign.isImported === true ? { isImported: true } : {}),
   };
+  if (foreign.original !== undefined) {
+    const { owner, acl, aclWrites } = foreign.original;
+    return sharedAcl({ ...row, owner, ...given({ acl, aclWrites }) });
+  }
   // An imported version may be older than its bucket's default retention, which then never applied to it.
   if (kind !== 'replica' || fields.deleteMarker === true) return row;
   return withDefaultRetention(row, bucket, Math.max(nowMs, storedMs ?? 0));
@@ -154,8 +160,18 @@ function withDefaultRetention(row: VersionRow, bucket: Bucket, arrivalMs: number
   return (own && stampChanges(locked, { before: row, nowMs: 0 })) ?? locked;
 }
 
-async function insert(context: EngineContext, target: Target, version: VersionRow): Promise<NewHead> {
-  const { row, operations: entries } = queueNew(context, target, version);
+async function insert(
+  context: EngineContext,
+  target: Target,
+  version: { readonly foreign: ForeignVersion; readonly fields: VersionFields },
+): Promise<NewHead> {
+  const { kind, original } = version.foreign;
+  const made = rowOf(context, target, version);
+  // Replicas aren't passed on, so no loop can form. Only the other site of a pair gets those of a third store.
+  const isSent = kind !== 'replica' || (original === undefined && isPaired(target.bucket.row));
+  const { row, operations: entries } = isSent
+    ? queueNew(context, target, made)
+    : { row: made, operations: [] };
   // A row key without a tie-breaker sorts before all others of its millisecond, so such a version gets one now.
   const tied = await readPlainAt(context, target, row.mtimeMs);
   const head = headAfter(headOf(target)?.row, { row, tied: tied?.row });

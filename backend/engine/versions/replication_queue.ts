@@ -109,12 +109,11 @@ export function enqueue(
   return { row: withCopy(row, { route, status: 'PENDING', versionId: copyId }), operations: [put] };
 }
 
-/** Queues a new version on each route whose rules select it. Replicas aren't passed on, so no loop can form. */
+/** Queues a new version on each route whose rules select it. */
 export function queueNew(context: EngineContext, target: Target, row: VersionRow): Queued {
   const { bucket, key } = target;
   const head = headOf(target)?.row;
   let queued: Queued = { row, operations: [] };
-  if (row.replication === 'REPLICA') return queued;
   for (const route of routesOf(bucket.row)) {
     if (ruleFor(rulesOf(bucket.row, route), { key, row }) === undefined) continue;
     // The version below may be deleted before this one is sent, and the ID of its copy with it.
@@ -124,7 +123,7 @@ export function queueNew(context: EngineContext, target: Target, row: VersionRow
   return queued;
 }
 
-/** Queues a version whose tags or lock a client has changed. */
+/** Queues a version whose tags, lock or ACL have changed. */
 export function queueChanged(
   context: EngineContext,
   { bucket, key }: Target,

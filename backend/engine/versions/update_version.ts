@@ -1,8 +1,9 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Bucket, ForeignVersion } from '../../backend.ts';
+import { isPaired } from '../../replication_configuration.ts';
 import { commit } from '../commit.ts';
 import type { EngineContext } from '../context.ts';
-import { stampChanges } from './attributes.ts';
+import { hasSameChanges, stampChanges } from './attributes.ts';
 import { keepDeleted } from './current_version.ts';
 import { liftVersion, someVersions } from './late_versions.ts';
 import type { NewHead } from './version_change.ts';
@@ -19,6 +20,8 @@ interface VersionUpdate extends TargetName {
   readonly versionId?: string;
   /** Whether another store made the change. It then has its times, and isn't sent back. */
   readonly isReplicated?: boolean;
+  /** Whether that store is the other site of the pair. What a third store changes is passed on to that site. */
+  readonly isFromSite?: boolean;
   readonly standing?: ForeignVersion['standing'];
   /** Returns the changed row. Throws to refuse. Called again if another writer changed the version first. */
   readonly change: (bucket: Bucket, row: VersionRow) => VersionRow;
@@ -45,7 +48,9 @@ export async function updateVersion(
     const needsTimes =
       request.isReplicated !== true && (row.replication !== undefined || bucket.settings.has('replication'));
     const stamped = needsTimes ? stampChanges(changed, { before: row, nowMs: context.clock() }) : undefined;
-    const queued = stamped && queueChanged(context, target, { before: row, row: stamped });
+    const isNewsToSite = isPaired(bucket) && request.isFromSite !== true && !hasSameChanges(changed, row);
+    const toSend = stamped ?? (isNewsToSite ? changed : undefined);
+    const queued = toSend && queueChanged(context, target, { before: row, row: toSend });
     const stored = queued?.row ?? changed;
     const change = await applyStanding(context, target, {
       standing: request.standing,

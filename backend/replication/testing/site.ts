@@ -1,6 +1,7 @@
 import { text } from 'node:stream/consumers';
 import { given } from '../../../base/given.ts';
-import { createHarness, aliceOwner, region } from '../../../s3/testing/harness.ts';
+import type { Credential } from '../../../auth/credentials.ts';
+import { createHarness, alice, aliceOwner, bob, region, type Harness } from '../../../s3/testing/harness.ts';
 import { TestRemotes } from '../../../s3/testing/remotes.ts';
 import type {
   BucketSetting,
@@ -9,11 +10,12 @@ import type {
   PutObjectRequest,
   VersionSummary,
 } from '../../backend.ts';
+import { settingsOfPair, type Pair } from '../../engine/buckets/paired_buckets.ts';
 import type { Engine, EngineOptions } from '../../engine/engine.ts';
 import type { EngineContext } from '../../engine/context.ts';
 import { authorize, once } from '../../engine/testing/encrypted_objects.ts';
 import { openFixture, type Fixture } from '../../engine/testing/fixture.ts';
-import type { ReplicationRule } from '../../replication_configuration.ts';
+import { siteAccountId, type ReplicationRule } from '../../replication_configuration.ts';
 import type { Table } from '../../state/global_state.ts';
 import type { Row } from '../../state/state_rows.ts';
 import type { Difference } from '../control.ts';
@@ -25,6 +27,21 @@ const metadata = { system: { contentType: 'image/png' }, user: {} };
 export const inBucket = { bucket: 'photos', authorize };
 export const writing = { ...inBucket, owner: aliceOwner, metadata };
 export const dayMs = 86_400_000;
+
+export const siteKey: Credential = {
+  ...alice,
+  accessKeyId: 'SITEKEY',
+  accountId: siteAccountId,
+  admin: false,
+  policy: [],
+  isSite: true,
+};
+
+export function pairWith(here: Pair['order']['here']): Pair {
+  const order = { atMs: 0, id: '', here, there: 'open' } as const;
+  const options = { deleteVersions: true, readThrough: false, comparison: undefined };
+  return { ...options, remote: 'far', pairedMs: 0, order, isEnding: undefined };
+}
 
 type Version = VersionSummary &
   Pick<ObjectHead, 'tags' | 'lock' | 'parts' | 'encryption'> & { readonly body?: string };
@@ -67,6 +84,20 @@ export class Site implements AsyncDisposable {
       if (kind === 'other') response.headers.delete(PROBE_HEADER);
       return response;
     };
+  }
+
+  /** Makes this site one half of a pair. */
+  async pair(far: Site, pair = pairWith('open')): Promise<void> {
+    this.connect(far);
+    this.remotes.stores.set('far', { app: far.s3().app, as: siteKey });
+    await this.set(Object.fromEntries(settingsOfPair(pair, inBucket.bucket)));
+  }
+
+  /** Returns the site's S3 API, which knows alice, bob and the other site. */
+  s3(): Harness<Engine> {
+    const find = async (id: string): Promise<Credential | undefined> =>
+      [alice, bob, siteKey].find(({ accessKeyId }) => accessKeyId === id);
+    return createHarness({ backend: this.engine, credentials: { find } });
   }
 
   async addBucket(bucket: string): Promise<void> {

@@ -15,7 +15,7 @@ import {
   refusedToTheAuthorized,
   transportOf,
 } from '../../request/encryption.ts';
-import { defaultContentType, readMetadata } from '../../request/metadata.ts';
+import { defaultContentType, newMetadata } from '../../request/metadata.ts';
 import { objectMarks } from '../../request/object_marks.ts';
 import { objectBody } from '../../request/object_body.ts';
 import { originOf } from '../../request/origin.ts';
@@ -45,7 +45,7 @@ export async function storeObject(
     encryptionRequest(call.headers, transportOf(call)),
   );
   const { metadata, body } = await withContentType(call, {
-    metadata: readMetadata(call.headers),
+    metadata: newMetadata(call),
     body: bodyOf(),
     authorize: (replica ?? marks).authorize,
   });

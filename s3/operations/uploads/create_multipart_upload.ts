@@ -16,7 +16,7 @@ import {
   refusedToTheAuthorized,
   transportOf,
 } from '../../request/encryption.ts';
-import { readMetadata } from '../../request/metadata.ts';
+import { newMetadata } from '../../request/metadata.ts';
 import { objectMarks } from '../../request/object_marks.ts';
 import { element, root } from '../../xml/write.ts';
 
@@ -29,7 +29,7 @@ export const createMultipartUpload: Operation = {
     const encryption = await refusedToTheAuthorized(call, marks.authorize, () =>
       encryptionRequest(call.headers, transportOf(call)),
     );
-    const metadata = readMetadata(call.headers);
+    const metadata = newMetadata(call);
     const contentType = metadata.system.contentType ?? fallbackType(call);
     const upload = await call.services.backend.createMultipartUpload({
       bucket: call.bucket,
@@ -38,7 +38,7 @@ export const createMultipartUpload: Operation = {
       metadata: { ...metadata, system: { ...metadata.system, contentType } },
       ...marks,
       // A replica gets its identity at the end, but a refusal should come before the parts.
-      authorize: (replicaRequest(call, marks) ?? marks).authorize,
+      ...replicaRequest(call, marks),
       accessFacts: newObjectFacts(call),
       signal: call.signal,
       ...given({

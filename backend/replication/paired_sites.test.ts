@@ -1,0 +1,266 @@
+import { hash, randomBytes } from 'node:crypto';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { alice, bob, textOf, type TestRequest } from '../../s3/testing/harness.ts';
+import type { EngineOptions } from '../engine/engine.ts';
+import { settingsOfPair } from '../engine/buckets/paired_buckets.ts';
+import { contentOf } from '../engine/content/find_content.ts';
+import { ring } from '../engine/testing/encrypted_objects.ts';
+import type { VersionRow } from '../engine/rows/version_row.ts';
+import { historyHere } from './local_versions.ts';
+import { encodeReplica } from './protocol.ts';
+import { encodeOriginal } from './site_protocol.ts';
+import { dayMs, inBucket, pairWith, Site, siteKey } from './testing/site.ts';
+
+const bobOwner = { id: bob.accountId, displayName: bob.displayName };
+const publicAcl = `[[1,0],[0,"${bob.accountId}"]]`;
+const ofBob = { owner: bobOwner, ownership: () => ({ owner: bobOwner, acl: publicAcl }) };
+
+async function openSite(options: Partial<EngineOptions> = {}): Promise<Site> {
+  const site = await Site.open(options);
+  onTestFinished(() => site[Symbol.asyncDispose]());
+  return site;
+}
+
+async function openPair(...options: Partial<EngineOptions>[]): Promise<[Site, Site]> {
+  const [near, far] = await Promise.all([openSite(options[0]), openSite(options[1])]);
+  await Promise.all([near.pair(far), far.pair(near)]);
+  return [near, far];
+}
+
+function withKeys(...ids: string[]): Partial<EngineOptions> {
+  const keys = ['rest', ...ids].map((id) => [id, [randomBytes(32).toString('base64')]] as const);
+  return { encryption: { readKeyring: ring('rest', Object.fromEntries(keys)), atRest: false } };
+}
+
+async function rowOf(site: Site, key: string): Promise<VersionRow> {
+  return (await Array.fromAsync(historyHere(site.context, inBucket.bucket, key)))[0]!;
+}
+
+async function statusOf(site: Site, request: TestRequest): Promise<number> {
+  return (await site.s3().send(request)).status;
+}
+
+function anonymousRead(site: Site): Promise<number> {
+  return statusOf(site, { target: '/photos/k', as: null });
+}
+
+async function setAcl(site: Site, acl: string): Promise<void> {
+  const request = { method: 'PUT', target: '/photos/k?acl', headers: { 'x-amz-acl': acl }, as: bob };
+  expect(await statusOf(site, request)).toBe(200);
+}
+
+async function errorsOf(site: Site): Promise<string[]> {
+  return (await site.replicator.status()).flatMap(({ failures }) => failures.map(({ error }) => error));
+}
+
+describe('a replica at the other site', { timeout: 60_000 }, () => {
+  test("is the same as its original, whatever the bucket's settings have become", async () => {
+    const classes = { storageClasses: ['COLD'] };
+    const [near, far] = await openPair(
+      { ...withKeys('app'), ...classes },
+      { ...withKeys('app'), ...classes },
+    );
+    const encryption = { type: 'aws:kms', keyId: 'app', context: { a: 'ä' }, bucketKey: true } as const;
+    const metadata = {
+      system: { contentType: 'a/b', websiteRedirectLocation: '/there' },
+      user: { imported: 'x'.repeat(3000) },
+    };
+    const lock = { retention: { mode: 'COMPLIANCE', untilMs: near.nowMs + 1000 } } as const;
+    await near.put('k', 'plain', { ...ofBob, metadata, storageClass: 'COLD' });
+    await near.put('kms', 'secret', { encryption, lock });
+    await near.delete('kms');
+    await near.putParts('parts', ['plain'], { ...ofBob, metadata, storageClass: 'STANDARD_IA' });
+    await near.putParts('parts-kms', ['secret'], { encryption, checksum: { algorithm: 'SHA256' } });
+    far.nowMs += dayMs;
+    await far.set({
+      ownership: 'BucketOwnerEnforced',
+      'public-access-block': 'BlockPublicAcls',
+      'object-lock': JSON.stringify({ defaultRetention: { mode: 'COMPLIANCE', unit: 'Years', count: 5 } }),
+      encryption: JSON.stringify({ type: 'AES256' }),
+    });
+    await near.send();
+    expect(await errorsOf(near)).toEqual([]);
+    expect(await far.history()).toEqual(await near.history());
+    expect(await rowOf(far, 'parts')).toMatchObject({ owner: bobOwner, acl: publicAcl });
+    const storedAt = async (site: Site, key: string) => {
+      const { row } = (await contentOf(site.context, (await rowOf(site, key)).contentId))!;
+      const part = row.parts && (await contentOf(site.context, row.parts[0]!.contentId));
+      return { sse: row.sse, isEncrypted: (part?.row ?? row).sealed?.key !== undefined };
+    };
+    expect(await storedAt(far, 'parts-kms')).toEqual(await storedAt(near, 'parts-kms'));
+    for (const key of ['k', 'parts']) expect(await storedAt(far, key)).toEqual({ isEncrypted: true });
+    await far.put('own', '');
+    expect((await far.history()).find(({ key }) => key === 'own')).toMatchObject({
+      lock: { retention: { mode: 'COMPLIANCE' } },
+      encryption: { type: 'AES256' },
+    });
+  });
+
+  test('waits for object lock and for its key, but not for its class', async () => {
+    const [near, far] = await openPair({ ...withKeys('app'), storageClasses: ['COLD'] }, withKeys());
+    await far.set({ 'object-lock': undefined });
+    await near.put('class', 'c', { storageClass: 'COLD' });
+    await near.put('kms', 'k', { encryption: { type: 'aws:kms', keyId: 'app' } });
+    await near.putParts('locked', ['l'], { lock: { legalHold: true } });
+    await near.send();
+    expect(await far.history()).toMatchObject([{ key: 'class', storageClass: 'STANDARD' }]);
+    expect((await errorsOf(near)).join()).toMatch(/^(?=.*Key 'app' does not exist)(?=.*missing Object Lock)/);
+    expect(near.remotes.calls.filter(({ query }) => query.has('partNumber'))).toEqual([]);
+    await far.set({ 'object-lock': '{}' });
+    await near.send();
+    expect(await far.contents()).toEqual(['class=c', 'locked=l']);
+  });
+
+  test('follows changes of the ACL in both directions, and a revocation wins', async () => {
+    const [near, far] = await openPair();
+    const exchange = async (): Promise<number[]> => {
+      for (const site of [near, far]) await site.send();
+      return Promise.all([near, far].map(anonymousRead));
+    };
+    await near.put('k', 'v', ofBob);
+    near.network = async ({ method, key }, apply) => {
+      if (method === 'PUT' && key === 'k') {
+        near.network = undefined;
+        await setAcl(near, 'private');
+      }
+      return apply();
+    };
+    await near.send();
+    expect(await exchange()).toEqual([403, 403]);
+    await setAcl(far, 'public-read');
+    expect(await exchange()).toEqual([200, 200]);
+    await setAcl(far, 'private');
+    near.nowMs += dayMs;
+    for (let i = 0; i < 2; i++) await setAcl(near, 'public-read');
+    expect(await exchange()).toEqual([403, 403]);
+    expect([await near.backlog(), await far.backlog(), await near.compare()]).toEqual([0, 0, []]);
+  });
+
+  test('gets the owner and the ACL that an ordinary rule has left out', async () => {
+    const [near, far] = await Promise.all([openSite(), openSite()]);
+    near.connect(far);
+    await near.setRules({});
+    await near.put('k', 'v', ofBob);
+    await near.send();
+    await setAcl(near, 'public-read');
+    expect([await near.backlog(), await anonymousRead(far)]).toEqual([0, 403]);
+    await Promise.all([near.pair(far), far.pair(near)]);
+    expect(await near.compare({ mend: true })).toEqual(['k: attributes']);
+    await near.send();
+    expect(await rowOf(far, 'k')).toMatchObject({ owner: bobOwner, acl: publicAcl });
+    expect(await near.compare()).toEqual([]);
+  });
+
+  test('gets them by itself if the pairing checks the copies', async () => {
+    const [near, far] = await Promise.all([openSite(), openSite()]);
+    near.connect(far);
+    await near.setRules({});
+    await near.put('k', 'v', ofBob);
+    await near.send();
+    await near.set({ replication: undefined });
+    const pair = { ...pairWith('open'), pairedMs: near.nowMs };
+    await Promise.all([near.pair(far, pair), far.pair(near, pair)]);
+    for (let i = 0; i < 2; i++) await near.send();
+    expect(await anonymousRead(far)).toBe(200);
+  });
+
+  test('is made of what a third store replicates, too', async () => {
+    const [[near, far], third] = await Promise.all([openPair(), openSite()]);
+    third.connect(near);
+    await third.setRules({ deleteVersions: true });
+    const pass = async (): Promise<unknown> => {
+      for (const site of [third, near]) await site.send();
+      expect(await far.backlog()).toBe(0);
+      return far.history();
+    };
+    const versionId = await third.put('k', 'v');
+    expect(await pass()).toMatchObject([{ versionId }]);
+    const tags = new Map([['a', 'b']]);
+    await third.engine.updateObject({ ...inBucket, key: 'k', tags });
+    expect(await pass()).toMatchObject([{ tags }]);
+    await third.delete('k', versionId);
+    expect(await pass()).toEqual([]);
+  });
+
+  test('gets its owner from nobody but that site', async () => {
+    const [near, far] = await openPair();
+    await near.put('k', 'v', ofBob);
+    const row = await rowOf(near, 'k');
+    const put = (as: typeof alice, more: object): Promise<number> => {
+      const headers = { ...encodeReplica(row), 'x-amz-expected-bucket-owner': alice.accountId, ...more };
+      return statusOf(far, { method: 'PUT', target: '/photos/k', body: 'v', headers, as });
+    };
+    expect(await put(alice, encodeOriginal(row))).toBe(403);
+    expect(await put(siteKey, {})).toBe(400);
+    expect(await put(siteKey, encodeOriginal({ ...row, acl: '[[9]]' }))).toBe(400);
+    await far.set({ site: undefined });
+    expect(await put(siteKey, encodeOriginal(row))).toBe(403);
+    expect(await far.contents()).toEqual([]);
+  });
+});
+
+test('a fenced site lets only the other site change objects', { timeout: 60_000 }, async () => {
+  const [near, far] = await openPair();
+  const { send } = far.s3();
+  const version = `versionId=${await far.put('k', 'v')}`;
+  await far.set({ acl: '[[0,0]]' });
+  const started = await send({ method: 'POST', target: '/photos/u?uploads' });
+  const upload = `uploadId=${textOf(await started.text(), 'UploadId')}`;
+  const part = await send({ method: 'PUT', target: `/photos/u?${upload}&partNumber=1`, body: 'p' });
+  const before = await far.history();
+
+  async function* fencedMeanwhile(): AsyncGenerator<Uint8Array> {
+    await far.set(Object.fromEntries(settingsOfPair(pairWith('fenced'), inBucket.bucket)));
+    yield Buffer.from('v');
+  }
+  const headers = { host: 's3.test', 'content-length': '1', 'content-type': 'a/b' };
+  const body = ReadableStream.from(fencedMeanwhile());
+  const init = { method: 'PUT', headers, body, duplex: 'half' } as const;
+  expect((await far.s3().app.request('https://s3.test/', init, { target: '/photos/k' })).status).toBe(503);
+
+  const copy = { 'x-amz-copy-source': '/photos/k' };
+  const field = (name: string): string => `--b\r\nContent-Disposition: form-data; name=${name}\r\n\r\nk\r\n`;
+  const until = '<RetainUntilDate>2099-01-01T00:00:00Z</RetainUntilDate>';
+  const parts = `<Part><PartNumber>1</PartNumber><ETag>${part.headers.get('etag')}</ETag></Part>`;
+  const changes: [line: string, body?: string, headers?: Readonly<Record<string, string>>][] = [
+    ['PUT /k', 'v'],
+    ['PUT /k', 'v', encodeReplica({ versionId: 'third', mtimeMs: 1 })],
+    ['PUT /c', '', copy],
+    [
+      'POST ',
+      `${field('"key"')}${field('"file"')}--b--\r\n`,
+      { 'content-type': 'multipart/form-data; boundary=b' },
+    ],
+    ['POST /k?uploads'],
+    [`PUT /u?${upload}&partNumber=2`, 'p'],
+    [`PUT /u?${upload}&partNumber=2`, '', copy],
+    [`POST /u?${upload}`, `<CompleteMultipartUpload>${parts}</CompleteMultipartUpload>`],
+    ['POST ?delete', '<Delete><Object><Key>k</Key></Object></Delete>'],
+    ...['', `&${version}`].flatMap((id): typeof changes => [
+      [`DELETE /k${id.replace('&', '?')}`],
+      [`PUT /k?tagging${id}`, '<Tagging><TagSet></TagSet></Tagging>'],
+      [`DELETE /k?tagging${id}`],
+      [`PUT /k?acl${id}`, '', { 'x-amz-acl': 'public-read' }],
+      [`PUT /k?retention${id}`, `<Retention><Mode>GOVERNANCE</Mode>${until}</Retention>`],
+      [`PUT /k?legal-hold${id}`, '<LegalHold><Status>ON</Status></LegalHold>'],
+    ]),
+  ];
+  for (const [line, text = '', more] of changes) {
+    const [method = '', path] = line.split(' ');
+    const digest = text.startsWith('<') ? { 'content-md5': hash('md5', text, 'base64') } : {};
+    const request = { method, target: `/photos${path}`, body: text, headers: { ...digest, ...more } };
+    expect([line, await statusOf(far, { ...request, as: path === '' ? null : alice })]).toEqual([line, 503]);
+  }
+  const forced = { method: 'DELETE', target: '/photos', headers: { 'x-minio-force-delete': 'true' } };
+  expect(await statusOf(far, forced)).toBeGreaterThanOrEqual(400);
+  expect(await far.history()).toEqual(before);
+
+  for (const path of ['', '?versions', '/k', '/k?acl', '/k?tagging'])
+    expect(await statusOf(far, { target: `/photos${path}` })).toBe(200);
+  const closing = { method: 'PUT', target: '/photos?acl', headers: { 'x-amz-acl': 'private' } };
+  expect(await statusOf(far, closing)).toBe(200);
+  await near.putParts('n', ['parts']);
+  await near.delete('n');
+  await near.send();
+  expect(await far.contents()).toEqual(['k=v', 'n=(marker)', 'n=parts']);
+});
