@@ -1,5 +1,5 @@
 import { checksumAlgorithms } from '../content/checksums/checksums.ts';
-import type { ObjectEncryption, ObjectLock, Retention, Tags } from '../requests/buckets.ts';
+import type { ObjectEncryption, ObjectLock, Owner, Retention, Tags } from '../requests/buckets.ts';
 import type {
   Checksum,
   ObjectHead,
@@ -23,7 +23,10 @@ import {
 export type DescribedObject = Pick<
   ObjectHead,
   'sizeBytes' | 'etag' | 'lastModifiedMs' | 'metadata' | 'checksum' | 'encryption' | 'tags' | 'lock' | 'parts'
->;
+> & {
+  /** What only the other site of a pair learns, and its replica will have. */
+  readonly original?: { readonly owner: Owner; readonly acl?: string; readonly storageClass?: string };
+};
 
 const checksum = mapOf<Checksum>({
   algorithm: oneOf(checksumAlgorithms),
@@ -78,6 +81,13 @@ export const describedObject = mapOf<DescribedObject>({
     mapOf<ObjectLock>({
       retention: optional(mapOf<Retention>({ mode: oneOf(['GOVERNANCE', 'COMPLIANCE']), untilMs: integer })),
       legalHold: optional(boolean),
+    }),
+  ),
+  original: optional(
+    mapOf<NonNullable<DescribedObject['original']>>({
+      owner: mapOf({ id: text, displayName: text }),
+      acl: optional(text),
+      storageClass: optional(text),
     }),
   ),
   parts: optional(

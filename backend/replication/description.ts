@@ -121,7 +121,7 @@ async function describe(
   const version = { key, row: stored.row };
   const debt = owes?.(version);
   const isWanted = request.wantsObject === true && debt === 'version';
-  const object = isWanted ? await objectOf(context, bucket, version) : undefined;
+  const object = isWanted ? await objectOf(context, request, version) : undefined;
   const isExpiry = stored.row.expired !== undefined;
   return { version, found: { versionId: stored.row.versionId, isExpiry, ...given({ owes: debt, object }) } };
 }
@@ -185,7 +185,7 @@ async function debtsOf(
 
 async function objectOf(
   context: EngineContext,
-  bucket: Bucket,
+  { bucket, isFromSite }: DescribeVersionRequest,
   { key, row }: KeyVersion,
 ): Promise<DescribedObject | undefined> {
   // An overtaken version arrives below a marker.
@@ -193,13 +193,10 @@ async function objectOf(
   if ((await contentOf(context, row.contentId))?.row.sse?.type === 'customer') return undefined;
   try {
     const parts = { after: 0, max: maxParts };
-    return await headObject(context, {
-      ...asStore,
-      bucket: bucket.name,
-      key,
-      versionId: row.versionId,
-      parts,
-    });
+    const head = await headObject(context, { ...asStore, bucket, key, versionId: row.versionId, parts });
+    if (isFromSite !== true) return head;
+    const storageClass = head.isInTier === true ? undefined : row.storageClass;
+    return { ...head, original: { owner: row.owner, ...given({ acl: row.acl, storageClass }) } };
   } catch (error) {
     if (error instanceof BackendError && error.code === 'NoSuchVersion') return undefined;
     throw error;

@@ -145,6 +145,7 @@ describe('a replica at the other site', { timeout: 60_000 }, () => {
     await setAcl(near, 'public-read');
     expect([await near.backlog(), await anonymousRead(far)]).toEqual([0, 403]);
     await Promise.all([near.pair(far), far.pair(near)]);
+    await far.send();
     expect(await near.compare({ mend: true })).toEqual(['k: attributes']);
     await near.send();
     expect(await rowOf(far, 'k')).toMatchObject({ owner: bobOwner, acl: publicAcl });
@@ -162,6 +163,16 @@ describe('a replica at the other site', { timeout: 60_000 }, () => {
     await Promise.all([near.pair(far, pair), far.pair(near, pair)]);
     for (let i = 0; i < 2; i++) await near.send();
     expect(await anonymousRead(far)).toBe(200);
+  });
+
+  test('lets in the same callers while it is read from the other site', async () => {
+    const [near, far] = await openPair();
+    await far.pair(near, { ...pairWith('open'), readThrough: true });
+    await near.put('k', 'v', ofBob);
+    expect(await anonymousRead(far)).toBe(200);
+    await setAcl(near, 'private');
+    const reads = [alice, bob].map((as) => statusOf(far, { target: '/photos/k', as }));
+    expect(await Promise.all(reads)).toEqual([403, 200]);
   });
 
   test('is made of what a third store replicates, too', async () => {

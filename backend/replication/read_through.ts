@@ -30,7 +30,7 @@ import { asStore, findLocal } from './local_versions.ts';
 const deadlineMs = { question: 3000, content: 30_000 };
 /** After a site has failed to answer, one request in this time asks it again. */
 const outageMs = 10_000;
-/** Callers who may be allowed only by the object's tags have a small share, so that strangers can't use up that of others. */
+/** Callers who may be allowed only by the object's tags or ACL have a small share, so that strangers can't use up that of others. */
 const maxQuestions = { allowed: 256, doubtful: 16 };
 const maxDownloads = 128;
 
@@ -102,8 +102,12 @@ export class ReadThrough implements OtherSite {
     if (bucket === undefined || Buffer.compare(bucket.id, before.id) !== 0) return undefined;
     const name = { key: request.key, versionId: owed.versionId };
     if (await context.state.exists('state', removalRow(bucket.id, name).key)) return undefined;
-    // ACLs aren't replicated.
-    request.authorize(bucket, { ...name, owner: bucket.owner, ...given({ tags: owed.object.tags }) });
+    const { tags, original } = owed.object;
+    request.authorize(bucket, {
+      ...name,
+      owner: original?.owner ?? bucket.owner,
+      ...given({ tags, acl: original?.acl }),
+    });
     this.counts.served++;
     return owed;
   }
@@ -231,7 +235,7 @@ async function bucketThatLacks(
   return version === undefined ? found : undefined;
 }
 
-/** The real decision needs the object's tags, so a refusal isn't final here. */
+/** The real decision needs the object's tags and ACL, so a refusal isn't final here. */
 function seemsAllowed(bucket: LoadedBucket, request: HeadObjectRequest): boolean {
   const { key, versionId = NULL_VERSION } = request;
   try {
@@ -245,7 +249,7 @@ function seemsAllowed(bucket: LoadedBucket, request: HeadObjectRequest): boolean
 
 /** @throws BackendError PreconditionFailed, NotModified, InvalidRange, InvalidPartNumber */
 function answerFor(request: HeadObjectRequest, { versionId, object }: Owed): ObjectHead {
-  const { parts, checksum, ...fields } = object;
+  const { parts, checksum, original, ...fields } = object;
   const { key, partNumber, parts: page } = request;
   checkReadPreconditions(request.preconditions, { etag: object.etag, mtimeMs: object.lastModifiedMs });
   const isPart = partNumber !== undefined && parts !== undefined;
@@ -253,7 +257,7 @@ function answerFor(request: HeadObjectRequest, { versionId, object }: Owed): Obj
     ...fields,
     key,
     versionId,
-    storageClass: 'STANDARD',
+    storageClass: original?.storageClass ?? 'STANDARD',
     replicationStatus: 'PENDING',
     ...given({
       range: rangeOf(request, object),

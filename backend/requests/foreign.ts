@@ -84,4 +84,8 @@ export interface VersionQuestion {
   readonly wantsObject?: boolean;
 }
 
-export type DescribeVersionRequest = VersionQuestion & Pick<BucketRequest, 'bucket' | 'authorize'>;
+export type DescribeVersionRequest = VersionQuestion &
+  Pick<BucketRequest, 'bucket' | 'authorize'> & {
+    /** Whether the other site of the pair asks, which also learns owner and ACL. */
+    readonly isFromSite?: boolean;
+  };

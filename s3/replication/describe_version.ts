@@ -1,4 +1,5 @@
 import { decodeQuestion, DESCRIBE_HEADER } from '../../backend/replication/protocol.ts';
+import { isOtherSite } from '../access/paired_sites.ts';
 import { authorize, signedOwner } from '../authorization.ts';
 import type { Call } from '../exchange.ts';
 import type { Reply } from '../http/reply.ts';
@@ -27,6 +28,7 @@ export async function describedVersion(call: Call): Promise<Reply | undefined> {
   const body = await backend.describeVersion({
     ...question,
     bucket: call.bucket,
+    isFromSite: isOtherSite(call.caller),
     authorize: (bucket, object) => {
       for (const check of checks) check(bucket, object);
     },
