@@ -1,10 +1,10 @@
 import { hash, randomBytes } from 'node:crypto';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { alice, bob, textOf, type TestRequest } from '../../s3/testing/harness.ts';
+import { Keyring } from '../content/encryption/keyring.ts';
 import type { EngineOptions } from '../engine/engine.ts';
 import { settingsOfPair } from '../engine/buckets/paired_buckets.ts';
 import { contentOf } from '../engine/content/find_content.ts';
-import { ring } from '../engine/testing/encrypted_objects.ts';
 import type { VersionRow } from '../engine/rows/version_row.ts';
 import { historyHere } from './local_versions.ts';
 import { encodeReplica } from './protocol.ts';
@@ -27,9 +27,13 @@ async function openPair(...options: Partial<EngineOptions>[]): Promise<[Site, Si
   return [near, far];
 }
 
+/** Only alice may name the keys. */
 function withKeys(...ids: string[]): Partial<EngineOptions> {
-  const keys = ['rest', ...ids].map((id) => [id, [randomBytes(32).toString('base64')]] as const);
-  return { encryption: { readKeyring: ring('rest', Object.fromEntries(keys)), atRest: false } };
+  const table = (id: string): string =>
+    `[[keys]]\nid = "${id}"\nkey = "${randomBytes(32).toString('base64')}"\n`;
+  const named = ids.map((id) => `${table(id)}accounts = ["${alice.accountId}"]\n`);
+  const text = `active = "rest"\n${table('rest')}${named.join('')}`;
+  return { encryption: { readKeyring: async () => Keyring.parse(text, 'test'), atRest: false } };
 }
 
 async function rowOf(site: Site, key: string): Promise<VersionRow> {

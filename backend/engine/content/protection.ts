@@ -1,7 +1,13 @@
 import { given } from '../../../base/given.ts';
 import { createHmac } from 'node:crypto';
 import type { Condition } from '../../../s3db/database.ts';
-import type { EncryptionRequest, ForeignVersion, ObjectEncryption, ObjectMetadata, Owner } from '../../backend.ts';
+import type {
+  EncryptionRequest,
+  ForeignVersion,
+  ObjectEncryption,
+  ObjectMetadata,
+  Owner,
+} from '../../backend.ts';
 import { mayShrink } from '../../content/compression/compressible.ts';
 import { chooseCompression, type ContentDestination } from '../../content/compression/rules.ts';
 import { checkOfCustomerKey, isCustomerKey } from '../../content/encryption/customer_key.ts';
@@ -62,7 +68,11 @@ export async function protectionOf(
 ): Promise<Protection> {
   await context.protection.start.passed();
   checkNotBlocked(object.bucket, object.asked);
-  const sse = sseFor(context, object.asked ?? defaultEncryption(context, object.bucket, object.foreign), object.writer);
+  const sse = sseFor(
+    context,
+    object.asked ?? defaultEncryption(context, object.bucket, object.foreign),
+    object.writer,
+  );
   const customerKey = object.asked?.type === 'customer' ? object.asked.key : undefined;
   const { bucket, storageClass, metadata } = object;
   const unshown = unshownEncryption(bucket);
@@ -115,7 +125,8 @@ export async function protectionOfPart(
 
 async function protect(context: EngineContext, object: ProtectedObject): Promise<Protection> {
   const compression = chooseCompression(context.protection.compression, object);
-  const under = (): Promise<WrapUnder | undefined> => wrapUnder(context, object.sse ?? object.unshown, object.customerKey);
+  const under = (): Promise<WrapUnder | undefined> =>
+    wrapUnder(context, object.sse ?? object.unshown, object.customerKey);
   const today = await under();
   if (today !== undefined && 'key' in today) {
     keysOf(context).checkUsable({ ...today.key, use: useOf(today) });
