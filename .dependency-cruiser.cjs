@@ -61,6 +61,7 @@ const floors = {
     'remotes',
     'migration',
     'replication',
+    'sites',
     'tiers',
     'maintenance',
     'jobs',

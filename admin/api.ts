@@ -20,6 +20,7 @@ import { recoveryKey } from './recovery_key/api.ts';
 import { remotes } from './remotes/api.ts';
 import { replication } from './replication/api.ts';
 import { settings } from './settings/api.ts';
+import { sites } from './sites/api.ts';
 import { users } from './users/api.ts';
 import { minioUsers } from './users/minio_api.ts';
 import { tiers, transitionClasses } from './tiers/api.ts';
@@ -38,7 +39,7 @@ export const subjects = {
   maintenance: { ...maintenance, ...jobs, ...recoveryKey, ...encryption, ...usage, ...code },
   remotes,
   migrations,
-  replication,
+  replication: { ...replication, ...sites },
   tiers,
   service: { ...health, ...settings, ...connections, ...apply, ...document },
   diagnostics: { ...diagnostics, ...history },

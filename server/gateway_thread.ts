@@ -106,6 +106,7 @@ function gateway(ofProcess: RoleContext, main: Calls<GatewayHostOffer>): Gateway
           ldap: { verifyPassword: (login) => main.call('verifyPassword', login) },
         }),
         minioAdmin: (request) => main.call('minioAdmin', request),
+        siteApi: (call) => main.call('siteApi', call),
         metrics: reportedMetrics(context, { main, backend, jobs }),
         health: healthOf(main),
         jobs,

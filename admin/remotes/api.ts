@@ -1,14 +1,14 @@
 import { z } from 'zod';
 import { named, outcome, text, type Json, type Routes } from '../http/route.ts';
 
-const name = text.regex(
+export const remoteName = text.regex(
   /^[A-Za-z0-9][\w.-]{0,62}$/,
   "expected up to 63 letters, digits, '.', '_' and '-', beginning with a letter or digit",
 );
-const path = z.object({ name });
+const path = z.object({ name: remoteName });
 const maxBodyBytes = 1024 ** 2;
 
-const settings = z.strictObject({
+export const remoteSettings = z.strictObject({
   endpoint: text.max(300).describe('URL of the S3 API, without a path.'),
   access_key_id: text.regex(/^[!-+\--~]{1,256}$/, 'expected ASCII without spaces and commas'),
   secret_access_key: text.min(1).max(1024),
@@ -49,7 +49,7 @@ const test = named('RemoteTest', {
 
 export type Remote = Json<typeof remote>;
 export type RemoteTest = Json<typeof test>;
-export type RemoteFields = Json<typeof settings>;
+export type RemoteFields = Json<typeof remoteSettings>;
 
 /** Other S3 stores, for migrations, replication and tiers. */
 export const remotes = {
@@ -61,7 +61,7 @@ export const remotes = {
   'POST /remotes': {
     id: 'addRemote',
     summary: 'Adds a remote and tests it. It is kept even if the test fails.',
-    body: z.strictObject({ name, ...settings.shape }),
+    body: z.strictObject({ name: remoteName, ...remoteSettings.shape }),
     maxBodyBytes,
     status: 201,
     answer: test,
@@ -71,7 +71,7 @@ export const remotes = {
     summary:
       'Changes the given fields of a remote and tests it. Another endpoint or access key needs the secret too.',
     path,
-    body: settings.partial(),
+    body: remoteSettings.partial(),
     maxBodyBytes,
     answer: test,
   },

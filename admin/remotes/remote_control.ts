@@ -54,14 +54,14 @@ export class RemoteControl {
       access_key_id: accessKeyId,
       has_ca: ca !== undefined,
       bandwidth: bytesPerSecond,
-      used_by: await this.#usesOf(name),
+      used_by: await this.usesOf(name),
     };
   }
 
   /** Returns the remotes as they would be after `add` or `update`, and stores nothing. */
   async trial(name: string, fields: RemoteFields): Promise<Remotes> {
     const { region, ca } = (await remoteRows.at(name).read(this.#state)) ?? {};
-    return this.stored.withRow(name, this.#rowOf(name, { region, ca, ...fields }));
+    return this.stored.withRow(name, this.rowOf(name, { region, ca, ...fields }));
   }
 
   async add(name: string, fields: RemoteFields): Promise<RemoteTest> {
@@ -73,7 +73,7 @@ export class RemoteControl {
       );
     if (names.length >= maxRemotes)
       throw new ControlRefusedError('LimitExceeded', `a store can have at most ${maxRemotes} remotes`);
-    await this.#replace(name, { after: this.#rowOf(name, fields) });
+    await this.#replace(name, { after: this.rowOf(name, fields) });
     const { test, region } = await probeRemote(this.stored, { remote: name });
     return fields.region === undefined && region !== undefined ? this.update(name, { region }) : test;
   }
@@ -89,7 +89,7 @@ export class RemoteControl {
       ca,
       bandwidth: bytesPerSecond,
     };
-    const row = this.#rowOf(name, { ...kept, ...given(changes) });
+    const row = this.rowOf(name, { ...kept, ...given(changes) });
     const keepsSecret = changes.secret_access_key === undefined;
     if (keepsSecret && (row.endpoint !== endpoint || row.accessKeyId !== accessKeyId))
       throw invalid('another endpoint or access key needs the secret too');
@@ -106,13 +106,14 @@ export class RemoteControl {
 
   async remove(name: string): Promise<void> {
     const before = await this.#read(name);
-    const uses = await this.#usesOf(name);
+    const uses = await this.usesOf(name);
     if (uses.length > 0)
       throw new ControlRefusedError('RemoteInUse', `remote '${name}' is used by ${uses.join(', ')}`);
     await this.#replace(name, { before });
   }
 
-  #rowOf(name: string, fields: RemoteFields): RemoteRow {
+  /** Checks the fields, and returns them as they are stored. */
+  rowOf(name: string, fields: RemoteFields): RemoteRow {
     const { region = 'us-east-1', ca = null } = fields;
     const endpoint = checkedEndpoint(fields.endpoint);
     if (ca !== null && !endpoint.startsWith('https:')) throw invalid('a CA needs an endpoint with https://');
@@ -131,8 +132,9 @@ export class RemoteControl {
     return Array.fromAsync(keys, (key) => Buffer.from(key.subarray(remoteRows.key.length)).toString());
   }
 
-  async #usesOf(name: string): Promise<string[]> {
-    const uses = (await Promise.all(this.#uses.map((find) => find(this.#state, name)))).flat();
+  async usesOf(name: string, { without = [] }: { without?: readonly RemoteUses[] } = {}): Promise<string[]> {
+    const finders = this.#uses.filter((find) => !without.includes(find));
+    const uses = (await Promise.all(finders.map((find) => find(this.#state, name)))).flat();
     const more = uses.splice(maxShownUses).length;
     return more === 0 ? uses : [...uses, `${more} more`];
   }

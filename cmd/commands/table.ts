@@ -18,6 +18,7 @@ import { recoverCommands } from './recover/table.ts';
 import { recoveryKeyCommands } from './recovery_key/table.ts';
 import { remoteCommands } from './remotes/table.ts';
 import { replicationCommands } from './replication/table.ts';
+import { siteCommands } from './sites/table.ts';
 import { serverCommands } from './server/table.ts';
 import { settingCommands } from './settings/table.ts';
 import { setupCommands } from './setup/table.ts';
@@ -44,6 +45,7 @@ export const commands: readonly Command[] = [
   ...remoteCommands,
   ...migrateCommands,
   ...replicationCommands,
+  ...siteCommands,
   ...tierCommands,
   ...databaseCommands,
   ...recoveryKeyCommands,

@@ -53,6 +53,11 @@ export class SiteKeys {
     return (await this.#cache.get('', () => this.#read())).find((key) => key.accessKeyId === accessKeyId);
   }
 
+  /** Reads without the cache. */
+  async has(accessKeyId: string): Promise<boolean> {
+    return (await this.#read()).some((key) => key.accessKeyId === accessKeyId);
+  }
+
   add({ accessKeyId, secretAccessKey }: NewKey): Promise<void> {
     const key = { accessKeyId, sealedSecret: this.#sealer.seal(secretAccessKey, accessKeyId) };
     return this.#change((keys) => [...keys.toSpliced(1, keys.length - maxKeys + 1), key]);
@@ -80,7 +85,8 @@ export class SiteKeys {
       accountId: siteAccountId,
       displayName: 'paired-site',
       admin: false,
-      policy: [],
+      // The test of a remote lists its buckets. This account has none.
+      policy: [{ bucket: '*', actions: ['s3:ListAllMyBuckets'] }],
       isSite: true,
     }));
   }

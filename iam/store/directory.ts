@@ -27,6 +27,11 @@ export interface NameRules {
   readonly hasOlderRules?: boolean;
   /** Accepts a user beyond the account's limit. An export can have more, and locking a person out must always work. */
   readonly mayExceedLimit?: boolean;
+  /**
+   * Takes the entity of a paired site with its ID and age. That site has checked it, and no limit may keep out a revocation
+   * that comes with it.
+   */
+  readonly isCopy?: boolean;
 }
 
 /** Reads entities as they are now. Names ignore case, but of two older users that differ only in case, the exact one counts. */

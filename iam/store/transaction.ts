@@ -82,13 +82,13 @@ export class Transaction extends Reader implements DirectoryChange {
     fields: Partial<Entities[K]> = {},
     rules: NameRules = {},
   ): Promise<Entities[K]> {
-    const id = idOf(kind, this.#options.randomBytes(17));
+    const id = rules.isCopy === true ? fields.id : idOf(kind, this.#options.randomBytes(17));
     const draft = { path: '/', createdMs: this.nowMs, ...emptyFields[kind], ...asStored(fields) };
     const entity = await this.#checked(kind, { draft: { ...draft, accountId, name, id }, rules });
     const after = await this.#placed(entity);
     const max = limits.perAccount[kind];
     const isLimited = kind !== 'user' || (after.slot !== undefined && rules.mayExceedLimit !== true);
-    if (isLimited && (await this.#count(kind, accountId)) >= max)
+    if (isLimited && rules.isCopy !== true && (await this.#count(kind, accountId)) >= max)
       exceeded(`an account can have at most ${max} entities of the kind ${kind}`);
     await this.#write(kind, { after });
     this.#hasAdded = true;
@@ -103,7 +103,8 @@ export class Transaction extends Reader implements DirectoryChange {
     const { kind } = name;
     const stored = await this.#changeable(name);
     const before = stored.entity;
-    const draft = { ...before, ...edit(before), id: before.id, createdMs: before.createdMs };
+    const origin = rules.isCopy === true ? {} : { id: before.id, createdMs: before.createdMs };
+    const draft = { ...before, ...edit(before), ...origin };
     const canMove = kind === 'user' || (kind === 'group' && draft.accountId === before.accountId);
     if (!canMove && arnOf(kind, draft) !== arnOf(kind, before))
       invalid(`the name, path and account of ${kind} '${before.name}' can't be changed`);
@@ -111,7 +112,7 @@ export class Transaction extends Reader implements DirectoryChange {
     const entity = await this.#checked(kind, { before, draft, rules });
     if (isDeepStrictEqual(entity, before)) return before;
     if (kind === 'group') await this.#changeGroup(before, entity);
-    else await this.#write(kind, { before: stored, after: await this.#placed(entity) });
+    else await this.#write(kind, { before: stored, after: await this.#placed(entity, before.id) });
     return entity;
   }
 
@@ -190,7 +191,7 @@ export class Transaction extends Reader implements DirectoryChange {
     const parsed = entitySchemas[kind].safeParse(asStored(draft));
     if (!parsed.success) invalid(`the ${kind} has an invalid ${parsed.error.issues[0]?.path.join('.')}`);
     const entity = parsed.data as Entities[K];
-    checkEntity(kind, { before, after: entity });
+    if (rules.isCopy !== true) checkEntity(kind, { before, after: entity });
     const { accountId, name } = entity;
     const isInPlace = before?.accountId === accountId;
     if (!isInPlace || before.name !== name)
@@ -259,12 +260,12 @@ export class Transaction extends Reader implements DirectoryChange {
   }
 
   /** Chooses the form of a user. The row `user:NAME` may belong to a user of another account. */
-  async #placed(entity: Entities[Kind]): Promise<Stored> {
+  async #placed(entity: Entities[Kind], storedId = entity.id): Promise<Stored> {
     if (!('keys' in entity)) return { entity };
     const { accountId, name } = entity;
     const row = await this.userRow(name);
     const holder = row && (await this.stored({ kind: 'user', accountId: row.accountId, name }));
-    if (row !== undefined && holder?.entity.id !== entity.id) return { entity, slot: `${accountId}:${name}` };
+    if (row !== undefined && holder?.entity.id !== storedId) return { entity, slot: `${accountId}:${name}` };
     return isPlain(entity) ? { entity } : { entity, slot: name };
   }
 

@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { RemoteControl } from '../../admin/remotes/remote_control.ts';
 import { remoteRoutes } from '../../admin/remotes/routes.ts';
 import { probeTiers } from '../../admin/remotes/tier_probe.ts';
+import { pairUses } from '../../backend/engine/buckets/paired_buckets.ts';
 import { tiersOfRemote } from '../../backend/engine/tiers/tiers.ts';
 import type { DiskSource } from '../../backend/migration/disks/source.ts';
 import type { RemoteUses } from '../../backend/remotes/remote.ts';
@@ -31,7 +32,7 @@ function controlOf({
     stored,
     state: engine.state,
     // Answers and messages name migrations before replication, and tiers last.
-    uses: [ofBackups, ...remoteUses.toReversed(), tiersOfRemote],
+    uses: [ofBackups, pairUses, ...remoteUses.toReversed(), tiersOfRemote],
     probeTiers: (place) => probeTiers({ ...engine, remotes: stored }, place),
   });
 }

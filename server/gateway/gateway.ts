@@ -1,3 +1,4 @@
+import assert from 'node:assert';
 import { getCACertificates } from 'node:tls';
 import type { Registry } from 'prom-client';
 import { PolicySurvey } from '../../admin/access/policy_survey.ts';
@@ -6,11 +7,12 @@ import { healthOf } from '../../admin/cluster/health_routes.ts';
 import { administrators } from '../../admin/http/authenticate.ts';
 import { Sessions } from '../../admin/http/sessions.ts';
 import type { ClusterMaintenance } from '../../admin/maintenance/ports.ts';
-import type { JoinEndpoint } from '../../admin/options.ts';
+import type { AdminOptions, JoinEndpoint } from '../../admin/options.ts';
 import type { RecoveryKeyControl } from '../../admin/recovery_key/ports.ts';
 import { serveAdmin } from '../../admin/server.ts';
 import type { MinioAdminApi } from '../../auth/minio_admin_api.ts';
 import type { SignInFacts } from '../../auth/policy/warnings.ts';
+import type { SiteApi } from '../../auth/site_calls.ts';
 import type { Engine } from '../../backend/engine/engine.ts';
 import { resetTagIndex } from '../../backend/engine/objects/tag_backfill.ts';
 import { readUsages } from '../../backend/state/read_usage.ts';
@@ -43,6 +45,7 @@ import { openPublicCertificates } from './public_certificates.ts';
 import { openQueryApi } from './query_api.ts';
 import { openUsers } from './runtime_users.ts';
 import { drainMs, openS3App, serveClients } from './s3_listener.ts';
+import { openSites } from './sites.ts';
 import { connectionControl } from './stored_connections.ts';
 import type { StoredSettings } from './stored_settings.ts';
 import type { PortSharer } from '../../base/threads/connection_spread.ts';
@@ -99,6 +102,7 @@ export async function startGateway(
           // During the start, `[apply]` may still make what the rules name.
           starting.length === 0 ? checkRules() : [],
           ...features.warnings.map((read) => read()),
+          sites.warnings(),
         ])
       ).flat(),
       ...expiryWarnings(identity.used(), clock()),
@@ -138,12 +142,14 @@ export async function startGateway(
     );
     return (await minioApi)(request);
   };
+  const siteApi: SiteApi = (call) => sites.answer(call);
   const app = openS3App(context, {
     backend,
     state,
     credentials,
     queryApi,
     minioAdmin,
+    siteApi,
     metrics,
     health,
     jobs,
@@ -157,9 +163,25 @@ export async function startGateway(
     usages,
     backupSource: served.backupSource,
   });
+  const trustOf: AdminOptions['clientTrust'] =
+    config.tls && certificate !== undefined
+      ? (name) =>
+          clientTrust(config, { host: name, own: { cert: certificate.cert, caFile: context.flags.tlsCa } })
+      : undefined;
+  const { remotes, featureRoutes = [] } = features.admin;
+  assert(remotes !== undefined, 'a feature has the remotes');
+  const sites = openSites(context, {
+    engine,
+    state,
+    identities,
+    jobs,
+    remotes: remotes.control,
+    clientTrust: trustOf,
+  });
   let s3App: S3App | undefined;
   const adminOptions = {
     ...features.admin,
+    featureRoutes: [...featureRoutes, sites.routes],
     view,
     control,
     join,
@@ -172,11 +194,7 @@ export async function startGateway(
     signIn,
     policySurvey,
     hasMinioApi: config.minio.api,
-    clientTrust:
-      config.tls && certificate !== undefined
-        ? (name: string) =>
-            clientTrust(config, { host: name, own: { cert: certificate.cert, caFile: context.flags.tlsCa } })
-        : undefined,
+    clientTrust: trustOf,
     configuredBuckets: config.buckets,
     website: config.website,
     tiers: backend.tiers,
@@ -284,6 +302,7 @@ export async function startGateway(
 
   const prepared: string[] = [];
   for (const prepare of features.preparations) prepared.push(...(await prepare({ s3: app, directory })));
+  await sites.start();
   await declared.start({
     s3: app,
     directory,
@@ -315,6 +334,7 @@ export async function startGateway(
     verifyPassword: (login) => identities.providers.verifyPassword(login),
     checkGuess: identities.checkGuess,
     minioAdmin,
+    siteApi,
   }) ?? listen());
   clients.server = server;
   s3App = app;

@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import type { ServedRequest } from '../../base/async/admission.ts';
 import type { MinioAdminApi } from '../../auth/minio_admin_api.ts';
 import type { QueryApi } from '../../auth/query_api.ts';
+import type { SiteApi } from '../../auth/site_calls.ts';
 import type { Engine } from '../../backend/engine/engine.ts';
 import { RateLimiter } from '../../backend/rate_limits/rate_limiter.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
@@ -13,6 +14,7 @@ import { AccessLog } from '../../s3/access_log/access_log.ts';
 import { createS3App, type S3App } from '../../s3/app.ts';
 import type { Health } from '../../s3/middleware/minio_api.ts';
 import type { RequestObservation, S3Metrics } from '../../s3/observe.ts';
+import { siteCallName } from '../../s3/replication/site_call.ts';
 import { serveS3, type S3Server, type TlsIdentity } from '../../s3/server.ts';
 import { listenAny, requireFreePort } from '../../transport/listen_any.ts';
 import { adminAddress, adminUsesTls } from '../config/roles.ts';
@@ -39,6 +41,7 @@ export function openS3App(
     readonly credentials: UserCredentials;
     readonly queryApi: QueryApi;
     readonly minioAdmin: MinioAdminApi;
+    readonly siteApi: SiteApi;
     readonly metrics: S3Metrics;
     readonly health: Health;
     readonly jobs: Pick<JobBoard, 'add'>;
@@ -98,6 +101,7 @@ export function openS3App(
       hosts: config.admin.hosts,
     },
     queryApi: gateway.queryApi,
+    siteApi: gateway.siteApi,
     minioAdmin: config.minio.api ? gateway.minioAdmin : undefined,
     changes: config.minio.api ? backend.changes : undefined,
     accessLog,
@@ -116,8 +120,8 @@ export function openS3App(
 /** Returns what a request tells about clients. Probes, refused strangers and tenants at their limits must not slow repair down. */
 function servedRequest(request: RequestObservation): ServedRequest | undefined {
   const { operation, method, status, durationMs, firstByteMs = durationMs, receivedBytes } = request;
-  if (operation === 'MinioMetrics' || request.rateRefusal !== undefined || request.wasPaced === true)
-    return undefined;
+  if (operation === 'MinioMetrics' || operation === siteCallName) return undefined;
+  if (request.rateRefusal !== undefined || request.wasPaced === true) return undefined;
   if (request.isSigned !== true && status < 500 && (operation === 'none' || status >= 400)) return undefined;
   const kind = method === 'GET' || method === 'HEAD' ? 'read' : 'write';
   return { kind, durationMs, latencyMs: receivedBytes > maxTimedBytes ? undefined : firstByteMs };

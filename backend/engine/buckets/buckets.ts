@@ -69,7 +69,8 @@ export async function createBucket(
       ...paired,
       marks.setting,
     ]);
-    const row = { ...empty, settingPlaces: places };
+    const sendsDeletions = paired.length > 0 && pair?.row.deleteVersions === true;
+    const row = { ...empty, settingPlaces: places, sendsDeletions };
     const key = bucketKey(request.bucket);
     const configured = { name: empty.name, settings: new Map(paired) };
     const routes = routesOf(configured);

@@ -1,32 +1,49 @@
 /** What the engine knows of a pair of sites. admin/sites/README.md describes the pair, and FORMAT.md beside it the rows. */
 import { given } from '../../../base/given.ts';
 import type { BucketSetting } from '../../backend.ts';
+import type { RemoteUses } from '../../remotes/remote.ts';
 import type { ReplicationConfiguration } from '../../replication_configuration.ts';
 import { boolean, integer, mapOf, number, oneOf, optional, text } from '../../state/fields.ts';
-import { defineRow, type ValueOf } from '../../state/row.ts';
+import { defineRow } from '../../state/row.ts';
 
 /** `opening` is fenced until the site has what the other one had accepted. */
-const standing = oneOf(['open', 'fenced', 'opening']);
+const standings = ['open', 'fenced', 'opening'] as const;
 
-export const pairRow = defineRow({
+export interface Pair {
+  /** Name of the other site, and of the remote that leads to it. */
+  readonly remote: string;
+  readonly pairedMs: number;
+  readonly deleteVersions: boolean;
+  readonly readThrough: boolean;
+  readonly comparison?: ReplicationConfiguration['comparison'] | undefined;
+  /** The operator's last word on which site takes writes. Both sites follow the latest one that they know. */
+  readonly order: {
+    readonly atMs: number;
+    readonly id: string;
+    readonly here: (typeof standings)[number];
+    readonly there: (typeof standings)[number];
+  };
+  /** Whether the pair is being taken apart. */
+  readonly isEnding?: boolean | undefined;
+}
+
+export const pairRow = defineRow<Pair>({
   key: 'site:pair',
   kind: 'pair of sites',
   version: 1,
   fields: {
-    /** Name of the other site, and of the remote that leads to it. */
     remote: text,
     pairedMs: integer,
     deleteVersions: boolean,
     readThrough: boolean,
     comparison: optional(mapOf({ intervalMs: integer, sampleShare: number })),
-    /** The operator's last word on which site takes writes. Both sites follow the latest one that they know. */
-    order: mapOf({ atMs: integer, id: text, here: standing, there: standing }),
-    /** Whether the pair is being taken apart. */
+    order: mapOf({ atMs: integer, id: text, here: oneOf(standings), there: oneOf(standings) }),
     isEnding: optional(boolean),
   },
 });
 
-export type Pair = ValueOf<typeof pairRow>;
+export const pairUses: RemoteUses = async (state, remote) =>
+  (await pairRow.read(state))?.remote === remote ? ['the pair of sites'] : [];
 
 /** Returns the settings that a pair gives to each of its buckets. */
 export function settingsOfPair(pair: Pair, bucket: string): [BucketSetting, string][] {

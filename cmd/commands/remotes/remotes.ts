@@ -74,7 +74,7 @@ function problemLines({ problem, advice, notes = [] }: RemoteTest): string[] {
   return [problem, advice, ...notes].filter((line) => line !== null);
 }
 
-async function readFields(call: Call): Promise<Partial<RemoteFields>> {
+export async function readFields(call: Call): Promise<Partial<RemoteFields>> {
   const secretFile = call.text('secret-file');
   const caFile = call.text('ca');
   return given({
@@ -97,7 +97,7 @@ function bandwidthOf(call: Call): number | null | undefined {
   return bytes;
 }
 
-async function readAuthority(file: string): Promise<string | null> {
+export async function readAuthority(file: string): Promise<string | null> {
   if (file === 'system') return null;
   return readPemFile(file).catch((error: unknown) => Promise.reject(fileError(file, error)));
 }

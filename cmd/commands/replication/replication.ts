@@ -91,7 +91,7 @@ export async function compareReplication(call: Call): Promise<number> {
   return differences > (mend ? queued : 0) ? exitCodes.failure : exitCodes.ok;
 }
 
-function sampleShareOf(call: Call): number | undefined {
+export function sampleShareOf(call: Call): number | undefined {
   const text = call.text('sample');
   if (text === undefined) return undefined;
   const share = text.endsWith('%') ? Number(text.slice(0, -1)) / 100 : Number(text);

@@ -24,7 +24,10 @@ const retry = { firstMs: 10_000, maxMs: 3_600_000 };
 const noLoad: Load = { busy: 0, running: 0, requests: 0 };
 
 /** Parts of the main thread that the gateway threads need. */
-export interface GatewayHost extends Pick<GatewayHostOffer, 'verifyPassword' | 'checkGuess' | 'minioAdmin'> {
+export interface GatewayHost extends Pick<
+  GatewayHostOffer,
+  'verifyPassword' | 'checkGuess' | 'minioAdmin' | 'siteApi'
+> {
   readonly metrics: S3Metrics;
   readonly health: Health;
   /** Gives a new thread its connections to the storage of this process. */
@@ -165,6 +168,7 @@ export class GatewayThreads {
       verifyPassword,
       checkGuess,
       minioAdmin: this.#options.minioAdmin,
+      siteApi: this.#options.siteApi,
       pass: this.#pass,
     };
     const thread = new Thread<GatewayOffer>(

@@ -3,6 +3,7 @@ import type { Socket } from 'node:net';
 import type { MessagePort } from 'node:worker_threads';
 import type { OwnServers } from '../../../transport/drivers/in_process.ts';
 import type { MinioAdminApi } from '../../../auth/minio_admin_api.ts';
+import type { SiteApi } from '../../../auth/site_calls.ts';
 import type { ContentStats } from '../../../backend/engine/content/content_control.ts';
 import type { JobStatus } from '../../../base/async/job.ts';
 import type { CheckGuess } from '../../../iam/login/password_guesses.ts';
@@ -137,5 +138,6 @@ export interface GatewayHostOffer {
   checkGuess: CheckGuess;
   /** The operations of administrators exist only on the main thread. */
   minioAdmin: MinioAdminApi;
+  siteApi: SiteApi;
   pass(socket: Socket, to: number): void;
 }

@@ -78,6 +78,16 @@ export class Site implements AsyncDisposable {
     );
   }
 
+  /** Runs `s3d admin site pair` with two names. The addresses can be those of links. */
+  async pair(
+    names: string,
+    to: { readonly there: Site; readonly url?: string; readonly ownUrl?: string; readonly flags?: string[] },
+  ): Promise<string> {
+    const { there, url = there.endpoint.url, ownUrl = this.endpoint.url, flags = [] } = to;
+    const place = await remoteFlags(this.config, { ...there.endpoint, url });
+    return this.admin('site', 'pair', ...names.split(' '), ...place, '-own-endpoint', ownUrl, ...flags);
+  }
+
   /** Creates a user with the manual's policy for a destination, and returns its key. */
   async replicationKey(moreActions: readonly string[] = []): Promise<typeof testKeys> {
     const grants = JSON.parse(await fromManual('s3:ReplicateObject')) as { actions: string[] }[];

@@ -1,0 +1,232 @@
+import { createHash } from 'node:crypto';
+import { isDeepStrictEqual } from 'node:util';
+import type { AccountDirectory } from '../../auth/credentials.ts';
+import type { Bucket, BucketSetting } from '../../backend/backend.ts';
+import { createBucket, deleteBucket, listBuckets } from '../../backend/engine/buckets/buckets.ts';
+import { settingsOfPair, type Pair } from '../../backend/engine/buckets/paired_buckets.ts';
+import { updateBucketSettings } from '../../backend/engine/buckets/update_bucket_settings.ts';
+import type { EngineContext } from '../../backend/engine/context.ts';
+import { decodeBucket } from '../../backend/engine/rows/bucket_row.ts';
+import { BackendError } from '../../backend/errors.ts';
+import { isPaired, replicationOf } from '../../backend/replication_configuration.ts';
+import { scanPages } from '../../backend/state/state_rows.ts';
+import { publicAccessSwitches } from '../../s3/access/bucket_access.ts';
+import { settingTable } from '../../s3/settings/table.ts';
+import { asValues, isAbsent, type Conflict, type Values } from './entries.ts';
+import { inBoth, narrowerPolicy } from './narrower.ts';
+import type { Arrival, Refusal, Subject } from './subject.ts';
+
+type Changes = Partial<Record<BucketSetting, string | undefined>>;
+type Listed = Pick<Bucket, 'name' | 'owner' | 'settings'>;
+
+/** The pair sets the first three at each site, and the others describe work of one site. */
+const ownSettings: readonly string[] = ['site', 'versioning', 'replication', 'migration', 'watch'];
+const authorize = (): void => undefined;
+
+export interface BucketsOptions {
+  readonly engine: EngineContext;
+  readonly accounts: AccountDirectory;
+  /** Buckets that serve a directory. They have no versions, so they can't be replicated. */
+  readonly served: readonly string[];
+  /** Throws a BackendError if a setting names something that this site lacks, such as a key or a destination. */
+  readonly checkSetting: (setting: BucketSetting, text: string) => Promise<void> | void;
+}
+
+/** The buckets with their settings. An entry is named `OWNER/BUCKET`, so those of two accounts never merge. */
+export class Buckets implements Subject {
+  readonly name = 'buckets';
+  readonly served: readonly string[];
+  readonly #options: BucketsOptions;
+  readonly #engine: EngineContext;
+
+  constructor(options: BucketsOptions) {
+    this.served = options.served;
+    this.#options = options;
+    this.#engine = options.engine;
+  }
+
+  async mark(): Promise<string> {
+    const hash = createHash('sha256');
+    for await (const row of this.#rows()) hash.update(row);
+    return hash.digest('base64url');
+  }
+
+  async ids(): Promise<Pick<Bucket, 'name' | 'id'>[]> {
+    const rows = await Array.fromAsync(this.#rows(), (row) => decodeBucket(row));
+    return rows.filter(({ name }) => !this.served.includes(name));
+  }
+
+  async list(): Promise<Listed[]> {
+    const anybody = { id: '', displayName: '' };
+    const request = { owner: anybody, ofAllOwners: true, withSettings: true, maxBuckets: Infinity };
+    return (await listBuckets(this.#engine, request)).buckets
+      .filter(({ name }) => !this.served.includes(name))
+      .map(({ name, owner, settings = new Map() }) => ({ name, owner, settings }));
+  }
+
+  async read(): Promise<Map<string, Values>> {
+    return new Map(
+      (await this.list()).map((bucket) => [`${bucket.owner.id}/${bucket.name}`, factsOf(bucket)]),
+    );
+  }
+
+  resolve({ fact, earlier, later }: Conflict, living: Values | undefined): unknown {
+    // Only an empty bucket can be deleted, so its deletion says nothing against what the other site has set.
+    if (living !== undefined) return living[fact];
+    const [old, recent] = [earlier, later] as (string | undefined)[];
+    if (fact === 'policy') return narrowerPolicy(old, recent);
+    if (fact === 'ownership' && old === 'BucketOwnerEnforced') return old;
+    if (fact === 'public-access-block') {
+      const on = publicAccessSwitches.filter((name) => `${old} ${recent}`.split(' ').includes(name));
+      return on.length === 0 ? recent : on.join(' ');
+    }
+    if (fact === 'encryption' || fact === 'object-lock') return later ?? earlier;
+    if (old === undefined || recent === undefined) return undefined;
+    if (fact !== 'acl' && fact !== 'lifecycle') return recent;
+    // A grant or an expiry that either site has removed must not go on.
+    const kept = inBoth(JSON.parse(old) as unknown[], JSON.parse(recent) as unknown[]);
+    return kept.length === 0 ? undefined : JSON.stringify(kept);
+  }
+
+  async apply(arrivals: readonly Arrival[]): Promise<Map<string, Refusal>> {
+    const refusals = new Map<string, Refusal>();
+    // Another account may have taken the name of a deleted bucket.
+    for (const arrival of arrivals.toSorted(
+      (a, b) => Number('owner' in a.after) - Number('owner' in b.after),
+    )) {
+      const refusal = await this.#apply(arrival).catch((error: unknown) =>
+        refusalOf(error, bucketOf(arrival.name)),
+      );
+      if (refusal !== undefined) refusals.set(arrival.name, refusal);
+    }
+    return refusals;
+  }
+
+  describe(name: string): string {
+    return `bucket ${bucketOf(name)}`;
+  }
+
+  /** Gives each bucket the rule and the fence of the pair, or takes them away if it ends. Returns the problems. */
+  async align(pair: Pair): Promise<string[]> {
+    const problems: string[] = [];
+    for (const listed of await this.list()) {
+      try {
+        if (isAbsent(alignment(listed, pair))) continue;
+        const change = (bucket: Bucket): Changes => alignment(bucket, pair);
+        await updateBucketSettings(this.#engine, { bucket: listed.name, authorize, change });
+      } catch (error) {
+        if (!(error instanceof BackendError)) throw error;
+        if (error.code !== 'NoSuchBucket')
+          problems.push(`bucket ${listed.name} isn't paired: ${error.message}`);
+      }
+    }
+    return problems;
+  }
+
+  async *#rows(): AsyncGenerator<Uint8Array> {
+    const request = { table: 'buckets', prefix: new Uint8Array(0), limit: 1000 } as const;
+    for await (const { items } of scanPages(this.#engine.state, request))
+      yield* items.map(({ value }) => value);
+  }
+
+  async #apply({ name, before, after }: Arrival): Promise<Refusal | undefined> {
+    const bucket = bucketOf(name);
+    if (this.served.includes(bucket))
+      throw new BackendError('InvalidBucketState', 'Here it serves a directory.');
+    let expected = before;
+    const requireUnchanged = (found: Bucket): void => {
+      if (`${found.owner.id}/${bucket}` !== name || !isDeepStrictEqual(factsOf(found), expected))
+        throw new BackendError('OperationAborted', 'It has changed here too.');
+    };
+    const ownerId = after['owner'] as string | undefined;
+    if (ownerId === undefined) {
+      if ('owner' in before) await deleteBucket(this.#engine, { bucket, authorize: requireUnchanged });
+      return undefined;
+    }
+    const facts = Object.keys({ ...before, ...after }).filter(
+      // Object lock can't be turned off.
+      (fact) =>
+        fact !== 'owner' && before[fact] !== after[fact] && !(fact === 'object-lock' && !(fact in after)),
+    ) as BucketSetting[];
+    const refused = new Map<string, string>();
+    const attempt = async (fact: BucketSetting, work: () => Promise<void> | void): Promise<void> => {
+      try {
+        await work();
+      } catch (error) {
+        if (!(error instanceof BackendError) || isPassing(error)) throw error;
+        refused.set(
+          fact,
+          `the setting ${fact} of bucket ${bucket} can't follow the other site: ${error.message}`,
+        );
+      }
+    };
+    for (const fact of facts) await attempt(fact, () => this.#check(fact, after[fact]));
+    const update = (changes: Changes): Promise<void> =>
+      updateBucketSettings(this.#engine, { bucket, authorize: requireUnchanged, change: () => changes });
+    // The engine may refuse lifecycle rules, which must not hold back the others. Those arrive at one moment.
+    const first = facts.filter((fact) => fact !== 'lifecycle' && !refused.has(fact));
+    const texts = new Map(first.map((fact) => [fact, after[fact] as string]));
+    if (!('owner' in before)) {
+      const owner = (await this.#options.accounts.byId(ownerId)) ?? { id: ownerId, displayName: ownerId };
+      await createBucket(this.#engine, { bucket, owner, region: this.#engine.region, settings: texts });
+    } else if (first.length > 0) await update(Object.fromEntries(texts));
+    expected = asValues({ owner: ownerId, ...before, ...Object.fromEntries(texts) });
+    if (facts.includes('lifecycle'))
+      await attempt('lifecycle', () => update({ lifecycle: after['lifecycle'] as string | undefined }));
+    return refused.size === 0
+      ? undefined
+      : { problem: [...refused.values()].join(' '), facts: [...refused.keys()] };
+  }
+
+  #check(setting: BucketSetting, text: unknown): Promise<void> | void {
+    if (!Object.hasOwn(settingTable, setting) || ownSettings.includes(setting))
+      throw new BackendError('NotImplemented', "This release doesn't know it. Upgrade this site.");
+    if (typeof text === 'string') return this.#options.checkSetting(setting, text);
+  }
+}
+
+export function factsOf({ owner, settings }: Listed): Values {
+  const shared = [...settings].filter(([name]) => !ownSettings.includes(name));
+  return { owner: owner.id, ...Object.fromEntries(shared) };
+}
+
+/** Returns why a bucket's own rules keep it out of a pair. Those that only lead to its twin give way. */
+export function ruleObstacle(bucket: Listed, remote: string): string | undefined {
+  const own = isPaired(bucket) ? undefined : replicationOf(bucket);
+  if (own === undefined) return undefined;
+  if (own.remote === remote && own.rules.every(({ destination }) => destination === bucket.name))
+    return undefined;
+  return `it has replication rules of its own, to the remote '${own.remote}'; delete them`;
+}
+
+function alignment(bucket: Listed, pair: Pair): Changes {
+  if (pair.isEnding === true) return isPaired(bucket) ? { site: undefined, replication: undefined } : {};
+  const obstacle = ruleObstacle(bucket, pair.remote);
+  if (obstacle !== undefined) throw new BackendError('InvalidBucketState', obstacle);
+  const wanted = settingsOfPair(pair, bucket.name);
+  if (wanted.every(([name, text]) => bucket.settings.get(name) === text)) return {};
+  // A rule that is written again starts its walk over all versions again.
+  return Object.fromEntries(
+    wanted.filter(([name, text]) => name === 'site' || bucket.settings.get(name) !== text),
+  );
+}
+
+function bucketOf(entryName: string): string {
+  return entryName.slice(entryName.lastIndexOf('/') + 1);
+}
+
+function isPassing({ code }: BackendError): boolean {
+  return ['OperationAborted', 'NoSuchBucket', 'BucketAlreadyOwnedByYou'].includes(code);
+}
+
+function refusalOf(error: unknown, bucket: string): Refusal {
+  if (!(error instanceof BackendError)) throw error;
+  if (isPassing(error)) return {};
+  if (error.code === 'BucketNotEmpty')
+    return {
+      problem: `bucket ${bucket} was deleted at the other site, but has versions here; empty it here, or create it there again to get them back`,
+    };
+  if (error.code === 'BucketAlreadyExists')
+    return { problem: `bucket ${bucket} belongs to a different account at each site; delete one of the two` };
+  return { problem: `bucket ${bucket} can't follow the other site: ${error.message}` };
+}

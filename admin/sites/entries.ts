@@ -1,0 +1,99 @@
+/** The form in which two sites share an identity or a bucket, and how two such entries merge. README.md explains it. */
+import { hash } from 'node:crypto';
+import { isDeepStrictEqual } from 'node:util';
+import { z } from 'zod';
+
+/** With a longer history, a change counts as concurrent. That is safe, because the stricter value then wins. */
+const maxPast = 16;
+
+const fact = z.object({
+  /** Absent if the fact was removed. */
+  value: z.unknown().optional(),
+  atMs: z.number(),
+  /** Tells this change from all others. */
+  stamp: z.string(),
+  /** Stamps of the changes that this one replaced, the latest first. */
+  past: z.array(z.string()).readonly(),
+});
+export const entrySchema = z.record(z.string(), fact).readonly();
+
+export type Fact = z.output<typeof fact>;
+/** Facts by their names. A fact is a part that can change by itself, such as one key of a user. */
+export type Entry = z.output<typeof entrySchema>;
+/** JSON values of the facts that exist. Empty for something that doesn't exist. */
+export type Values = Readonly<Record<string, unknown>>;
+
+/** Two different values that the sites gave to a fact without knowing of each other. Undefined stands for a removal. */
+export interface Conflict {
+  readonly fact: string;
+  readonly earlier: unknown;
+  readonly later: unknown;
+}
+
+export function valuesOf(entry: Entry): Values {
+  return Object.fromEntries(
+    Object.entries(entry).flatMap(([name, { value }]) => (value === undefined ? [] : [[name, value]])),
+  );
+}
+
+/** Drops what is undefined, as sending does. */
+export function asValues(values: Values): Values {
+  return JSON.parse(JSON.stringify(values)) as Values;
+}
+
+export function isAbsent(values: Values): boolean {
+  return Object.keys(values).length === 0;
+}
+
+/** Returns the facts that must change for the entry to have these values. */
+export function changedFacts(
+  entry: Entry,
+  now: { readonly values: Values; readonly atMs: number; readonly newStamp: () => string },
+): Entry {
+  const changed: Record<string, Fact> = {};
+  for (const name of Object.keys({ ...entry, ...now.values })) {
+    const [before, value] = [entry[name], now.values[name]];
+    if (isDeepStrictEqual(before?.value, value)) continue;
+    changed[name] = {
+      value,
+      atMs: Math.max(now.atMs, (before?.atMs ?? 0) + 1),
+      stamp: now.newStamp(),
+      past: before === undefined ? [] : [before.stamp, ...before.past].slice(0, maxPast),
+    };
+  }
+  return changed;
+}
+
+/** Returns the facts that must change for our entry to include theirs. Both sites come to the same result. */
+export function mergedFacts(ours: Entry, theirs: Entry, resolve: (conflict: Conflict) => unknown): Entry {
+  const merged: Record<string, Fact> = {};
+  for (const [name, their] of Object.entries(theirs)) {
+    const our = ours[name];
+    if (our === undefined) merged[name] = their;
+    if (our === undefined || our.stamp === their.stamp) continue;
+    const isTheirsNewer = their.past.includes(our.stamp);
+    if (isTheirsNewer === our.past.includes(their.stamp))
+      merged[name] = joined([our, their], (values) => resolve({ fact: name, ...values }));
+    else if (isTheirsNewer) merged[name] = their;
+  }
+  return merged;
+}
+
+function joined([one, other]: [Fact, Fact], resolve: (values: Omit<Conflict, 'fact'>) => unknown): Fact {
+  const isOrdered = one.atMs === other.atMs ? one.stamp < other.stamp : one.atMs < other.atMs;
+  const [earlier, later] = isOrdered ? [one, other] : [other, one];
+  const { value } = isDeepStrictEqual(earlier.value, later.value)
+    ? later
+    : asValues({ value: resolve({ earlier: earlier.value, later: later.value }) });
+  const half = maxPast / 2 - 1;
+  const past = [later.stamp, earlier.stamp, ...later.past.slice(0, half), ...earlier.past.slice(0, half)];
+  // With the value in the stamp, two sites that decide differently find another conflict, and not a false agreement.
+  const stamp = hash('sha256', JSON.stringify([earlier.stamp, later.stamp, value]), 'base64url').slice(0, 12);
+  return { value, atMs: later.atMs, stamp, past: [...new Set(past)] };
+}
+
+/** Returns a hash that is equal for equal entries, and tells nothing of their secrets. */
+export function digestOf(name: string, entry: Entry): string {
+  const stamps = Object.entries(entry).map(([fact, { stamp }]) => `${stamp} ${fact}`);
+  return hash('sha256', JSON.stringify([name, stamps.sort()]), 'hex').slice(0, 32);
+}

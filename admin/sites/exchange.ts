@@ -1,0 +1,206 @@
+import { isDeepStrictEqual } from 'node:util';
+import { pairRow, type Pair } from '../../backend/engine/buckets/paired_buckets.ts';
+import { engineHolder } from '../../backend/engine/engine_job.ts';
+import { LeasedLoop } from '../../backend/jobs/leased_loop.ts';
+import { RemoteError } from '../../backend/remotes/remote.ts';
+import { remoteRows, sharerRows } from '../../backend/remotes/remote_rows.ts';
+import { stateKey } from '../../backend/state/keys.ts';
+import { tryBatch } from '../../backend/state/state_rows.ts';
+import { Job } from '../../base/async/job.ts';
+import { essential } from '../../s3db/database.ts';
+import { OvertakenError } from './ledger.ts';
+import { follow, opened } from './orders.ts';
+import { agreeOn, hasCaughtUp, type Meeting, type OwnSite } from './own_site.ts';
+import { progressRow, readProgress, type Progress } from './progress.ts';
+import { subjectNames, type SubjectName } from './subject.ts';
+
+const pauseMs = { paired: 1000, alone: 5000, most: 30_000 };
+/** Interval of what need not be done in every round: counting the queue, storing times, and trying refused changes again. */
+const slowMs = 10_000;
+const maxShown = 20;
+
+/** What a round found of one task, and the state of the sites at which that still holds. */
+interface Outcome {
+  readonly state: string;
+  readonly atMs: number;
+  readonly problems: readonly string[];
+}
+
+/** The background job of a pair: it fences the buckets, and exchanges identities and settings with the other site. */
+export class Exchange {
+  readonly job = new Job({
+    name: 'site-exchange',
+    scope: 'store',
+    unit: 'exchanges',
+    neverPauses: 'revoked keys and the fence must reach the other site',
+  });
+  readonly #site: OwnSite;
+  readonly #loop: LeasedLoop;
+  readonly #outcomes = new Map<SubjectName | 'align', Outcome>();
+  #isPaired = false;
+
+  constructor(site: OwnSite) {
+    const { engine } = site;
+    this.#site = site;
+    this.#loop = new LeasedLoop({
+      ...engineHolder(engine),
+      name: 'the exchange with the other site',
+      key: stateKey('site:lease'),
+      logger: engine.logger,
+      leaseMs: 10_000,
+      // A store without a pair writes nothing.
+      takesLeaseItself: true,
+      jobs: [this.job],
+      turn: ({ keep, signal }) =>
+        this.job.round(async () => {
+          this.#isPaired = await engine.state.exists('state', pairRow.key);
+          if (this.#isPaired && (await keep())) await this.round(signal);
+        }),
+      // With very many users or buckets, the rounds take at most a fifth of the time.
+      pauseMs: (runMs) =>
+        this.#isPaired ? Math.min(pauseMs.most, Math.max(pauseMs.paired, 4 * runMs)) : pauseMs.alone,
+      failure: 'the exchange with the other site has failed, and is tried again',
+    });
+  }
+
+  start(): void {
+    this.#loop.start();
+  }
+
+  wake(): void {
+    this.#loop.wake();
+  }
+
+  close(): Promise<void> {
+    return this.#loop.close();
+  }
+
+  /** Does one exchange. The lease only avoids duplicate work: of two rounds at once, one gives up. */
+  async round(signal: AbortSignal): Promise<void> {
+    const { state, clock, logger } = this.#site.engine;
+    const pair = await pairRow.read(state);
+    if (pair === undefined) return;
+    if (pair.isEnding === true) return this.#end(pair);
+    const run = { progress: await readProgress(state, pair) };
+    let stored = run.progress;
+    const note = async (fields: Partial<Progress>): Promise<void> => {
+      const all = [...this.#outcomes.values()].flatMap((outcome) => outcome.problems);
+      const more = all.splice(maxShown).length;
+      run.progress = { ...run.progress, ...fields, problems: more === 0 ? all : [...all, `${more} more`] };
+      const { exchangedMs, agreedMs } = stored;
+      const isDue = clock() - (exchangedMs ?? 0) > slowMs || (agreedMs === undefined && 'agreedMs' in fields);
+      const settled = isDue ? run.progress : { ...run.progress, exchangedMs, agreedMs };
+      if (isDeepStrictEqual(asStored(settled), asStored(stored))) return;
+      await progressRow.write(state, { json: (stored = run.progress) });
+    };
+    try {
+      await this.#exchange(pair, { signal, note, progress: () => run.progress });
+      await note({ exchangedMs: clock(), error: undefined });
+      this.job.did(1);
+    } catch (error) {
+      if (signal.aborted || error instanceof OvertakenError) return;
+      const message = error instanceof Error ? error.message : String(error);
+      if (error instanceof RemoteError && run.progress.error === undefined)
+        logger.warn({ reason: message }, "the other site can't be reached; changes wait until it can");
+      await note({ error: message });
+      if (!(error instanceof RemoteError)) throw error;
+    }
+  }
+
+  async #exchange(
+    known: Pair,
+    run: {
+      signal: AbortSignal;
+      note: (fields: Partial<Progress>) => Promise<void>;
+      progress: () => Progress;
+    },
+  ): Promise<void> {
+    const site = this.#site;
+    const { clock, logger } = site.engine;
+    const { signal, note } = run;
+    const obey = async (pair: Pair): Promise<void> => {
+      const { id } = pair.order;
+      const isFollowed = await this.#align(pair);
+      const { followed } = run.progress();
+      await note({
+        followed: isFollowed ? (followed?.id === id ? followed : { id, atMs: clock() }) : undefined,
+      });
+    };
+    await obey(known);
+    const scanning = { agreedMs: run.progress().agreedMs ?? 0, signal };
+    // A change gets its time here, so this can't wait for the other site.
+    for (const shared of Object.values(site.shared))
+      if (!(await shared.summary()).isCurrent) await shared.scan(scanning);
+
+    const { isFilled = false, theirs: heard } = run.progress();
+    const isWaiting = known.order.here === 'opening' || !isFilled;
+    const wantsQueue = clock() - (heard?.atMs ?? 0) >= (isWaiting ? 0 : slowMs);
+    const meeting = await site.meet(known, { wantsQueue, signal });
+    const { pair, ours, theirs } = meeting;
+    if (pair.order.id !== known.order.id) await obey(pair);
+    if (theirs.queue !== undefined) await note({ theirs: { atMs: clock(), queue: theirs.queue } });
+
+    for (const name of subjectNames) {
+      const conflicts = (await this.#pull(name, meeting, scanning)).map((what) => ({ atMs: clock(), what }));
+      for (const { what } of conflicts)
+        logger.warn({ what }, 'both sites have changed this; where one has taken rights away, that holds');
+      await note({ conflicts: [...run.progress().conflicts, ...conflicts].slice(-maxShown) });
+    }
+    if (subjectNames.every((name) => agreeOn(name, ours, theirs))) await note({ agreedMs: clock() });
+    if (!hasCaughtUp(ours, theirs)) return;
+    await note({ isFilled: true });
+    if (pair.order.here === 'opening') await obey(await follow(site.engine, opened(pair.order)));
+  }
+
+  /** Returns whether every bucket is as the pair wants it. */
+  async #align(pair: Pair): Promise<boolean> {
+    const { buckets, engine } = this.#site;
+    const state = JSON.stringify([pair, await buckets.mark()]);
+    const last = this.#outcomes.get('align');
+    if (last?.state === state && (last.problems.length === 0 || engine.clock() - last.atMs < slowMs))
+      return last.problems.length === 0;
+    const problems = await buckets.align(pair);
+    this.#outcomes.set('align', { state, atMs: engine.clock(), problems });
+    return problems.length === 0;
+  }
+
+  /** Returns the conflicts that it has decided. */
+  async #pull(
+    name: SubjectName,
+    { pair, ours, theirs }: Meeting,
+    scanning: { agreedMs: number; signal: AbortSignal },
+  ): Promise<readonly string[]> {
+    const site = this.#site;
+    if (ours[name].root === theirs[name].root) {
+      this.#outcomes.delete(name);
+      return [];
+    }
+    const state = `${ours[name].root} ${theirs[name].root}`;
+    const [last, atMs] = [this.#outcomes.get(name), site.engine.clock()];
+    if (last?.state === state && atMs - last.atMs < slowMs) return [];
+    const shared = site.shared[name];
+    const { problems, conflicts } = await shared.pull(
+      await shared.scan(scanning),
+      site.other(pair, scanning.signal),
+    );
+    this.#outcomes.set(name, { state, atMs, problems });
+    return conflicts;
+  }
+
+  async #end(pair: Pair): Promise<void> {
+    const { engine, buckets, keys } = this.#site;
+    const stored = await pairRow.find(engine.state);
+    if (stored?.row.isEnding !== true) return;
+    await keys.keep(() => false);
+    const [problem] = await buckets.align(pair);
+    if (problem !== undefined) throw new Error(problem);
+    const rows = [pairRow, progressRow, remoteRows.at(pair.remote), sharerRows.at(pair.remote)];
+    const operations = rows.map((row) => row.delete());
+    await tryBatch(engine.state, { conditions: [pairRow.unchanged(stored), essential], operations });
+    this.#outcomes.clear();
+  }
+}
+
+function asStored(progress: Progress): unknown {
+  return JSON.parse(JSON.stringify(progress));
+}

@@ -1,0 +1,262 @@
+import { isDeepStrictEqual } from 'node:util';
+import type { GlobalState } from '../../backend/state/global_state.ts';
+import { arnOf } from '../../iam/store/arns.ts';
+import type { Directory, DirectoryChange, DirectoryView } from '../../iam/store/directory.ts';
+import { hasOwnDeny } from '../../iam/store/documents.ts';
+import {
+  entitySchemas,
+  nameOf,
+  type Entities,
+  type EntityName,
+  type Kind,
+  type User,
+} from '../../iam/store/entities.ts';
+import { rowKeys } from '../../iam/store/entity_rows.ts';
+import type { SecretSealer } from '../../iam/store/sealed_secret.ts';
+import { UserRefusedError } from '../../iam/store/user_refusals.ts';
+import type { Conflict, Values } from './entries.ts';
+import { entryName, factsOf, fieldsOf, kindOf, resolveIdentity, type SharedKey } from './identity_facts.ts';
+import type { Arrival, Refusal, Subject } from './subject.ts';
+
+type Entity = Entities[Kind];
+
+interface Found {
+  readonly entity: Entity;
+  readonly values: Values | undefined;
+}
+
+const actor = { principal: 'the paired site', action: 'site exchange' };
+/** What others refer to is made first and deleted last. Users go early, because their names and keys may be used again. */
+const steps = [
+  ...['policy', 'provider', 'group', 'no user', 'role', 'user', 'instance-profile'],
+  ...['no instance-profile', 'no role', 'no group', 'no policy', 'no provider'],
+];
+
+/** The users, keys, groups, roles, policies and providers of all accounts. */
+export class Identities implements Subject {
+  readonly name = 'identities';
+  readonly #directory: Directory;
+  readonly #state: GlobalState;
+  readonly #sealer: SecretSealer;
+
+  constructor(options: { directory: Directory; state: GlobalState; sealer: SecretSealer }) {
+    this.#directory = options.directory;
+    this.#state = options.state;
+    this.#sealer = options.sealer;
+  }
+
+  async mark(): Promise<string> {
+    const mark = await this.#state.get('users', Buffer.from(rowKeys.lastChange));
+    return Buffer.from(mark ?? []).toString('hex');
+  }
+
+  async read(): Promise<Map<string, Values | undefined>> {
+    const found = await readAll(this.#directory, this.#sealer);
+    return new Map([...found].map(([name, { values }]) => [name, values]));
+  }
+
+  resolve(conflict: Conflict): unknown {
+    return resolveIdentity(conflict);
+  }
+
+  /** All changes are one transaction, so that a Deny that moves from a group to its members never lapses. */
+  apply(arrivals: readonly Arrival[]): Promise<Map<string, Refusal>> {
+    const work = async (change: DirectoryChange): Promise<Map<string, Refusal>> => {
+      const found = await readAll(change, this.#sealer);
+      return new Applying({ change, found, sealer: this.#sealer }).all(arrivals);
+    };
+    return this.#directory.change(actor, work, { isLarge: true, mayHaveParts: true });
+  }
+
+  describe(name: string, values: Values): string {
+    return describe(name, values);
+  }
+}
+
+function describe(name: string, values: Values): string {
+  return `${kindOf(name)} '${String(values['name'])}' of account ${String(values['accountId'])}`;
+}
+
+async function readAll(view: DirectoryView, sealer: SecretSealer): Promise<Map<string, Found>> {
+  const found = new Map<string, Found>();
+  const groupIds = new Map<string, string>();
+  for (const kind of Object.keys(entitySchemas) as Kind[]) {
+    if (kind === 'user') continue;
+    for await (const entity of view.all(kind)) {
+      if (kind === 'group') groupIds.set(`${entity.accountId} ${entity.name.toLowerCase()}`, entity.id);
+      found.set(entryName(kind, entity), { entity, values: factsOf(kind, entity) });
+    }
+  }
+  for await (const user of view.allUsers()) {
+    const groups = user.groups.map((name) => groupIds.get(`${user.accountId} ${name.toLowerCase()}`));
+    const values = groups.includes(undefined)
+      ? undefined
+      : factsOf('user', { ...user, groups, keys: sharedKeys(user, sealer) });
+    found.set(entryName('user', user), { entity: user, values });
+  }
+  return found;
+}
+
+function sharedKeys({ keys }: User, sealer: SecretSealer): SharedKey[] {
+  return keys.map(({ sealedSecret, ...key }) => ({
+    ...key,
+    secret: sealer.open(Buffer.from(sealedSecret, 'base64'), key.accessKeyId),
+  }));
+}
+
+/** One attempt at the transaction that applies the other site's changes. */
+class Applying {
+  readonly #change: DirectoryChange;
+  readonly #found: Map<string, Found>;
+  readonly #sealer: SecretSealer;
+
+  constructor(options: {
+    readonly change: DirectoryChange;
+    readonly found: Map<string, Found>;
+    readonly sealer: SecretSealer;
+  }) {
+    this.#change = options.change;
+    this.#found = options.found;
+    this.#sealer = options.sealer;
+  }
+
+  async all(arrivals: readonly Arrival[]): Promise<Map<string, Refusal>> {
+    const refusals = new Map<string, Refusal>();
+    for (const { name, before } of arrivals) {
+      const here = this.#found.get(name);
+      if (!isDeepStrictEqual(here === undefined ? {} : here.values, before)) refusals.set(name, {});
+    }
+    const stepOf = ({ name, after }: Arrival): number =>
+      steps.indexOf(`${after['id'] === undefined ? 'no ' : ''}${kindOf(name)}`);
+    let left = arrivals.filter(({ name }) => !refusals.has(name)).sort((a, b) => stepOf(a) - stepOf(b));
+    // One change can free the name or the key that another one needs.
+    for (let count = Infinity; left.length < count; left = left.filter(({ name }) => refusals.has(name))) {
+      count = left.length;
+      for (const arrival of left) {
+        try {
+          await this.#apply(arrival);
+          refusals.delete(arrival.name);
+        } catch (error) {
+          if (!(error instanceof UserRefusedError)) throw error;
+          const subject = describe(arrival.name, { ...arrival.before, ...arrival.after });
+          refusals.set(arrival.name, { problem: `${subject} can't follow the other site: ${error.message}` });
+        }
+      }
+    }
+    for (const arrival of left) await this.#revoke(arrival);
+    return refusals;
+  }
+
+  async #apply({ name, before, after }: Arrival): Promise<void> {
+    const kind = kindOf(name);
+    const here = this.#found.get(name)?.entity;
+    const fields = fieldsOf(kind, after, before);
+    if (fields === undefined) return here && this.#delete(name, here);
+    const wanted = (kind === 'user' ? this.#asUser(fields, here as User | undefined) : fields) as Entity;
+    const replaced = here ?? (await this.#twinOf(kind, wanted));
+    const rules = { isCopy: true, hasOlderRules: true, mayExceedLimit: true };
+    let entity: Entity;
+    if (replaced === undefined) entity = await this.#change.create(nameOf(kind, wanted), wanted, rules);
+    else {
+      const removed = Object.fromEntries(Object.keys(replaced).map((field) => [field, undefined]));
+      entity = await this.#change.update(nameOf(kind, replaced), () => ({ ...removed, ...wanted }), rules);
+      this.#found.delete(entryName(kind, replaced));
+    }
+    this.#found.set(name, { entity, values: after });
+  }
+
+  #asUser(fields: Values, here: User | undefined): Values {
+    const groups = (fields['groups'] as string[]).map((id) => {
+      const group = this.#found.get(`group/${id}`)?.entity;
+      if (group !== undefined) return group.name;
+      throw new UserRefusedError('NoSuchEntity', "one of its groups isn't here");
+    });
+    const keys = (fields['keys'] as SharedKey[]).map(({ secret, ...key }) => {
+      const { accessKeyId } = key;
+      // Another ciphertext would end the key's sessions in the console.
+      const same = here?.keys.find(
+        (one) => one.accessKeyId === accessKeyId && this.#change.hasSecret(one, secret),
+      );
+      const { sealedSecret } = same ?? this.#change.makeKey({ accessKeyId, secretAccessKey: secret }).key;
+      return { ...key, sealedSecret };
+    });
+    return { ...fields, groups, keys };
+  }
+
+  /**
+   * Returns the entity that was made here under the same name, if it gives way. Only an equal one does, as from the same
+   * declaration. Any other may be meant for somebody else, so the operator decides.
+   */
+  async #twinOf(kind: Kind, wanted: Entity): Promise<Entity | undefined> {
+    const twin = await this.#change.find(nameOf(kind, wanted));
+    if (twin === undefined) return undefined;
+    const [ours, theirs] = [twin, wanted].map((entity) => {
+      const keys = 'keys' in entity ? sharedKeys(entity, this.#sealer) : undefined;
+      const text = JSON.stringify(
+        factsOf(kind, { ...entity, ...(keys && { keys }) }),
+        (field, value: unknown) => (field === 'id' || field === 'createdMs' ? undefined : value),
+      );
+      return JSON.parse(text) as unknown;
+    });
+    const isEqual = isDeepStrictEqual(ours, theirs);
+    if (isEqual && (wanted.createdMs - twin.createdMs || (wanted.id < twin.id ? -1 : 1)) < 0) return twin;
+    throw new UserRefusedError(
+      'AlreadyExists',
+      isEqual
+        ? 'the other site has yet to take the older one of this name'
+        : 'each site has made its own of this name; delete one of the two',
+    );
+  }
+
+  /** What restricts somebody here stays, because giving it to them was a revocation too. */
+  async #delete(name: string, entity: Entity): Promise<void> {
+    const kind = kindOf(name);
+    const { accountId } = entity;
+    const arn = arnOf(kind, entity);
+    const holders = await Array.fromAsync(
+      kind === 'group' || kind === 'policy'
+        ? this.#change.holders(accountId, kind === 'group' ? { group: entity.name } : { attached: arn })
+        : [],
+    );
+    const bounded =
+      kind === 'policy' ? await Array.fromAsync(this.#change.holders(accountId, { boundary: arn })) : [];
+    if (bounded.length > 0 || (holders.length > 0 && (await this.#restricts(kind, entity)))) return;
+    for (const holder of holders) {
+      await this.#change.update<'user'>(holder as EntityName<'user'>, (held) =>
+        kind === 'group'
+          ? { groups: held.groups.filter((group) => group.toLowerCase() !== entity.name.toLowerCase()) }
+          : { attachedPolicies: held.attachedPolicies.filter((attached) => attached !== arn) },
+      );
+    }
+    await this.#change.delete(nameOf(kind, entity));
+    this.#found.delete(name);
+  }
+
+  async #restricts(kind: Kind, entity: Entity): Promise<boolean> {
+    if (hasOwnDeny(kind, entity) || ('disabled' in entity && entity.disabled === true)) return true;
+    for (const arn of 'attachedPolicies' in entity ? entity.attachedPolicies : []) {
+      const policy = await this.#change.findPolicy(entity.accountId, arn);
+      if (policy === undefined || hasOwnDeny('policy', policy)) return true;
+    }
+    return false;
+  }
+
+  /** Takes away what the other site has revoked from a user, although the rest of its change is refused. */
+  async #revoke({ name, after }: Arrival): Promise<void> {
+    const here = this.#found.get(name)?.entity;
+    if (here === undefined || !('keys' in here)) return;
+    await this.#change.update(nameOf('user', here), (user) => ({
+      disabled: user.disabled || after['disabled'] !== false,
+      admin: user.admin && after['admin'] === true,
+      loginProfile: after['loginProfile'] === undefined ? undefined : user.loginProfile,
+      keys: user.keys.flatMap((key) => {
+        const theirs = after[`keys/${key.accessKeyId}`] as SharedKey | undefined;
+        if (theirs === undefined) return [];
+        return {
+          ...key,
+          disabled: key.disabled || theirs.disabled || !this.#change.hasSecret(key, theirs.secret),
+        };
+      }),
+    }));
+  }
+}

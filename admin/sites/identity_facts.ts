@@ -1,0 +1,143 @@
+/** Splits users, groups, roles and policies into facts, puts them together again, and decides their conflicts. */
+import { isDeepStrictEqual } from 'node:util';
+import type { Entities, KeyTerms, Kind, ManagedPolicy, User } from '../../iam/store/entities.ts';
+import { asValues, type Conflict, type Values } from './entries.ts';
+import { inBoth, narrowerPolicy } from './narrower.ts';
+
+/** A key with its plain secret, because each site encrypts secrets with a key of its own. */
+export interface SharedKey {
+  readonly accessKeyId: string;
+  readonly secret: string;
+  readonly disabled: boolean;
+  readonly createdMs: number;
+  readonly terms?: KeyTerms | undefined;
+}
+
+type Fields = Readonly<Record<string, unknown>>;
+type Versions = Pick<ManagedPolicy, 'lastVersion' | 'defaultVersion' | 'versions'>;
+
+/** Each item of these lists is a fact, named `LIST/ITEM`. An item that is an object is named by this field. */
+const lists: Readonly<Record<string, string | undefined>> = {
+  keys: 'accessKeyId',
+  inlinePolicies: 'name',
+  tags: 'key',
+  attachedPolicies: undefined,
+  groups: undefined,
+  clientIds: undefined,
+  thumbprints: undefined,
+};
+const holderLists = ['inlinePolicies', 'attachedPolicies'];
+const listsOf: Readonly<Record<Kind, readonly string[]>> = {
+  user: [...holderLists, 'keys', 'groups', 'tags'],
+  group: holderLists,
+  role: [...holderLists, 'tags'],
+  policy: ['tags'],
+  provider: ['clientIds', 'thumbprints', 'tags'],
+  'instance-profile': ['tags'],
+};
+
+/**
+ * Returns the name of an entity's entry. By its ID, a revocation still finds a user who was renamed meanwhile. The user
+ * of a person who signs in through a provider is made by whichever site sees the person, and is known by its name.
+ */
+export function entryName(kind: Kind, entity: Entities[Kind]): string {
+  return `${kind}/${'external' in entity ? entity.name : entity.id}`;
+}
+
+export function kindOf(entryName: string): Kind {
+  return entryName.slice(0, entryName.indexOf('/')) as Kind;
+}
+
+/** @param entity has `SharedKey`s as its keys, and the IDs of its groups */
+export function factsOf(kind: Kind, entity: Fields): Values {
+  const { lastVersion, defaultVersion, versions, ...fields } = entity;
+  const facts: Record<string, unknown> = {
+    versions: kind === 'policy' ? { lastVersion, defaultVersion, versions } : undefined,
+  };
+  for (const [field, value] of Object.entries(fields)) {
+    if (!listsOf[kind].includes(field)) facts[field] = value;
+    else for (const item of value as unknown[]) facts[`${field}/${nameOfItem(field, item)}`] = item;
+  }
+  return asValues(facts);
+}
+
+/** Reverses `factsOf`. Items keep their order in `before`. Undefined if the entity was deleted. */
+export function fieldsOf(kind: Kind, values: Values, before: Values): Fields | undefined {
+  // A deletion wins against facts that the other site has added meanwhile.
+  if (values['id'] === undefined || values['name'] === undefined) return undefined;
+  const items = new Map(listsOf[kind].map((list): [string, unknown[]] => [list, []]));
+  const fields: Record<string, unknown> = { ...(values['versions'] as Versions | undefined) };
+  for (const fact of Object.keys({ ...before, ...values })) {
+    const [field = ''] = fact.split('/', 1);
+    if (values[fact] === undefined || fact === 'versions') continue;
+    if (items.has(field)) items.get(field)?.push(values[fact]);
+    else fields[fact] = values[fact];
+  }
+  return { ...fields, ...Object.fromEntries(items) };
+}
+
+function nameOfItem(list: string, item: unknown): string {
+  const field = lists[list];
+  // Names that differ only in case mean the same policy or tag.
+  if (field === 'name' || field === 'key') return String((item as Fields)[field]).toLowerCase();
+  return String(field === undefined ? item : (item as Fields)[field]);
+}
+
+/** Lets the revocation win. Where neither change is one, the later one wins. */
+export function resolveIdentity({ fact, earlier, later }: Conflict): unknown {
+  const [field = ''] = fact.split('/', 1);
+  // These restrict, so their removal is no revocation.
+  if (field === 'disabled') return earlier === true || later;
+  if (field === 'boundary') return later ?? earlier;
+  if (field === 'inlinePolicies') {
+    const [old, recent] = [earlier, later] as (User['inlinePolicies'][number] | undefined)[];
+    const document = narrowerPolicy(old?.document, recent?.document);
+    return document === undefined ? undefined : { ...old, ...recent, document };
+  }
+  if (earlier === undefined || later === undefined) return undefined;
+  if (field === 'admin') return false;
+  if (field === 'keys') return narrowerKey(earlier as SharedKey, later as SharedKey);
+  if (field === 'grants') return narrowerGrants(earlier as User['grants'], later as User['grants']);
+  if (field === 'trustPolicy') return narrowerPolicy(earlier as string, later as string);
+  if (field === 'maxSessionS') return Math.min(earlier as number, later as number);
+  if (field === 'versions') return narrowerVersions(earlier as Versions, later as Versions);
+  return later;
+}
+
+function narrowerKey(earlier: SharedKey, later: SharedKey): SharedKey {
+  // Either secret may be the one that was replaced, and neither policy need lie within the other.
+  const isDisputed =
+    earlier.secret !== later.secret || !isDeepStrictEqual(earlier.terms?.policy, later.terms?.policy);
+  const expiresMs = Math.min(earlier.terms?.expiresMs ?? Infinity, later.terms?.expiresMs ?? Infinity);
+  return {
+    ...later,
+    disabled: earlier.disabled || later.disabled || isDisputed,
+    terms: expiresMs === Infinity ? later.terms : { ...later.terms, expiresMs },
+  };
+}
+
+function narrowerGrants(earlier: User['grants'], later: User['grants']): User['grants'] {
+  return later
+    .map(({ bucket, actions }) => {
+      const before = earlier.filter((grant) => grant.bucket === bucket).flatMap((grant) => grant.actions);
+      return { bucket, actions: inBoth(before, actions) };
+    })
+    .filter(({ actions }) => actions.length > 0);
+}
+
+function narrowerVersions(earlier: Versions, later: Versions): Versions {
+  const [old = '', recent = ''] = [earlier, later].map(
+    ({ versions, defaultVersion }) => versions.find(({ number }) => number === defaultVersion)?.document,
+  );
+  const document = narrowerPolicy(old, recent);
+  const lastVersion = Math.max(earlier.lastVersion, later.lastVersion);
+  if (document === recent || document === old)
+    return { ...(document === recent ? later : earlier), lastVersion };
+  const number = lastVersion + 1;
+  const createdMs = Math.max(...later.versions.map((version) => version.createdMs));
+  return {
+    lastVersion: number,
+    defaultVersion: number,
+    versions: [...later.versions.slice(-4), { number, document, createdMs }],
+  };
+}

@@ -1,0 +1,155 @@
+import { hash } from 'node:crypto';
+import type { Pair } from '../../backend/engine/buckets/paired_buckets.ts';
+import type { EngineContext } from '../../backend/engine/context.ts';
+import { identityRow } from '../../backend/engine/rows/replication_rows.ts';
+import type { RouteStatus } from '../../backend/replication/control.ts';
+import { probeAnswer } from '../../backend/replication/protocol.ts';
+import { readStatus } from '../../backend/replication/status.ts';
+import type { GlobalState } from '../../backend/state/global_state.ts';
+import { mapConcurrently } from '../../base/async/concurrently.ts';
+import type { SiteKeys } from '../../iam/credentials/site_keys.ts';
+import type { Directory } from '../../iam/store/directory.ts';
+import type { SecretSealer } from '../../iam/store/sealed_secret.ts';
+import { Buckets, type BucketsOptions } from './buckets.ts';
+import { Identities } from './identities.ts';
+import { Ledger } from './ledger.ts';
+import { follow, mirrored } from './orders.ts';
+import { readProgress } from './progress.ts';
+import { OtherSite, type Queue, type Report } from './protocol.ts';
+import { SharedSubject } from './shared_subject.ts';
+import type { Subject, SubjectName } from './subject.ts';
+
+const routesAtOnce = 8;
+
+export interface SiteOptions extends BucketsOptions {
+  /** Database of the users. On the filesystem backend, it is not the engine's. */
+  readonly state: GlobalState;
+  readonly directory: Directory;
+  readonly sealer: SecretSealer;
+  readonly siteKeys: SiteKeys;
+}
+
+/** The reports of both sites at about the same moment. */
+export interface Meeting {
+  readonly pair: Pair;
+  readonly ours: Report;
+  readonly theirs: Report;
+}
+
+/** This store as one site of a pair. */
+export class OwnSite {
+  readonly engine: EngineContext;
+  readonly keys: SiteKeys;
+  readonly buckets: Buckets;
+  readonly shared: Readonly<Record<SubjectName, SharedSubject>>;
+
+  constructor(options: SiteOptions) {
+    const { engine, sealer } = options;
+    const newStamp = (): string => Buffer.from(engine.randomBytes(9)).toString('base64url');
+    const share = (subject: Subject, state: GlobalState): SharedSubject => {
+      const ledger = new Ledger({ state, sealer, subject: subject.name, newStamp });
+      return new SharedSubject({ subject, ledger, clock: engine.clock, newStamp });
+    };
+    this.engine = engine;
+    this.keys = options.siteKeys;
+    this.buckets = new Buckets(options);
+    this.shared = {
+      identities: share(new Identities(options), options.state),
+      buckets: share(this.buckets, engine.state),
+    };
+  }
+
+  other({ remote }: Pair, signal: AbortSignal): OtherSite {
+    return new OtherSite(this.engine.remotes, { remote, signal });
+  }
+
+  /**
+   * Tells the other site of this one's order, and follows a later one of its own.
+   * @throws RemoteError
+   */
+  async meet(
+    known: Pair,
+    { wantsQueue, signal }: { wantsQueue: boolean; signal: AbortSignal },
+  ): Promise<Meeting> {
+    const theirs = await this.other(known, signal).call('hello', { order: known.order, wantsQueue });
+    const pair = await follow(this.engine, mirrored(theirs.order));
+    return { pair, theirs, ours: await this.report(pair, { withQueue: false }) };
+  }
+
+  async report(pair: Pair, { withQueue }: { readonly withQueue: boolean }): Promise<Report> {
+    const { followed, problems, conflicts } = await readProgress(this.engine.state, pair);
+    const followedMs = followed?.id === pair.order.id ? followed.atMs : undefined;
+    const buckets = await this.buckets.ids();
+    return {
+      order: pair.order,
+      followsOrder: followedMs !== undefined,
+      identities: await this.shared.identities.summary(),
+      buckets: await this.shared.buckets.summary(),
+      bucketIds: digestOf(buckets.map((bucket) => [bucket.name, probeAnswer(bucket)])),
+      problems,
+      conflicts,
+      queue: withQueue ? await this.#queue(pair, { buckets, followedMs }) : undefined,
+    };
+  }
+
+  async #queue(
+    { remote }: Pair,
+    { buckets, followedMs }: { buckets: readonly { name: string }[]; followedMs: number | undefined },
+  ): Promise<Queue> {
+    const { engine } = this;
+    const routes = await mapConcurrently(buckets, routesAtOnce, async ({ name }) => {
+      const route = { bucket: name, remote, destination: name };
+      // A new destination and the walk over it are stored together, so in this order the walk is never overlooked.
+      const destinationId = (await identityRow(route).read(engine.state))?.bucketId;
+      const status = await readStatus(engine, route);
+      const oldestMs = status.oldestAgeMs === 0 ? Infinity : engine.clock() - status.oldestAgeMs;
+      return { ...status, destinationId, oldestMs };
+    });
+    const sum = (value: (route: RouteStatus) => number | boolean): number =>
+      routes.reduce((total, route) => total + Number(value(route)), 0);
+    const withVerdict = (verdict: string): number => sum(({ comparison }) => comparison?.verdict === verdict);
+    const isChecking = routes.some((route) => route.isBackfilling || route.isUnconfirmed || route.isEstimate);
+    // The second allows for the clocks of other gateways.
+    const isOlder = (route: (typeof routes)[number]): boolean =>
+      route.oldestMs <= (followedMs ?? Infinity) + 1000;
+    return {
+      versions: sum((route) => route.backlog),
+      bytes: sum((route) => route.backlogBytes),
+      failed: sum((route) => route.failed),
+      oldestAgeMs: routes.reduce((most, route) => Math.max(most, route.oldestAgeMs), 0),
+      isChecking,
+      isOlderSent: followedMs !== undefined && !isChecking && !routes.some(isOlder),
+      destinationIds: digestOf(routes.map((route) => [route.bucket, route.destinationId])),
+      compared: {
+        equal: withVerdict('equal'),
+        different: withVerdict('different'),
+        unknown: withVerdict('unknown'),
+      },
+    };
+  }
+}
+
+function digestOf(value: unknown): string {
+  return hash('sha256', JSON.stringify(value), 'base64url');
+}
+
+/** Returns whether the two sites have the same of a subject, including their latest changes. */
+export function agreeOn(subject: SubjectName, one: Report, other: Report): boolean {
+  return one[subject].isCurrent && other[subject].isCurrent && one[subject].root === other[subject].root;
+}
+
+/** Returns whether a sender's queue has all that the receiver lacks. */
+export function isQueueComplete(receiver: Report, { queue }: Pick<Report, 'queue'>): boolean {
+  return queue?.isChecking === false && queue.destinationIds === receiver.bucketIds;
+}
+
+/** Returns whether a site has all that the other one had accepted before their present order. */
+export function hasCaughtUp(receiver: Report, sender: Report): boolean {
+  return (
+    receiver.order.id === sender.order.id &&
+    sender.queue?.isOlderSent === true &&
+    isQueueComplete(receiver, sender) &&
+    agreeOn('identities', receiver, sender) &&
+    agreeOn('buckets', receiver, sender)
+  );
+}

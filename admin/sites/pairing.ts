@@ -1,0 +1,224 @@
+import { hash } from 'node:crypto';
+import { pairRow, type Pair } from '../../backend/engine/buckets/paired_buckets.ts';
+import { RemoteError } from '../../backend/remotes/remote.ts';
+import { remoteRows, type RemoteRow } from '../../backend/remotes/remote_rows.ts';
+import { isPaired } from '../../backend/replication_configuration.ts';
+import { isLoopback } from '../../base/http/address.ts';
+import { makeSiteKey, siteKeysFreshMs } from '../../iam/credentials/site_keys.ts';
+import type { NewKey } from '../../iam/store/key_pair.ts';
+import { ControlRefusedError } from '../http/refused_error.ts';
+import { checkedEndpoint, invalid } from '../remotes/checks.ts';
+import type { RemoteControl } from '../remotes/remote_control.ts';
+import type { PairRequest } from './api.ts';
+import { factsOf, ruleObstacle } from './buckets.ts';
+import { mirrored, newOrder } from './orders.ts';
+import type { OwnSite } from './own_site.ts';
+import { OtherSite, type BodyOf } from './protocol.ts';
+
+const maxNamed = 10;
+const defaults = { compareSeconds: 7 * 86_400, sampleShare: 0.01 };
+
+export interface PairingOptions {
+  readonly remotes: RemoteControl;
+  /** Returns what needs a remote, other than replication and the pair. */
+  readonly otherUses: (remote: string) => Promise<readonly string[]>;
+  /** Returns the CA that a client of this host name needs, if any. */
+  readonly ownAuthority: (host: string) => Promise<string | undefined>;
+}
+
+type Join = BodyOf<'join'>;
+
+interface Link {
+  readonly remote: RemoteRow;
+  /** The key with which the other site signs. */
+  readonly incoming: NewKey;
+  readonly pair: Pair;
+}
+
+/** Makes a pair. The site that the operator asks calls `pair`, which has the other one call `join`. */
+export class Pairing {
+  readonly #site: OwnSite;
+  readonly #options: PairingOptions;
+
+  constructor(site: OwnSite, options: PairingOptions) {
+    this.#site = site;
+    this.#options = options;
+  }
+
+  /**
+   * Pairs this store, or pairs it again with new keys. The administrator's key of the other site isn't stored.
+   * @returns the account of that administrator
+   */
+  async pair(request: PairRequest, signal: AbortSignal): Promise<string> {
+    const { engine, keys } = this.#site;
+    const { name, own_name: ownName, ca = null, bandwidth = null } = request;
+    const [endpoint, ownEndpoint] = [request.endpoint, request.own_endpoint].map((text) =>
+      safeEndpoint(text, request),
+    ) as [string, string];
+    if (name === ownName || endpoint === ownEndpoint)
+      throw invalid('the two sites need different names and endpoints');
+    const before = await pairRow.read(engine.state);
+    if (before !== undefined && before.remote !== name)
+      throw refusal(
+        `this store is paired with ${before.remote}; give that name to replace it, or unpair first`,
+      );
+    if (before !== undefined && before.order.here !== 'open')
+      throw refusal(
+        "this site is fenced; pair at the other one, or if that is lost, run 's3d admin site failover -force' first",
+      );
+    const buckets = await this.#ownBuckets(name, before);
+
+    const [incoming, outgoing] = [makeSiteKey(engine.randomBytes), makeSiteKey(engine.randomBytes)];
+    const place = { endpoint, region: engine.region, ca, bandwidth };
+    const admin = { access_key_id: request.access_key_id, secret_access_key: request.secret_access_key };
+    const asAdmin = await this.#options.remotes.trial(name, { ...place, ...admin });
+    const remote = this.#options.remotes.rowOf(name, { ...place, ...fieldsOf(outgoing) });
+    // A site that replaces a fenced one is fenced too, because it has yet to be filled.
+    const there = before === undefined || before.order.there === 'open' ? 'open' : 'fenced';
+    const order = newOrder(engine, { atMs: before?.order.atMs ?? 0, here: 'open', there });
+    const terms = { pairedMs: order.atMs, ...termsOf(request, before) };
+    const ownCa =
+      request.own_ca === undefined ? await this.#ownAuthority(ownEndpoint) : (request.own_ca ?? undefined);
+    const caller = { name: ownName, endpoint: ownEndpoint, ca: ownCa, region: engine.region, key: incoming };
+    await keys.add(incoming);
+    const { accountId } = await new OtherSite(asAdmin, { remote: name, signal })
+      .call('join', { caller, key: outgoing, terms, bytesPerSecond: remote.bytesPerSecond, order, buckets })
+      .catch(async (error: unknown) => {
+        await keys.keep((id) => id !== incoming.accessKeyId);
+        throw error;
+      });
+    await this.#store({ remote, incoming, pair: { remote: name, ...terms, order } });
+    return accountId;
+  }
+
+  async join(
+    { caller, key, terms, bytesPerSecond, order, buckets }: Join,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { engine, keys } = this.#site;
+    const { name, endpoint, ca = null, region } = caller;
+    if (await keys.has(caller.key.accessKeyId)) throw refusal('this is the same store');
+    if (region !== engine.region)
+      throw refusal(
+        `its region is ${engine.region}, but clients sign for ${region}; give both sites the same`,
+      );
+    const before = await pairRow.read(engine.state);
+    const known = before && (await remoteRows.at(before.remote).read(engine.state));
+    if (before !== undefined && (before.remote !== name || known?.endpoint !== endpoint))
+      throw refusal(
+        `it is paired with ${before.remote} at ${known?.endpoint ?? '?'}; to replace that site, run the command at the one that stays`,
+      );
+    requireSameBuckets(await this.#ownBuckets(name, before), buckets);
+    const fields = { endpoint, region, ca, bandwidth: bytesPerSecond ?? null, ...fieldsOf(caller.key) };
+    await this.#callBack(
+      new OtherSite(await this.#options.remotes.trial(name, fields), { remote: name, signal }),
+    );
+    const ownOrder = mirrored(order);
+    // A caller that has lost its data knows nothing of an earlier failover, and must not open a site that is empty.
+    const isFenced =
+      before !== undefined && before.order.there !== 'open' && !buckets.some((one) => one.isPaired);
+    await keys.add(key);
+    await this.#store({
+      remote: this.#options.remotes.rowOf(name, fields),
+      incoming: key,
+      pair: {
+        remote: name,
+        ...terms,
+        order: isFenced ? newOrder(engine, { ...ownOrder, there: 'fenced' }) : ownOrder,
+      },
+    });
+  }
+
+  /** Checks that this store can be paired, and returns its buckets. */
+  async #ownBuckets(remote: string, before: Pair | undefined): Promise<Join['buckets']> {
+    await this.#site.engine.requireFormat(9);
+    if (before?.isEnding === true) throw refusal('an earlier pair is still being taken apart; try again');
+    const [use] = await this.#options.otherUses(remote);
+    if (use !== undefined)
+      throw refusal(`the remote '${remote}' is used by ${use}; give the site another name`);
+    return (await this.#site.buckets.list()).map((bucket) => {
+      const obstacle = ruleObstacle(bucket, remote);
+      if (obstacle !== undefined) throw refusal(`bucket ${bucket.name} can't be paired: ${obstacle}`);
+      const digest = hash('sha256', JSON.stringify(Object.entries(factsOf(bucket)).sort()), 'base64url');
+      return { name: bucket.name, owner: bucket.owner.id, digest, isPaired: isPaired(bucket) };
+    });
+  }
+
+  #ownAuthority(endpoint: string): Promise<string | undefined> {
+    const { protocol, hostname } = new URL(endpoint);
+    return protocol === 'https:'
+      ? this.#options.ownAuthority(unbracketed(hostname))
+      : Promise.resolve(undefined);
+  }
+
+  /** Another gateway of the caller may take a moment to know the new key. */
+  async #callBack(caller: OtherSite): Promise<void> {
+    for (let attempt = 1; ; attempt++) {
+      try {
+        await caller.call('ping', {});
+        return;
+      } catch (error) {
+        if (!(error instanceof RemoteError)) throw error;
+        if (error.code !== 'InvalidAccessKeyId' || attempt === 3)
+          throw refusal(`it can't call back; check -own-endpoint and -own-ca: ${error.message}`);
+      }
+      await this.#site.engine.sleep(siteKeysFreshMs);
+    }
+  }
+
+  async #store({ remote, incoming, pair }: Link): Promise<void> {
+    const { engine, keys } = this.#site;
+    const operations = [remoteRows.at(pair.remote).put(remote), pairRow.put(pair)];
+    await engine.state.batch({ conditions: [], operations });
+    this.#options.remotes.stored.refresh(pair.remote);
+    await keys.keep((id) => id === incoming.accessKeyId);
+  }
+}
+
+/** The terms of an earlier pairing stay unless the request changes them. */
+function termsOf(request: PairRequest, before: Pair | undefined): Omit<Join['terms'], 'pairedMs'> {
+  const beforeSeconds = before && (before.comparison?.intervalMs ?? 0) / 1000;
+  const seconds = request.compare_interval_seconds ?? beforeSeconds ?? defaults.compareSeconds;
+  const sampleShare = request.compare_sample ?? before?.comparison?.sampleShare ?? defaults.sampleShare;
+  return {
+    deleteVersions: request.delete_versions ?? before?.deleteVersions ?? false,
+    readThrough: request.read_through ?? before?.readThrough ?? false,
+    comparison: seconds === 0 ? undefined : { intervalMs: seconds * 1000, sampleShare },
+  };
+}
+
+/** A bucket's lifecycle rules or public policy must not come to apply to the other site's objects unasked. */
+function requireSameBuckets(ours: Join['buckets'], theirs: Join['buckets']): void {
+  const byName = new Map(ours.map((bucket) => [bucket.name, bucket]));
+  const differing = theirs.flatMap(({ name, owner, digest, isPaired }) => {
+    const twin = byName.get(name);
+    if (twin !== undefined && twin.owner !== owner) return `${name} (another owner)`;
+    return twin === undefined || twin.digest === digest || (twin.isPaired && isPaired) ? [] : name;
+  });
+  if (differing.length === 0) return;
+  const more = differing.splice(maxNamed).length;
+  throw refusal(
+    `both sites have these buckets, but with different settings: ${differing.join(', ')}${more > 0 ? ` and ${more} more` : ''}; make them equal, or delete one of each two`,
+  );
+}
+
+function safeEndpoint(text: string, { allow_http: allowsHttp }: PairRequest): string {
+  const endpoint = checkedEndpoint(text);
+  const { protocol, hostname } = new URL(endpoint);
+  if (protocol === 'https:' || allowsHttp === true || isLoopback(unbracketed(hostname))) return endpoint;
+  throw invalid(
+    `the secrets of all users would travel to ${endpoint} in plain text; use https://, or -allow-http`,
+  );
+}
+
+function unbracketed(hostname: string): string {
+  return hostname.startsWith('[') ? hostname.slice(1, -1) : hostname;
+}
+
+function fieldsOf(key: NewKey): { readonly access_key_id: string; readonly secret_access_key: string } {
+  return { access_key_id: key.accessKeyId, secret_access_key: key.secretAccessKey };
+}
+
+function refusal(message: string): ControlRefusedError {
+  return new ControlRefusedError('PairingRefused', message);
+}

@@ -1,0 +1,42 @@
+import type { Pair } from '../../backend/engine/buckets/paired_buckets.ts';
+import { converted, text } from '../../backend/state/fields.ts';
+import type { GlobalState } from '../../backend/state/global_state.ts';
+import { defineRow } from '../../backend/state/row.ts';
+import type { Queue, Report } from './protocol.ts';
+
+/** What the exchange has found, for the status on every gateway. */
+export interface Progress {
+  /** The pairing that this is about. */
+  readonly pairedMs: number;
+  /** The last order that every bucket follows, and since when. */
+  readonly followed?: { readonly id: string; readonly atMs: number } | undefined;
+  /** Whether this site has once had all that the other one had at the pairing. */
+  readonly isFilled?: boolean | undefined;
+  /** When the last exchange ended without an error. */
+  readonly exchangedMs?: number | undefined;
+  /** When the identities and settings of the sites were last equal. */
+  readonly agreedMs?: number | undefined;
+  readonly error?: string | undefined;
+  readonly problems: Report['problems'];
+  /** The last changes that both sites had made at the same time. */
+  readonly conflicts: Report['conflicts'];
+  /** The other site's last word on what it has yet to send. If it is destroyed, this tells what is lost. */
+  readonly theirs?: { readonly atMs: number; readonly queue: Queue } | undefined;
+}
+
+export const progressRow = defineRow({
+  key: 'site:progress',
+  kind: 'progress of the pair',
+  version: 1,
+  fields: {
+    json: converted(text, {
+      read: (json) => JSON.parse(json) as Progress,
+      write: (progress) => JSON.stringify(progress),
+    }),
+  },
+});
+
+export async function readProgress(state: GlobalState, { pairedMs }: Pair): Promise<Progress> {
+  const stored = (await progressRow.read(state))?.json;
+  return stored?.pairedMs === pairedMs ? stored : { pairedMs, problems: [], conflicts: [] };
+}

@@ -1,0 +1,148 @@
+/** The calls between two sites. Each is a signed POST of JSON to the other one's S3 port. */
+import { z } from 'zod';
+import { siteBucket } from '../../auth/site_calls.ts';
+import { RemoteError, type Remotes } from '../../backend/remotes/remote.ts';
+import { entrySchema } from './entries.ts';
+import { subjectNames } from './subject.ts';
+
+const text = z.string();
+const standing = z.enum(['open', 'fenced', 'opening']);
+/** `here` is the site that sends it. */
+const order = z.object({ atMs: z.int(), id: text, here: standing, there: standing });
+const summary = z.object({ root: text, isCurrent: z.boolean() });
+const key = z.object({ accessKeyId: text, secretAccessKey: text });
+const subject = z.enum(subjectNames);
+
+/** What a site has yet to send to the other one. */
+const queue = z.object({
+  versions: z.int(),
+  bytes: z.int(),
+  failed: z.int(),
+  oldestAgeMs: z.number(),
+  /** Whether more may have to be sent than is queued. */
+  isChecking: z.boolean(),
+  /** Whether all is sent that this site had accepted before it followed its order. */
+  isOlderSent: z.boolean(),
+  /** Digest of the IDs of the buckets that the figures are about. It equals the other site's `bucketIds`, unless that was replaced. */
+  destinationIds: text,
+  /** Numbers of buckets by the verdict of their last comparison. */
+  compared: z.object({ equal: z.int(), different: z.int(), unknown: z.int() }),
+});
+
+const report = z.object({
+  order,
+  /** Whether every bucket is paired, and fenced as the order says. */
+  followsOrder: z.boolean(),
+  identities: summary,
+  buckets: summary,
+  bucketIds: text,
+  problems: z.array(text).readonly(),
+  conflicts: z.array(z.object({ atMs: z.number(), what: text })).readonly(),
+  queue: queue.optional(),
+});
+
+const join = z.object({
+  /** The caller, as the callee shall name and reach it. */
+  caller: z.object({ name: text, endpoint: text, ca: text.optional(), region: text, key }),
+  /** The key with which the caller will sign. */
+  key,
+  terms: z.object({
+    pairedMs: z.int(),
+    deleteVersions: z.boolean(),
+    readThrough: z.boolean(),
+    comparison: z.object({ intervalMs: z.int(), sampleShare: z.number() }).optional(),
+  }),
+  bytesPerSecond: z.int().optional(),
+  order,
+  /** The caller's buckets, with digests of their owners and settings. */
+  buckets: z.array(z.object({ name: text, owner: text, digest: text, isPaired: z.boolean() })),
+});
+
+export const calls = {
+  /** The only call that an administrator signs. */
+  join: { body: join, answer: z.object({ accountId: text }) },
+  ping: { body: z.object({}), answer: z.object({}) },
+  hello: { body: z.object({ order, wantsQueue: z.boolean() }), answer: report },
+  index: {
+    body: z.object({ subject, after: text.optional() }),
+    answer: z.object({ digests: z.array(z.tuple([text, text])), next: text.optional() }),
+  },
+  entries: {
+    body: z.object({ subject, names: z.array(text).min(1).max(1000) }),
+    answer: z.object({ entries: z.array(entrySchema).min(1) }),
+  },
+  leave: { body: z.object({}), answer: z.object({}) },
+};
+
+export type CallName = keyof typeof calls;
+export type BodyOf<Name extends CallName> = z.output<(typeof calls)[Name]['body']>;
+export type AnswerOf<Name extends CallName> = z.output<(typeof calls)[Name]['answer']>;
+export type Report = z.output<typeof report>;
+export type Queue = z.output<typeof queue>;
+
+/** A start and a status wait for `hello`, so a site that is gone must be noticed soon. */
+const timeoutsMs: Readonly<Record<CallName, number>> = {
+  join: 40_000,
+  ping: 5000,
+  hello: 5000,
+  index: 30_000,
+  entries: 60_000,
+  leave: 10_000,
+};
+
+/** S3's client takes an answer with `<Error>` for a failure, and a tag or a policy may have that text. */
+export function encodeJson(value: object): string {
+  return JSON.stringify(value).replaceAll('<', '\\u003c');
+}
+
+export class OtherSite {
+  readonly #remotes: Remotes;
+  readonly #remote: string;
+  readonly #signal: AbortSignal;
+
+  constructor(
+    remotes: Remotes,
+    { remote, signal }: { readonly remote: string; readonly signal: AbortSignal },
+  ) {
+    this.#remotes = remotes;
+    this.#remote = remote;
+    this.#signal = signal;
+  }
+
+  /** @throws RemoteError */
+  async call<Name extends CallName>(name: Name, body: BodyOf<Name>): Promise<AnswerOf<Name>> {
+    const bucket = await this.#remotes.bucket(
+      { remote: this.#remote, bucket: siteBucket },
+      { isUrgent: true },
+    );
+    // Counting long queues takes a while.
+    const timeoutMs = timeoutsMs[name] * ('wantsQueue' in body && body.wantsQueue ? 4 : 1);
+    const signal = AbortSignal.any([this.#signal, AbortSignal.timeout(timeoutMs)]);
+    const sent = await bucket
+      .send({ method: 'POST', key: name, body: Buffer.from(encodeJson(body)), signal })
+      .catch((error: unknown) => {
+        throw error instanceof RemoteError ? this.#explained(error) : error;
+      });
+    const answer = calls[name].answer.safeParse(
+      sent.text.startsWith('{') ? JSON.parse(sent.text) : undefined,
+    );
+    if (answer.success) return answer.data as AnswerOf<Name>;
+    throw new RemoteError(`site ${this.#remote} doesn't answer as an s3d of release 0.16 or later does`, {
+      code: 'InvalidAnswer',
+      isTransient: false,
+    });
+  }
+
+  /** The operator knows no bucket of this name. */
+  #explained(error: RemoteError): RemoteError {
+    const reason = error.message.slice(error.message.indexOf(siteBucket) + siteBucket.length);
+    if (!error.message.includes(siteBucket)) return error;
+    const isUnknown = ['InvalidBucketName', 'NoSuchBucket', 'MethodNotAllowed', 'NotImplemented'].includes(
+      error.code,
+    );
+    const message = isUnknown
+      ? ' is no s3d of release 0.16 or later, or this is not its S3 port'
+      : reason.replace(/^ got no complete answer/, " doesn't answer").replace(/ \(InvalidRequest\)$/, '');
+    return new RemoteError(`site ${this.#remote}${message}`, error);
+  }
+}

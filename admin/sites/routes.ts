@@ -1,0 +1,32 @@
+import type { Hono } from 'hono';
+import { Router } from '../http/router.ts';
+import type { AdminEnv } from '../options.ts';
+import { sites as api } from './api.ts';
+import type { Sites } from './sites.ts';
+import { readPairStatus } from './status.ts';
+
+export function siteRoutes(sites: Sites): Hono<AdminEnv> {
+  const router = new Router(api);
+
+  router.serve('GET /site', async (_, c) => ({ pair: await readPairStatus(sites.own, c.req.raw.signal) }));
+  router.serve('POST /site/pair', async ({ body }, c) => {
+    const accountId = await sites.pair(body, c.req.raw.signal);
+    // Only now, because an endpoint that is refused may contain a password.
+    c.set('subject', { site: body.name, endpoint: body.endpoint });
+    const own = c.var.owner.id;
+    const note = `the administrator of ${body.name} has the account ${accountId}, and yours has ${own}; keys of the config aren't replicated, so neither owns the other's buckets`;
+    return { notes: accountId === own ? [] : [note] };
+  });
+  for (const [line, method] of [
+    ['POST /site/failover', 'failOver'],
+    ['POST /site/failback', 'failBack'],
+    ['POST /site/unpair', 'unpair'],
+  ] as const) {
+    router.serve(line, async ({ body: { force = false } }, c) => {
+      c.set('subject', { force });
+      await sites[method]({ force, signal: c.req.raw.signal });
+      return { status: 'accepted' } as const;
+    });
+  }
+  return router;
+}

@@ -1,0 +1,160 @@
+import { setImmediate } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
+import { changedFacts, isAbsent, mergedFacts, valuesOf, type Entry, type Values } from './entries.ts';
+import { digestIfAny, type Ledger, type LedgerView, type Stored } from './ledger.ts';
+import type { AnswerOf, OtherSite } from './protocol.ts';
+import type { Subject } from './subject.ts';
+
+/** A removal is remembered for this long, so that a site that is restored from a backup brings nothing back. */
+const keepRemovalsMs = 400 * 86_400_000;
+/** A round has all entries of a subject in memory. */
+const maxEntries = 100_000;
+const namesPerCall = 500;
+const entriesPerTurn = 200;
+
+interface Pulled {
+  readonly problems: string[];
+  /** The facts that both sites had changed. */
+  readonly conflicts: string[];
+}
+
+/** Keeps the ledger of a subject in step with this site, and this site in step with the other one's ledger. */
+export class SharedSubject {
+  readonly subject: Subject;
+  readonly ledger: Ledger;
+  readonly #clock: () => number;
+  readonly #newStamp: () => string;
+
+  constructor(options: {
+    readonly subject: Subject;
+    readonly ledger: Ledger;
+    readonly clock: () => number;
+    readonly newStamp: () => string;
+  }) {
+    this.subject = options.subject;
+    this.ledger = options.ledger;
+    this.#clock = options.clock;
+    this.#newStamp = options.newStamp;
+  }
+
+  /** Returns the digest of all entries, and whether they have every change of this site. */
+  async summary(): Promise<{ readonly root: string; readonly isCurrent: boolean }> {
+    const { root, mark } = await this.ledger.head();
+    return { root, isCurrent: mark === (await this.subject.mark()) };
+  }
+
+  /**
+   * Enters this site's changes into the ledger.
+   * @param agreedMs when the sites were last equal. Only removals from before then can be forgotten.
+   */
+  async scan({ agreedMs, signal }: { agreedMs: number; signal: AbortSignal }): Promise<LedgerView> {
+    const view = await this.ledger.read();
+    const mark = await this.subject.mark();
+    const found = await this.subject.read();
+    const isStill = mark === (await this.subject.mark());
+    // What moves during a read can be missed by it, and must not count as deleted.
+    const again = isStill ? found : await this.subject.read();
+    if (!(await this.ledger.isComplete(signal)))
+      throw new Error("the metadata's files are damaged, so nothing is sent to the other site");
+    const names = new Set([...view.entries.keys(), ...found.keys()]);
+    requireRoom(names.size, this.subject);
+    const changes = new Map<string, Stored>();
+    let count = 0;
+    for (const name of names) {
+      if (++count % entriesPerTurn === 0) await setImmediate();
+      const values = found.has(name) || again.has(name) ? found.get(name) : {};
+      if (values === undefined) continue;
+      const stored = view.entries.get(name) ?? { entry: {} };
+      const entry = withoutOldRemovals(this.#entryWith(stored, values), agreedMs);
+      if (stored.incoming !== undefined || digestIfAny(name, entry) !== digestIfAny(name, stored.entry))
+        changes.set(name, { entry });
+    }
+    await this.ledger.write(view, changes, isStill ? mark : undefined);
+    return view;
+  }
+
+  /** Fetches the entries that differ at the other site, merges them, and changes this site accordingly. */
+  async pull(view: LedgerView, other: OtherSite): Promise<Pulled> {
+    const { subject } = this;
+    const pulled: Pulled = { problems: [], conflicts: [] };
+    const merged = new Map<string, Stored & { readonly incoming: Entry }>();
+    const conflicts = new Map<string, string>();
+    for await (const [name, sent] of this.#differing(view, other)) {
+      const { entry = {} } = view.entries.get(name) ?? {};
+      const theirs = withoutOldRemovals(sent, this.#clock(), entry);
+      const living = [entry, theirs].map(valuesOf).filter((values) => !isAbsent(values));
+      const facts: string[] = [];
+      const incoming = mergedFacts(entry, theirs, (conflict) => {
+        facts.push(conflict.fact);
+        return subject.resolve(conflict, living.length === 1 ? living[0] : undefined);
+      });
+      if (!isAbsent(incoming)) merged.set(name, { entry, incoming });
+      if (facts.length > 0)
+        conflicts.set(name, `${subject.describe(name, living[0] ?? {})}: ${facts.join(', ')}`);
+    }
+    if (merged.size === 0) return pulled;
+    await this.ledger.write(view, merged);
+    const arrivals = [...merged].map(([name, { entry, incoming }]) => ({
+      name,
+      before: valuesOf(entry),
+      after: valuesOf({ ...entry, ...incoming }),
+    }));
+    const refusals = await subject.apply(
+      arrivals.filter(({ before, after }) => !isDeepStrictEqual(before, after)),
+    );
+    const applied = new Map<string, Stored>();
+    for (const [name, { entry, incoming }] of merged) {
+      const refusal = refusals.get(name);
+      const taken = Object.entries(incoming).filter(
+        ([fact]) => refusal === undefined || refusal.facts?.includes(fact) === false,
+      );
+      applied.set(name, { entry: { ...entry, ...Object.fromEntries(taken) } });
+      if (refusal?.problem !== undefined) pulled.problems.push(refusal.problem);
+      const conflict = conflicts.get(name);
+      if (refusal === undefined && conflict !== undefined) pulled.conflicts.push(conflict);
+    }
+    await this.ledger.write(view, applied);
+    return pulled;
+  }
+
+  #entryWith({ entry, incoming = {} }: Stored, values: Values): Entry {
+    const arrived = Object.entries(incoming).filter(([fact, { value }]) =>
+      isDeepStrictEqual(value, values[fact]),
+    );
+    const known = { ...entry, ...Object.fromEntries(arrived) };
+    const atMs = Math.floor(this.#clock());
+    return { ...known, ...changedFacts(known, { values, atMs, newStamp: this.#newStamp }) };
+  }
+
+  async *#differing(view: LedgerView, other: OtherSite): AsyncGenerator<readonly [string, Entry]> {
+    const subject = this.subject.name;
+    const names: string[] = [];
+    let [after, count]: [string | undefined, number] = [undefined, 0];
+    do {
+      const page: AnswerOf<'index'> = await other.call('index', { subject, after });
+      for (const [name, digest] of page.digests)
+        if (digest !== digestIfAny(name, view.entries.get(name)?.entry ?? {})) names.push(name);
+      requireRoom((count += page.digests.length), this.subject);
+      after = page.next;
+    } while (after !== undefined);
+    while (names.length > 0) {
+      const { entries } = await other.call('entries', { subject, names: names.slice(0, namesPerCall) });
+      // An answer has at least one entry, and ends early if they are large.
+      for (const entry of entries) yield [names.shift() ?? '', entry];
+    }
+  }
+}
+
+/** @param known facts that stay, because they still have something to remove */
+function withoutOldRemovals(entry: Entry, nowMs: number, known: Entry = {}): Entry {
+  return Object.fromEntries(
+    Object.entries(entry).filter(
+      ([fact, { value, atMs }]) => value !== undefined || atMs > nowMs - keepRemovalsMs || fact in known,
+    ),
+  );
+}
+
+function requireRoom(count: number, { name }: Subject): void {
+  if (count > maxEntries)
+    throw new Error(`a pair can share ${maxEntries} ${name}, including those deleted in the last 400 days`);
+}

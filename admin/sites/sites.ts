@@ -1,0 +1,173 @@
+import type { SiteAnswer, SiteCall } from '../../auth/site_calls.ts';
+import { pairRow, type Pair } from '../../backend/engine/buckets/paired_buckets.ts';
+import { RemoteError } from '../../backend/remotes/remote.ts';
+import { readableDuration } from '../../base/text/durations.ts';
+import { answerOf } from '../http/errors.ts';
+import { auditedAs } from '../http/login.ts';
+import { ControlRefusedError } from '../http/refused_error.ts';
+import type { PairRequest } from './api.ts';
+import type { Entry } from './entries.ts';
+import { Exchange } from './exchange.ts';
+import { changePair, follow, mirrored, newOrder, requirePair, type Order } from './orders.ts';
+import { agreeOn, isQueueComplete, OwnSite, type Meeting, type SiteOptions } from './own_site.ts';
+import { Pairing, type PairingOptions } from './pairing.ts';
+import { calls, encodeJson, type AnswerOf, type BodyOf, type CallName } from './protocol.ts';
+import { subjectNames } from './subject.ts';
+
+/** A failover waits for the other site's queue, and neither site may take writes meanwhile. */
+const maxFailoverLagMs = 60_000;
+const maxAnswerBytes = 4 * 1024 ** 2;
+
+interface Steering {
+  /** Acts at once, whatever the other site has yet to send. */
+  readonly force: boolean;
+  readonly signal: AbortSignal;
+}
+
+type Handlers = {
+  readonly [Name in CallName]: (body: BodyOf<Name>, call: SiteCall) => Promise<AnswerOf<Name>>;
+};
+
+/** What operators and the other site ask of a pair. It works on every gateway. */
+export class Sites {
+  readonly own: OwnSite;
+  readonly exchange: Exchange;
+  readonly #pairing: Pairing;
+
+  constructor(options: SiteOptions & PairingOptions) {
+    this.own = new OwnSite(options);
+    this.exchange = new Exchange(this.own);
+    this.#pairing = new Pairing(this.own, options);
+  }
+
+  /** @returns the account of the other site's administrator */
+  async pair(request: PairRequest, signal: AbortSignal): Promise<string> {
+    const accountId = await this.#pairing.pair(request, signal);
+    this.exchange.wake();
+    return accountId;
+  }
+
+  /** Fences the other site. If this one is fenced, it opens once it has all that the other one has accepted. */
+  async failOver({ force, signal }: Steering): Promise<void> {
+    const pair = await requirePair(this.own.engine);
+    if (force) return this.#give({ ...pair.order, here: 'open', there: 'fenced' });
+    const meeting = await this.#meet(pair, signal, 'if it is lost, -force takes over without it');
+    const { ours, theirs } = meeting;
+    const lagMs = theirs.queue?.oldestAgeMs ?? 0;
+    const [problem] = [...ours.problems, ...theirs.problems];
+    if (problem !== undefined || !isQueueComplete(ours, theirs) || lagMs > maxFailoverLagMs) {
+      const lag =
+        lagMs > maxFailoverLagMs ? `is ${readableDuration(lagMs / 1000)} behind` : 'is still being filled';
+      throw refusal(`${problem ?? `this site ${lag}`}; see 's3d admin site status', or use -force`);
+    }
+    const { order } = meeting.pair;
+    await this.#give({ ...order, here: order.here === 'open' ? 'open' : 'opening', there: 'fenced' });
+  }
+
+  /** Lifts the fence, once the fenced site has all that the other one has accepted so far. */
+  async failBack({ force, signal }: Steering): Promise<void> {
+    const pair = await requirePair(this.own.engine);
+    const { order } = force
+      ? pair
+      : (await this.#meet(pair, signal, '-force lifts the fence without it')).pair;
+    const lifted = (standing: Order['here']): Order['here'] =>
+      force || standing === 'open' ? 'open' : 'opening';
+    await this.#give({ ...order, here: lifted(order.here), there: lifted(order.there) });
+  }
+
+  /** Takes the pair apart at both sites. Each keeps all that it has. */
+  async unpair({ force, signal }: Steering): Promise<void> {
+    const pair = await requirePair(this.own.engine);
+    if (!force && pair.isEnding !== true) {
+      const { theirs } = await this.#meet(pair, signal, '-force unpairs this site alone');
+      const ours = await this.own.report(pair, { withQueue: true });
+      const isSent = [ours, theirs].every(({ queue }) => queue?.versions === 0 && !queue.isChecking);
+      if (!isSent || !subjectNames.every((name) => agreeOn(name, ours, theirs)))
+        throw refusal("not all is replicated yet; see 's3d admin site status', or use -force");
+    }
+    try {
+      if (pair.isEnding !== true) await this.own.other(pair, signal).call('leave', {});
+    } catch (error) {
+      if (!force || !(error instanceof RemoteError)) throw error;
+      this.own.engine.logger.warn(
+        { reason: error.message },
+        'the other site was not told that the pair ends',
+      );
+    }
+    await this.#end();
+  }
+
+  /** Answers a call of the other site. It never rejects. */
+  async answer(call: SiteCall): Promise<SiteAnswer> {
+    try {
+      const name = call.name as CallName;
+      if (!Object.hasOwn(calls, name)) throw refusal('it has an older release, which lacks this call');
+      if ((name === 'join') === (call.credential.isSite === true))
+        throw refusal('this key may not make this call');
+      const body = calls[name].body.safeParse(call.body.startsWith('{') ? JSON.parse(call.body) : undefined);
+      if (!body.success) throw refusal("it doesn't understand the request; give both sites the same release");
+      const handle = this.#handlers[name] as (body: unknown, call: SiteCall) => Promise<object>;
+      return { json: encodeJson(await handle(body.data, call)) };
+    } catch (error) {
+      const { status, message } = answerOf(error as Error, { isForAnybody: false });
+      if (status === 500) this.own.engine.logger.error({ err: error }, 'a call of the other site has failed');
+      return { refusal: message, isTransient: status >= 500 };
+    }
+  }
+
+  readonly #handlers: Handlers = {
+    join: async (body, { credential, client }) => {
+      await this.#pairing.join(body, AbortSignal.timeout(30_000));
+      const subject = { site: body.caller.name, endpoint: body.caller.endpoint };
+      this.own.engine.logger.info({ audit: 'action', client, ...auditedAs(credential), subject }, 'paired');
+      this.exchange.wake();
+      return { accountId: credential.accountId };
+    },
+    ping: () => Promise.resolve({}),
+    hello: async ({ order, wantsQueue }) => {
+      const { engine } = this.own;
+      const before = await pairRow.read(engine.state);
+      const pair = await follow(engine, mirrored(order));
+      if (pair.order.id !== before?.order.id) this.exchange.wake();
+      return this.own.report(pair, { withQueue: wantsQueue });
+    },
+    index: ({ subject, after }) => this.own.shared[subject].ledger.index(after),
+    entries: async ({ subject, names }) => {
+      const entries: Entry[] = [];
+      for (let sizeBytes = 0; entries.length < names.length && sizeBytes < maxAnswerBytes;) {
+        const entry = await this.own.shared[subject].ledger.entry(names[entries.length] ?? '');
+        sizeBytes += JSON.stringify(entry).length;
+        entries.push(entry);
+      }
+      return { entries };
+    },
+    leave: async () => {
+      await this.#end();
+      this.own.engine.logger.info({ audit: 'action' }, 'the other site has ended the pair');
+      return {};
+    },
+  };
+
+  async #meet(pair: Pair, signal: AbortSignal, advice: string): Promise<Meeting> {
+    try {
+      return await this.own.meet(pair, { wantsQueue: true, signal });
+    } catch (error) {
+      throw error instanceof RemoteError ? refusal(`${error.message}; ${advice}`) : error;
+    }
+  }
+
+  async #give(order: Order): Promise<void> {
+    await follow(this.own.engine, newOrder(this.own.engine, order));
+    this.exchange.wake();
+  }
+
+  async #end(): Promise<void> {
+    await changePair(this.own.engine, (pair) => ({ ...pair, isEnding: true }));
+    await this.own.keys.keep(() => false);
+    this.exchange.wake();
+  }
+}
+
+function refusal(message: string): ControlRefusedError {
+  return new ControlRefusedError('InvalidPairState', message);
+}

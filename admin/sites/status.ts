@@ -1,0 +1,103 @@
+/** What operators see of a pair. */
+import { pairRow } from '../../backend/engine/buckets/paired_buckets.ts';
+import type { EngineContext } from '../../backend/engine/context.ts';
+import { RemoteError } from '../../backend/remotes/remote.ts';
+import { remoteRows } from '../../backend/remotes/remote_rows.ts';
+import { readableDuration } from '../../base/text/durations.ts';
+import type { SitePair, SiteState } from './api.ts';
+import { agreeOn, hasCaughtUp, isQueueComplete, type OwnSite } from './own_site.ts';
+import { readProgress } from './progress.ts';
+import type { Queue, Report } from './protocol.ts';
+
+/** Times after which `health` warns. */
+const silentMs = 60_000;
+const unequalMs = 5 * 60_000;
+
+export async function readPairStatus(site: OwnSite, signal: AbortSignal): Promise<SitePair | null> {
+  const { state, clock } = site.engine;
+  const known = await pairRow.read(state);
+  if (known === undefined) return null;
+  const meeting = await site.meet(known, { wantsQueue: true, signal }).catch((error: unknown) => {
+    if (error instanceof RemoteError) return error;
+    throw error;
+  });
+  const { pair, theirs } = meeting instanceof RemoteError ? { pair: known, theirs: undefined } : meeting;
+  const ours = await site.report(pair, { withQueue: true });
+  const progress = await readProgress(state, pair);
+  const atMs = clock();
+  const toHere = theirs?.queue === undefined ? progress.theirs : { atMs, queue: theirs.queue };
+  const sideOf = (
+    own: Report | undefined,
+    other: Report | undefined,
+  ): Omit<SiteState, 'writes' | 'lacks'> => ({
+    is_confirmed: own?.followsOrder === true && own.order.id === pair.order.id,
+    has_caught_up: own !== undefined && other !== undefined && hasCaughtUp(own, other),
+    compared: own?.queue?.compared ?? null,
+    problems: own?.problems ?? [],
+    conflicts: own?.conflicts.map(({ atMs, what }) => ({ at: timeOf(atMs), what })) ?? [],
+  });
+  return {
+    name: pair.remote,
+    endpoint: (await remoteRows.at(pair.remote).read(state))?.endpoint ?? '',
+    paired_at: timeOf(pair.pairedMs),
+    is_ending: pair.isEnding === true,
+    delete_versions: pair.deleteVersions,
+    read_through: pair.readThrough,
+    compare_interval_seconds: (pair.comparison?.intervalMs ?? 0) / 1000,
+    compare_sample: pair.comparison?.sampleShare ?? 0,
+    error: meeting instanceof RemoteError ? meeting.message : (progress.error ?? null),
+    last_exchange_at: progress.exchangedMs === undefined ? null : timeOf(progress.exchangedMs),
+    identities_equal: theirs === undefined ? null : agreeOn('identities', ours, theirs),
+    settings_equal: theirs === undefined ? null : agreeOn('buckets', ours, theirs),
+    left_out: site.buckets.served,
+    here: {
+      writes: pair.order.here,
+      ...sideOf(ours, theirs),
+      lacks: lackOf(toHere, toHere !== undefined && isQueueComplete(ours, toHere)),
+    },
+    there: {
+      writes: pair.order.there,
+      ...sideOf(theirs, ours),
+      lacks: lackOf(
+        ours.queue && { atMs, queue: ours.queue },
+        theirs === undefined ? ours.queue?.isChecking === false : isQueueComplete(theirs, ours),
+      ),
+    },
+  };
+}
+
+function lackOf(said: { atMs: number; queue: Queue } | undefined, isComplete: boolean): SiteState['lacks'] {
+  if (said === undefined) return null;
+  const { versions, bytes, failed, oldestAgeMs } = said.queue;
+  const oldest = Math.floor(oldestAgeMs / 1000);
+  return {
+    at: timeOf(said.atMs),
+    versions,
+    bytes,
+    failed,
+    oldest_age_seconds: oldest,
+    is_complete: isComplete,
+  };
+}
+
+/** Returns the warnings for `/health`. They name no site, bucket or user, because they are public. */
+export async function pairWarnings({ state, clock }: EngineContext): Promise<string[]> {
+  const pair = await pairRow.read(state);
+  if (pair === undefined) return [];
+  const { exchangedMs, agreedMs, isFilled = false, problems } = await readProgress(state, pair);
+  const [silent = 0, unequal = 0] = [exchangedMs, agreedMs].map((atMs = pair.pairedMs) => clock() - atMs);
+  return [
+    ...(pair.order.here === 'open' ? [] : ['this site is fenced, and takes no writes']),
+    ...(isFilled ? [] : ["this site doesn't yet have all that its paired site has"]),
+    ...(problems.length > 0 ? ["this site can't follow some changes of its paired site"] : []),
+    ...(silent > silentMs
+      ? [`nothing was exchanged with the paired site for ${readableDuration(silent / 1000)}`]
+      : unequal > unequalMs
+        ? [`users or settings have differed from the paired site's for ${readableDuration(unequal / 1000)}`]
+        : []),
+  ].map((warning) => `${warning}; see 's3d admin site status'`);
+}
+
+function timeOf(atMs: number): string {
+  return new Date(atMs).toISOString();
+}

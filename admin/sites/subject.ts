@@ -1,0 +1,38 @@
+import type { Conflict, Values } from './entries.ts';
+
+export const subjectNames = ['identities', 'buckets'] as const;
+export type SubjectName = (typeof subjectNames)[number];
+
+/** A change that has come from the other site. */
+export interface Arrival {
+  readonly name: string;
+  /** If this site no longer has these values, nothing is changed: its own change must be merged first. */
+  readonly before: Values;
+  readonly after: Values;
+}
+
+/** Says that a change was not made, or only in part. */
+export interface Refusal {
+  /** What the operator must do. Absent if the next exchange will succeed by itself. */
+  readonly problem?: string;
+  /** The facts that stay as they were. Default: all. */
+  readonly facts?: readonly string[];
+}
+
+/** One kind of things that the sites share. */
+export interface Subject {
+  readonly name: SubjectName;
+  /** Returns a text that differs after every change. It is much cheaper than `read`. */
+  mark(): Promise<string>;
+  /** Returns the values of all that exists, by the names of their entries. Undefined for one that was read amid a change. */
+  read(): Promise<ReadonlyMap<string, Values | undefined>>;
+  /** Returns the value that wins. `living` has the values of the one side that hasn't deleted the whole. */
+  resolve(conflict: Conflict, living: Values | undefined): unknown;
+  /**
+   * Makes the changes, and returns those that it refuses. It may keep something that the other site has removed. The next
+   * scan then takes that for a change of this site, and sends it back.
+   */
+  apply(arrivals: readonly Arrival[]): Promise<Map<string, Refusal>>;
+  /** Returns the words for an entry in messages, such as `user 'ann'`. */
+  describe(name: string, values: Values): string;
+}
