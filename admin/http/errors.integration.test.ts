@@ -20,6 +20,7 @@ import { migrationRoutes } from '../migration/routes.ts';
 import { rateLimitRoutes } from '../rate_limits/routes.ts';
 import { remoteRoutes } from '../remotes/routes.ts';
 import { replicationRoutes } from '../replication/routes.ts';
+import { siteRoutes } from '../sites/routes.ts';
 import { serveAdmin, type AdminServer } from '../server.ts';
 
 const region = 'us-east-1';
@@ -54,6 +55,19 @@ const requests: Readonly<Record<string, { readonly query?: string; readonly json
   'POST /migrations/free': { json: { bucket: 'mine' } },
   'POST /migrations/{bucket}/finish': { json: {} },
   'POST /replication/{bucket}/compare': { json: {} },
+  'POST /site/pair': {
+    json: {
+      name: 'a',
+      own_name: 'b',
+      endpoint: 'https://a',
+      own_endpoint: 'https://b',
+      access_key_id: 'k',
+      secret_access_key: 's',
+    },
+  },
+  'POST /site/failover': { json: {} },
+  'POST /site/failback': { json: {} },
+  'POST /site/unpair': { json: {} },
   'POST /tiers': { json: { name: 'COLD', remote: 'far', bucket: 'mine' } },
   'POST /disks/add': { json: { node: 1, path: '/mnt/e' } },
   'POST /disks/remove': { json: { node: 1, path: '/mnt/e' } },
@@ -91,6 +105,7 @@ const largeBodiesMib: Readonly<Record<string, number>> = {
   'POST /users/import/minio': 6,
   'POST /apply': 4,
   'POST /remotes': 1,
+  'POST /site/pair': 1,
   'PATCH /remotes/{name}': 1,
   'POST /account/buckets/{bucket}/lifecycle-preview': 2,
 };
@@ -136,6 +151,7 @@ beforeAll(async () => {
       () => remoteRoutes(failing()),
       () => encryptionRoutes(failing()),
       () => replicationRoutes(failing()),
+      () => siteRoutes(failing()),
       (admin) =>
         migrationRoutes(admin, {
           control: failing(),

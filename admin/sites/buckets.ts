@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import type { AccountDirectory } from '../../auth/credentials.ts';
-import type { Bucket, BucketSetting } from '../../backend/backend.ts';
+import type { Bucket, BucketSetting, Owner } from '../../backend/backend.ts';
 import { createBucket, deleteBucket, listBuckets } from '../../backend/engine/buckets/buckets.ts';
 import { settingsOfPair, type Pair } from '../../backend/engine/buckets/paired_buckets.ts';
 import { updateBucketSettings } from '../../backend/engine/buckets/update_bucket_settings.ts';
@@ -23,13 +23,19 @@ type Listed = Pick<Bucket, 'name' | 'owner' | 'settings'>;
 const ownSettings: readonly string[] = ['site', 'versioning', 'replication', 'migration', 'watch'];
 const authorize = (): void => undefined;
 
+export interface SettingOfBucket {
+  readonly name: BucketSetting;
+  readonly text: string;
+  readonly owner: Owner;
+}
+
 export interface BucketsOptions {
   readonly engine: EngineContext;
   readonly accounts: AccountDirectory;
   /** Buckets that serve a directory. They have no versions, so they can't be replicated. */
   readonly served: readonly string[];
   /** Throws a BackendError if a setting names something that this site lacks, such as a key or a destination. */
-  readonly checkSetting: (setting: BucketSetting, text: string) => Promise<void> | void;
+  readonly checkSetting: (setting: SettingOfBucket) => void;
 }
 
 /** The buckets with their settings. An entry is named `OWNER/BUCKET`, so those of two accounts never merge. */
@@ -148,6 +154,7 @@ export class Buckets implements Subject {
       (fact) =>
         fact !== 'owner' && before[fact] !== after[fact] && !(fact === 'object-lock' && !(fact in after)),
     ) as BucketSetting[];
+    const owner = (await this.#options.accounts.byId(ownerId)) ?? { id: ownerId, displayName: ownerId };
     const refused = new Map<string, string>();
     const attempt = async (fact: BucketSetting, work: () => Promise<void> | void): Promise<void> => {
       try {
@@ -160,16 +167,15 @@ export class Buckets implements Subject {
         );
       }
     };
-    for (const fact of facts) await attempt(fact, () => this.#check(fact, after[fact]));
+    for (const fact of facts) await attempt(fact, () => this.#check(fact, { text: after[fact], owner }));
     const update = (changes: Changes): Promise<void> =>
       updateBucketSettings(this.#engine, { bucket, authorize: requireUnchanged, change: () => changes });
     // The engine may refuse lifecycle rules, which must not hold back the others. Those arrive at one moment.
     const first = facts.filter((fact) => fact !== 'lifecycle' && !refused.has(fact));
     const texts = new Map(first.map((fact) => [fact, after[fact] as string]));
-    if (!('owner' in before)) {
-      const owner = (await this.#options.accounts.byId(ownerId)) ?? { id: ownerId, displayName: ownerId };
+    if (!('owner' in before))
       await createBucket(this.#engine, { bucket, owner, region: this.#engine.region, settings: texts });
-    } else if (first.length > 0) await update(Object.fromEntries(texts));
+    else if (first.length > 0) await update(Object.fromEntries(texts));
     expected = asValues({ owner: ownerId, ...before, ...Object.fromEntries(texts) });
     if (facts.includes('lifecycle'))
       await attempt('lifecycle', () => update({ lifecycle: after['lifecycle'] as string | undefined }));
@@ -178,10 +184,10 @@ export class Buckets implements Subject {
       : { problem: [...refused.values()].join(' '), facts: [...refused.keys()] };
   }
 
-  #check(setting: BucketSetting, text: unknown): Promise<void> | void {
+  #check(setting: BucketSetting, { text, owner }: { text: unknown; owner: Owner }): void {
     if (!Object.hasOwn(settingTable, setting) || ownSettings.includes(setting))
       throw new BackendError('NotImplemented', "This release doesn't know it. Upgrade this site.");
-    if (typeof text === 'string') return this.#options.checkSetting(setting, text);
+    if (typeof text === 'string') this.#options.checkSetting({ name: setting, text, owner });
   }
 }
 

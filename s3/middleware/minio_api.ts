@@ -37,6 +37,7 @@ const checks: ReadonlyMap<string, HealthCheck | 'live'> = new Map([
 
 /** Our commands, by a word in the path of MinIO's admin API. The first row that fits counts. */
 const commands: readonly (readonly [RegExp, string])[] = [
+  [/site-replication/, 's3d admin site'],
   [/replication/, 's3d admin replication'],
   [/quota/, 's3d admin bucket quota'],
   [/service-account|access-key/, 's3d admin key'],

@@ -1,11 +1,11 @@
 import type { Hono } from 'hono';
 import { unread, type Problem } from '../../admin/cluster/verdict.ts';
 import type { AdminEnv, AdminOptions } from '../../admin/options.ts';
+import type { SettingOfBucket } from '../../admin/sites/buckets.ts';
 import { siteRoutes } from '../../admin/sites/routes.ts';
 import { Sites } from '../../admin/sites/sites.ts';
 import { pairWarnings } from '../../admin/sites/status.ts';
 import type { SiteApi } from '../../auth/site_calls.ts';
-import type { BucketSetting } from '../../backend/backend.ts';
 import { parseBucketEncryption } from '../../backend/content/encryption/bucket_encryption.ts';
 import { pairUses } from '../../backend/engine/buckets/paired_buckets.ts';
 import { sseFor } from '../../backend/engine/content/protection.ts';
@@ -44,7 +44,7 @@ export function openSites(
     ...{ engine, state, remotes },
     accounts: identities.credentials,
     served: config.buckets.flatMap(({ name, pathname }) => (pathname === undefined ? [] : [name])),
-    checkSetting: (setting, text) => checkSetting(context, engine, { setting, text }),
+    checkSetting: (setting) => checkSetting(context, engine, setting),
     otherUses: (remote) => remotes.usesOf(remote, { without: [replicationUses, pairUses] }),
     ownAuthority: async (host) => (await gateway.clientTrust?.(host))?.authority,
   });
@@ -69,11 +69,11 @@ export function openSites(
 function checkSetting(
   { settings }: ProcessContext,
   engine: EngineContext,
-  { setting, text }: { readonly setting: BucketSetting; readonly text: string },
+  { name: setting, text, owner }: SettingOfBucket,
 ): void {
   if (setting === 'encryption') {
     const encryption = parseBucketEncryption(text);
-    if (encryption.type !== undefined) sseFor(engine, encryption);
+    if (encryption.type !== undefined) sseFor(engine, encryption, owner);
   }
   for (const { arn } of setting === 'notification' ? notificationRulesOf(text) : []) {
     const name = destinationOfArn(arn)?.name;

@@ -7,6 +7,8 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { UsedKeys } from '../../admin/apply/used_keys.ts';
 import type { Declaration } from '../../admin/apply/declaration.ts';
 import { ControlRefusedError } from '../../admin/http/refused_error.ts';
+import { progressRow as pairProgressRow } from '../../admin/sites/progress.ts';
+import { pairRow } from '../../backend/engine/buckets/paired_buckets.ts';
 import { Checksums } from '../../backend/content/checksums/checksums.ts';
 import { KeyRegister } from '../../backend/content/encryption/key_register.ts';
 import * as watches from '../../backend/engine/watches/rows.ts';
@@ -777,6 +779,22 @@ describe('rows of recovery files and scheduled backups', () => {
         { location: '/b', host: 'a', name: 'n', startedMs: 1, versionId: undefined, isVerified: false },
       ],
     },
+  });
+});
+
+describe('rows of paired sites', () => {
+  const order = { atMs: timeMs, id: 'o', here: 'opening', there: 'fenced' } as const;
+  const pair = { remote: 'west', pairedMs: timeMs, deleteVersions: true, readThrough: false, order };
+  testCodec(pairRow, {
+    'pair of sites': pair,
+    'pair of sites with all fields': {
+      ...pair,
+      comparison: { intervalMs: 1000, sampleShare: 0.5 },
+      isEnding: true,
+    },
+  });
+  testCodec(pairProgressRow, {
+    'progress of a pair': { json: { pairedMs: timeMs, problems: [], conflicts: [] } },
   });
 });
 

@@ -1253,6 +1253,86 @@ class Client(Transport):
             fields={"mend": mend, "force": force, "sample_share": sample_share, "cursor": cursor},
         )
 
+    def get_site_status(self) -> models.SiteStatus:
+        """Asks the paired site, and returns how far each of the two is behind."""
+        return self._json("GET", "/site")
+
+    def pair_site(
+        self,
+        name: str,
+        endpoint: str,
+        access_key_id: str,
+        secret_access_key: str,
+        own_name: str,
+        own_endpoint: str,
+        *,
+        ca: str | None | None = None,
+        own_ca: str | None | None = None,
+        allow_http: bool | None = None,
+        bandwidth: int | None | None = None,
+        delete_versions: bool | None = None,
+        read_through: bool | None = None,
+        compare_interval_seconds: int | None = None,
+        compare_sample: float | None = None,
+    ) -> models.SitePaired:
+        """Pairs this store with another s3d, or pairs it again. Every bucket of both gets versioning.
+
+        :param name: Name for the other site.
+        :param endpoint: URL of the S3 API, without a path.
+        :param ca: Authorities to trust, as PEM. Null for the system's.
+        :param access_key_id: An administrator's key of the other site. It isn't stored.
+        :param own_name: Name for this site.
+        :param own_endpoint: URL at which the other site reaches this one's S3 API.
+        :param own_ca: Authorities of this site, as PEM. Null for the system's. Default: what its clients need.
+        :param allow_http: Accepts endpoints without TLS on other hosts.
+        :param bandwidth: Bytes per second in each direction. Default: no limit.
+        :param delete_versions: Replicates the deletions of versions. Default: as in the last pairing, or else false.
+        :param read_through: Reads what hasn't arrived from the other site. Default: as in the last pairing, or else false.
+        :param compare_interval_seconds: Time between two comparisons of a bucket, or 0 for none. Default: as in the last pairing, or else a week.
+        :param compare_sample: Share of the versions whose bytes are compared. Default: as in the last pairing, or else 0.01.
+        """
+        return self._json(
+            "POST",
+            "/site/pair",
+            fields={
+                "name": name,
+                "endpoint": endpoint,
+                "ca": ca,
+                "access_key_id": access_key_id,
+                "secret_access_key": secret_access_key,
+                "own_name": own_name,
+                "own_endpoint": own_endpoint,
+                "own_ca": own_ca,
+                "allow_http": allow_http,
+                "bandwidth": bandwidth,
+                "delete_versions": delete_versions,
+                "read_through": read_through,
+                "compare_interval_seconds": compare_interval_seconds,
+                "compare_sample": compare_sample,
+            },
+        )
+
+    def fail_over_site(self, *, force: bool | None = None) -> models.Outcome:
+        """Lets this site take over, and fences the other one against writes. `GET /site` shows when that holds.
+
+        :param force: Takes over at once, also if the other site can't be reached.
+        """
+        return self._json("POST", "/site/failover", fields={"force": force})
+
+    def fail_back_site(self, *, force: bool | None = None) -> models.Outcome:
+        """Lifts the fence as soon as the fenced site has caught up.
+
+        :param force: Lifts it at once.
+        """
+        return self._json("POST", "/site/failback", fields={"force": force})
+
+    def unpair_site(self, *, force: bool | None = None) -> models.Outcome:
+        """Takes the pair apart. Both sites keep what they have.
+
+        :param force: Drops what waits, and doesn't need the other site.
+        """
+        return self._json("POST", "/site/unpair", fields={"force": force})
+
     def list_tiers(self) -> models.TierList:
         """Lists the tiers with what they hold."""
         return self._json("GET", "/tiers")

@@ -1526,6 +1526,76 @@ ShardPlace = TypedDict("ShardPlace", {
     "rack": NotRequired[str],
 })
 
+SiteComparisons = TypedDict("SiteComparisons", {
+    "equal": int,
+    "different": int,
+    "unknown": int,
+})
+
+SiteConflict = TypedDict("SiteConflict", {
+    "at": str,
+    "what": str,
+})
+
+SiteLack = TypedDict("SiteLack", {
+    # When the other site said so.
+    "at": str,
+    # Versions and deletions that the other site has yet to send, with the failed ones.
+    "versions": int,
+    "bytes": int,
+    "failed": int,
+    "oldest_age_seconds": int,
+    # False while the other site is still finding out what this one lacks.
+    "is_complete": bool,
+})
+
+SitePair = TypedDict("SitePair", {
+    # The other site.
+    "name": str,
+    "endpoint": str,
+    "paired_at": str,
+    "is_ending": bool,
+    "delete_versions": bool,
+    "read_through": bool,
+    "compare_interval_seconds": int,
+    "compare_sample": float,
+    # Why the other site can't be asked now, or why the last exchange has failed.
+    "error": str | None,
+    "last_exchange_at": str | None,
+    # Null if the other site can't be asked.
+    "identities_equal": bool | None,
+    # The same for the buckets and their settings.
+    "settings_equal": bool | None,
+    # This site's buckets that serve a directory, and aren't replicated.
+    "left_out": list[str],
+    "here": "SiteState",
+    "there": "SiteState",
+})
+
+SitePaired = TypedDict("SitePaired", {
+    "notes": list[str],
+})
+
+SiteState = TypedDict("SiteState", {
+    # `opening` is fenced until the site has caught up.
+    "writes": Literal["open", "fenced", "opening"],
+    # Whether the site is known to follow `writes` in all its buckets.
+    "is_confirmed": bool,
+    # Whether it has all that the other site had accepted before the last pairing, failover or failback.
+    "has_caught_up": bool,
+    # Null if the other site has never said.
+    "lacks": "SiteLack | None",
+    # Numbers of its buckets by their last comparison with the other site.
+    "compared": "SiteComparisons | None",
+    "problems": list[str],
+    # The last changes that both sites had made at the same time.
+    "conflicts": "list[SiteConflict]",
+})
+
+SiteStatus = TypedDict("SiteStatus", {
+    "pair": "SitePair | None",
+})
+
 StorageClass = TypedDict("StorageClass", {
     "name": str,
     "tier": bool,

@@ -1551,6 +1551,76 @@ export interface ShardPlace {
   rack?: string | undefined;
 }
 
+export interface SiteComparisons {
+  equal: number;
+  different: number;
+  unknown: number;
+}
+
+export interface SiteConflict {
+  at: string;
+  what: string;
+}
+
+export interface SiteLack {
+  /** When the other site said so. */
+  at: string;
+  /** Versions and deletions that the other site has yet to send, with the failed ones. */
+  versions: number;
+  bytes: number;
+  failed: number;
+  oldest_age_seconds: number;
+  /** False while the other site is still finding out what this one lacks. */
+  is_complete: boolean;
+}
+
+export interface SitePair {
+  /** The other site. */
+  name: string;
+  endpoint: string;
+  paired_at: string;
+  is_ending: boolean;
+  delete_versions: boolean;
+  read_through: boolean;
+  compare_interval_seconds: number;
+  compare_sample: number;
+  /** Why the other site can't be asked now, or why the last exchange has failed. */
+  error: string | null;
+  last_exchange_at: string | null;
+  /** Null if the other site can't be asked. */
+  identities_equal: boolean | null;
+  /** The same for the buckets and their settings. */
+  settings_equal: boolean | null;
+  /** This site's buckets that serve a directory, and aren't replicated. */
+  left_out: string[];
+  here: SiteState;
+  there: SiteState;
+}
+
+export interface SitePaired {
+  notes: string[];
+}
+
+export interface SiteState {
+  /** `opening` is fenced until the site has caught up. */
+  writes: 'open' | 'fenced' | 'opening';
+  /** Whether the site is known to follow `writes` in all its buckets. */
+  is_confirmed: boolean;
+  /** Whether it has all that the other site had accepted before the last pairing, failover or failback. */
+  has_caught_up: boolean;
+  /** Null if the other site has never said. */
+  lacks: SiteLack | null;
+  /** Numbers of its buckets by their last comparison with the other site. */
+  compared: SiteComparisons | null;
+  problems: string[];
+  /** The last changes that both sites had made at the same time. */
+  conflicts: SiteConflict[];
+}
+
+export interface SiteStatus {
+  pair: SitePair | null;
+}
+
 export interface StorageClass {
   name: string;
   tier: boolean;
@@ -3519,6 +3589,115 @@ export class Client {
         sample_share: request.sample_share,
         cursor: request.cursor,
       },
+      options,
+    });
+  }
+
+  /** Asks the paired site, and returns how far each of the two is behind. */
+  getSiteStatus(options?: CallOptions): Promise<SiteStatus> {
+    return this.#transport.json({ method: 'GET', route: '/site', options });
+  }
+
+  /** Pairs this store with another s3d, or pairs it again. Every bucket of both gets versioning. */
+  pairSite(
+    request: {
+      /** Name for the other site. */
+      name: string;
+      /** URL of the S3 API, without a path. */
+      endpoint: string;
+      /** Authorities to trust, as PEM. Null for the system's. */
+      ca?: string | null | undefined;
+      /** An administrator's key of the other site. It isn't stored. */
+      access_key_id: string;
+      secret_access_key: string;
+      /** Name for this site. */
+      own_name: string;
+      /** URL at which the other site reaches this one's S3 API. */
+      own_endpoint: string;
+      /** Authorities of this site, as PEM. Null for the system's. Default: what its clients need. */
+      own_ca?: string | null | undefined;
+      /** Accepts endpoints without TLS on other hosts. */
+      allow_http?: boolean | undefined;
+      /** Bytes per second in each direction. Default: no limit. */
+      bandwidth?: number | null | undefined;
+      /** Replicates the deletions of versions. Default: as in the last pairing, or else false. */
+      delete_versions?: boolean | undefined;
+      /** Reads what hasn't arrived from the other site. Default: as in the last pairing, or else false. */
+      read_through?: boolean | undefined;
+      /** Time between two comparisons of a bucket, or 0 for none. Default: as in the last pairing, or else a week. */
+      compare_interval_seconds?: number | undefined;
+      /** Share of the versions whose bytes are compared. Default: as in the last pairing, or else 0.01. */
+      compare_sample?: number | undefined;
+    },
+    options?: CallOptions,
+  ): Promise<SitePaired> {
+    return this.#transport.json({
+      method: 'POST',
+      route: '/site/pair',
+      fields: {
+        name: request.name,
+        endpoint: request.endpoint,
+        ca: request.ca,
+        access_key_id: request.access_key_id,
+        secret_access_key: request.secret_access_key,
+        own_name: request.own_name,
+        own_endpoint: request.own_endpoint,
+        own_ca: request.own_ca,
+        allow_http: request.allow_http,
+        bandwidth: request.bandwidth,
+        delete_versions: request.delete_versions,
+        read_through: request.read_through,
+        compare_interval_seconds: request.compare_interval_seconds,
+        compare_sample: request.compare_sample,
+      },
+      options,
+    });
+  }
+
+  /** Lets this site take over, and fences the other one against writes. `GET /site` shows when that holds. */
+  failOverSite(
+    request: {
+      /** Takes over at once, also if the other site can't be reached. */
+      force?: boolean | undefined;
+    } = {},
+    options?: CallOptions,
+  ): Promise<Outcome> {
+    return this.#transport.json({
+      method: 'POST',
+      route: '/site/failover',
+      fields: { force: request.force },
+      options,
+    });
+  }
+
+  /** Lifts the fence as soon as the fenced site has caught up. */
+  failBackSite(
+    request: {
+      /** Lifts it at once. */
+      force?: boolean | undefined;
+    } = {},
+    options?: CallOptions,
+  ): Promise<Outcome> {
+    return this.#transport.json({
+      method: 'POST',
+      route: '/site/failback',
+      fields: { force: request.force },
+      options,
+    });
+  }
+
+  /** Takes the pair apart. Both sites keep what they have. */
+  unpairSite(
+    request: {
+      /** Drops what waits, and doesn't need the other site. */
+      force?: boolean | undefined;
+    } = {},
+    options?: CallOptions,
+  ): Promise<Outcome> {
+    return this.#transport.json({
+      method: 'POST',
+      route: '/site/unpair',
+      fields: { force: request.force },
       options,
     });
   }

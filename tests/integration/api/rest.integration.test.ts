@@ -1,12 +1,14 @@
 /** The admin listener of a real cluster. `CheckedClient` holds every answer against the OpenAPI document. */
 import { mkdir, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { DeleteBucketReplicationCommand } from '@aws-sdk/client-s3';
 import aws4 from 'aws4';
 import { afterAll, beforeAll, describe, expect, it, vi, onTestFinished } from 'vitest';
 import { openApiDocument } from '../../../admin/openapi/document.ts';
 import { loadClusterSecret } from '../../../server/certificates/cluster_secret.ts';
 import { joinCredential, joinService } from '../../../server/certificates/join_credential.ts';
 import { exportZip } from '../../../iam/minio/testing/export_zip.ts';
+import { awsSdk } from '../../harness/aws_sdk.ts';
 import { otherKeys, testKeys, testRegion } from '../../harness/test_config.ts';
 import { PlainClient } from '../../harness/migration/plain_client.ts';
 import { CheckedClient, violations } from './checked_client.ts';
@@ -461,6 +463,23 @@ describe('the OpenAPI document', () => {
       await ok(`GET /diagnostics/${route}`);
     for (const route of ['trace?errors=true', 'logs/follow?limit=0'])
       expect((await ok(`GET /diagnostics/${route}`)).text).toContain('"type":"listening"');
+  });
+
+  it('describes a pair of sites', async () => {
+    const west = await startAdminStore('filesystem');
+    onTestFinished(() => west.stop());
+    const [own_endpoint, endpoint] = [store, west].map(({ config }) => `https://127.0.0.1:${config.port}`);
+    const key = { access_key_id: testKeys.accessKeyId, secret_access_key: testKeys.secretAccessKey };
+    const json = { own_name: 'east', own_endpoint, name: 'west', endpoint, ca: west.ca, ...key };
+    expect((await ok('GET /site')).json).toEqual({ pair: null });
+    expect((await api.send('POST /site/pair', { json })).text).toContain('originals');
+    const client = awsSdk({ url: own_endpoint!, caFile: store.caFile });
+    onTestFinished(() => client.destroy());
+    await client.send(new DeleteBucketReplicationCommand({ Bucket: 'originals' }));
+    await ok('POST /site/pair', { json });
+    await ok('POST /site/failover', { json: { force: true } });
+    expect((await ok('GET /site')).json).toMatchObject({ pair: { there: { writes: 'fenced' } } });
+    for (const verb of ['failback', 'unpair']) await ok(`POST /site/${verb}`, { json: { force: true } });
   });
 
   it('has no operation that the tests above left out', () => {
