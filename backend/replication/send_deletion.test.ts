@@ -1,5 +1,6 @@
 import { describe, expect, onTestFinished, test } from 'vitest';
 import type { ObjectLock, UpdateObjectRequest } from '../backend.ts';
+import { listDamage } from '../engine/content/damage_list.ts';
 import type { EngineOptions } from '../engine/engine.ts';
 import { tombstones } from '../engine/rows/replication_rows.ts';
 import { bucketKey } from '../engine/rows/row_keys.ts';
@@ -61,6 +62,25 @@ test('deletions of versions, replicas and markers arrive, and are not sent back'
   await near.send();
   await expectEmpty(near, far);
   expect(events).toMatchObject(Array(3).fill({ event: 'ObjectRemoved:Delete', foreign: 'replica' }));
+});
+
+test('the deletion of a damaged version leaves the good copy, which mending brings back', async () => {
+  const [near, far] = await openPair();
+  const versionId = await putAndSend(near);
+  const id = new Uint8Array(16);
+  await listDamage(near.context, {
+    ...inBucket,
+    key: 'k',
+    versionId,
+    contentId: id,
+    partId: id,
+    isMismatch: false,
+  });
+  await near.delete('k', versionId);
+  await near.send();
+  await far.compare({ mend: true });
+  await far.send();
+  expect([await near.contents(), await far.contents()]).toEqual([['k=v'], ['k=v']]);
 });
 
 test('a new version arrives before the old one goes', async () => {

@@ -27,7 +27,7 @@ export async function noDeletionsWait(
       if (++polls > maxPolls || queueEntries.decode(first.value).failure !== undefined) {
         refuse(
           'BucketNotEmpty',
-          "Deletions of the bucket's versions still wait for replication. Try again later, or delete the replication rules to leave these versions at the other site.",
+          "Deletions of the bucket's versions still wait for replication. Try again later; 's3d admin replication status' says why. To leave these versions at the other site, turn the replication of deletions off.",
           { BucketName: bucket.row.name },
         );
       }

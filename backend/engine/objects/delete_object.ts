@@ -5,6 +5,9 @@ import { commitMany } from '../commit_many.ts';
 import { translateErrors } from '../translate_errors.ts';
 import type { ObjectChange, ObjectEvent } from '../../object_changes.ts';
 import { isPaired } from '../../replication_configuration.ts';
+import type { Operation } from '../../../s3db/database.ts';
+import { listedDamage } from '../content/damage_list.ts';
+import type { VersionRow } from '../rows/version_row.ts';
 import { refuse, type EngineContext } from '../context.ts';
 import { markDeleted, shownVersionId } from '../versions/current_version.ts';
 import { removesCurrent, type VersionChange } from '../versions/version_change.ts';
@@ -106,11 +109,22 @@ async function remove(
   const wasMarker = version.row.deleteMarker === true;
   return {
     ...change,
-    operations: [...change.operations, ...queueDeletion(context, target, version.row)],
+    operations: [...change.operations, ...(await deletionsOf(context, target, version.row))],
     changes: [told(context, { request, target, change })],
     freesSpace: true,
     result: wasMarker ? { ...answer, deleteMarker: true } : answer,
   };
+}
+
+/** `health` advises deleting a damaged version, and the other site may have its last good copy. So that deletion stays here. */
+async function deletionsOf(context: EngineContext, target: Target, row: VersionRow): Promise<Operation[]> {
+  const queued = queueDeletion(context, target, row);
+  if (queued.length === 0) return queued;
+  const isDamaged = (await listedDamage(context)).some(
+    ({ bucket, key, versionId = 'null' }) =>
+      bucket === target.bucket.row.name && key === target.key && versionId === row.versionId,
+  );
+  return isDamaged ? [] : queued;
 }
 
 /** Leaves a tombstone also if the version isn't here, because its copy may still be on its way. */
