@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { putRow } from '../state/state_rows.ts';
 import { MemoryState } from '../testing/memory_state.ts';
 import { QueueOrder } from './queue_order.ts';
@@ -18,4 +18,22 @@ test('an event comes after those that wait, also in the same millisecond and fro
   }
   expect(keys.toSorted((a, b) => Buffer.compare(a, b))).toEqual(keys);
   expect(new Set(keys.map(timeOfQueueKey))).toEqual(new Set([5000]));
+});
+
+test('callers share a read of the queue, but not one that began before their call', async () => {
+  const state = new MemoryState();
+  const slow = Promise.withResolvers<undefined>();
+  const scan = vi.fn(async (request: Parameters<MemoryState['scan']>[0]) => {
+    const page = await state.scan(request);
+    await slow.promise;
+    return page;
+  });
+  const order = new QueueOrder({ state: { scan }, clock: () => 1000, randomBytes });
+  const early = order.nextKey('hook');
+  const other = await new QueueOrder({ state, clock: () => 5000, randomBytes }).nextKey('hook');
+  await state.batch({ conditions: [], operations: [putRow(other, Buffer.of(0))] });
+  const late = Promise.all([order.nextKey('hook'), order.nextKey('hook')]);
+  slow.resolve(undefined);
+  expect([await early, ...(await late)].map(timeOfQueueKey)).toEqual([1000, 5000, 5000]);
+  expect(scan).toHaveBeenCalledTimes(2);
 });

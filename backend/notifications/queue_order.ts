@@ -24,14 +24,38 @@ export class QueueOrder {
   #writer: Uint8Array | undefined;
   /** Highest position that this thread has seen or given out. */
   #last = 0n;
+  /** By destination: the newest read, and the same while it has not begun. */
+  readonly #lastReads = new Map<string, Promise<void>>();
+  readonly #waitingReads = new Map<string, Promise<void>>();
 
   constructor(ports: OrderPorts) {
     this.#ports = ports;
   }
 
   async nextKey(destination: string): Promise<Uint8Array> {
-    const { state, clock, randomBytes } = this.#ports;
-    const prefix = queuePrefix(destination);
+    await this.#catchUp(destination);
+    this.#last += 1n;
+    const counter = bytesOf(this.#last).subarray(-2);
+    const unique = Buffer.concat([counter, (this.#writer ??= this.#ports.randomBytes(writerBytes))]);
+    return queueKey(destination, { atMs: Number(this.#last >> counterBits), unique });
+  }
+
+  /** Callers share a read, but only one that begins after their call: a running one may miss their key's last event. */
+  #catchUp(destination: string): Promise<void> {
+    const waiting = this.#waitingReads.get(destination);
+    if (waiting !== undefined) return waiting;
+    // The callers of the read before get its error.
+    const read = Promise.allSettled([this.#lastReads.get(destination)]).then(() => {
+      this.#waitingReads.delete(destination);
+      return this.#read(queuePrefix(destination));
+    });
+    this.#waitingReads.set(destination, read);
+    this.#lastReads.set(destination, read);
+    return read;
+  }
+
+  async #read(prefix: Uint8Array): Promise<void> {
+    const { state, clock } = this.#ports;
     this.#reach(BigInt(Math.floor(clock())) << counterBits);
     // Only rows that are ahead of this thread are read, and there usually are none.
     let startAfter: Uint8Array | undefined = Buffer.concat([prefix, bytesOf(this.#last)]);
@@ -41,10 +65,6 @@ export class QueueOrder {
       if (newest !== undefined) this.#reach(Buffer.from(newest.key).readBigUInt64BE(prefix.length));
       startAfter = next;
     }
-    this.#last += 1n;
-    const counter = bytesOf(this.#last).subarray(-2);
-    const unique = Buffer.concat([counter, (this.#writer ??= randomBytes(writerBytes))]);
-    return queueKey(destination, { atMs: Number(this.#last >> counterBits), unique });
   }
 
   #reach(position: bigint): void {
