@@ -81,11 +81,13 @@ export async function checkScheduled(
 ): Promise<void> {
   const [route] = await party.store.replicator.status(bucket);
   const last = route?.comparison?.last;
-  if (last === undefined || last.beganMs < sinceMs) {
+  if (last === undefined || last.endedMs < sinceMs) {
     const isHindered = route?.isBackfilling !== false || route.comparison?.lastError !== undefined;
     if (scene.isCalm && !isHindered) throw new Violation('a comparison ends', inspect(route));
     return;
   }
+  // A resumed comparison has seen some versions as they were before.
+  if (last.beganMs < sinceMs) return;
   const differences = await list();
   const harmless = ['pending', 'failed', 'incoming', 'deleted'];
   const real = differences.filter(({ kind }) => !harmless.includes(kind));
