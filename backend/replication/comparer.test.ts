@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { listDamage } from '../engine/content/damage_list.ts';
 import { removals } from '../engine/rows/comparison_rows.ts';
 import { Comparer } from './comparer.ts';
 import type { ComparisonStatus } from './control.ts';
@@ -158,6 +159,19 @@ describe('a difference', () => {
     expect(await statusOf(east)).toMatchObject({ verdict: 'equal', last: { waiting: 1 } });
     await east.send();
     expect((await runJob(west, { isAsked: false }))?.verdict).toBe('equal');
+  });
+
+  it('is a damaged version that was deleted, which mending sends again', async () => {
+    const [east, west] = await openBothWays({ comparison });
+    const versionId = await east.put('k', '1');
+    await east.send();
+    const id = new Uint8Array(16);
+    const damage = { key: 'k', versionId, contentId: id, partId: id, isMismatch: false };
+    await listDamage(west.context, { ...inBucket, ...damage });
+    await west.delete('k', versionId);
+    expect(await east.compare({ mend: true })).toEqual(['k: missing']);
+    await east.send();
+    expect(await west.contents()).toEqual(['k=1']);
   });
 
   it('is a lost change of tags or lock', async () => {

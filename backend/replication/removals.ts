@@ -2,10 +2,11 @@
 import { mapConcurrently } from '../../base/async/concurrently.ts';
 import { given } from '../../base/given.ts';
 import { essential } from '../../s3db/database.ts';
+import { listedDamage } from '../engine/content/damage_list.ts';
 import type { EngineContext } from '../engine/context.ts';
 import { findBucket } from '../engine/read_bucket.ts';
 import { removalRow, removals, removalSweep } from '../engine/rows/comparison_rows.ts';
-import type { ChangeRows, ObjectChange } from '../object_changes.ts';
+import type { ChangeObserver, ChangeRows } from '../object_changes.ts';
 import { RemoteError } from '../remotes/remote.ts';
 import { replicationOf, routesOf } from '../replication_configuration.ts';
 import type { Bucket } from '../requests/buckets.ts';
@@ -25,13 +26,23 @@ function recordsRemovals(bucket: Bucket): boolean {
   return (configuration?.readThrough ?? configuration?.comparison) !== undefined;
 }
 
-/** Observer that adds a record to the batch that removes a version. */
-export function recordRemoval({ event, bucket, key, versionId, atMs }: ObjectChange): ChangeRows {
-  if (event !== 'ObjectRemoved:Delete' && event !== 'LifecycleExpiration:Delete') return noRows;
-  if (versionId === undefined || !recordsRemovals(bucket)) return noRows;
-  const by = event === 'ObjectRemoved:Delete' ? 'client' : 'rule';
-  const name = { key, versionId };
-  return { operations: [removalRow(bucket.id, name).put({ bucket: bucket.name, ...name, by, atMs })] };
+/** Returns the observer that adds a record to the batch that removes a version. */
+export function removalObserver(ports: Pick<EngineContext, 'state' | 'logger'>): ChangeObserver {
+  return ({ event, bucket, key, versionId, atMs }) => {
+    if (event !== 'ObjectRemoved:Delete' && event !== 'LifecycleExpiration:Delete') return noRows;
+    if (versionId === undefined || !recordsRemovals(bucket)) return noRows;
+    const place = removalRow(bucket.id, { key, versionId });
+    const removal = { bucket: bucket.name, key, versionId, atMs };
+    if (event === 'LifecycleExpiration:Delete')
+      return { operations: [place.put({ ...removal, by: 'rule' })] };
+    return listedDamage(ports).then((damage) => {
+      // `health` advises deleting a damaged version. It is then lost here, and mending must send it again.
+      const isDamaged = damage.some(
+        (one) => one.bucket === bucket.name && one.key === key && (one.versionId ?? 'null') === versionId,
+      );
+      return { operations: [isDamaged ? place.delete() : place.put({ ...removal, by: 'client' })] };
+    });
+  };
 }
 
 /** Returns whether there are records of removals, and `sweepPage` has work. */

@@ -4,7 +4,7 @@ import { replicationRoutes } from '../../admin/replication/routes.ts';
 import { Comparer } from '../../backend/replication/comparer.ts';
 import type { ComparisonStatus, RouteStatus } from '../../backend/replication/control.ts';
 import type { ReadThrough } from '../../backend/replication/read_through.ts';
-import { recordRemoval } from '../../backend/replication/removals.ts';
+import { removalObserver } from '../../backend/replication/removals.ts';
 import { Replicator } from '../../backend/replication/replicator.ts';
 import { replicationUses } from '../../backend/replication/routes.ts';
 import { counted } from '../../base/text/counted.ts';
@@ -38,7 +38,7 @@ export const replication: Feature<Replicator> = {
 
 /** Compares paired buckets with the other site. The results are part of the status of replication. */
 export const comparison: Feature<Comparer> = {
-  observer: () => recordRemoval,
+  observer: removalObserver,
   worker: (engine) => new Comparer(engine),
 };
 

@@ -14,7 +14,7 @@ import { MigrationWorker } from '../../backend/migration/worker.ts';
 import { QuotaObserver } from '../../backend/quotas/quota_observer.ts';
 import { StoredRemotes } from '../../backend/remotes/stored_remotes.ts';
 import { Comparer } from '../../backend/replication/comparer.ts';
-import { recordRemoval } from '../../backend/replication/removals.ts';
+import { removalObserver } from '../../backend/replication/removals.ts';
 import { Replicator } from '../../backend/replication/replicator.ts';
 import { replicationUses } from '../../backend/replication/routes.ts';
 import { backupRows, recordBackup } from '../../backend/state/backup_rows.ts';
@@ -264,7 +264,7 @@ export class Site implements Store, AsyncDisposable {
         atRest: setup.seed % 2 === 0 && setup.west !== 'minio',
         readKeyring: () => ring('main', { main: this.#keys })(),
       },
-      observers: [(ports) => new QuotaObserver(ports).observe, () => recordChange, () => recordRemoval],
+      observers: [(ports) => new QuotaObserver(ports).observe, () => recordChange, removalObserver],
       workers: [
         (context) => (this.replicator = new Replicator(Object.assign(context, { sleep }))),
         (context) => (this.comparer = new Comparer(context)),

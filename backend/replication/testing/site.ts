@@ -20,7 +20,7 @@ import type { Table } from '../../state/global_state.ts';
 import type { Row } from '../../state/state_rows.ts';
 import type { Difference } from '../control.ts';
 import { PROBE_HEADER } from '../protocol.ts';
-import { recordRemoval } from '../removals.ts';
+import { removalObserver } from '../removals.ts';
 import { Replicator } from '../replicator.ts';
 
 const metadata = { system: { contentType: 'image/png' }, user: {} };
@@ -64,7 +64,7 @@ export class Site implements AsyncDisposable {
       monotonicClock: () => site.nowMs,
       remotes: () => site.remotes,
       runsBackgroundJobs: false,
-      observers: [() => recordRemoval],
+      observers: [removalObserver],
       workers: [(context) => site.#newReplicator(context)],
       ...options,
     });
