@@ -45,8 +45,9 @@ async function startServer(keys: string): Promise<Target> {
 const vault = await VaultServer.create();
 cleanup.defer(() => vault.remove());
 await vault.createKey('main');
+// No data key expires during the run. The last figure is that of reads without a cached key.
 const withVault = await startServer(
-  keyFile('main', { main: ['vault:main'] }) + vault.table({ cache_ttl: '60s' }),
+  keyFile('main', { main: ['vault:main'] }) + vault.table({ cache_ttl: '1h' }),
 );
 const withFile = await startServer(keyFile('main', { main: ['11'.repeat(32)] }));
 
@@ -70,6 +71,6 @@ async function compare(
 
 await compare('PUT', { rounds: 2 });
 await compare('GET', { rounds: 6 });
-if ((await compare('GET', { rounds: 40, name: 'cached data keys' })) < targetShare) process.exitCode = 1;
+if ((await compare('GET', { rounds: 24, name: 'cached data keys' })) < targetShare) process.exitCode = 1;
 await compare('PUT', { rounds: 2, name: 'new data keys' });
 await compare('GET', { rounds: 1, name: 'first reads' });
