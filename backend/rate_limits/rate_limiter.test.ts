@@ -96,6 +96,31 @@ describe('a tenant that sends ten times its limit', () => {
     }
   });
 
+  test('gets its limit of bytes, however its transfers are spread', async () => {
+    const rate = 1024 ** 2;
+    await limits.set({ ...tenant, bytesPerSecond: rate });
+    const end = new AbortController();
+    let movedBytes = 0;
+    const transfer = async (limiter: RateLimiter): Promise<void> => {
+      const meter = limiter.meterOf(tenant)!;
+      const running = meter.beginTransfer(Infinity);
+      while (!end.signal.aborted) {
+        const bytes = meter.pieceBytes;
+        await meter.wait(running.take(bytes), end.signal);
+        movedBytes += bytes;
+      }
+    };
+    const [a, b, c] = (await gateways(3)) as [RateLimiter, RateLimiter, RateLimiter];
+    const transfers = [a, b, b, ...Array<RateLimiter>(10).fill(c)].map(transfer);
+    await clock.advance(30_000);
+    expectNear(movedBytes / 30, rate, 0.15);
+    movedBytes = 0;
+    await clock.advance(10_000);
+    expectNear(movedBytes / 10, rate, 0.05);
+    end.abort();
+    await Promise.all(transfers);
+  });
+
   test('leaves a modest client at another gateway alone', async () => {
     const all = await gateways(2);
     await load(all, [1000, 20], 10);

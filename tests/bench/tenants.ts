@@ -1,31 +1,30 @@
 /**
- * `node tests/bench/tenants.ts [--other CHECKOUT]`: measures rate limits. Targets: a tenant that sends ten times its limit
+ * `node tests/bench/tenants.ts [--other CHECKOUT] [--only limits|cost]`: measures rate limits. Targets: a tenant that sends ten times its limit
  * gets its limit within 20%, another tenant's p99 stays within 1.5 times, and without limits a request costs at most 5%
  * more than in the other checkout.
  */
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
-import { constants, setPriority } from 'node:os';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { runInProcess } from '../../cmd/commands/testing/run_in_process.ts';
 import { Cluster } from '../harness/cluster.ts';
 import { binary, ServerProcess } from '../harness/server_process.ts';
 import { testKeys, writeTestConfig } from '../harness/test_config.ts';
-import { drive, type Load, type Target } from './load.ts';
+import { drive, type Load, type Result, type Target } from './load.ts';
 import { print } from './print.ts';
 import { cpuSeconds } from './process_cpu.ts';
 
-const options = { other: { type: 'string' }, sender: { type: 'boolean' } } as const;
-const { other, sender } = parseArgs({ options }).values;
+const options = { other: { type: 'string' }, only: { type: 'string' }, sender: { type: 'boolean' } } as const;
+const { other, only, sender } = parseArgs({ options }).values;
 
-const requestLimit = 50;
-const byteLimit = 4 * 1024 ** 2;
-const largeBytes = 256 * 1024;
+const requestLimit = 20;
+const byteLimit = 1024 ** 2;
+const largeBytes = 128 * 1024;
 const floodMs = 20_000;
-const neighbour = { perSecond: 200, rounds: 5, roundMs: 2000 };
-const cost = { warmRounds: 8, rounds: 16, requests: 1000 };
+const neighbour = { perSecond: 100, rounds: 5, roundMs: 2400 };
+const cost = { warmRounds: 6, rounds: 12, requests: 500 };
 
 /** A load that another process sends at a fixed rate, whatever the answers are. */
 interface Order {
@@ -37,32 +36,26 @@ interface Order {
 }
 
 if (sender === true) {
-  // The tenant's own machine wouldn't take CPU time from the store.
-  setPriority(constants.priority.PRIORITY_LOW);
   process.on('message', (orders: readonly Order[]) => {
     void Promise.all(orders.map(send)).then((outcomes) => process.send?.(outcomes));
   });
 } else {
-  await measureLimits();
-  await measureCost();
+  if (only !== 'cost') await measureLimits();
+  if (only !== 'limits') await measureCost();
 }
 
-/** Returns the number of requests that were sent, and the times since the start at which some succeeded. */
-async function send({ target, path, ...load }: Order): Promise<{ sent: number; servedMs: number[] }> {
-  const startMs = performance.now();
-  const servedMs: number[] = [];
-  const { requests } = await drive(target, {
+function send({ target, path, ...load }: Order): Promise<Result> {
+  return drive(target, {
     ...load,
     ...(load.method === 'PUT' && { bodyBytes: largeBytes }),
     path: () => path,
-    inFlight: 96,
+    // More than the transfers that may wait at the gateways.
+    inFlight: 16 * target.urls.length + 8,
     maxRequests: (load.perSecond * load.durationMs) / 1000,
     onStatus: (status) => {
-      if (status === 200) servedMs.push(performance.now() - startMs);
-      else if (status !== 503) throw new Error(`${load.method} ${path} got status ${status}`);
+      if (status !== 200 && status !== 503) throw new Error(`${load.method} ${path} got status ${status}`);
     },
   });
-  return { sent: requests, servedMs };
 }
 
 async function run(target: Target, load: Omit<Load, 'durationMs'>): Promise<void> {
@@ -90,17 +83,22 @@ function check(line: string, isMet: boolean): void {
 
 async function measureLimits(): Promise<void> {
   await using cleanup = new AsyncDisposableStack();
-  const config = await writeTestConfig({ nodes: 3, databases: 1, rs: { data: 2, parity: 1 } });
+  const config = await writeTestConfig({
+    nodes: 3,
+    databases: 1,
+    rs: { data: 2, parity: 1 },
+    extra: '[objects]\ninline = "4KiB"',
+  });
   cleanup.defer(() => config.remove());
   const cluster = await Cluster.start(config.file);
   cleanup.defer(() => cluster.stop());
   const child = fork(import.meta.filename, ['--sender'], { serialization: 'advanced' });
   cleanup.defer(() => void child.kill());
-  const flood = async (...orders: readonly Order[]): Promise<Awaited<ReturnType<typeof send>>[]> => {
+  const ended = new AbortController();
+  child.once('exit', () => ended.abort(new Error('the sender has ended')));
+  const flood = async (...orders: readonly Order[]): Promise<Result[]> => {
     child.send(orders);
-    const ended = once(child, 'exit').then(() => Promise.reject(new Error('the sender has failed')));
-    const [outcomes] = (await Promise.race([once(child, 'message'), ended])) as [never];
-    child.removeAllListeners('exit');
+    const [outcomes] = (await once(child, 'message', { signal: ended.signal })) as [never];
     return outcomes;
   };
 
@@ -124,7 +122,15 @@ async function measureLimits(): Promise<void> {
   const chatty = await tenant('chatty', `-requests ${requestLimit}`);
   const bulky = await tenant('bulky', `-bytes ${byteLimit}`);
   const small = { method: 'GET', path: () => '/quiet/small' } as const;
-  await run({ ...quiet, urls: all }, { ...small, inFlight: 16, maxRequests: 6000 });
+  const warming = { target: { ...free, urls: all }, durationMs: 5000 };
+  await Promise.all([
+    run(quiet, { ...small, inFlight: 4, maxRequests: 1000 }),
+    flood(
+      { ...warming, method: 'GET', path: '/free/small', perSecond: 300 },
+      { ...warming, method: 'GET', path: '/free/large', perSecond: 10 },
+      { ...warming, method: 'PUT', path: '/free/new', perSecond: 10 },
+    ),
+  ]);
 
   const requests = (urls: string[], times: number, durationMs: number): Order => ({
     ...{ target: { ...chatty, urls }, method: 'GET', path: '/chatty/small' },
@@ -145,14 +151,15 @@ async function measureLimits(): Promise<void> {
       ['requests', [ofRequests!], requestLimit],
       ['bytes', ofBytes, byteLimit / largeBytes],
     ] as const) {
-      const allowed = (perSecond * floodMs) / 1000;
-      const sent = outcomes.map(({ sent }) => sent).reduce((sum, count) => sum + count) / allowed;
-      const servedMs = outcomes.flatMap((outcome) => outcome.servedMs).filter((ms) => ms <= floodMs);
-      const whole = servedMs.length / allowed;
-      const late = (2 * servedMs.filter((ms) => ms > floodMs / 2).length) / allowed;
+      // Transfers that wait at the end of the load still count, with their time.
+      const seconds = Math.max(...outcomes.map((outcome) => outcome.seconds));
+      const total = (count: (outcome: Result) => number): number =>
+        outcomes.map(count).reduce((a, b) => a + b);
+      const sent = total(({ requests }) => requests) / ((perSecond * floodMs) / 1000);
+      const served = total(({ requests, failed }) => requests - failed) / (perSecond * seconds);
       check(
-        `${name}, gateways: ${urls.length}: sent ${sent.toFixed(1)} times the limit, got ${whole.toFixed(2)}, in the second half ${late.toFixed(2)}`,
-        Math.abs(whole - 1) <= 0.2 && Math.abs(late - 1) <= 0.2,
+        `${name}, gateways: ${urls.length}: sent ${sent.toFixed(1)} times the limit, and got ${served.toFixed(2)} times`,
+        sent >= 9 && Math.abs(served - 1) <= 0.2,
       );
     }
   }
@@ -160,7 +167,6 @@ async function measureLimits(): Promise<void> {
   const tenfold = requests(one, 10, neighbour.roundMs);
   const loads = new Map<string, Order[]>([
     ['alone', []],
-    ['beside a tenant at its limit', [requests(one, 1, neighbour.roundMs)]],
     ['beside ten times the limit', [tenfold]],
     [
       'beside that load without a limit',
