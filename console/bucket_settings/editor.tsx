@@ -2,12 +2,13 @@ import type { VNode } from 'preact';
 import { useId, useRef, useState } from 'preact/hooks';
 import { isDenial, messageOf } from '../api/http.ts';
 import { bucketChanged } from '../buckets/summary.ts';
+import { isPairedBucket } from '../sites/calls.ts';
 import { Code } from '../ui/code.tsx';
 import { Dialog, Form } from '../ui/dialog.tsx';
 import { useAction, useLoaded } from '../ui/hooks.ts';
 import { When } from '../ui/loaded.tsx';
 import { Alert, Name } from '../ui/parts.tsx';
-import { useLinkGuard } from '../ui/route.ts';
+import { hrefOf, useLinkGuard } from '../ui/route.ts';
 import type { FormProps, Setting, Target } from './setting.tsx';
 
 interface Props {
@@ -18,7 +19,15 @@ interface Props {
 /** Loads a setting, and shows it as a form and as a document, which change together. */
 export function Editor({ target, setting }: Props): VNode {
   const id = useId();
-  const loaded = useLoaded(() => setting.load(target), [target.bucket, setting]);
+  const { session, bucket } = target;
+  const loaded = useLoaded(
+    () =>
+      Promise.all([
+        setting.load(target),
+        setting.whenPaired !== undefined && isPairedBucket(session, bucket),
+      ]),
+    [bucket, setting],
+  );
   return (
     <section class="card stack" aria-labelledby={id}>
       <header>
@@ -26,7 +35,20 @@ export function Editor({ target, setting }: Props): VNode {
         <p class="quiet">{setting.hint}</p>
       </header>
       <When loaded={loaded} needs={setting.rights[0]}>
-        {(text) => <Draft target={target} setting={setting} loaded={text} />}
+        {([text, isPaired]) =>
+          isPaired ? (
+            <p class="notice quiet">
+              {setting.whenPaired}{' '}
+              {session.person.admin && (
+                <a class="link" href={hrefOf('remotes/site')}>
+                  See the pair
+                </a>
+              )}
+            </p>
+          ) : (
+            <Draft target={target} setting={setting} loaded={text} />
+          )
+        }
       </When>
     </section>
   );

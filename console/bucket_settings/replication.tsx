@@ -22,6 +22,8 @@ export const replication = xmlSetting({
     's3:GetReplicationConfiguration',
     's3:PutReplicationConfiguration, and iam:PassRole for the remote',
   ],
+  whenPaired:
+    "This bucket replicates to the paired site, in both directions. The pair owns its rules, so they can't be changed.",
   subresource: 'replication',
   root: 'ReplicationConfiguration',
   absent: 'ReplicationConfigurationNotFoundError',

@@ -35,6 +35,8 @@ export interface Setting {
   readonly rights: readonly [read: string, write: string];
   /** Format of the document beside the form. Without it, the form shows the document itself. */
   readonly format?: 'XML' | 'JSON';
+  /** Shown instead of the form if the bucket is paired, because the pair then owns the setting. */
+  readonly whenPaired?: string;
   readonly blank: string;
   /** Whether a setting can be made blank again. */
   readonly isRemovable: boolean;
@@ -51,7 +53,7 @@ export interface Setting {
   readonly review?: (change: Change) => VNode | undefined;
 }
 
-interface XmlDescription extends Pick<Setting, 'title' | 'hint' | 'rights' | 'review'> {
+interface XmlDescription extends Pick<Setting, 'title' | 'hint' | 'rights' | 'review' | 'whenPaired'> {
   readonly subresource: string;
   readonly root: string;
   /** Error code of a bucket without the setting, if S3 doesn't answer with an empty document. */

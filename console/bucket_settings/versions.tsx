@@ -17,6 +17,7 @@ export const versioning = xmlSetting({
   title: 'Versioning',
   hint: 'Keeps the old content when an object is overwritten or deleted, so that you can restore it.',
   rights: ['s3:GetBucketVersioning', 's3:PutBucketVersioning'],
+  whenPaired: "Versioning is on, and can't be suspended while this store is paired with another site.",
   subresource: 'versioning',
   root: 'VersioningConfiguration',
   summary: (root) => states.get(textAt(root, 'Status')) ?? 'Off',

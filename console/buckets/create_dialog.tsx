@@ -6,7 +6,9 @@ import { hasCode, isDenial, messageOf } from '../api/http.ts';
 import { s3 } from '../api/s3.ts';
 import type { Session } from '../api/session.ts';
 import { xmlOf } from '../api/xml.ts';
+import { remoteOfPair } from '../sites/calls.ts';
 import { Dialog, Form } from '../ui/dialog.tsx';
+import { useLoaded } from '../ui/hooks.ts';
 import { Alert } from '../ui/parts.tsx';
 import { hrefOf } from '../ui/route.ts';
 import { readBucket } from './summary.ts';
@@ -30,6 +32,9 @@ export function CreateDialog(props: {
   const [isVersioned, setVersioned] = useState(false);
   const [isLocked, setLocked] = useState(false);
   const [undone, setUndone] = useState<{ readonly bucket: string; readonly reasons: readonly string[] }>();
+  // Only administrators can find out. The server gives the bucket versioning in any case.
+  const isPaired =
+    useLoaded(async () => (session.person.admin ? remoteOfPair(session) : undefined), []).value !== undefined;
   const hintId = useId();
   const mistake = name === '' ? undefined : props.names.includes(name) ? taken : bucketNameMistake(name);
 
@@ -90,13 +95,16 @@ export function CreateDialog(props: {
             <input
               type="checkbox"
               name="versioning"
-              checked={isVersioned || isLocked}
-              disabled={isLocked}
+              checked={isVersioned || isLocked || isPaired}
+              disabled={isLocked || isPaired}
               onChange={(event) => setVersioned(event.currentTarget.checked)}
             />
             Keep old versions (versioning)
           </label>
-          <small>Replaced and deleted files can be restored. Their old versions take space.</small>
+          <small>
+            Replaced and deleted files can be restored. Their old versions take space.
+            {isPaired && ' Every bucket of a paired store has it.'}
+          </small>
         </div>
         <div class="bucket-option">
           <label>

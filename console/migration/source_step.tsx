@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import type { RemoteTest } from '../../admin/remotes/api.ts';
-import { listRemotes } from '../remotes/calls.ts';
 import { RemoteForm } from '../remotes/remote_form.tsx';
+import { listOrdinaryRemotes } from '../sites/calls.ts';
 import { useLoaded } from '../ui/hooks.ts';
 import { When } from '../ui/loaded.tsx';
 import { Card, Name } from '../ui/parts.tsx';
@@ -9,7 +9,7 @@ import { stepHref, Steps, type StepProps } from './steps.tsx';
 
 /** Chooses or adds the remote to move in from. */
 export function SourceStep({ session }: Pick<StepProps, 'session'>): VNode {
-  const loaded = useLoaded(() => listRemotes(session), []);
+  const loaded = useLoaded(() => listOrdinaryRemotes(session), []);
   const onSaved = (name: string, { ok }: RemoteTest): void =>
     ok ? location.assign(stepHref('users', name)) : loaded.reload();
   return (

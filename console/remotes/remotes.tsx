@@ -3,11 +3,13 @@ import { useState } from 'preact/hooks';
 import type { Remote } from '../../admin/remotes/api.ts';
 import { bytesPerSecond } from '../activity/units.ts';
 import type { Session } from '../api/session.ts';
+import { isOfPair } from '../sites/calls.ts';
 import { Dialog, Form } from '../ui/dialog.tsx';
 import { useLoaded } from '../ui/hooks.ts';
 import { When } from '../ui/loaded.tsx';
 import type { PageProps } from '../ui/pages.tsx';
 import { Card, Empty, Facts, Heading } from '../ui/parts.tsx';
+import { hrefOf } from '../ui/route.ts';
 import { listRemotes, testRemote } from './calls.ts';
 import { RemoteForm, TestResult } from './remote_form.tsx';
 
@@ -58,13 +60,22 @@ export function Remotes({ session }: PageProps): VNode {
           ['Used by', remote.used_by.join(', ') || 'Nothing'],
         ]}
       />
-      <div class="bar">
-        <button onClick={() => show(<TestDialog session={session} name={remote.name} onClose={close} />)}>
-          Test
-        </button>
-        <button onClick={() => edit(remote)}>Change</button>
-        <button onClick={() => remove(remote)}>Remove</button>
-      </div>
+      {isOfPair(remote) ? (
+        <div class="bar">
+          <p class="grow">This is the paired site. To change it, pair again.</p>
+          <a class="button" href={hrefOf('remotes/site')}>
+            See the pair
+          </a>
+        </div>
+      ) : (
+        <div class="bar">
+          <button onClick={() => show(<TestDialog session={session} name={remote.name} onClose={close} />)}>
+            Test
+          </button>
+          <button onClick={() => edit(remote)}>Change</button>
+          <button onClick={() => remove(remote)}>Remove</button>
+        </div>
+      )}
     </Card>
   );
   return (

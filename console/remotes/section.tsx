@@ -14,6 +14,11 @@ const pages: readonly [Page, ...Page[]] = [
     title: 'Replication',
     View: lazy(() => import('./replication.tsx').then(({ Replication }) => Replication)),
   },
+  {
+    id: 'site',
+    title: 'Second site',
+    View: lazy(() => import('../sites/site.tsx').then(({ SecondSite }) => SecondSite)),
+  },
   { id: 'tiers', title: 'Tiers', View: lazy(() => import('./tiers.tsx').then(({ Tiers }) => Tiers)) },
 ];
 

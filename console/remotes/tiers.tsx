@@ -5,6 +5,7 @@ import { readableBytes } from '../../base/text/byte_sizes.ts';
 import type { Session } from '../api/session.ts';
 import { Inputs } from '../connections/connection_dialog.tsx';
 import type { Field } from '../connections/fields.ts';
+import { listOrdinaryRemotes } from '../sites/calls.ts';
 import { Dialog, Form } from '../ui/dialog.tsx';
 import { counted } from '../ui/format.ts';
 import { useJson, useLoaded } from '../ui/hooks.ts';
@@ -12,7 +13,6 @@ import { When } from '../ui/loaded.tsx';
 import type { PageProps } from '../ui/pages.tsx';
 import { Alert, Badge, Card, Empty, Facts, Heading, type Tone } from '../ui/parts.tsx';
 import { hrefOf } from '../ui/route.ts';
-import { listRemotes } from './calls.ts';
 
 const states: Readonly<Record<DescribedTier['state'], readonly [string, Tone]>> = {
   active: ['Active', 'good'],
@@ -148,7 +148,7 @@ export function Tiers({ session }: PageProps): VNode {
 }
 
 function NewTier({ session, onClose }: { readonly session: Session; readonly onClose: () => void }): VNode {
-  const loaded = useLoaded(() => listRemotes(session), []);
+  const loaded = useLoaded(() => listOrdinaryRemotes(session), []);
   const add = async (field: (name: string) => string): Promise<void> => {
     await session.post('/tiers', {
       name: field('name').trim().toUpperCase(),

@@ -1,13 +1,14 @@
 import type { SitePair, SiteState } from '../../../admin/sites/api.ts';
 import type { RemoteFields } from '../../../admin/remotes/api.ts';
 import { given } from '../../../base/given.ts';
+import { lackText, troublesOf } from '../../../base/text/site_status.ts';
 import { exitCodes, UsageError } from '../../../server/errors.ts';
 import type { Call } from '../../cli/call.ts';
 import { follow } from '../../cli/follow.ts';
 import { AdminClient } from '../client/admin_client.ts';
 import { readAuthority, readFields } from '../remotes/remotes.ts';
 import { sampleShareOf } from '../replication/replication.ts';
-import { lackText, statusLines, troublesOf } from './status_text.ts';
+import { statusLines } from './status_text.ts';
 
 /** `s3d admin site pair`. */
 export async function pairSite(call: Call): Promise<void> {

@@ -1,0 +1,83 @@
+/** The status of a pair of sites in words, for the command and the console. The types are parts of those in admin/sites/api.ts. */
+import { readableBytes } from './byte_sizes.ts';
+import { counted } from './counted.ts';
+import { readableDuration } from './durations.ts';
+
+interface Side {
+  readonly writes: 'open' | 'fenced' | 'opening';
+  readonly is_confirmed: boolean;
+  readonly lacks: {
+    readonly at: string;
+    readonly versions: number;
+    readonly bytes: number;
+    readonly failed: number;
+    readonly oldest_age_seconds: number;
+    readonly is_complete: boolean;
+  } | null;
+  readonly compared: Readonly<Record<'equal' | 'different' | 'unknown', number>> | null;
+  readonly problems: readonly string[];
+}
+
+interface Pair<State extends Side = Side> {
+  readonly name: string;
+  readonly error: string | null;
+  readonly identities_equal: boolean | null;
+  readonly compare_interval_seconds: number;
+  readonly here: State;
+  readonly there: State;
+}
+
+const writes = { open: 'taken', fenced: 'fenced', opening: 'fenced until it has caught up' };
+
+export function sidesOf<State extends Side>(pair: Pair<State>): (readonly [string, State])[] {
+  return [
+    ['this site', pair.here],
+    [pair.name, pair.there],
+  ];
+}
+
+export function writesText(side: Side): string {
+  return `${writes[side.writes]}${side.is_confirmed ? '' : ' (not confirmed)'}`;
+}
+
+export function equalityText(isEqual: boolean | null): string {
+  return isEqual === null ? 'unknown' : isEqual ? 'equal' : 'not equal yet';
+}
+
+export function comparedText(pair: Pair, { compared }: Side): string {
+  if (pair.compare_interval_seconds === 0) return 'off';
+  if (compared === null) return 'unknown';
+  return `${compared.equal} of ${counted(compared.equal + compared.different + compared.unknown, 'bucket')} equal`;
+}
+
+export function lackText(pair: Pair, side: Side, { timeText = (at: string): string => at } = {}): string {
+  const { lacks } = side;
+  if (lacks === null) return 'an unknown number of versions';
+  const oldest = readableDuration(lacks.oldest_age_seconds);
+  const amount =
+    lacks.versions === 0
+      ? 'no version'
+      : `${counted(lacks.versions, 'version')} (${readableBytes(lacks.bytes)}, the oldest for ${oldest})`;
+  if (side === pair.here && pair.identities_equal === null)
+    return `${amount} as of ${timeText(lacks.at)}, and any later ones`;
+  return lacks.is_complete ? amount : `${amount} so far; more are being looked for`;
+}
+
+/** Returns what the operator must look at. `details` names where a site shows the state of each bucket. */
+export function troublesOf(
+  pair: Pair,
+  { withComparisons = true, details = "'s3d admin replication status'" } = {},
+): string[] {
+  const ofSides = sidesOf(pair).flatMap(([name, { problems, lacks, compared }]) => [
+    ...problems.map((problem) => `at ${name}: ${problem}`),
+    ...(lacks !== null && lacks.failed > 0
+      ? [`${counted(lacks.failed, 'version')} can't be sent to ${name}; the other one's ${details} says why`]
+      : []),
+    ...(withComparisons && compared !== null && compared.different > 0
+      ? [
+          `${name} has found differences in ${counted(compared.different, 'bucket')}; its ${details} lists them`,
+        ]
+      : []),
+  ]);
+  return pair.error === null ? ofSides : [pair.error, ...ofSides];
+}
