@@ -32,7 +32,7 @@ function wordingOf(order: Order, pair: SitePair): Wording {
     'Fail over': {
       path: '/site/failover',
       question: 'Fail over to this site?',
-      effect: `The site ${name} is fenced: it still serves reads, but refuses writes. Move the clients' address here when this page shows that the fence holds and this site has caught up.`,
+      effect: `The site ${name} will be fenced: it then still serves reads, but refuses writes. Move the clients' address here when this page says that this site has taken over.`,
       risks: [
         lacks(sides.slice(0, 1)),
         `If ${name} never returns, what hasn't arrived is lost for good. So are its last changes to users and settings: a key that was just revoked there may still work here.`,

@@ -52,6 +52,9 @@ export function Status({ pair }: { readonly pair: SitePair }): VNode {
 }
 
 export function lackOf(pair: SitePair, side: SiteState): string {
+  // "No version, and any later ones" could be read as if nothing were at risk.
+  if (side === pair.here && !isAnswering(pair) && side.lacks?.versions === 0)
+    return `whatever ${pair.name} has accepted since ${side.lacks.is_complete ? readableTime(side.lacks.at) : 'an unknown time'}`;
   return lackText(pair, side, { timeText: readableTime });
 }
 
@@ -62,6 +65,12 @@ function isAnswering(pair: SitePair): boolean {
 function writersOf(pair: SitePair): readonly [string, Tone] {
   const { name, here, there } = pair;
   if (pair.is_ending) return ['The pair is being taken apart.', 'warn'];
+  if (here.writes === 'open' && there.writes === 'fenced' && here.is_confirmed && there.is_confirmed) {
+    const arrival = here.has_caught_up
+      ? 'This site has taken over, with every write'
+      : 'This site may still lack writes';
+    return [`This site takes writes. ${name} is fenced. ${arrival} that ${name} had accepted.`, 'warn'];
+  }
   const state = (site: string, { writes, is_confirmed: isConfirmed }: SiteState): string => {
     if (writes === 'opening') return `${site} takes writes once it has caught up.`;
     if (writes === 'open')

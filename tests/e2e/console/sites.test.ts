@@ -51,6 +51,7 @@ test('two sites are paired, fail over and back, and are unpaired, with force onl
   await button(page, 'Pair with another s3d').click();
   await sees('Every bucket of both sites gets versioning', dialog);
   await sees('The sites trust each other fully', dialog);
+  await look('pairing');
   await typePairing('mistyped');
   await dialog.getByText('Comparisons, bandwidth and TLS').click();
   await fill(dialog, {
@@ -61,7 +62,6 @@ test('two sites are paired, fail over and back, and are unpaired, with force onl
   });
   await button(dialog, 'Pair').click();
   await dialog.getByRole('alert').waitFor();
-  await look('pairing');
   await typePairing(testKeys.secretAccessKey);
   await confirm('Pair');
   await sees('Both sites take writes.');
@@ -137,20 +137,20 @@ test('two sites are paired, fail over and back, and are unpaired, with force onl
   expect(await card('west').innerText()).toMatch(/Problems\s+unknown/);
   await look('down');
   await button(page, 'Fail over').click();
-  await sees('The site west is fenced', dialog);
+  await sees('The site west will be fenced', dialog);
   expect(await button(dialog, 'Use force…').count()).toBe(0);
   await button(dialog, 'Fail over').click();
   await button(dialog, 'Use force…').waitFor();
   await look('refused');
   await button(dialog, 'Use force…').click();
-  await sees(/This site lacks .*(and any later ones|an unknown number)/, dialog);
+  await sees(/This site lacks (whatever west has accepted|.*any later ones|an unknown number)/, dialog);
   await sees('lost for good', dialog);
   await look('force');
   await dialog.getByRole('textbox').fill('west');
   await confirm('Fail over by force');
   await sees("west hasn't confirmed its fence, and may still take writes.");
   await west.start();
-  await sees('This site takes writes. west is fenced.');
+  await sees('This site takes writes. west is fenced. This site has taken over');
   await expect(west.s3.send(new aws.PutObjectCommand({ Bucket, Key: 'b', Body: 'b' }))).rejects.toThrow(
     'takes no writes',
   );
