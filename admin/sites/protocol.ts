@@ -142,7 +142,14 @@ export class OtherSite {
     );
     const message = isUnknown
       ? ' is no s3d of release 0.16 or later, or this is not its S3 port'
-      : reason.replace(/^ got no complete answer/, " doesn't answer").replace(/ \(InvalidRequest\)$/, '');
+      : reason
+          .replace(
+            /^ got no complete answer: Error(?=: .*certificate)/,
+            " has a certificate that can't be verified",
+          )
+          .replace(/^ got no complete answer/, " doesn't answer")
+          .replace(/ \(status 40[14]\)$/, '$&; is this its S3 port?')
+          .replace(/ \(InvalidRequest\)$/, '');
     return new RemoteError(`site ${this.#remote}${message}`, error);
   }
 }
