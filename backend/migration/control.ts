@@ -3,7 +3,7 @@ import type { Batch } from '../../s3db/database.ts';
 import { bytesEqual } from '../../s3db/key_bytes.ts';
 import type { Owner } from '../backend.ts';
 import { changeSettings, type LoadedBucket } from '../engine/bucket_settings.ts';
-import { newBucket, nothingThere } from '../engine/buckets/buckets.ts';
+import { newBucket, noPairing, nothingThere, pairingOfNewBucket } from '../engine/buckets/buckets.ts';
 import { checkRouteToSource } from './route_to_source.ts';
 import { checkTransitions } from '../engine/buckets/check_transitions.ts';
 import { commit } from '../engine/commit.ts';
@@ -95,7 +95,11 @@ export class MigrationControl {
         context,
         request,
       );
-      const base = bucket?.row ?? newBucket(context, { name, owner, region: context.region, public: false });
+      const pairing = bucket === undefined ? await pairingOfNewBucket(context, name) : noPairing;
+      const base = bucket?.row ?? {
+        ...newBucket(context, { name, owner, region: context.region, public: false }),
+        sendsDeletions: pairing.sendsDeletions,
+      };
       const row: MigrationRow = {
         id: Buffer.from(context.randomBytes(8)).toString('hex'),
         remote,
@@ -130,15 +134,18 @@ export class MigrationControl {
           ...(bucket === undefined ? await nothingThere(context, name) : [bucketUnchanged(bucket)]),
           ...(bucket === undefined || isContinued ? [] : [isEmpty]),
           ...(marks?.conditions ?? []),
+          ...pairing.conditions,
         ],
         operations: [
           ...storeBucket({ ...base, hasForeignIds: true }, [
             ...settings,
+            ...pairing.settings,
             ...(marks === undefined ? [] : [marks.setting]),
             ['lifecycle', undefined],
             ['migration', settingOf(isContinued ? { ...row, isContinued } : row)],
           ]),
           ...(marks?.operations ?? []),
+          ...pairing.operations,
           ...storeMigration(row),
           ...(ofDisks === undefined
             ? []

@@ -3,13 +3,13 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Bucket } from '../backend.ts';
 import { RemoteError, type RemoteBucket, type RemoteVersion } from '../remotes/remote.ts';
 import { PROBE_HEADER } from '../replication/protocol.ts';
-import { routesOf } from '../replication_configuration.ts';
+import { replicationOf, routesOf } from '../replication_configuration.ts';
 import { refuse, type EngineContext } from '../engine/context.ts';
 import { migrationOf } from './rows.ts';
 
 const sampleVersions = 32;
 
-type Configured = Pick<Bucket, 'name' | 'settings'>;
+type Configured = Pick<Bucket, 'name' | 'owner' | 'settings'>;
 
 /** Returns the remote in which the bucket replicates to its own name. A source has no other name. */
 function remoteOfNamesake(bucket: Configured): string | undefined {
@@ -19,7 +19,7 @@ function remoteOfNamesake(bucket: Configured): string | undefined {
 /** Checks only a new destination, so that rules can change while a remote is down. */
 export async function checkNewRules(context: EngineContext, bucket: Bucket, setting: string): Promise<void> {
   const source = migrationOf(bucket)?.remote;
-  const after = { name: bucket.name, settings: new Map(bucket.settings).set('replication', setting) };
+  const after = { ...bucket, settings: new Map(bucket.settings).set('replication', setting) };
   if (source !== undefined && remoteOfNamesake(after) !== remoteOfNamesake(bucket))
     await checkRouteToSource(context, after, { source });
 }
@@ -36,8 +36,13 @@ export async function checkRouteToSource(
 ): Promise<void> {
   const remote = remoteOfNamesake(bucket);
   if (remote === undefined) return;
+  // The other site of a pair answers only if it is told the owner.
+  const owner = replicationOf(bucket)?.pairedMs === undefined ? undefined : bucket.owner.id;
   const open = (name: string): Promise<RemoteBucket> =>
-    remotes.bucket({ remote: name, bucket: bucket.name }, { isUrgent: true, isSource: name === source });
+    remotes.bucket(
+      { remote: name, bucket: bucket.name },
+      { isUrgent: true, isSource: name === source, owner: name === source ? undefined : owner },
+    );
   let reason = remote === source ? 'is' : 'looks the same as';
   try {
     if (remote !== source && !(await lookAlike(await open(source), await open(remote)))) return;

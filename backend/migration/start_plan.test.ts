@@ -26,6 +26,22 @@ test('a fenced site starts no migration', async () => {
   await expect(start()).rejects.toThrow('takes no writes');
 });
 
+test.each([{}, { versioning: 'Suspended' }])(
+  'a migration makes a paired bucket at a paired site (%o)',
+  async (settings) => {
+    const { context, here, source, start, run } = await openStores(settings);
+    await put(source, 'k');
+    await context.state.batch({ conditions: [], operations: [pairRow.put(pairWith('open'))] });
+    await start();
+    expect(Object.fromEntries((await here.headBucket(inBucket)).settings)).toMatchObject({
+      site: 'open',
+      versioning: 'Enabled',
+    });
+    await run();
+    expect(await here.headObject({ ...inBucket, key: 'k' })).toMatchObject({ replicationStatus: 'PENDING' });
+  },
+);
+
 describe.each([{}, { versioning: 'Enabled' }])('a continued migration (%o)', (settings) => {
   test.each([
     ['finish', 'worker'],

@@ -9,7 +9,7 @@ import type {
   ListBucketsRequest,
   Owner,
 } from '../../backend.ts';
-import type { Condition } from '../../../s3db/database.ts';
+import type { Batch, Condition } from '../../../s3db/database.ts';
 import { changeSettings, loadSettings } from '../bucket_settings.ts';
 import { isEncryptedAtRest } from '../content/protection.ts';
 import { checkBucketName } from './bucket_names.ts';
@@ -60,36 +60,51 @@ export async function createBucket(
       public: false,
     });
     const marks = await marksOfNewBucket(context, empty, round);
-    // The bucket is paired from its first moment, so that no write misses the other site or the fence.
-    const pair = await pairRow.find(context.state);
-    const paired =
-      pair === undefined || pair.row.isEnding === true ? [] : settingsOfPair(pair.row, empty.name);
+    const pairing = await pairingOfNewBucket(context, empty.name);
     const { places, operations } = changeSettings(empty, [
       ...(request.settings ?? []),
-      ...paired,
+      ...pairing.settings,
       marks.setting,
     ]);
-    const sendsDeletions = paired.length > 0 && pair?.row.deleteVersions === true;
-    const row = { ...empty, settingPlaces: places, sendsDeletions };
+    const row = { ...empty, settingPlaces: places, sendsDeletions: pairing.sendsDeletions };
     const key = bucketKey(request.bucket);
-    const configured = { name: empty.name, settings: new Map(paired) };
-    const routes = routesOf(configured);
     return {
       conditions: [
         ...(await nothingThere(context, request.bucket)),
         ...marks.conditions,
-        pairRow.unchanged(pair),
+        ...pairing.conditions,
       ],
       operations: [
         ...operations,
-        ...routes.map((route) => progressRow(route).put({ epoch: mintEpoch(context) })),
-        ...changeSchedules(context, { ...configured, settings: new Map() }, configured),
+        ...pairing.operations,
         ...marks.operations,
         { type: 'put', table: 'buckets', key, value: encodeBucket(row) },
       ],
       result: infoOf(row),
     };
   });
+}
+
+interface Pairing extends Batch {
+  /** They replace those that the bucket was given. */
+  readonly settings: readonly [BucketSetting, string][];
+  readonly sendsDeletions: boolean;
+}
+
+export const noPairing: Pairing = { settings: [], sendsDeletions: false, conditions: [], operations: [] };
+
+/** Returns what pairs a bucket from its first moment, so that no write misses the other site or the fence. */
+export async function pairingOfNewBucket(context: EngineContext, name: string): Promise<Pairing> {
+  const pair = await pairRow.find(context.state);
+  const conditions = [pairRow.unchanged(pair)];
+  if (pair === undefined || pair.row.isEnding === true) return { ...noPairing, conditions };
+  const settings = settingsOfPair(pair.row, name);
+  const configured = { name, settings: new Map(settings) };
+  const operations = [
+    ...routesOf(configured).map((route) => progressRow(route).put({ epoch: mintEpoch(context) })),
+    ...changeSchedules(context, { name, settings: new Map() }, configured),
+  ];
+  return { settings, sendsDeletions: pair.row.deleteVersions, conditions, operations };
 }
 
 function answerExisting(context: EngineContext, request: CreateBucketRequest, row: BucketRow): BucketInfo {
@@ -127,11 +142,22 @@ export async function ensureBucket(context: EngineContext, configured: Configure
     if (existing === undefined) {
       const empty = newBucket(context, { ...configured, region: context.region });
       const marks = await marksOfNewBucket(context, empty, round);
-      const { places, operations } = changeSettings(empty, [marks.setting]);
-      const value = encodeBucket({ ...empty, settingPlaces: places });
+      const pairing =
+        configured.pathname === undefined ? await pairingOfNewBucket(context, empty.name) : noPairing;
+      const { places, operations } = changeSettings(empty, [...pairing.settings, marks.setting]);
+      const value = encodeBucket({ ...empty, settingPlaces: places, sendsDeletions: pairing.sendsDeletions });
       return {
-        conditions: [...(await nothingThere(context, configured.name)), ...marks.conditions],
-        operations: [...operations, ...marks.operations, { type: 'put', table: 'buckets', key, value }],
+        conditions: [
+          ...(await nothingThere(context, configured.name)),
+          ...marks.conditions,
+          ...pairing.conditions,
+        ],
+        operations: [
+          ...operations,
+          ...pairing.operations,
+          ...marks.operations,
+          { type: 'put', table: 'buckets', key, value },
+        ],
         result: undefined,
       };
     }
