@@ -31,6 +31,8 @@ export interface ObjectChange {
   readonly isUnlisted?: boolean;
   /** Present if another store created the version. `atMs` is then its time there, which may be before other changes. */
   readonly foreign?: ForeignVersion['kind'];
+  /** Whether that store is the other site of a pair. */
+  readonly isFromSite?: boolean;
   readonly origin?: RequestOrigin;
 }
 

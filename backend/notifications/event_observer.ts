@@ -1,7 +1,6 @@
 import type { Logger } from '../../base/logger.ts';
 import type { Operation } from '../../s3db/database.ts';
 import type { ChangeObserver } from '../object_changes.ts';
-import { isPaired } from '../replication_configuration.ts';
 import type { GlobalState } from '../state/global_state.ts';
 import { brokerTypes, destinationOfArn, notificationRulesOf, ruleMatches } from './configuration.ts';
 import { eventJson } from './event_json.ts';
@@ -32,7 +31,7 @@ export function eventObserver(options: EventObserverOptions): ChangeObserver {
     // The source of a migration has told of its objects when they were written.
     if (change.foreign === 'import' || change.foreign === 'content') return { operations: [] };
     // Both sites of a pair have the same rules, and the one that took the write has told of it.
-    if (change.foreign === 'replica' && isPaired(change.bucket)) return { operations: [] };
+    if (change.isFromSite === true) return { operations: [] };
     const operations: Operation[] = [];
     for (const rule of notificationRulesOf(setting)) {
       if (!ruleMatches(rule, change)) continue;

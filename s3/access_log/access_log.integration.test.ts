@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { BackendError } from '../../backend/errors.ts';
+import { siteKey } from '../../backend/replication/testing/site.ts';
 import { quietLogger } from '../../base/testing/quiet_logger.ts';
 import { TestAuthority } from '../../transport/testing/certificates.ts';
 import type { Exchange } from '../exchange.ts';
@@ -127,6 +128,16 @@ describe('the logging of a bucket', () => {
     expect(await configure('source', 'other')).toBe('200 ');
     await letDeliver('source');
     expect(await configure('source', 'source')).toBe('200 ');
+  });
+
+  it('leaves out the other site of a pair, which also sends its logs', async () => {
+    await configure('logs', 'logs');
+    const find = async (): Promise<typeof siteKey> => siteKey;
+    const site = createHarness({ backend: s3.backend, accessLog: log, credentials: { find } });
+    await site.send({ method: 'PUT', target: '/logs/log/theirs', body: 'x', as: siteKey });
+    await s3.send({ method: 'PUT', target: '/logs/own', body: 'x' });
+    await log.close();
+    expect(await linesAbout('REST.PUT.OBJECT')).toEqual([expect.stringContaining('/logs/own')]);
   });
 
   it('tells every request in S3’s format, some time later', async () => {

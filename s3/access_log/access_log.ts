@@ -4,6 +4,7 @@ import type { Backend, Bucket } from '../../backend/backend.ts';
 import { BackendError } from '../../backend/errors.ts';
 import type { Policies } from '../../auth/policy/policies.ts';
 import { accessPolicies } from '../access/condition_keys.ts';
+import { isOtherSite } from '../access/paired_sites.ts';
 import type { Exchange } from '../exchange.ts';
 import { BucketLookups } from './bucket_lookups.ts';
 import { loggingOf } from '../settings/logging.ts';
@@ -94,6 +95,8 @@ export class AccessLog {
    * Skips buckets without logging. Never waits.
    */
   note(exchange: Exchange, durationMs: number): void {
+    // The other site has logged its client. Logs are replicated too, so logging that might never end.
+    if (exchange.caller !== undefined && isOtherSite(exchange.caller)) return;
     const answered = { atMs: this.#options.clock() - Math.floor(durationMs), durationMs };
     const source = sourceRecord(exchange, answered);
     if (source !== undefined) this.#add(source.bucket, () => [source.record]);

@@ -188,5 +188,6 @@ function told(
     growth: change.growth,
     ...(removesCurrent(target, change) ? {} : { isUnlisted: true }),
     ...given({ origin: request.origin, foreign: request.foreign?.kind }),
+    ...(request.isFromSite === true || request.foreign?.original !== undefined ? { isFromSite: true } : {}),
   };
 }

@@ -115,6 +115,7 @@ async function propose(
         growth,
         ...(head.versionId === row.versionId ? {} : { isUnlisted: true }),
         ...given({ origin: request.origin, foreign: request.foreign?.kind }),
+        ...(request.foreign?.original === undefined ? {} : { isFromSite: true }),
       },
     ],
     result: {
