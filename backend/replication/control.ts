@@ -30,9 +30,9 @@ export interface RouteStatus extends Route {
   readonly oldestAgeMs: number;
   /** Whether the four numbers come from a sample, because the queue is long. */
   readonly isEstimate: boolean;
-  /** Whether existing objects are still being queued, or looked for at the destination. */
+  /** Whether existing objects are still being queued, or looked for at the destination. Between paired sites, also while they are sent. */
   readonly isBackfilling: boolean;
-  /** Whether the destination may lack versions that count as sent, because it has changed or refuses to be asked. */
+  /** Whether the destination may lack versions that count as sent, because it has changed or refuses to be asked, or a paired site refuses an existing version. */
   readonly isUnconfirmed: boolean;
   /** Up to ten of the failed versions. */
   readonly failures: readonly { readonly key: string; readonly versionId: string; readonly error: string }[];

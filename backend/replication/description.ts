@@ -15,18 +15,11 @@ import {
   recheckRow,
 } from '../engine/rows/replication_rows.ts';
 import { versionKey } from '../engine/rows/row_keys.ts';
-import { copyOn, isWaiting } from '../engine/versions/replication_queue.ts';
+import { copyOn, isWaiting, wasThere } from '../engine/versions/replication_queue.ts';
 import { existingObject, headOf, readTarget } from '../engine/versions/targets.ts';
 import { BackendError } from '../errors.ts';
 import { RemoteError, type RemoteBucket, type RemoteName } from '../remotes/remote.ts';
-import {
-  isPaired,
-  mayDeleteVersions,
-  routesOf,
-  ruleFor,
-  rulesOf,
-  type Route,
-} from '../replication_configuration.ts';
+import { mayDeleteVersions, routesOf, ruleFor, rulesOf, type Route } from '../replication_configuration.ts';
 import type { Bucket } from '../requests/buckets.ts';
 import type { DescribeVersionRequest } from '../requests/foreign.ts';
 import { boolean, mapOf, oneOf, optional, text } from '../state/fields.ts';
@@ -171,12 +164,12 @@ async function debtsOf(
     const copy = copyOn(route, row);
     if (isWaiting(copy)) return copy?.versionId === undefined ? 'version' : 'attributes';
     const rule = ruleFor(rulesOf(bucket, route), { key, row });
-    const wasThere = copy !== undefined || (isPaired(bucket) && row.replication === 'REPLICA');
-    const walk = wasThere ? recheck : backfill;
+    const wasSent = wasThere(bucket, route, row);
+    const walk = wasSent ? recheck : backfill;
     if (rule === undefined || walk === undefined) return undefined;
     const rowKey = versionKey(bucket.name, { ...row, key });
     if (walk.after !== undefined && Buffer.compare(rowKey, walk.after) <= 0) return undefined;
-    const isWanted = !wasThere
+    const isWanted = !wasSent
       ? rule.existingObjects === true && row.replication !== 'REPLICA'
       : recheck?.sendsNothing !== true && (recheck?.resendsAll === true || rule.existingObjects === true);
     return isWanted ? 'version' : undefined;

@@ -10,7 +10,7 @@ import { copyOn, enqueue, type Queued, type VersionToQueue } from '../engine/ver
 import { headOf, readVersionTarget, unchanged, type Target } from '../engine/versions/targets.ts';
 import { BackendError } from '../errors.ts';
 import type { BucketRequest } from '../requests/buckets.ts';
-import type { Route } from '../replication_configuration.ts';
+import { isPaired, type Route } from '../replication_configuration.ts';
 import { scanPages, type Row } from '../state/state_rows.ts';
 
 export interface KeyVersion {
@@ -95,11 +95,19 @@ export async function queueVersions(
     attempt: async (current: EngineContext): Promise<Proposal<undefined>> => {
       const local = await findLocal(current, { bucket: route.bucket, key, versionId: row.versionId });
       if (local === undefined) return noChange;
-      if (copyOn(route, local.version.row)?.versionId !== copyOn(route, row)?.versionId) return noChange;
-      return rewrite(local, enqueue(current, { ...how, route, key, row: local.version.row }));
+      if (hasOtherCopy(route, { before: row, now: local.version.row })) return noChange;
+      const isCatchingUp = isPaired(local.bucket.row);
+      return rewrite(local, enqueue(current, { ...how, isCatchingUp, route, key, row: local.version.row }));
     },
   }));
   for (const outcome of await commitMany(context, changes)) {
     if (outcome.status === 'rejected') throw outcome.reason;
   }
+}
+
+function hasOtherCopy(route: Route, { before, now }: { before: VersionRow; now: VersionRow }): boolean {
+  const [was, is] = [copyOn(route, before), copyOn(route, now)];
+  // A client's change to a replica records its original as the copy, but doesn't send the version.
+  if (was === undefined && now.replication === 'REPLICA' && is?.versionId === now.versionId) return false;
+  return was?.versionId !== is?.versionId;
 }

@@ -1,15 +1,19 @@
 import { hash, randomBytes } from 'node:crypto';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { alice, bob, textOf, type TestRequest } from '../../s3/testing/harness.ts';
+import { checkRouteToSource } from '../migration/route_to_source.ts';
+import { eventObserver } from '../notifications/event_observer.ts';
 import { Keyring } from '../content/encryption/keyring.ts';
 import type { EngineOptions } from '../engine/engine.ts';
-import { settingsOfPair } from '../engine/buckets/paired_buckets.ts';
+import { ensureBucket } from '../engine/buckets/buckets.ts';
+import { pairRow, settingsOfPair } from '../engine/buckets/paired_buckets.ts';
 import { contentOf } from '../engine/content/find_content.ts';
 import type { VersionRow } from '../engine/rows/version_row.ts';
-import { historyHere } from './local_versions.ts';
+import { awaitsReplication } from '../engine/versions/replication_queue.ts';
+import { findLocal, historyHere } from './local_versions.ts';
 import { encodeReplica } from './protocol.ts';
 import { encodeOriginal } from './site_protocol.ts';
-import { dayMs, inBucket, pairWith, Site, siteKey } from './testing/site.ts';
+import { dayMs, inBucket, pairWith, Site, siteKey, unreachable } from './testing/site.ts';
 
 const bobOwner = { id: bob.accountId, displayName: bob.displayName };
 const publicAcl = `[[1,0],[0,"${bob.accountId}"]]`;
@@ -212,6 +216,143 @@ describe('a replica at the other site', { timeout: 60_000 }, () => {
     expect(await put(siteKey, encodeOriginal(row))).toBe(403);
     expect(await far.contents()).toEqual([]);
   });
+});
+
+describe('the refill of a replaced site', { timeout: 60_000 }, () => {
+  /** Returns a site that has a replica of `k`, and the empty site that has taken the place of its origin. */
+  async function replaced(): Promise<{ survivor: Site; fresh: Site; versionId: string }> {
+    const [[survivor, lost], fresh] = await Promise.all([openPair(), openSite()]);
+    const versionId = await lost.put('k', 'v', { lock: { legalHold: true } });
+    for (const site of [lost, survivor]) await site.send();
+    await Promise.all([survivor.pair(fresh), fresh.pair(survivor)]);
+    return { survivor, fresh, versionId };
+  }
+
+  /** Answers the walk's first question about a version. */
+  async function refill(site: Site, atFirstLook: NonNullable<Site['network']>): Promise<void> {
+    site.network = (call, apply) => {
+      if (call.method !== 'HEAD') return apply();
+      site.network = undefined;
+      return atFirstLook(call, apply);
+    };
+    for (let i = 0; i < 3; i++) await site.send();
+    expect(site.network).toBeUndefined();
+  }
+
+  test('sends a replica that a client changes during the walk', async () => {
+    const { survivor, fresh } = await replaced();
+    await refill(survivor, async (_, apply) => {
+      await survivor.engine.updateObject({ ...inBucket, key: 'k', tags: new Map([['a', 'b']]) });
+      return apply();
+    });
+    expect(await fresh.history()).toEqual(await survivor.history());
+  });
+
+  test('sends a replica that the walk was not allowed to ask for', async () => {
+    const { survivor, fresh } = await replaced();
+    await refill(survivor, async () => new Response(null, { status: 403 }));
+    expect(await fresh.contents()).toEqual(['k=v']);
+  });
+
+  test('makes lifecycle rules wait for replicas too', async () => {
+    const { survivor, versionId } = await replaced();
+    const isHeldBack = async (): Promise<boolean> => {
+      const local = (await findLocal(survivor.context, { ...inBucket, key: 'k', versionId }))!;
+      return awaitsReplication(survivor.context, local, local.version.row);
+    };
+    let during: boolean | undefined;
+    await refill(survivor, async (_, apply) => {
+      during = await isHeldBack();
+      return apply();
+    });
+    expect([during, await isHeldBack()]).toEqual([true, false]);
+  });
+
+  test('has not ended while a version that the walk has queued waits', async () => {
+    const { survivor, fresh } = await replaced();
+    const statusAfterSending = async (): Promise<unknown> => {
+      for (let i = 0; i < 3; i++) await survivor.send();
+      return (await survivor.replicator.status())[0];
+    };
+    survivor.network = ({ method }, apply) => (method === 'PUT' ? unreachable() : apply());
+    expect(await statusAfterSending()).toMatchObject({ backlog: 1, isBackfilling: true });
+    survivor.network = undefined;
+    await fresh.set({ 'object-lock': undefined });
+    expect(await statusAfterSending()).toMatchObject({
+      failed: 1,
+      isBackfilling: false,
+      isUnconfirmed: true,
+    });
+    await fresh.set({ 'object-lock': '{}' });
+    expect(await statusAfterSending()).toMatchObject({ backlog: 0, isUnconfirmed: false });
+  });
+});
+
+test(
+  'only the site that took a write tells of it, also if a third store sent it',
+  { timeout: 60_000 },
+  async () => {
+    const events: string[] = [];
+    const telling = (name: string): Partial<EngineOptions> => ({
+      observers: [
+        (ports) => {
+          const observe = eventObserver({ ...ports, region: 'here', hasDestination: async () => true });
+          const rules = [
+            {
+              id: 'all',
+              prefix: '',
+              suffix: '',
+              arn: 'arn:s3d:sqs::hook:webhook',
+              events: ['s3:ObjectCreated:*', 's3:ObjectRemoved:*'],
+            },
+          ];
+          const settings = new Map([
+            ['site', 'open'],
+            ['notification', JSON.stringify(rules)],
+          ] as const);
+          return async (change) => {
+            const { operations } = await observe({ ...change, bucket: { ...change.bucket, settings } });
+            if (operations.length > 0) events.push(name);
+            return { operations: [] };
+          };
+        },
+      ],
+    });
+    const [[near, far], third] = await Promise.all([openPair(telling('near'), telling('far')), openSite()]);
+    third.connect(near);
+    await third.setRules({ deleteVersions: true });
+    const versionId = await third.put('k', 'v');
+    await third.putParts('parts', ['p']);
+    await third.delete('parts');
+    for (const site of [third, near]) await site.send();
+    await third.delete('k', versionId);
+    for (const site of [third, near]) await site.send();
+    expect(await far.contents()).toEqual(['parts=(marker)', 'parts=p']);
+    expect(events).toEqual(['near', 'near', 'near', 'near']);
+  },
+);
+
+test('a paired bucket can be migrated into from any store but the other site', async () => {
+  const [[near, far], third] = await Promise.all([openPair(), openSite()]);
+  const bucket = await near.engine.headBucket(inBucket);
+  const check = (source: Site): Promise<void> => {
+    near.remotes.stores.set('old', { app: source.s3().app });
+    return checkRouteToSource(near.context, bucket, { source: 'old' });
+  };
+  await check(third);
+  await expect(check(far)).rejects.toThrow('looks the same as');
+});
+
+test('a new bucket of the config is paired and fenced at once, unless it serves a directory', async () => {
+  const { context, engine, replicator } = await openSite();
+  await context.state.batch({ conditions: [], operations: [pairRow.put(pairWith('fenced'))] });
+  const configured = { owner: bobOwner, public: false };
+  await ensureBucket(context, { ...configured, name: 'stored' });
+  await ensureBucket(context, { ...configured, name: 'served', pathname: '/served' });
+  const fenceOf = async (bucket: string): Promise<string | undefined> =>
+    (await engine.headBucket({ ...inBucket, bucket })).settings.get('site');
+  expect([await fenceOf('stored'), await fenceOf('served')]).toEqual(['fenced', undefined]);
+  expect(await replicator.status()).toMatchObject([{ bucket: 'stored' }]);
 });
 
 test('a fenced site lets only the other site change objects', { timeout: 60_000 }, async () => {

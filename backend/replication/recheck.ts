@@ -95,7 +95,8 @@ async function lostAmong(
       if (error instanceof RemoteError && !error.isTransient) return 'refused' as const;
       throw error;
     });
-    if (found === 'refused') return [{ ...version, copyId: copyIdOf(subject) }];
+    // A mere change of a replica would count as done if its original is gone.
+    if (found === 'refused') return [isPaired(source) ? version : { ...version, copyId: copyIdOf(subject) }];
     if (!isIntact(subject, found)) return [version];
     // A copy from before the pairing lacks the owner and the ACL.
     if (found !== undefined && found !== 'marker' && hasOtherAccess(found.headers, version.row))

@@ -29,11 +29,17 @@ export async function readStatus(context: EngineContext, route: Route): Promise<
   const recheck = await recheckRow(route).read(state);
   const { lastError, lastSuccessMs, refusal = '' } = progress ?? {};
   const isChecking = refusal === '' && (isUnknown || recheck !== undefined);
-  const isBackfilling = isChecking || (await state.exists('state', backfillRow(route).key));
+  const isWalking = isChecking || (await state.exists('state', backfillRow(route).key));
+  const { entries, scale } = await sampleQueue(context, route);
+  // Their age says nothing about their writes, so a failover can't tell by it whether to wait for them.
+  const owed = entries.filter(({ isCatchingUp, failure }) => isCatchingUp && failure?.isPermanent !== true);
+  const isBackfilling = isWalking || owed.some(({ failure }) => failure?.isRefusal !== true);
   const isStuck = (lastError?.atMs ?? 0) > (lastSuccessMs ?? 0);
   const isUnconfirmed =
-    refusal !== '' || isUnknown || (recheck !== undefined && (recheck.resendsAll || isStuck));
-  const { entries, scale } = await sampleQueue(context, route);
+    refusal !== '' ||
+    isUnknown ||
+    (recheck !== undefined && (recheck.resendsAll || isStuck)) ||
+    owed.some(({ failure }) => failure?.isRefusal === true);
   const failures = entries.flatMap(({ key, versionId, failure }) =>
     failure?.isRefusal === true ? [{ key, versionId, error: failure.message }] : [],
   );

@@ -16,6 +16,8 @@ export interface QueueEntry {
   readonly queuedMs: number;
   /** Whether the version is sent again, because its copy is lost or hidden. */
   readonly isRepeat?: true;
+  /** Whether a walk over a paired bucket has queued it. The other site has then lacked it since before `queuedMs`. */
+  readonly isCatchingUp?: true;
   /**
    * ID of the key's newest version at the destination before a write was sent there, or empty if it had none. If it is
    * present, that write may have been applied.
@@ -123,6 +125,7 @@ export const queueEntries = defineRow<QueueEntry>({
     sizeBytes: integer,
     queuedMs: integer,
     isRepeat: flag,
+    isCatchingUp: flag,
     sentAbove: optional(text),
     mayCover: optional(arrayOf(text)),
     lostAbove: optional(text),

@@ -1,7 +1,14 @@
 import { given } from '../../../base/given.ts';
 import type { Operation } from '../../../s3db/database.ts';
 import type { Bucket } from '../../backend.ts';
-import { replicationOf, routesOf, ruleFor, rulesOf, type Route } from '../../replication_configuration.ts';
+import {
+  isPaired,
+  replicationOf,
+  routesOf,
+  ruleFor,
+  rulesOf,
+  type Route,
+} from '../../replication_configuration.ts';
 import type { EngineContext } from '../context.ts';
 import { comparisonRow } from '../rows/comparison_rows.ts';
 import {
@@ -27,6 +34,11 @@ export function copyOn(route: Route, row: VersionRow): Copy | undefined {
   return row.copies?.find((copy) => copy.remote === route.remote && copy.destination === route.destination);
 }
 
+/** Returns whether the version has a copy on the route. The replicas in a paired bucket came from there, so they count. */
+export function wasThere(bucket: Configured, route: Route, row: VersionRow): boolean {
+  return copyOn(route, row) !== undefined || (isPaired(bucket) && row.replication === 'REPLICA');
+}
+
 /** Returns whether the copy has an entry in the queue. */
 export function isWaiting(copy: Copy | undefined): boolean {
   return copy !== undefined && copy.status !== 'COMPLETED';
@@ -47,8 +59,9 @@ export async function awaitsReplication(
     const [copy, rule] = [copyOn(route, row), ruleFor(rulesOf(bucket.row, route), { key, row })];
     if (holdsBackRules(copy)) return true;
     const isExisting = rule?.existingObjects === true && row.replication !== 'REPLICA';
-    if (rule === undefined || (copy === undefined && !isExisting)) continue;
-    const walk = copy === undefined ? backfillRow(route) : recheckRow(route);
+    const wasSent = wasThere(bucket.row, route, row);
+    if (rule === undefined || (!wasSent && !isExisting)) continue;
+    const walk = wasSent ? recheckRow(route) : backfillRow(route);
     if (await state.exists('state', walk.key)) return true;
   }
   return false;
@@ -84,6 +97,7 @@ export interface VersionToQueue {
   readonly isRepeat?: boolean;
   /** ID of a version at the destination that it may hide. */
   readonly mayCover?: string | undefined;
+  readonly isCatchingUp?: boolean;
 }
 
 /** Queues a version on a route. An entry that it already has stays, with its age, unless the version is repeated. */
@@ -104,6 +118,7 @@ export function enqueue(
     sizeBytes: copyId === undefined ? row.sizeBytes : 0,
     queuedMs: Math.floor(context.clock()),
     ...(isRepeat ? { isRepeat } : {}),
+    ...(version.isCatchingUp === true ? { isCatchingUp: true } : {}),
     ...(mayCover.length > 0 ? { mayCover } : {}),
   });
   return { row: withCopy(row, { route, status: 'PENDING', versionId: copyId }), operations: [put] };
