@@ -143,6 +143,11 @@ export interface RequestRates {
    * @throws S3Error SlowDown
    */
   admitBucket(bucket: Bucket, caller: Caller): void;
+  /**
+   * Call it after work that goes on although a check of access has failed.
+   * @throws S3Error SlowDown if a limit has refused the request
+   */
+  throwIfRefused(): void;
   /** Announces content of this size, or Infinity if that isn't known. Returns the error if it is refused. */
   admitTransfer(sizeBytes: number): Error | undefined;
   /** Returns the same bytes, no faster than the limits allow. */

@@ -1,4 +1,4 @@
-import { randomBytes } from 'node:crypto';
+import { hash, randomBytes } from 'node:crypto';
 import { beforeEach, describe, expect, test } from 'vitest';
 import type { Credential } from '../../auth/credentials.ts';
 import { RateLimiter } from '../../backend/rate_limits/rate_limiter.ts';
@@ -160,6 +160,39 @@ describe('requests', () => {
     expect(await statuses(...puts.map(({ target }) => ({ target })))).toEqual(
       answers.map((answer) => (answer === 200 ? 200 : 404)),
     );
+  });
+
+  test('that delete many keys are refused as a whole, because clients repeat only that', async () => {
+    await limit({ ...bucket('mine'), requestsPerSecond: 1 });
+    const deletions = ['k', 'large'].map((key) => {
+      const body = `<Delete><Object><Key>${key}</Key></Object></Delete>`;
+      const headers = { 'content-md5': hash('md5', body, 'base64') };
+      return { method: 'POST', target: '/mine?delete', headers, body };
+    });
+    const answers = await Promise.all(deletions.map(status));
+    expect(answers.toSorted()).toEqual([200, 503]);
+    await limit(bucket('mine'));
+    expect(await statuses(get(), get(alice, '/mine/large'))).toEqual(
+      answers.map((answer) => (answer === 200 ? 404 : 200)),
+    );
+  });
+
+  test("for a website's folder get SlowDown, and not the error of a missing page", async () => {
+    const body =
+      '<WebsiteConfiguration><IndexDocument><Suffix>k</Suffix></IndexDocument></WebsiteConfiguration>';
+    const statement = {
+      Effect: 'Allow',
+      Principal: '*',
+      Action: 's3:GetObject',
+      Resource: 'arn:aws:s3:::mine/docs/*',
+    };
+    const policy = JSON.stringify({ Version: '2012-10-17', Statement: [statement] });
+    await s3.send({ method: 'PUT', target: '/mine?website', body });
+    await s3.send({ method: 'PUT', target: '/mine?policy', body: policy });
+    await s3.send({ method: 'PUT', target: '/mine/docs/k', body: 'x' });
+    await limit({ ...account, requestsPerSecond: 1 });
+    const visit = { target: '/docs', as: null, host: 'mine.web.test' };
+    expect(await statuses(visit, visit)).toEqual([302, 503]);
   });
 
   test("for a bucket don't meet the limit of another account's earlier bucket with that name", async () => {

@@ -83,7 +83,7 @@ class MeteredRequest implements RequestRates {
   }
 
   admitBucket({ name, owner }: Bucket, caller: Caller): void {
-    if (this.#refusal !== undefined) throw this.#refusal;
+    this.throwIfRefused();
     // An upload is checked again at its end. A limit that was set meanwhile must not get all its bytes at once.
     if (this.#buckets.includes(name)) return;
     this.#buckets.push(name);
@@ -92,6 +92,10 @@ class MeteredRequest implements RequestRates {
     if (meter?.limit.accountId === owner.id) this.#join(meter);
     // Otherwise a public bucket would be a way around its account's limit.
     if (caller.kind === 'anonymous') this.#joinAccount(owner.id);
+  }
+
+  throwIfRefused(): void {
+    if (this.#refusal !== undefined) throw this.#refusal;
   }
 
   admitTransfer(sizeBytes: number): S3Error | undefined {

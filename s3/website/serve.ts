@@ -76,7 +76,8 @@ async function isThere(call: Call, key: string): Promise<boolean> {
     await readObject(withKey(call, key), (request) => call.services.backend.headObject(request));
     return true;
   } catch (error) {
-    if (isRefusal(error)) return false;
+    // SlowDown or an outage says nothing about the page, and caches would keep the answer that it is missing.
+    if (isRefusal(error) && errorTable[refusalOf(error).code].status < 500) return false;
     throw error;
   }
 }

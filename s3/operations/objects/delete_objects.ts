@@ -50,6 +50,8 @@ export const deleteObjects: Operation = {
     }
     const quiet = request.text('Quiet')?.trim().toLowerCase() === 'true';
     const outcomes = await deleteAll(call, targets);
+    // A limit refuses all keys or none. Clients repeat a request that fails as a whole, but not the keys in an answer.
+    call.access.rates?.throwIfRefused();
     call.access.deletions = targets.map((target, at) => noteOf(target, outcomes[at]));
     const items = targets.map((target, at) => outcomeElement(target, outcomes[at], quiet));
     return xmlReply(root('DeleteResult', ...items));
