@@ -49,6 +49,11 @@ function brokerUrl(...allowed: readonly string[]): z.ZodString {
 }
 
 const pem = z.string().regex(/-----BEGIN /, 'expected text in PEM format');
+/** Certificates are shown in the API and in diagnoses, and many PEM files have their key too. */
+const certificates = pem.refine(
+  (value) => !value.includes('PRIVATE KEY-----'),
+  'has a private key, which would be shown; give only certificates here',
+);
 /** AMQP has one byte for the length of a name. */
 const amqpName = z.string().refine((value) => Buffer.byteLength(value) <= 255, 'expected at most 255 bytes');
 
@@ -56,9 +61,9 @@ const login = {
   username: text.optional().describe('User name'),
   password: text.optional().describe('Password'),
   password_file: text.optional().describe('File with the password'),
-  ca: pem.optional().describe('CA of the server, in PEM format. Default: those of Node.js'),
+  ca: certificates.optional().describe('CA of the server, in PEM format. Default: those of Node.js'),
   ca_file: text.optional().describe('File with that CA'),
-  client_cert: pem.optional().describe('Certificate that s3d shows to the server, in PEM format'),
+  client_cert: certificates.optional().describe('Certificate that s3d shows to the server, in PEM format'),
   client_cert_file: text.optional().describe('File with that certificate'),
   client_key: pem.optional().describe('Key of that certificate, in PEM format'),
   client_key_file: text.optional().describe('File with that key'),

@@ -27,6 +27,7 @@ const oidc = {
 };
 
 const pem = '-----BEGIN CERTIFICATE-----';
+const withKey = `${pem}\n-----BEGIN EC PRIVATE KEY-----`;
 const kafka = { type: 'kafka', servers: ['tls://kafka.example.com'], topic: 'events' };
 const mqtt = { type: 'mqtt', url: 'mqtts://mqtt.example.com', topic: 'events' };
 const postgresql = {
@@ -116,6 +117,8 @@ test.each([
     await control.set(hook, { ...shown, username: 'other' });
     expect(settings.current.notifications[1]).toMatchObject({ username: 'other', ...secrets });
     await expect(control.set(hook, { ...shown, ...change })).rejects.toThrow('give the value again');
+    const { ca: _, ...withUsualCas } = shown;
+    await expect(control.set(hook, withUsualCas)).rejects.toThrow('give the value again');
   },
 );
 
@@ -126,6 +129,8 @@ test.each([
   [hook, { ...kafka, password: 'p' }, 'username: is needed'],
   [hook, { ...kafka, username: 'u' }, 'password: is needed'],
   [hook, { ...kafka, client_cert: pem }, 'client_cert: needs client_key'],
+  [hook, { ...kafka, client_cert: withKey, client_key: withKey }, 'client_cert: has a private key'],
+  [hook, { ...kafka, ca: withKey }, 'ca: has a private key'],
   [hook, { ...mqtt, url: 'mqtt://example.com', ca: pem }, 'ca: has no effect'],
   [hook, { ...mqtt, url: 'mqtts://u:p@example.com' }, 'without a login or a path'],
   [hook, { ...mqtt, topic: 'events/#' }, 'without the wildcards'],

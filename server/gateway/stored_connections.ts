@@ -118,8 +118,8 @@ function withKeptSecrets(given: Table, readStored: () => Table): Table {
   const table = { ...given };
   const isSame = (key: string): boolean => isDeepStrictEqual(given[key] ?? before[key], before[key]);
   const wrong = kept.find((key) => given[key] !== withheld || before[key] === undefined);
-  // Another CA would let another server have the address.
-  if (wrong !== undefined || !isSame('ca') || !addressKeys.every(isSame)) {
+  // Another CA would let another server have the address, and so would the usual ones, which apply without `ca`.
+  if (wrong !== undefined || given['ca'] !== before['ca'] || !addressKeys.every(isSame)) {
     throw new ControlRefusedError(
       'InvalidArgument',
       `${wrong ?? kept.join(', ')}: give the value again; a stored secret is kept only for the same address`,
