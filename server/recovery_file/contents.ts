@@ -131,7 +131,7 @@ function withheldBy(config: Config): string[] {
   const { encryption, base_path: basePath } = config;
   const named = (table: string, keys: object | undefined): string[] =>
     Object.entries(keys ?? {}).flatMap(([key, path]: [string, unknown]) =>
-      /^(?:cert|key|ca|(?:\w+_)?file)$/.test(key) && typeof path === 'string' && path !== ''
+      (table === 'tls' || /(?:^|_)file$/.test(key)) && typeof path === 'string' && path !== ''
         ? `[${table}] ${key} ${resolve(basePath, path)}`
         : [],
     );
@@ -141,8 +141,8 @@ function withheldBy(config: Config): string[] {
           `[encryption] key_command: set it again in place of key_file, or save its output as ${join(basePath, standInKeyFile)}`,
         ]
       : []),
-    ...(['encryption', 'metadata', 'apply', 'archive', 'oidc', 'ldap'] as const).flatMap((table) =>
-      [config[table]].flat().flatMap((keys) => named(table, keys)),
+    ...(['encryption', 'metadata', 'apply', 'archive', 'oidc', 'ldap', 'notifications'] as const).flatMap(
+      (table) => [config[table]].flat().flatMap((keys) => named(table, keys)),
     ),
     ...[...config.public_certificates, { ca: config.public_ca }].flatMap((keys) => named('tls', keys)),
   ];

@@ -166,6 +166,13 @@ test.each([
   expect((await loadConfig(at('s3d.toml'))).encryption.key_file).not.toBe('');
 });
 
+test("the files with a broker's login are named among those that the disks don't have", async () => {
+  const broker = 'name = "bus"\ntype = "redis"\nurl = "redis://127.0.0.1:1"\nkey = "events"';
+  const { newKey } = await start({ more: `[[notifications]]\n${broker}\npassword_file = "word"` });
+  const { contents } = await open(await newKey());
+  expect(contents.withheld).toEqual([`[notifications] password_file ${at('data/word')}`]);
+});
+
 test("a changed administrator's secret stops opening the files, also if the clock went back", async () => {
   const key = await (await start()).newKey('root');
   const before = await open(adminSecret);
