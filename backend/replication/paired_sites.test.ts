@@ -268,6 +268,25 @@ describe('the refill of a replaced site', { timeout: 60_000 }, () => {
     expect([during, await isHeldBack()]).toEqual([true, false]);
   });
 
+  test('keeps an object hidden that a former rule has expired', async () => {
+    const [[survivor, lost], fresh] = await Promise.all([openPair(), openSite()]);
+    for (const key of ['gone', 'renewed']) await lost.put(key, 'old');
+    for (const site of [lost, survivor]) await site.send();
+    const rule = '<Rule><Status>Enabled</Status><Filter/><Expiration><Days>1</Days></Expiration></Rule>';
+    const body = `<LifecycleConfiguration>${rule}</LifecycleConfiguration>`;
+    const headers = { 'content-md5': hash('md5', body, 'base64') };
+    expect(await statusOf(survivor, { method: 'PUT', target: '/photos?lifecycle', body, headers })).toBe(200);
+    survivor.nowMs += 3 * dayMs;
+    fresh.nowMs += 4 * dayMs;
+    await survivor.engine.runLifecycle();
+    await survivor.set({ lifecycle: undefined });
+    await survivor.put('renewed', 'new');
+    await Promise.all([survivor.pair(fresh), fresh.pair(survivor)]);
+    for (let i = 0; i < 3; i++) await survivor.send();
+    expect(await fresh.contents()).toEqual(['gone=(marker)', 'gone=old', 'renewed=new', 'renewed=old']);
+    expect(await survivor.compare()).toEqual([]);
+  });
+
   test('has not ended while a version that the walk has queued waits', async () => {
     const { survivor, fresh } = await replaced();
     const statusAfterSending = async (): Promise<unknown> => {

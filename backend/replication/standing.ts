@@ -11,6 +11,7 @@ export async function standingOf({
   route,
   key,
   row,
+  entry,
 }: Transfer): Promise<ForeignVersion['standing']> {
   if (row.deleteMarker === true) return undefined;
   const rows = (await someVersions(context, { bucket: route.bucket, key })).map((version) => version.row);
@@ -20,6 +21,8 @@ export async function standingOf({
     if (order < 0) return false;
     if (other.isOvertaken === true) return true;
     if (order === 0) return false;
+    // The rule may be gone by the time that a paired site is filled, and the object must not come back there.
+    if (other.isExpiry === true && entry.isCatchingUp === true) return true;
     const copy = copyOn(route, other);
     if (copy === undefined) return other.replication === 'REPLICA';
     // A marker can have passed a refused version although its answer was lost.
