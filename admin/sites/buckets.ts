@@ -2,16 +2,21 @@ import { createHash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import type { AccountDirectory } from '../../auth/credentials.ts';
 import type { Bucket, BucketSetting, Owner } from '../../backend/backend.ts';
-import { createBucket, deleteBucket, listBuckets } from '../../backend/engine/buckets/buckets.ts';
+import { createBucket, deleteBucket, headBucket, listBuckets } from '../../backend/engine/buckets/buckets.ts';
 import { settingsOfPair, type Pair } from '../../backend/engine/buckets/paired_buckets.ts';
 import { updateBucketSettings } from '../../backend/engine/buckets/update_bucket_settings.ts';
 import type { EngineContext } from '../../backend/engine/context.ts';
 import { decodeBucket } from '../../backend/engine/rows/bucket_row.ts';
+import { recheckRow } from '../../backend/engine/rows/replication_rows.ts';
+import { currentKey, orderedPrefix } from '../../backend/engine/rows/row_keys.ts';
+import { mintEpoch } from '../../backend/engine/versions/replication_queue.ts';
 import { BackendError } from '../../backend/errors.ts';
+import { updateProgress } from '../../backend/replication/status.ts';
 import { isPaired, replicationOf } from '../../backend/replication_configuration.ts';
 import { scanPages } from '../../backend/state/state_rows.ts';
 import { publicAccessSwitches } from '../../s3/access/bucket_access.ts';
 import { settingTable } from '../../s3/settings/table.ts';
+import { essential } from '../../s3db/database.ts';
 import { asValues, isAbsent, type Conflict, type Values } from './entries.ts';
 import { inBoth, narrowerPolicy } from './narrower.ts';
 import type { Arrival, Refusal, Subject } from './subject.ts';
@@ -68,6 +73,26 @@ export class Buckets implements Subject {
     return (await listBuckets(this.#engine, request)).buckets
       .filter(({ name }) => !this.served.includes(name))
       .map(({ name, owner, settings = new Map() }) => ({ name, owner, settings }));
+  }
+
+  /** Returns whether a bucket has neither shared settings nor versions, as one that the config of a new store has made. */
+  async isBlank(bucket: Listed): Promise<boolean> {
+    if (Object.keys(factsOf(bucket)).length > 1) return false;
+    const pages = await Promise.all([
+      this.#engine.state.scan({ table: 'objects', prefix: currentKey(bucket.name, ''), limit: 1 }),
+      this.#engine.state.scan({ table: 'versions', prefix: orderedPrefix(bucket.name, ''), limit: 1 }),
+    ]);
+    return pages.every(({ items }) => items.length === 0);
+  }
+
+  /** Starts the walks that ask the other site for each version that it once had, and send what it lacks. */
+  async recheck({ remote }: Pair): Promise<void> {
+    for (const { name } of (await this.list()).filter((bucket) => isPaired(bucket))) {
+      const [route, epoch] = [{ bucket: name, remote, destination: name }, mintEpoch(this.#engine)];
+      const operations = [recheckRow(route).put({ epoch, resendsAll: true })];
+      await this.#engine.state.batch({ conditions: [essential], operations });
+      await updateProgress(this.#engine, route, { epoch });
+    }
   }
 
   async read(): Promise<Map<string, Values>> {
@@ -177,6 +202,8 @@ export class Buckets implements Subject {
       await createBucket(this.#engine, { bucket, owner, region: this.#engine.region, settings: texts });
     else if (first.length > 0) await update(Object.fromEntries(texts));
     expected = asValues({ owner: ownerId, ...before, ...Object.fromEntries(texts) });
+    // In us-east-1 the creation also succeeds, and sets nothing, if a client has just made the bucket.
+    if (!('owner' in before)) await headBucket(this.#engine, { bucket, authorize: requireUnchanged });
     if (facts.includes('lifecycle'))
       await attempt('lifecycle', () => update({ lifecycle: after['lifecycle'] as string | undefined }));
     return refused.size === 0
@@ -230,7 +257,7 @@ function refusalOf(error: unknown, bucket: string): Refusal {
   if (isPassing(error)) return {};
   if (error.code === 'BucketNotEmpty')
     return {
-      problem: `bucket ${bucket} was deleted at the other site, but has versions here; empty it here, or create it there again to get them back`,
+      problem: `bucket ${bucket} was deleted at the other site, but has versions here; empty it here, or create it there again, with its settings, to get them back`,
     };
   if (error.code === 'BucketAlreadyExists')
     return { problem: `bucket ${bucket} belongs to a different account at each site; delete one of the two` };

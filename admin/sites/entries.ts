@@ -5,6 +5,7 @@ import { z } from 'zod';
 
 /** With a longer history, a change counts as concurrent. That is safe, because the stricter value then wins. */
 const maxPast = 16;
+const partMark = '~';
 
 const fact = z.object({
   /** Absent if the fact was removed. */
@@ -71,12 +72,21 @@ export function mergedFacts(ours: Entry, theirs: Entry, resolve: (conflict: Conf
     const our = ours[name];
     if (our === undefined) merged[name] = their;
     if (our === undefined || our.stamp === their.stamp) continue;
-    const isTheirsNewer = their.past.includes(our.stamp);
-    if (isTheirsNewer === our.past.includes(their.stamp))
+    const isTheirsNewer = replaces(their, our);
+    if (isTheirsNewer === replaces(our, their))
       merged[name] = joined([our, their], (values) => resolve({ fact: name, ...values }));
     else if (isTheirsNewer) merged[name] = their;
   }
   return merged;
+}
+
+/** Returns a fact for the part of a change that could be applied. The whole change replaces it without a conflict. */
+export function partOf(whole: Fact, value: unknown): Fact {
+  return isDeepStrictEqual(whole.value, value) ? whole : { ...whole, value, stamp: whole.stamp + partMark };
+}
+
+function replaces(newer: Fact, { stamp }: Fact): boolean {
+  return [newer.stamp, ...newer.past].some((known) => stamp === known || stamp === known + partMark);
 }
 
 function joined([one, other]: [Fact, Fact], resolve: (values: Omit<Conflict, 'fact'>) => unknown): Fact {

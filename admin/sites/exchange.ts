@@ -138,6 +138,7 @@ export class Exchange {
     const meeting = await site.meet(known, { wantsQueue, signal });
     const { pair, ours, theirs } = meeting;
     if (pair.order.id !== known.order.id) await obey(pair);
+    await note(await this.#lives(meeting, run.progress()));
     if (theirs.queue !== undefined) await note({ theirs: { atMs: clock(), queue: theirs.queue } });
 
     for (const name of subjectNames) {
@@ -150,6 +151,20 @@ export class Exchange {
     if (!hasCaughtUp(ours, theirs)) return;
     await note({ isFilled: true });
     if (pair.order.here === 'opening') await obey(await follow(site.engine, opened(pair.order)));
+  }
+
+  /** Notices a restore of either site. The queue of the other one knows nothing of the versions that it has lost. */
+  async #lives({ pair, theirs }: Meeting, { life, otherLife }: Progress): Promise<Partial<Progress>> {
+    const { engine, buckets } = this.#site;
+    const isNews = theirs.life.untilMs > otherLife.untilMs;
+    if (isNews && theirs.life.sinceMs !== otherLife.sinceMs) await buckets.recheck(pair);
+    const heard = isNews ? { otherLife: theirs.life } : {};
+    const untilMs = Math.max(Math.floor(engine.clock()), theirs.otherLife.untilMs + 1);
+    if (theirs.otherLife.untilMs <= life.untilMs)
+      return untilMs - life.untilMs > slowMs ? { ...heard, life: { ...life, untilMs } } : heard;
+    const reason = 'this site was restored or replaced; the other site sends what it lacks';
+    engine.logger.warn({ site: pair.remote }, reason);
+    return { ...heard, life: { sinceMs: untilMs, untilMs }, isFilled: false };
   }
 
   /** Returns whether every bucket is as the pair wants it. */

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { GlobalState } from '../../backend/state/global_state.ts';
 import { arnOf } from '../../iam/store/arns.ts';
+import { isSameName } from '../../iam/store/checks.ts';
 import type { Directory, DirectoryChange, DirectoryView } from '../../iam/store/directory.ts';
 import { hasOwnDeny } from '../../iam/store/documents.ts';
 import {
@@ -15,7 +16,15 @@ import { rowKeys } from '../../iam/store/entity_rows.ts';
 import type { SecretSealer } from '../../iam/store/sealed_secret.ts';
 import { UserRefusedError } from '../../iam/store/user_refusals.ts';
 import type { Conflict, Values } from './entries.ts';
-import { entryName, factsOf, fieldsOf, kindOf, resolveIdentity, type SharedKey } from './identity_facts.ts';
+import {
+  entryName,
+  factsOf,
+  fieldsOf,
+  kindOf,
+  resolveIdentity,
+  withRevocations,
+  type SharedKey,
+} from './identity_facts.ts';
 import type { Arrival, Refusal, Subject } from './subject.ts';
 
 type Entity = Entities[Kind];
@@ -80,18 +89,27 @@ function describe(name: string, values: Values): string {
 async function readAll(view: DirectoryView, sealer: SecretSealer): Promise<Map<string, Found>> {
   const found = new Map<string, Found>();
   const groupIds = new Map<string, string>();
-  for (const kind of Object.keys(entitySchemas) as Kind[]) {
+  const policyIds = new Map<string, string>();
+  // The other site may have another policy of the same name. Those of AWS keep their ARNs.
+  const idOf = (arn: string): string => policyIds.get(arn) ?? arn;
+  const withIds = (entity: Entity): Values => ({
+    ...entity,
+    ...('attachedPolicies' in entity && { attachedPolicies: entity.attachedPolicies.map(idOf) }),
+    ...('boundary' in entity && entity.boundary !== undefined && { boundary: idOf(entity.boundary) }),
+  });
+  for (const kind of new Set(['policy', ...Object.keys(entitySchemas)] as Kind[])) {
     if (kind === 'user') continue;
     for await (const entity of view.all(kind)) {
+      if (kind === 'policy') policyIds.set(arnOf(kind, entity), entity.id);
       if (kind === 'group') groupIds.set(`${entity.accountId} ${entity.name.toLowerCase()}`, entity.id);
-      found.set(entryName(kind, entity), { entity, values: factsOf(kind, entity) });
+      found.set(entryName(kind, entity), { entity, values: factsOf(kind, withIds(entity)) });
     }
   }
   for await (const user of view.allUsers()) {
     const groups = user.groups.map((name) => groupIds.get(`${user.accountId} ${name.toLowerCase()}`));
     const values = groups.includes(undefined)
       ? undefined
-      : factsOf('user', { ...user, groups, keys: sharedKeys(user, sealer) });
+      : factsOf('user', { ...withIds(user), groups, keys: sharedKeys(user, sealer) });
     found.set(entryName('user', user), { entity: user, values });
   }
   return found;
@@ -109,6 +127,11 @@ class Applying {
   readonly #change: DirectoryChange;
   readonly #found: Map<string, Found>;
   readonly #sealer: SecretSealer;
+  /** What this transaction has deleted, or replaced by its twin, by the former ID. */
+  readonly #successors = new Map<string, Entity | undefined>();
+  #arrivals = new Map<string, Arrival>();
+  /** Entries that have changed here since the ledger was read. */
+  #outdated = new Set<string>();
 
   constructor(options: {
     readonly change: DirectoryChange;
@@ -126,6 +149,8 @@ class Applying {
       const here = this.#found.get(name);
       if (!isDeepStrictEqual(here === undefined ? {} : here.values, before)) refusals.set(name, {});
     }
+    this.#arrivals = new Map(arrivals.map((arrival) => [arrival.name, arrival]));
+    this.#outdated = new Set(refusals.keys());
     const stepOf = ({ name, after }: Arrival): number =>
       steps.indexOf(`${after['id'] === undefined ? 'no ' : ''}${kindOf(name)}`);
     let left = arrivals.filter(({ name }) => !refusals.has(name)).sort((a, b) => stepOf(a) - stepOf(b));
@@ -143,7 +168,10 @@ class Applying {
         }
       }
     }
-    for (const arrival of left) await this.#revoke(arrival);
+    for (const arrival of left) {
+      const narrowed = await this.#revoke(arrival);
+      if (narrowed !== undefined) refusals.set(arrival.name, { ...refusals.get(arrival.name), narrowed });
+    }
     return refusals;
   }
 
@@ -152,7 +180,10 @@ class Applying {
     const here = this.#found.get(name)?.entity;
     const fields = fieldsOf(kind, after, before);
     if (fields === undefined) return here && this.#delete(name, here);
-    const wanted = (kind === 'user' ? this.#asUser(fields, here as User | undefined) : fields) as Entity;
+    const keys = kind === 'user' && {
+      keys: this.#sealed(fields['keys'] as SharedKey[], here as User | undefined),
+    };
+    const wanted = { ...fields, ...this.#references(fields), ...keys } as Entity;
     const replaced = here ?? (await this.#twinOf(kind, wanted));
     const rules = { isCopy: true, hasOlderRules: true, mayExceedLimit: true };
     let entity: Entity;
@@ -161,17 +192,41 @@ class Applying {
       const removed = Object.fromEntries(Object.keys(replaced).map((field) => [field, undefined]));
       entity = await this.#change.update(nameOf(kind, replaced), () => ({ ...removed, ...wanted }), rules);
       this.#found.delete(entryName(kind, replaced));
+      if (replaced.id !== entity.id) this.#successors.set(replaced.id, entity);
     }
     this.#found.set(name, { entity, values: after });
   }
 
-  #asUser(fields: Values, here: User | undefined): Values {
-    const groups = (fields['groups'] as string[]).map((id) => {
-      const group = this.#found.get(`group/${id}`)?.entity;
-      if (group !== undefined) return group.name;
-      throw new UserRefusedError('NoSuchEntity', "one of its groups isn't here");
-    });
-    const keys = (fields['keys'] as SharedKey[]).map(({ secret, ...key }) => {
+  /** Turns the IDs of groups and policies into the names by which entities refer to them. */
+  #references({ accountId, groups, attachedPolicies, boundary }: Values): Values {
+    const named = (kind: 'group' | 'policy', ids: unknown): string[] =>
+      (ids as string[]).flatMap((id) => {
+        if (id.startsWith('arn:')) return id;
+        const held = this.#held(id);
+        if (held === undefined && this.#successors.has(id)) return [];
+        if (held !== undefined && held.accountId === accountId)
+          return kind === 'group' ? held.name : arnOf(kind, held);
+        throw new UserRefusedError('NoSuchEntity', `a ${kind} that it needs isn't here`);
+      });
+    const [bound] = boundary === undefined ? [] : named('policy', [boundary]);
+    if (boundary !== undefined && bound === undefined)
+      throw new UserRefusedError('NoSuchEntity', "its boundary isn't here");
+    return {
+      ...(groups !== undefined && { groups: named('group', groups) }),
+      ...(attachedPolicies !== undefined && { attachedPolicies: named('policy', attachedPolicies) }),
+      ...(bound !== undefined && { boundary: bound }),
+    };
+  }
+
+  /** Returns the group or policy that has this ID, or has taken its place. */
+  #held(id: string): Entity | undefined {
+    return (
+      (this.#found.get(`group/${id}`) ?? this.#found.get(`policy/${id}`))?.entity ?? this.#successors.get(id)
+    );
+  }
+
+  #sealed(keys: readonly SharedKey[], here: User | undefined): User['keys'] {
+    return keys.map(({ secret, ...key }) => {
       const { accessKeyId } = key;
       // Another ciphertext would end the key's sessions in the console.
       const same = here?.keys.find(
@@ -180,7 +235,6 @@ class Applying {
       const { sealedSecret } = same ?? this.#change.makeKey({ accessKeyId, secretAccessKey: secret }).key;
       return { ...key, sealedSecret };
     });
-    return { ...fields, groups, keys };
   }
 
   /**
@@ -220,16 +274,38 @@ class Applying {
     );
     const bounded =
       kind === 'policy' ? await Array.fromAsync(this.#change.holders(accountId, { boundary: arn })) : [];
-    if (bounded.length > 0 || (holders.length > 0 && (await this.#restricts(kind, entity)))) return;
-    for (const holder of holders) {
+    const successor = this.#arrivals
+      .values()
+      .find(
+        ({ name: other, after }) =>
+          kindOf(other) === kind &&
+          after['accountId'] === accountId &&
+          isSameName(String(after['name']), entity.name),
+      );
+    const restricts = holders.length > 0 && (await this.#restricts(kind, entity));
+    for (const holder of restricts ? [...holders, ...bounded] : bounded) {
+      const holderName = entryName(holder.kind, await this.#change.get(holder));
+      const after = this.#arrivals.get(holderName)?.after;
+      if (after === undefined || Object.values(after).includes(entity.id)) return;
+      // Only a holder that waits for the successor, which needs the name, gets that in this same transaction.
+      if (this.#outdated.has(holderName) || !Object.values(after).includes(successor?.after['id']))
+        throw new UserRefusedError('DeleteConflict', `it is still in use by ${holder.kind} '${holder.name}'`);
+    }
+    const rule = await this.#change.ruleNaming(nameOf(kind, entity));
+    if (rule !== undefined) throw new UserRefusedError('DeleteConflict', `it is still in use by ${rule}`);
+    for (const holder of [...holders, ...bounded]) {
       await this.#change.update<'user'>(holder as EntityName<'user'>, (held) =>
         kind === 'group'
           ? { groups: held.groups.filter((group) => group.toLowerCase() !== entity.name.toLowerCase()) }
-          : { attachedPolicies: held.attachedPolicies.filter((attached) => attached !== arn) },
+          : {
+              attachedPolicies: held.attachedPolicies.filter((attached) => attached !== arn),
+              ...(held.boundary === arn && { boundary: undefined }),
+            },
       );
     }
     await this.#change.delete(nameOf(kind, entity));
     this.#found.delete(name);
+    this.#successors.set(entity.id, undefined);
   }
 
   async #restricts(kind: Kind, entity: Entity): Promise<boolean> {
@@ -241,22 +317,32 @@ class Applying {
     return false;
   }
 
-  /** Takes away what the other site has revoked from a user, although the rest of its change is refused. */
-  async #revoke({ name, after }: Arrival): Promise<void> {
-    const here = this.#found.get(name)?.entity;
-    if (here === undefined || !('keys' in here)) return;
-    await this.#change.update(nameOf('user', here), (user) => ({
-      disabled: user.disabled || after['disabled'] !== false,
-      admin: user.admin && after['admin'] === true,
-      loginProfile: after['loginProfile'] === undefined ? undefined : user.loginProfile,
-      keys: user.keys.flatMap((key) => {
-        const theirs = after[`keys/${key.accessKeyId}`] as SharedKey | undefined;
-        if (theirs === undefined) return [];
-        return {
-          ...key,
-          disabled: key.disabled || theirs.disabled || !this.#change.hasSecret(key, theirs.secret),
-        };
-      }),
-    }));
+  /** Takes away what the other site has revoked, although the rest of its change is refused. Returns the values then. */
+  async #revoke({ name, before, after }: Arrival): Promise<Values | undefined> {
+    if (!this.#found.has(name) || after['id'] === undefined) return undefined;
+    const restricting = new Set<string>();
+    let lacksOne = false;
+    for (const [fact, id] of Object.entries({ ...before, ...after }) as [string, string][]) {
+      if (!/^(?:groups\/|attachedPolicies\/|boundary$)/.test(fact)) continue;
+      const accountId = before['accountId'] as string;
+      const held = id.startsWith('arn:') ? await this.#change.findPolicy(accountId, id) : this.#held(id);
+      const kind = fact.startsWith('groups') ? 'group' : 'policy';
+      if (held === undefined || (held.accountId !== accountId && !id.startsWith('arn:')))
+        lacksOne ||= fact in after;
+      else if (fact === 'boundary' || (await this.#restricts(kind, held))) restricting.add(id);
+    }
+    // A Deny may have moved to the group or policy that isn't here.
+    const narrowed = withRevocations(
+      { before, after },
+      ({ id, isGiven }) => restricting.has(id) && (isGiven || lacksOne),
+    );
+    try {
+      await this.#apply({ name, before, after: narrowed });
+      return narrowed;
+    } catch (error) {
+      // Its problem is shown already, and the revocations of others must go on.
+      if (error instanceof UserRefusedError) return undefined;
+      throw error;
+    }
   }
 }

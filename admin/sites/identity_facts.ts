@@ -1,4 +1,5 @@
 /** Splits users, groups, roles and policies into facts, puts them together again, and decides their conflicts. */
+import { hash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import type { Entities, KeyTerms, Kind, ManagedPolicy, User } from '../../iam/store/entities.ts';
 import { asValues, type Conflict, type Values } from './entries.ts';
@@ -48,7 +49,7 @@ export function kindOf(entryName: string): Kind {
   return entryName.slice(0, entryName.indexOf('/')) as Kind;
 }
 
-/** @param entity has `SharedKey`s as its keys, and the IDs of its groups */
+/** @param entity has `SharedKey`s as its keys, and the IDs of its groups and policies */
 export function factsOf(kind: Kind, entity: Fields): Values {
   const { lastVersion, defaultVersion, versions, ...fields } = entity;
   const facts: Record<string, unknown> = {
@@ -104,13 +105,48 @@ export function resolveIdentity({ fact, earlier, later }: Conflict): unknown {
   return later;
 }
 
+/**
+ * Returns the values of an entity with only those parts of a change that take rights away.
+ * @param holds decides about a group, policy or boundary that the change gives or takes
+ */
+export function withRevocations(
+  { before, after }: { readonly before: Values; readonly after: Values },
+  holds: (change: { readonly id: string; readonly isGiven: boolean }) => boolean,
+): Values {
+  const values = { ...before };
+  for (const fact of Object.keys({ ...before, ...after })) {
+    const [[field = ''], earlier, later] = [fact.split('/', 1), before[fact], after[fact]];
+    if (isDeepStrictEqual(earlier, later)) continue;
+    if (field === 'groups' || field === 'attachedPolicies') {
+      const id = (later ?? earlier) as string;
+      values[fact] = holds({ id, isGiven: later !== undefined }) ? id : undefined;
+    } else if (field === 'boundary') {
+      if (later !== undefined && holds({ id: later as string, isGiven: true })) values[fact] = later;
+    } else if (field === 'keys' && earlier !== undefined && later !== undefined) {
+      values[fact] = narrowerKey(
+        { ...(earlier as SharedKey), secret: (later as SharedKey).secret },
+        later as SharedKey,
+      );
+    } else if (!['id', 'accountId', 'name', 'path'].includes(field)) {
+      values[fact] = resolveIdentity({ fact, earlier, later });
+    }
+  }
+  return asValues(values);
+}
+
 function narrowerKey(earlier: SharedKey, later: SharedKey): SharedKey {
-  // Either secret may be the one that was replaced, and neither policy need lie within the other.
+  // Either secret may be the one that was replaced, so neither may work again when somebody enables the key.
+  const secret =
+    earlier.secret === later.secret
+      ? later.secret
+      : hash('sha256', JSON.stringify([earlier.secret, later.secret]), 'base64url').slice(0, 40);
+  // Neither policy need lie within the other.
   const isDisputed =
-    earlier.secret !== later.secret || !isDeepStrictEqual(earlier.terms?.policy, later.terms?.policy);
+    secret !== later.secret || !isDeepStrictEqual(earlier.terms?.policy, later.terms?.policy);
   const expiresMs = Math.min(earlier.terms?.expiresMs ?? Infinity, later.terms?.expiresMs ?? Infinity);
   return {
     ...later,
+    secret,
     disabled: earlier.disabled || later.disabled || isDisputed,
     terms: expiresMs === Infinity ? later.terms : { ...later.terms, expiresMs },
   };

@@ -27,8 +27,8 @@ export function narrowerPolicy(earlier: string | undefined, later: string | unde
   const kept = recent.filter((statement) => isDeny(statement) || isIn(old, statement));
   const added = old.filter((statement) => isDeny(statement) && !isIn(recent, statement));
   if (added.length === 0 && kept.length === recent.length) return later;
-  if (kept.every((statement) => isIn(old, statement)) && kept.length + added.length === old.length)
-    return earlier;
+  const isWithinOld = kept.every((statement) => isIn(old, statement));
+  if (isWithinOld && old.every((statement) => isDeny(statement) || isIn(kept, statement))) return earlier;
   // Two statements may not have the same Sid.
   const statements = [...kept, ...added.map((statement) => ({ ...statement, Sid: undefined }))];
   // A policy needs a statement, so those of the later one stay in a form that never applies.

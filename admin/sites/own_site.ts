@@ -77,7 +77,7 @@ export class OwnSite {
   }
 
   async report(pair: Pair, { withQueue }: { readonly withQueue: boolean }): Promise<Report> {
-    const { followed, problems, conflicts } = await readProgress(this.engine.state, pair);
+    const { followed, problems, conflicts, life, otherLife } = await readProgress(this.engine.state, pair);
     const followedMs = followed?.id === pair.order.id ? followed.atMs : undefined;
     const buckets = await this.buckets.ids();
     return {
@@ -86,23 +86,29 @@ export class OwnSite {
       identities: await this.shared.identities.summary(),
       buckets: await this.shared.buckets.summary(),
       bucketIds: digestOf(buckets.map((bucket) => [bucket.name, probeAnswer(bucket)])),
+      life,
+      otherLife,
       problems,
       conflicts,
-      queue: withQueue ? await this.#queue(pair, { buckets, followedMs }) : undefined,
+      queue: withQueue
+        ? { ...(await this.#queue(pair, { buckets, followedMs })), destinationLife: otherLife }
+        : undefined,
     };
   }
 
   async #queue(
     { remote }: Pair,
     { buckets, followedMs }: { buckets: readonly { name: string }[]; followedMs: number | undefined },
-  ): Promise<Queue> {
+  ): Promise<Omit<Queue, 'destinationLife'>> {
     const { engine } = this;
     const routes = await mapConcurrently(buckets, routesAtOnce, async ({ name }) => {
       const route = { bucket: name, remote, destination: name };
       // A new destination and the walk over it are stored together, so in this order the walk is never overlooked.
       const destinationId = (await identityRow(route).read(engine.state))?.bucketId;
       const status = await readStatus(engine, route);
-      const oldestMs = status.oldestAgeMs === 0 ? Infinity : engine.clock() - status.oldestAgeMs;
+      // An entry has no age yet if the clock of its gateway is ahead.
+      const isIdle = status.oldestAgeMs === 0 && status.backlog <= status.failed;
+      const oldestMs = isIdle ? Infinity : engine.clock() - status.oldestAgeMs;
       return { ...status, destinationId, oldestMs };
     });
     const sum = (value: (route: RouteStatus) => number | boolean): number =>
@@ -140,7 +146,9 @@ export function agreeOn(subject: SubjectName, one: Report, other: Report): boole
 
 /** Returns whether a sender's queue has all that the receiver lacks. */
 export function isQueueComplete(receiver: Report, { queue }: Pick<Report, 'queue'>): boolean {
-  return queue?.isChecking === false && queue.destinationIds === receiver.bucketIds;
+  if (queue?.isChecking !== false || queue.destinationIds !== receiver.bucketIds) return false;
+  const { sinceMs, untilMs } = queue.destinationLife;
+  return sinceMs === receiver.life.sinceMs && untilMs <= receiver.life.untilMs;
 }
 
 /** Returns whether a site has all that the other one had accepted before their present order. */

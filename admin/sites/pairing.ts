@@ -114,9 +114,8 @@ export class Pairing {
       new OtherSite(await this.#options.remotes.trial(name, fields), { remote: name, signal }),
     );
     const ownOrder = mirrored(order);
-    // A caller that has lost its data knows nothing of an earlier failover, and must not open a site that is empty.
-    const isFenced =
-      before !== undefined && before.order.there !== 'open' && !buckets.some((one) => one.isPaired);
+    // A caller that was cut off, restored or replaced may know nothing of a failover, and must catch up before it opens.
+    const isFenced = before !== undefined && before.order.there !== 'open' && ownOrder.here === 'open';
     await keys.add(key);
     await this.#store({
       remote: this.#options.remotes.rowOf(name, fields),
@@ -136,12 +135,21 @@ export class Pairing {
     const [use] = await this.#options.otherUses(remote);
     if (use !== undefined)
       throw refusal(`the remote '${remote}' is used by ${use}; give the site another name`);
-    return (await this.#site.buckets.list()).map((bucket) => {
+    const buckets: Join['buckets'] = [];
+    for (const bucket of await this.#site.buckets.list()) {
       const obstacle = ruleObstacle(bucket, remote);
       if (obstacle !== undefined) throw refusal(`bucket ${bucket.name} can't be paired: ${obstacle}`);
       const digest = hash('sha256', JSON.stringify(Object.entries(factsOf(bucket)).sort()), 'base64url');
-      return { name: bucket.name, owner: bucket.owner.id, digest, isPaired: isPaired(bucket) };
-    });
+      const isBlank = await this.#site.buckets.isBlank(bucket);
+      buckets.push({
+        name: bucket.name,
+        owner: bucket.owner.id,
+        digest,
+        isPaired: isPaired(bucket),
+        isBlank,
+      });
+    }
+    return buckets;
   }
 
   #ownAuthority(endpoint: string): Promise<string | undefined> {
@@ -190,10 +198,12 @@ function termsOf(request: PairRequest, before: Pair | undefined): Omit<Join['ter
 /** A bucket's lifecycle rules or public policy must not come to apply to the other site's objects unasked. */
 function requireSameBuckets(ours: Join['buckets'], theirs: Join['buckets']): void {
   const byName = new Map(ours.map((bucket) => [bucket.name, bucket]));
-  const differing = theirs.flatMap(({ name, owner, digest, isPaired }) => {
+  const differing = theirs.flatMap(({ name, owner, digest, isPaired, isBlank }) => {
     const twin = byName.get(name);
     if (twin !== undefined && twin.owner !== owner) return `${name} (another owner)`;
-    return twin === undefined || twin.digest === digest || (twin.isPaired && isPaired) ? [] : name;
+    if (twin === undefined || twin.digest === digest || (twin.isPaired && isPaired)) return [];
+    // A store that replaces a lost site has the buckets of its config.
+    return (twin.isPaired && isBlank) || (isPaired && twin.isBlank) ? [] : name;
   });
   if (differing.length === 0) return;
   const more = differing.splice(maxNamed).length;

@@ -8,6 +8,9 @@ import type { Queue, Report } from './protocol.ts';
 export interface Progress {
   /** The pairing that this is about. */
   readonly pairedMs: number;
+  /** These two outlast a pairing, because a restored site may have to be paired again. */
+  readonly life: Report['life'];
+  readonly otherLife: Report['life'];
   /** The last order that every bucket follows, and since when. */
   readonly followed?: { readonly id: string; readonly atMs: number } | undefined;
   /** Whether this site has once had all that the other one had at the pairing. */
@@ -38,5 +41,10 @@ export const progressRow = defineRow({
 
 export async function readProgress(state: GlobalState, { pairedMs }: Pair): Promise<Progress> {
   const stored = (await progressRow.read(state))?.json;
-  return stored?.pairedMs === pairedMs ? stored : { pairedMs, problems: [], conflicts: [] };
+  const unborn = { sinceMs: 0, untilMs: 0 };
+  const lives = { life: stored?.life ?? unborn, otherLife: stored?.otherLife ?? unborn };
+  return {
+    ...(stored?.pairedMs === pairedMs ? stored : { pairedMs, problems: [], conflicts: [] }),
+    ...lives,
+  };
 }

@@ -13,6 +13,13 @@ const summary = z.object({ root: text, isCurrent: z.boolean() });
 const key = z.object({ accessKeyId: text, secretAccessKey: text });
 const subject = z.enum(subjectNames);
 
+/** How far a site's metadata has come. It goes back only by a restore. */
+const life = z.object({
+  /** When the site last noticed that it was restored, or 0. */
+  sinceMs: z.number(),
+  untilMs: z.number(),
+});
+
 /** What a site has yet to send to the other one. */
 const queue = z.object({
   versions: z.int(),
@@ -25,6 +32,8 @@ const queue = z.object({
   isOlderSent: z.boolean(),
   /** Digest of the IDs of the buckets that the figures are about. It equals the other site's `bucketIds`, unless that was replaced. */
   destinationIds: text,
+  /** The life of the other site that the figures are about. */
+  destinationLife: life,
   /** Numbers of buckets by the verdict of their last comparison. */
   compared: z.object({ equal: z.int(), different: z.int(), unknown: z.int() }),
 });
@@ -36,6 +45,9 @@ const report = z.object({
   identities: summary,
   buckets: summary,
   bucketIds: text,
+  life,
+  /** The latest life of the other site that this one has heard of. */
+  otherLife: life,
   problems: z.array(text).readonly(),
   conflicts: z.array(z.object({ atMs: z.number(), what: text })).readonly(),
   queue: queue.optional(),
@@ -55,7 +67,9 @@ const join = z.object({
   bytesPerSecond: z.int().optional(),
   order,
   /** The caller's buckets, with digests of their owners and settings. */
-  buckets: z.array(z.object({ name: text, owner: text, digest: text, isPaired: z.boolean() })),
+  buckets: z.array(
+    z.object({ name: text, owner: text, digest: text, isPaired: z.boolean(), isBlank: z.boolean() }),
+  ),
 });
 
 export const calls = {

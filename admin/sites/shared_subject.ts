@@ -1,6 +1,15 @@
 import { setImmediate } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
-import { changedFacts, isAbsent, mergedFacts, valuesOf, type Entry, type Values } from './entries.ts';
+import {
+  changedFacts,
+  isAbsent,
+  mergedFacts,
+  partOf,
+  valuesOf,
+  type Entry,
+  type Fact,
+  type Values,
+} from './entries.ts';
 import { digestIfAny, type Ledger, type LedgerView, type Stored } from './ledger.ts';
 import type { AnswerOf, OtherSite } from './protocol.ts';
 import type { Subject } from './subject.ts';
@@ -105,9 +114,12 @@ export class SharedSubject {
     const applied = new Map<string, Stored>();
     for (const [name, { entry, incoming }] of merged) {
       const refusal = refusals.get(name);
-      const taken = Object.entries(incoming).filter(
-        ([fact]) => refusal === undefined || refusal.facts?.includes(fact) === false,
-      );
+      const taken = Object.entries(incoming).flatMap(([name, fact]): [string, Fact][] => {
+        if (refusal === undefined || refusal.facts?.includes(name) === false) return [[name, fact]];
+        const { narrowed } = refusal;
+        const isKept = narrowed === undefined || isDeepStrictEqual(narrowed[name], entry[name]?.value);
+        return isKept ? [] : [[name, partOf(fact, narrowed[name])]];
+      });
       applied.set(name, { entry: { ...entry, ...Object.fromEntries(taken) } });
       if (refusal?.problem !== undefined) pulled.problems.push(refusal.problem);
       const conflict = conflicts.get(name);

@@ -81,7 +81,10 @@ export class Sites {
     if (!force && pair.isEnding !== true) {
       const { theirs } = await this.#meet(pair, signal, '-force unpairs this site alone');
       const ours = await this.own.report(pair, { withQueue: true });
-      const isSent = [ours, theirs].every(({ queue }) => queue?.versions === 0 && !queue.isChecking);
+      const isSent =
+        [ours, theirs].every(({ queue }) => queue?.versions === 0) &&
+        isQueueComplete(ours, theirs) &&
+        isQueueComplete(theirs, ours);
       if (!isSent || !subjectNames.every((name) => agreeOn(name, ours, theirs)))
         throw refusal("not all is replicated yet; see 's3d admin site status', or use -force");
     }

@@ -17,6 +17,8 @@ export interface Refusal {
   readonly problem?: string;
   /** The facts that stay as they were. Default: all. */
   readonly facts?: readonly string[];
+  /** The values with what the change revokes, if that was applied all the same. */
+  readonly narrowed?: Values;
 }
 
 /** One kind of things that the sites share. */
