@@ -1,4 +1,4 @@
-import { randomBytes } from 'node:crypto';
+import { randomBytes as systemRandom } from 'node:crypto';
 import type { Credential } from '../../auth/credentials.ts';
 import { staticAccounts, staticCredentials } from '../../auth/static_credentials.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
@@ -24,6 +24,7 @@ interface MemoryDirectoryOptions {
   readonly requireFormat?: (version: number) => Promise<void>;
   readonly clusterSecret?: Uint8Array;
   readonly clock?: () => number;
+  readonly randomBytes?: (length: number) => Buffer;
   /** Time for the cache of credentials. Default: `clock`. */
   readonly monotonicMs?: () => number;
 }
@@ -31,7 +32,12 @@ interface MemoryDirectoryOptions {
 /** Returns the real directory and lookup of credentials of one gateway, over rows in memory. `log` is its audit log. */
 export function memoryDirectory(options: MemoryDirectoryOptions = {}) {
   const { state = new MemoryState(), configured = [], clusterSecret = Buffer.alloc(32, 7) } = options;
-  const { clock = Date.now, monotonicMs = clock, hasProvider = () => true } = options;
+  const {
+    clock = Date.now,
+    monotonicMs = clock,
+    hasProvider = () => true,
+    randomBytes = systemRandom,
+  } = options;
   const sealer = new SecretSealer({ clusterSecret, randomBytes });
   const tokens = new TokenSealer({ clusterSecret, randomBytes });
   const log: object[] = [];

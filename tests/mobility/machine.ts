@@ -13,15 +13,17 @@ import { injected, type World } from './world.ts';
 
 export type Rows = ReadonlyMap<string, Uint8Array>;
 
+type Network = Pick<World, 'clock' | 'call'>;
+
 export class Machine {
   readonly state = new MemoryState();
   readonly contents: Map<string, Buffer>;
   space: Step<'space'>['left'] = 'plenty';
   fault: Fault | undefined;
-  readonly #world: World;
+  readonly #world: Network;
 
   /** Starts with a copy of the given disks. */
-  constructor(world: World, rows: Rows = new Map(), contents: ReadonlyMap<string, Buffer> = new Map()) {
+  constructor(world: Network, rows: Rows = new Map(), contents: ReadonlyMap<string, Buffer> = new Map()) {
     this.#world = world;
     this.contents = new Map(contents);
     const { state } = this;

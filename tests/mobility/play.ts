@@ -102,29 +102,3 @@ function mayFail(
   if (!error.includes('newer version')) return oddKeys.includes(key) || error.includes('NotImplemented');
   return theirs.some(({ changes }) => !changes.every((one) => sender.model.has(one)));
 }
-
-/** Removes steps and faults for as long as the script breaks the same promise. */
-async function shrink({ setup, steps }: Script, { promise }: Violation): Promise<Script> {
-  const accept = async (fewer: readonly Step[]): Promise<boolean> => {
-    const isBroken = (await play({ setup, steps: fewer }))?.promise === promise;
-    if (isBroken) steps = fewer;
-    return isBroken;
-  };
-  for (const size of [32, 16, 8, 4, 2, 1, 1]) {
-    for (let end = steps.length; end > 0; end -= size)
-      await accept(steps.toSpliced(Math.max(0, end - size), Math.min(size, end)));
-  }
-  for (const [index, step] of steps.entries()) {
-    if (step.do === 'job' && step.fault !== undefined)
-      await accept(steps.with(index, { at: step.at, do: 'job', name: step.name }));
-  }
-  return { setup, steps };
-}
-
-/** Returns the shrunk script of a failure, as JSON that `run.ts --script` plays again. */
-export async function report(script: Script, violation: Violation): Promise<string> {
-  const short = await shrink(script, violation);
-  const steps = short.steps.map((step) => `  ${JSON.stringify(step)}`).join(',\n');
-  const { message } = (await play(short)) ?? violation;
-  return `seed ${script.setup.seed}: ${message}\n{"setup":${JSON.stringify(short.setup)},"steps":[\n${steps}\n]}`;
-}

@@ -10,15 +10,15 @@ export const dayMs = 24 * hourMs;
 export const injected = 'injected fault';
 
 /** The time, the randomness and the network that all stores of one script share. */
-export class World {
-  readonly setup: Setup;
+export class World<S extends Pick<Setup, 'seed'> = Setup> {
+  readonly setup: S;
   /** It lies ahead, because the S3 app compares retention dates with the clock that signatures have. */
   nowMs = Date.UTC(2100, 0, 1, 12);
   unreachable: Store | undefined;
-  readonly #hosts = new Map<string, Store>();
+  readonly #hosts = new Map<string, Pick<Store, 'answer'>>();
   readonly #random: Random;
 
-  constructor(setup: Setup) {
+  constructor(setup: S) {
     this.setup = setup;
     this.#random = new Random(setup.seed);
   }
@@ -40,7 +40,7 @@ export class World {
   };
 
   /** Gives a store a further address. */
-  listen(store: Store): string {
+  listen(store: Pick<Store, 'answer'>): string {
     const endpoint = `https://host${this.#hosts.size}.test`;
     this.#hosts.set(endpoint, store);
     return endpoint;

@@ -1,0 +1,68 @@
+import { expect, it } from 'vitest';
+import { play } from './play.ts';
+import { drawScript, type Step } from './script.ts';
+
+const at = 'east';
+const sync: Step = { at, do: 'sync' };
+const pair: Step[] = [{ at, do: 'pair' }, sync];
+const allows = { allow: ['location'] } as const;
+const denies = { deny: ['location'] } as const;
+const user: Step[] = [
+  { at, do: 'create', name: 'u1', says: {} },
+  { at, do: 'key', name: 'u1', index: 0, change: 'add' },
+];
+const hold = (of: string, holds = true): Step => ({ at, do: 'hold', name: 'u1', of, holds });
+const inWest = (step: Step): Step => ({ ...step, at: 'west' });
+
+async function keepsAllPromises(...steps: Step[]) {
+  const setup = { seed: 1, sites: 'paired', deletions: false } as const;
+  expect((await play({ setup, steps }))?.message).toBeUndefined();
+}
+
+it('plays a seed the same way each time', async () => {
+  const traces: string[][] = [[], []];
+  for (const trace of traces) await play(drawScript(2), (line) => trace.push(line));
+  expect(traces[1]).toEqual(traces[0]);
+});
+
+it.each([
+  ['p1', allows],
+  ['p1', denies],
+  ['g1', denies],
+])('keeps the holders of %s with %j when it is deleted and made again', (name, says) =>
+  keepsAllPromises(
+    ...user,
+    { at, do: 'create', name, says },
+    hold(name),
+    ...pair,
+    { at, do: 'remove', name },
+    { at, do: 'create', name, says: { deny: ['versioning'] } },
+    hold(name),
+  ),
+);
+
+it("gives nobody the other site's policy of the same name", () =>
+  keepsAllPromises(
+    ...user,
+    ...pair,
+    { at, do: 'create', name: 'p1', says: denies },
+    { at: 'west', do: 'create', name: 'p1', says: allows },
+    hold('p1'),
+  ));
+
+it('takes groups and policies from a user whose new name is refused', () =>
+  keepsAllPromises(
+    ...user,
+    { at, do: 'create', name: 'g1', says: allows },
+    hold('g1'),
+    ...pair,
+    { at: 'west', do: 'create', name: 'u2', says: {} },
+    hold('g1', false),
+    { at, do: 'say', name: 'u1', says: denies },
+    { at, do: 'rename', name: 'u1', to: 'u2' },
+  ));
+
+it('sends a restored site the versions that it has lost', () => {
+  const put: Step = { at, do: 'put', bucket: 'fixed' };
+  return keepsAllPromises(...pair, sync, { at, do: 'backup' }, put, inWest(put), sync, { at, do: 'restore' });
+});

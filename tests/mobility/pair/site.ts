@@ -1,0 +1,145 @@
+import { hash } from 'node:crypto';
+import { RemoteControl } from '../../../admin/remotes/remote_control.ts';
+import { Sites } from '../../../admin/sites/sites.ts';
+import type { Credential } from '../../../auth/credentials.ts';
+import { openEngine, type Engine } from '../../../backend/engine/engine.ts';
+import { StoredRemotes } from '../../../backend/remotes/stored_remotes.ts';
+import { removalObserver } from '../../../backend/replication/removals.ts';
+import { Replicator } from '../../../backend/replication/replicator.ts';
+import { quietLogger } from '../../../base/testing/quiet_logger.ts';
+import { systemClock } from '../../../base/time/clock.ts';
+import type { NewKey } from '../../../iam/store/key_pair.ts';
+import { memoryDirectory } from '../../../iam/testing/memory_directory.ts';
+import { createS3App, type S3App } from '../../../s3/app.ts';
+import { signedHeaders } from '../../../s3/client/signing.ts';
+import { Machine, type Rows } from '../machine.ts';
+import type { Answer, Call } from '../store.ts';
+import { hourMs, injected, type World } from '../world.ts';
+
+/** Returns the key of the config that administers an account. */
+export function adminOf(accountId: string): Credential {
+  return {
+    ...{ accessKeyId: `AKIAADMIN${accountId}`, secretAccessKey: `secret-of-admin-${accountId}` },
+    ...{ accountId, displayName: `admin${accountId}`, admin: true },
+    policy: [{ bucket: '*', actions: ['s3:*'] }],
+  };
+}
+
+/** An s3d with identities and all that a pair needs, on a machine in memory. It keeps its address when it is replaced. */
+export class PairedSite implements AsyncDisposable {
+  readonly endpoint: string;
+  isReachable = true;
+  machine!: Machine;
+  engine!: Engine;
+  replicator!: Replicator;
+  sites!: Sites;
+  iam!: ReturnType<typeof memoryDirectory>;
+  #s3!: S3App;
+  #clusterSecret: Uint8Array = Buffer.alloc(0);
+  readonly #world: World<{ readonly seed: number }>;
+  readonly #region: string;
+
+  private constructor(world: World<{ readonly seed: number }>, region: string) {
+    this.#world = world;
+    this.#region = region;
+    this.endpoint = world.listen({
+      answer: (call) =>
+        this.isReachable && !this.machine.hasCrashed
+          ? this.#answer(call)
+          : Promise.reject(new Error(`${injected}: outage`)),
+    });
+  }
+
+  static async open(world: World<{ readonly seed: number }>, region = 'us-east-1'): Promise<PairedSite> {
+    const site = new PairedSite(world, region);
+    await site.#install();
+    return site;
+  }
+
+  /** Kills the process, and starts another one with this metadata. */
+  async restart(rows: Rows = this.machine.state.rows): Promise<void> {
+    await this[Symbol.asyncDispose]();
+    await this.#start(new Machine(this.#world, rows, this.machine.contents));
+  }
+
+  async replace(): Promise<void> {
+    await this[Symbol.asyncDispose]();
+    await this.#install();
+  }
+
+  /** Sends a signed request, such as `PUT /bucket/key`. */
+  send(line: string, { key, body = '' }: { readonly key: NewKey; readonly body?: string }): Promise<Answer> {
+    const [method = '', target = ''] = line.split(' ');
+    const plain = {
+      host: 's3.test',
+      'content-length': String(body.length),
+      'content-md5': hash('md5', body, 'base64'),
+      'x-amz-content-sha256': hash('sha256', body, 'hex'),
+    };
+    const signer = { credential: key, region: this.#region, nowMs: Date.now() };
+    const headers = signedHeaders({ method, target, headers: plain }, signer);
+    return this.#answer({ method, target, headers, body: Buffer.from(body) });
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.machine.crash();
+    await this.engine.close();
+  }
+
+  async #answer({ method, target, headers, body }: Call): Promise<Answer> {
+    const init = { method, headers, ...(body.length > 0 && { body: new Uint8Array(body) }) };
+    const response = await this.#s3.request('https://s3.test/', init, { target });
+    return {
+      status: response.status,
+      headers: { date: new Date(this.#world.nowMs).toUTCString(), ...Object.fromEntries(response.headers) },
+      body: Buffer.from(await response.arrayBuffer()),
+    };
+  }
+
+  /** The bucket `fixed` stands for one that the config names. */
+  async #install(): Promise<void> {
+    this.#clusterSecret = this.#world.randomBytes(32);
+    await this.#start(new Machine(this.#world));
+    await this.send('PUT /fixed', { key: adminOf('1') });
+  }
+
+  async #start(machine: Machine): Promise<void> {
+    const { clock, randomBytes, sleep } = this.#world;
+    const { state, data, connect } = machine;
+    const [region, logger] = [this.#region, quietLogger];
+    const configured = ['1', '2'].map(adminOf);
+    this.machine = machine;
+    this.iam = memoryDirectory({ state, configured, clock, randomBytes, clusterSecret: this.#clusterSecret });
+    const { sealer, credentials } = this.iam;
+    const stored = new StoredRemotes({
+      ...{ state, sealer, connect },
+      clock: { ...systemClock, nowMs: clock, monotonicMs: clock },
+    });
+    this.engine = await openEngine({
+      ...{ type: 'filesystem', state, data, region, logger },
+      ...{ clock, monotonicClock: clock, randomBytes, runsBackgroundJobs: false },
+      remotes: () => stored,
+      gcDelayMs: hourMs,
+      observers: [removalObserver],
+      workers: [
+        (engine) => {
+          this.sites = new Sites({
+            ...this.iam,
+            ...{ engine, accounts: credentials, served: [] },
+            remotes: new RemoteControl({ stored, state, uses: [] }),
+            checkSetting: () => undefined,
+            otherUses: () => Promise.resolve([]),
+            ownAuthority: () => Promise.resolve(undefined),
+          });
+          return (this.replicator = new Replicator(Object.assign(engine, { sleep })));
+        },
+      ],
+    });
+    this.#s3 = createS3App({
+      ...{ backend: this.engine, credentials, accounts: credentials, region, logger },
+      clock: Date.now,
+      limits: { keepAliveAfterMs: 60_000 },
+      siteApi: (call) => this.sites.answer(call),
+    });
+  }
+}
