@@ -5,6 +5,7 @@ import type { Bucket, BucketSetting, Owner } from '../../backend/backend.ts';
 import { createBucket, deleteBucket, headBucket, listBuckets } from '../../backend/engine/buckets/buckets.ts';
 import { settingsOfPair, type Pair } from '../../backend/engine/buckets/paired_buckets.ts';
 import { updateBucketSettings } from '../../backend/engine/buckets/update_bucket_settings.ts';
+import { CommitUnknownError } from '../../backend/engine/commit.ts';
 import type { EngineContext } from '../../backend/engine/context.ts';
 import { decodeBucket } from '../../backend/engine/rows/bucket_row.ts';
 import { recheckRow } from '../../backend/engine/rows/replication_rows.ts';
@@ -185,7 +186,7 @@ export class Buckets implements Subject {
       try {
         await work();
       } catch (error) {
-        if (!(error instanceof BackendError) || isPassing(error)) throw error;
+        if (!isRefusal(error) || isPassing(error)) throw error;
         refused.set(
           fact,
           `the setting ${fact} of bucket ${bucket} can't follow the other site: ${error.message}`,
@@ -248,12 +249,17 @@ function bucketOf(entryName: string): string {
   return entryName.slice(entryName.lastIndexOf('/') + 1);
 }
 
+/** A change that may have been made must stay `incoming`, or it would count as one of this site. */
+function isRefusal(error: unknown): error is BackendError {
+  return error instanceof BackendError && !(error instanceof CommitUnknownError);
+}
+
 function isPassing({ code }: BackendError): boolean {
   return ['OperationAborted', 'NoSuchBucket', 'BucketAlreadyOwnedByYou'].includes(code);
 }
 
 function refusalOf(error: unknown, bucket: string): Refusal {
-  if (!(error instanceof BackendError)) throw error;
+  if (!isRefusal(error)) throw error;
   if (isPassing(error)) return {};
   if (error.code === 'BucketNotEmpty')
     return {

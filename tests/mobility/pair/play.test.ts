@@ -66,3 +66,16 @@ it('sends a restored site the versions that it has lost', () => {
   const put: Step = { at, do: 'put', bucket: 'fixed' };
   return keepsAllPromises(...pair, sync, { at, do: 'backup' }, put, inWest(put), sync, { at, do: 'restore' });
 });
+
+it("doesn't take the other site's setting for its own after a commit whose outcome is unknown", async () => {
+  const policy: Step = { at, do: 'bucket policy', bucket: 'fixed', says: denies };
+  for (let after = 2; after < 9; after++) {
+    await keepsAllPromises(
+      ...pair,
+      policy,
+      { at, do: 'exchange' },
+      { at: 'west', do: 'exchange', fault: { kind: 'lost answer', after } },
+      { ...policy, says: allows },
+    );
+  }
+}, 120_000);

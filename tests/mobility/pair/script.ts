@@ -192,8 +192,8 @@ export function drawScript(seed: number): Script {
     for (const name of ['u1', 'g1', 'p1'].filter(() => random.chance(0.8)))
       steps.push({ at: 'east', do: 'create', name, says: { allow: ['versioning'] } });
     steps.push({ at: 'east', do: 'key', name: 'u1', index: 0, change: 'add' });
-    for (const of of ['g1', 'p1'].filter(() => random.chance(0.5)))
-      steps.push({ at: 'east', do: 'hold', name: 'u1', of, holds: true });
+    for (const held of ['g1', 'p1'].filter(() => random.chance(0.5)))
+      steps.push({ at: 'east', do: 'hold', name: 'u1', of: held, holds: true });
   }
   if (clients !== identities && random.chance(0.7))
     steps.push({ at: 'east', do: 'make bucket', bucket: 'one', account: '1' });
