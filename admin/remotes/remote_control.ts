@@ -1,4 +1,5 @@
 import type { GlobalState } from '../../backend/state/global_state.ts';
+import { pairUses } from '../../backend/engine/buckets/paired_buckets.ts';
 import { noSuchRemote, type Remotes, type RemoteUses } from '../../backend/remotes/remote.ts';
 import { remoteRows, sharerRows, type RemoteRow } from '../../backend/remotes/remote_rows.ts';
 import { maxRemotes, type StoredRemotes } from '../../backend/remotes/stored_remotes.ts';
@@ -80,6 +81,13 @@ export class RemoteControl {
 
   async update(name: string, changes: Changes): Promise<RemoteTest> {
     const before = await this.#read(name);
+    const changesAccess =
+      (changes.endpoint ?? changes.access_key_id ?? changes.secret_access_key ?? changes.region) !==
+      undefined;
+    if (changesAccess && (await pairUses(this.#state, name)).length > 0)
+      throw invalid(
+        `remote '${name}' leads to the paired site; 's3d admin site pair' changes its address and key`,
+      );
     const { endpoint, region, accessKeyId, ca, bytesPerSecond, sealedSecret } = remoteRows.decode(before);
     const kept = {
       endpoint,

@@ -1,6 +1,7 @@
 import type { SiteAnswer, SiteCall } from '../../auth/site_calls.ts';
 import { pairRow, type Pair } from '../../backend/engine/buckets/paired_buckets.ts';
 import { RemoteError } from '../../backend/remotes/remote.ts';
+import { counted } from '../../base/text/counted.ts';
 import { readableDuration } from '../../base/text/durations.ts';
 import { answerOf } from '../http/errors.ts';
 import { auditedAs } from '../http/login.ts';
@@ -54,7 +55,9 @@ export class Sites {
     const meeting = await this.#meet(pair, signal, 'if it is lost, -force takes over without it');
     const { ours, theirs } = meeting;
     const lagMs = theirs.queue?.oldestAgeMs ?? 0;
-    const [problem] = [...ours.problems, ...theirs.problems];
+    const failed = theirs.queue?.failed ?? 0;
+    const unsent = `${counted(failed, 'version')} can't be sent to this site; at ${pair.remote}, 's3d admin replication status' says why, and 'replication retry' tries again`;
+    const [problem] = [...ours.problems, ...theirs.problems, ...(failed > 0 ? [unsent] : [])];
     if (problem !== undefined || !isQueueComplete(ours, theirs) || lagMs > maxFailoverLagMs) {
       const lag =
         lagMs > maxFailoverLagMs ? `is ${readableDuration(lagMs / 1000)} behind` : 'is still being filled';

@@ -84,13 +84,14 @@ function lackOf(said: { atMs: number; queue: Queue } | undefined, isComplete: bo
 export async function pairWarnings({ state, clock }: EngineContext): Promise<string[]> {
   const pair = await pairRow.read(state);
   if (pair === undefined) return [];
-  const { exchangedMs, agreedMs, isFilled = false, problems } = await readProgress(state, pair);
+  const { exchangedMs, agreedMs, isFilled = false, problems, error } = await readProgress(state, pair);
   const [silent = 0, unequal = 0] = [exchangedMs, agreedMs].map((atMs = pair.pairedMs) => clock() - atMs);
   return [
     ...(pair.order.here === 'open' ? [] : ['this site is fenced, and takes no writes']),
     ...(isFilled ? [] : ["this site doesn't yet have all that its paired site has"]),
     ...(problems.length > 0 ? ["this site can't follow some changes of its paired site"] : []),
-    ...(silent > silentMs
+    // A short outage is no news, unless this site has taken over.
+    ...(silent > silentMs || (error !== undefined && pair.order.there !== 'open')
       ? [`nothing was exchanged with the paired site for ${readableDuration(silent / 1000)}`]
       : unequal > unequalMs
         ? [`users or settings have differed from the paired site's for ${readableDuration(unequal / 1000)}`]

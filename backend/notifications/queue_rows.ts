@@ -1,4 +1,5 @@
 import { text } from '../state/fields.ts';
+import type { GlobalState } from '../state/global_state.ts';
 import { defineRow } from '../state/row.ts';
 
 /** Events that wait for their delivery. */
@@ -33,6 +34,14 @@ export function queueKey(
 
 export function timeOfQueueKey(key: Uint8Array): number {
   return Buffer.from(key).readUIntBE(key.length - TIME_BYTES - UNIQUE_BYTES, TIME_BYTES);
+}
+
+/** Returns the time of the oldest event that waits for one of the destinations, or Infinity. */
+export async function oldestEventMs(state: GlobalState, destinations: readonly string[]): Promise<number> {
+  const pages = await Promise.all(
+    destinations.map((name) => state.scan({ table: 'state', prefix: queuePrefix(name), limit: 1 })),
+  );
+  return Math.min(...pages.flatMap(({ items }) => items.map(({ key }) => timeOfQueueKey(key))));
 }
 
 /** Returns the destination's name from a common prefix of queue rows, which ends with `queueEnd`. */

@@ -12,7 +12,6 @@ import { isPaired, ruleFor, rulesOf, type Route } from '../replication_configura
 import { unchanged, type Row } from '../state/state_rows.ts';
 import { ConflictError, type Destination } from './destination.ts';
 import type { LocalVersion } from './local_versions.ts';
-import type { Result } from './results.ts';
 import { sendToOther } from './send_to_other.ts';
 import { sendToS3d } from './send_to_s3d.ts';
 import { abortLeftover, type Transfer } from './upload.ts';
@@ -29,6 +28,18 @@ export interface Attempt {
   readonly destination: Destination | RemoteError;
   readonly epoch: string;
   readonly signal: AbortSignal;
+}
+
+/** How an attempt ended. It has only `stored` if there was nothing to send. */
+export interface Result {
+  /** Row of the queue entry. */
+  readonly stored: Row;
+  readonly sent?: { readonly row: VersionRow; readonly copyId: string };
+  /** Whether the destination has confirmed a deletion. */
+  readonly isDeleted?: boolean;
+  readonly failure?: Failure;
+  /** `Identity.generation` of the bucket that the version was sent to. */
+  readonly generation?: string | undefined;
 }
 
 class CustomerKeyError extends Error {

@@ -60,12 +60,13 @@ export async function openDestination(
   }: { route: Route; source: Bucket; signal: AbortSignal | undefined; isUrgent?: boolean },
 ): Promise<Destination> {
   const remote = await bucketAt(context, { route, source, isUrgent });
-  const { headers, text } = await remote.send({
-    method: 'GET',
-    query: { versioning: '' },
-    headers: { [PROBE_HEADER]: '1' },
-    signal,
-  });
+  const { headers, text } = await remote
+    .send({ method: 'GET', query: { versioning: '' }, headers: { [PROBE_HEADER]: '1' }, signal })
+    .catch((error: unknown) => {
+      // A paired site gets a new bucket seconds after its first objects are queued. If it never does, the pair says why.
+      if (!(error instanceof RemoteError) || !isPaired(source)) throw error;
+      throw new RemoteError(error.message, { code: error.code, status: error.status, isTransient: true });
+    });
   const name = `bucket '${route.destination}' of remote '${route.remote}'`;
   if (!text.includes('<Status>Enabled</Status>')) throw unfit(`${name} needs versioning; enable it there`);
   if (headers[PROBE_HEADER] === probeAnswer(source)) throw unfit(`${name} is the source bucket itself`);

@@ -108,6 +108,8 @@ export class DestinationWatch {
           lastError,
           ...(error.isTransient ? {} : { refusal: message }),
         });
+      // The other site of a pair answers, so it is about to have the bucket.
+      if (isPaired(source) && error.status !== undefined) return undefined;
     }
     return { atMs, epoch };
   }

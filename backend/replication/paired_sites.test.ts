@@ -57,6 +57,18 @@ async function setAcl(site: Site, acl: string): Promise<void> {
   expect(await statusOf(site, request)).toBe(200);
 }
 
+test('the objects of a bucket that the other site has yet to get wait, and have not failed', async () => {
+  const [near, far] = await openPair();
+  await far.engine.deleteBucket(inBucket);
+  await near.put('k', 'v');
+  await near.send();
+  expect(await near.replicator.status()).toMatchObject([{ backlog: 1, failed: 0, isUnconfirmed: false }]);
+  await far.addBucket(inBucket.bucket);
+  await far.pair(near);
+  await near.send();
+  expect(await far.contents()).toEqual(['k=v']);
+});
+
 async function errorsOf(site: Site): Promise<string[]> {
   return (await site.replicator.status()).flatMap(({ failures }) => failures.map(({ error }) => error));
 }

@@ -2,8 +2,8 @@ import { given } from '../../base/given.ts';
 import type { Proposal } from '../engine/commit.ts';
 import { commitMany } from '../engine/commit_many.ts';
 import type { EngineContext } from '../engine/context.ts';
-import { queueEntries, entryKey, identityRow, type Failure } from '../engine/rows/replication_rows.ts';
-import type { Copy, VersionRow } from '../engine/rows/version_row.ts';
+import { queueEntries, entryKey, identityRow } from '../engine/rows/replication_rows.ts';
+import type { Copy } from '../engine/rows/version_row.ts';
 import { sharedAcl } from '../engine/versions/acl_writes.ts';
 import { hasSameChanges } from '../engine/versions/attributes.ts';
 import { copyOn, isWaiting, withCopy } from '../engine/versions/replication_queue.ts';
@@ -11,19 +11,8 @@ import type { ObjectChange } from '../object_changes.ts';
 import { isPaired, ruleFor, rulesOf, type Route } from '../replication_configuration.ts';
 import { isAbsenceCertain, type Row } from '../state/state_rows.ts';
 import { findLocal, noChange, rewrite, type LocalVersion } from './local_versions.ts';
+import type { Result } from './attempt.ts';
 import { isDeletion, proposeDeletionResult } from './send_deletion.ts';
-
-/** How an attempt ended. It has only `stored` if there was nothing to send. */
-export interface Result {
-  /** Row of the queue entry. */
-  readonly stored: Row;
-  readonly sent?: { readonly row: VersionRow; readonly copyId: string };
-  /** Whether the destination has confirmed a deletion. */
-  readonly isDeleted?: boolean;
-  readonly failure?: Failure;
-  /** `Identity.generation` of the bucket that the version was sent to. */
-  readonly generation?: string | undefined;
-}
 
 /** Returns the version that waits for a queue entry, or undefined if it was deleted. */
 export async function versionOfEntry(

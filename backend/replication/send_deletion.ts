@@ -10,11 +10,10 @@ import { RemoteError } from '../remotes/remote.ts';
 import { mayDeleteVersions, rulesOf, type Route } from '../replication_configuration.ts';
 import { auditHaltedKey } from '../state/lineage.ts';
 import { isAbsenceCertain } from '../state/state_rows.ts';
-import { failureOf, type Attempt } from './attempt.ts';
+import { failureOf, type Attempt, type Result } from './attempt.ts';
 import { ConflictError, unfit, type Destination } from './destination.ts';
 import { findLocal, noChange } from './local_versions.ts';
 import { DELETIONS_HEADER, deletionQueryId, encodeDeletion, encodeReplica } from './protocol.ts';
-import type { Result } from './results.ts';
 
 export type DeletionEntry = QueueEntry & { readonly deletion: Deletion };
 

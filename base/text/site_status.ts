@@ -58,8 +58,10 @@ export function lackText(pair: Pair, side: Side, { timeText = (at: string): stri
     lacks.versions === 0
       ? 'no version'
       : `${counted(lacks.versions, 'version')} (${readableBytes(lacks.bytes)}, the oldest for ${oldest})`;
-  if (side === pair.here && pair.identities_equal === null)
-    return `${amount} as of ${timeText(lacks.at)}, and any later ones`;
+  if (side === pair.here && pair.identities_equal === null) {
+    const since = lacks.is_complete ? timeText(lacks.at) : 'an unknown time';
+    return `${lacks.versions === 0 ? '' : `${amount}, and `}whatever ${pair.name} has accepted since ${since}`;
+  }
   return lacks.is_complete ? amount : `${amount} so far; more are being looked for`;
 }
 
@@ -71,7 +73,9 @@ export function troublesOf(
   const ofSides = sidesOf(pair).flatMap(([name, { problems, lacks, compared }]) => [
     ...problems.map((problem) => `at ${name}: ${problem}`),
     ...(lacks !== null && lacks.failed > 0
-      ? [`${counted(lacks.failed, 'version')} can't be sent to ${name}; the other one's ${details} says why`]
+      ? [
+          `${counted(lacks.failed, 'version')} can't be sent to ${name}; ${details} at ${name === pair.name ? 'this site' : pair.name} says why`,
+        ]
       : []),
     ...(withComparisons && compared !== null && compared.different > 0
       ? [

@@ -52,9 +52,6 @@ export function Status({ pair }: { readonly pair: SitePair }): VNode {
 }
 
 export function lackOf(pair: SitePair, side: SiteState): string {
-  // "No version, and any later ones" could be read as if nothing were at risk.
-  if (side === pair.here && !isAnswering(pair) && side.lacks?.versions === 0)
-    return `whatever ${pair.name} has accepted since ${side.lacks.is_complete ? readableTime(side.lacks.at) : 'an unknown time'}`;
   return lackText(pair, side, { timeText: readableTime });
 }
 

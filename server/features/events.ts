@@ -1,18 +1,24 @@
 import { randomBytes } from 'node:crypto';
 import { Counter, Gauge, type Registry } from 'prom-client';
+import { unread } from '../../admin/cluster/verdict.ts';
 import type { EnginePorts } from '../../backend/engine/engine.ts';
 import { DeliveryWorker } from '../../backend/notifications/delivery_worker.ts';
 import type { QueueObservation } from '../../backend/notifications/destination_queue.ts';
 import { missingNatsPackages } from '../../backend/notifications/destinations/nats.ts';
 import { eventObserver } from '../../backend/notifications/event_observer.ts';
+import { oldestEventMs } from '../../backend/notifications/queue_rows.ts';
+import { readableDuration } from '../../base/text/durations.ts';
 import type { Config } from '../config/config.ts';
 import { connectionKey } from '../config/connections.ts';
 import type { Settings } from '../config/settings.ts';
 import { decodeValues, valuesRow } from '../config/stored_values.ts';
 import { UsageError } from '../errors.ts';
+import { sharedReading } from '../metrics/reading.ts';
 import { openDestination } from './event_destinations.ts';
-import type { Feature } from './feature.ts';
+import { healthReading, type Feature } from './feature.ts';
 import { FollowingDelivery } from './following_delivery.ts';
+
+const lateMs = 5 * 60_000;
 
 /** Records the events of buckets, and delivers them to their destinations. */
 export const events: Feature<FollowingDelivery> = {
@@ -47,6 +53,17 @@ export const events: Feature<FollowingDelivery> = {
         observe: (observe ??= queueMetrics(registry)),
       });
     return new FollowingDelivery({ settings, jobs, logger, open });
+  },
+  warnings: ({ context: { settings }, engine }) => {
+    const names = (): string[] => settings.current.notifications.map(({ name }) => name);
+    const read = sharedReading(() => oldestEventMs(engine.state, names()), healthReading);
+    return async () => {
+      const oldestMs = names().length === 0 ? Infinity : await read();
+      if (oldestMs === undefined) return [unread('the queue of events')];
+      const waitedMs = engine.clock() - oldestMs;
+      const warning = `events have waited ${readableDuration(waitedMs / 1000)} for a destination; the log says why`;
+      return waitedMs > lateMs ? [warning] : [];
+    };
   },
   start: ({ context }) => ({ eventTargets: () => context.settings.current.notifications }),
 };

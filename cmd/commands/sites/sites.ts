@@ -108,7 +108,7 @@ async function steer(
   const left = await waitFor(call, client, (pair) => isDone((last = pair)));
   if (left !== undefined || last === undefined) return left ?? exitCodes.failure;
   call.output.listing({ pair: last }, done(last));
-  if (last.here.lacks?.versions !== 0 || !last.here.has_caught_up)
+  if (call.has('force') && !last.here.has_caught_up)
     call.output.warn(`this site lacks ${lackText(last, last.here)}`);
   return exitCodes.ok;
 }

@@ -143,7 +143,7 @@ test('two sites are paired, fail over and back, and are unpaired, with force onl
   await button(dialog, 'Use force…').waitFor();
   await look('refused');
   await button(dialog, 'Use force…').click();
-  await sees(/This site lacks (whatever west has accepted|.*any later ones|an unknown number)/, dialog);
+  await sees(/This site lacks (.*whatever west has accepted|an unknown number)/, dialog);
   await sees('lost for good', dialog);
   await look('force');
   await dialog.getByRole('textbox').fill('west');
