@@ -17,7 +17,7 @@ const pairRequest = z.strictObject({
     "Authorities of this site, as PEM. Null for the system's. Default: what its clients need.",
   ),
   allow_http: z.boolean().optional().describe('Accepts endpoints without TLS on other hosts.'),
-  bandwidth: bandwidth.describe('Bytes per second in each direction. Default: no limit.'),
+  bandwidth: bandwidth.describe(`Bytes per second in each direction, or null for no limit. ${kept} null.`),
   delete_versions: z.boolean().optional().describe(`Replicates the deletions of versions. ${kept} false.`),
   read_through: z
     .boolean()

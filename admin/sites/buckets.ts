@@ -7,7 +7,7 @@ import { settingsOfPair, type Pair } from '../../backend/engine/buckets/paired_b
 import { updateBucketSettings } from '../../backend/engine/buckets/update_bucket_settings.ts';
 import { CommitUnknownError } from '../../backend/engine/commit.ts';
 import type { EngineContext } from '../../backend/engine/context.ts';
-import { decodeBucket } from '../../backend/engine/rows/bucket_row.ts';
+import { decodeBucket, type BucketRow } from '../../backend/engine/rows/bucket_row.ts';
 import { recheckRow } from '../../backend/engine/rows/replication_rows.ts';
 import { currentKey, orderedPrefix } from '../../backend/engine/rows/row_keys.ts';
 import { mintEpoch } from '../../backend/engine/versions/replication_queue.ts';
@@ -63,7 +63,7 @@ export class Buckets implements Subject {
     return hash.digest('base64url');
   }
 
-  async ids(): Promise<Pick<Bucket, 'name' | 'id'>[]> {
+  async ids(): Promise<BucketRow[]> {
     const rows = await Array.fromAsync(this.#rows(), (row) => decodeBucket(row));
     return rows.filter(({ name }) => !this.served.includes(name));
   }

@@ -1,6 +1,7 @@
 import { hash } from 'node:crypto';
 import type { Pair } from '../../backend/engine/buckets/paired_buckets.ts';
 import type { EngineContext } from '../../backend/engine/context.ts';
+import type { BucketRow } from '../../backend/engine/rows/bucket_row.ts';
 import { identityRow } from '../../backend/engine/rows/replication_rows.ts';
 import type { RouteStatus } from '../../backend/replication/control.ts';
 import { probeAnswer } from '../../backend/replication/protocol.ts';
@@ -64,14 +65,14 @@ export class OwnSite {
   }
 
   /**
-   * Tells the other site of this one's order, and follows a later one of its own.
+   * Asks the other site, and follows its order if that is the later one.
    * @throws RemoteError
    */
   async meet(
     known: Pair,
     { wantsQueue, signal }: { wantsQueue: boolean; signal: AbortSignal },
   ): Promise<Meeting> {
-    const theirs = await this.other(known, signal).call('hello', { order: known.order, wantsQueue });
+    const theirs = await this.other(known, signal).call('hello', { orderId: known.order.id, wantsQueue });
     const pair = await follow(this.engine, mirrored(theirs.order));
     return { pair, theirs, ours: await this.report(pair, { withQueue: false }) };
   }
@@ -98,7 +99,7 @@ export class OwnSite {
 
   async #queue(
     { remote }: Pair,
-    { buckets, followedMs }: { buckets: readonly { name: string }[]; followedMs: number | undefined },
+    { buckets, followedMs }: { buckets: readonly BucketRow[]; followedMs: number | undefined },
   ): Promise<Omit<Queue, 'destinationLife'>> {
     const { engine } = this;
     const routes = await mapConcurrently(buckets, routesAtOnce, async ({ name }) => {
@@ -114,7 +115,10 @@ export class OwnSite {
     const sum = (value: (route: RouteStatus) => number | boolean): number =>
       routes.reduce((total, route) => total + Number(value(route)), 0);
     const withVerdict = (verdict: string): number => sum(({ comparison }) => comparison?.verdict === verdict);
-    const isChecking = routes.some((route) => route.isBackfilling || route.isUnconfirmed || route.isEstimate);
+    const isChecking =
+      routes.some((route) => route.isBackfilling || route.isUnconfirmed || route.isEstimate) ||
+      // What is still at the source of a migration isn't queued yet.
+      buckets.some(({ settingPlaces }) => settingPlaces.has('migration'));
     // The second allows for the clocks of other gateways.
     const isOlder = (route: (typeof routes)[number]): boolean =>
       route.oldestMs <= (followedMs ?? Infinity) + 1000;

@@ -51,7 +51,7 @@ export class Pairing {
    */
   async pair(request: PairRequest, signal: AbortSignal): Promise<string> {
     const { engine, keys } = this.#site;
-    const { name, own_name: ownName, ca = null, bandwidth = null } = request;
+    const { name, own_name: ownName } = request;
     const [endpoint, ownEndpoint] = [request.endpoint, request.own_endpoint].map((text) =>
       safeEndpoint(text, request),
     ) as [string, string];
@@ -69,6 +69,9 @@ export class Pairing {
     const buckets = await this.#ownBuckets(name, before);
 
     const [incoming, outgoing] = [makeSiteKey(engine.randomBytes), makeSiteKey(engine.randomBytes)];
+    const known = await remoteRows.at(name).read(engine.state);
+    const keptCa = known?.endpoint === endpoint ? known.ca : undefined;
+    const { ca = keptCa ?? null, bandwidth = known?.bytesPerSecond ?? null } = request;
     const place = { endpoint, region: engine.region, ca, bandwidth };
     const admin = { access_key_id: request.access_key_id, secret_access_key: request.secret_access_key };
     const asAdmin = await this.#options.remotes.trial(name, { ...place, ...admin });

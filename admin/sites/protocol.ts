@@ -76,7 +76,7 @@ export const calls = {
   /** The only call that an administrator signs. */
   join: { body: join, answer: z.object({ accountId: text }) },
   ping: { body: z.object({}), answer: z.object({}) },
-  hello: { body: z.object({ order, wantsQueue: z.boolean() }), answer: report },
+  hello: { body: z.object({ orderId: text, wantsQueue: z.boolean() }), answer: report },
   index: {
     body: z.object({ subject, after: text.optional() }),
     answer: z.object({ digests: z.array(z.tuple([text, text])), next: text.optional() }),

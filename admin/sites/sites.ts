@@ -1,6 +1,7 @@
 import type { SiteAnswer, SiteCall } from '../../auth/site_calls.ts';
-import { pairRow, type Pair } from '../../backend/engine/buckets/paired_buckets.ts';
+import type { Pair } from '../../backend/engine/buckets/paired_buckets.ts';
 import { RemoteError } from '../../backend/remotes/remote.ts';
+import { auditHaltedKey } from '../../backend/state/lineage.ts';
 import { counted } from '../../base/text/counted.ts';
 import { readableDuration } from '../../base/text/durations.ts';
 import { answerOf } from '../http/errors.ts';
@@ -9,7 +10,7 @@ import { ControlRefusedError } from '../http/refused_error.ts';
 import type { PairRequest } from './api.ts';
 import type { Entry } from './entries.ts';
 import { Exchange } from './exchange.ts';
-import { changePair, follow, mirrored, newOrder, requirePair, type Order } from './orders.ts';
+import { changePair, follow, newOrder, requirePair, type Order } from './orders.ts';
 import { agreeOn, isQueueComplete, OwnSite, type Meeting, type SiteOptions } from './own_site.ts';
 import { Pairing, type PairingOptions } from './pairing.ts';
 import { calls, encodeJson, type AnswerOf, type BodyOf, type CallName } from './protocol.ts';
@@ -81,6 +82,11 @@ export class Sites {
   /** Takes the pair apart at both sites. Each keeps all that it has. */
   async unpair({ force, signal }: Steering): Promise<void> {
     const pair = await requirePair(this.own.engine);
+    const isRestored = await this.own.engine.state.exists('state', auditHaltedKey);
+    if (isRestored && !force)
+      throw refusal(
+        'this store was restored, and may be a drill; -force unpairs it without telling the other site',
+      );
     if (!force && pair.isEnding !== true) {
       const { theirs } = await this.#meet(pair, signal, '-force unpairs this site alone');
       const ours = await this.own.report(pair, { withQueue: true });
@@ -92,7 +98,7 @@ export class Sites {
         throw refusal("not all is replicated yet; see 's3d admin site status', or use -force");
     }
     try {
-      if (pair.isEnding !== true) await this.own.other(pair, signal).call('leave', {});
+      if (pair.isEnding !== true && !isRestored) await this.own.other(pair, signal).call('leave', {});
     } catch (error) {
       if (!force || !(error instanceof RemoteError)) throw error;
       this.own.engine.logger.warn(
@@ -130,11 +136,10 @@ export class Sites {
       return { accountId: credential.accountId };
     },
     ping: () => Promise.resolve({}),
-    hello: async ({ order, wantsQueue }) => {
-      const { engine } = this.own;
-      const before = await pairRow.read(engine.state);
-      const pair = await follow(engine, mirrored(order));
-      if (pair.order.id !== before?.order.id) this.exchange.wake();
+    hello: async ({ orderId, wantsQueue }) => {
+      const pair = await requirePair(this.own.engine);
+      // A drill has the other site's key, but not its address. So an order counts only in the answer to our own call.
+      if (pair.order.id !== orderId) this.exchange.wake();
       return this.own.report(pair, { withQueue: wantsQueue });
     },
     index: ({ subject, after }) => this.own.shared[subject].ledger.index(after),

@@ -16,6 +16,7 @@ import {
 import { isPaired, type Route } from '../replication_configuration.ts';
 import type { Bucket, Retention } from '../requests/buckets.ts';
 import type { ChangeTimes } from '../requests/foreign.ts';
+import { auditHaltedKey } from '../state/lineage.ts';
 import { DELETIONS_HEADER, PROBE_HEADER, probeAnswer } from './protocol.ts';
 import { hasOtherAccess } from './site_protocol.ts';
 
@@ -59,6 +60,12 @@ export async function openDestination(
     isUrgent = false,
   }: { route: Route; source: Bucket; signal: AbortSignal | undefined; isUrgent?: boolean },
 ): Promise<Destination> {
+  // The other site can't tell a drill from the original, and would never send the drill's writes back to that.
+  if (isPaired(source) && (await context.state.exists('state', auditHaltedKey))) {
+    const message =
+      "this store was restored, and sends nothing to its paired site before 's3d admin audit resume'";
+    throw new RemoteError(message, { code: 'Restored', isTransient: true });
+  }
   const remote = await bucketAt(context, { route, source, isUrgent });
   const { headers, text } = await remote
     .send({ method: 'GET', query: { versioning: '' }, headers: { [PROBE_HEADER]: '1' }, signal })

@@ -9,7 +9,7 @@ export const siteCommands: readonly Command[] = [
     summary: 'keep the same buckets, settings and users here and in another s3d',
     details:
       'Every bucket of both sites gets versioning. Run it again at the site that stays, to refill a lost one, ' +
-      'to change an address or a flag, or to replace the keys between the sites. What -deletions, -reads, -compare and -sample have set stays.',
+      'to change an address or a flag, or to replace the keys between the sites. What -bandwidth, -deletions, -reads, -compare and -sample have set stays.',
     flags: {
       endpoint: { value: 'URL', help: "address of the other site's S3 API", required: true },
       'access-key': { value: 'ID', help: "an administrator's key there; it isn't stored", required: true },
@@ -26,7 +26,7 @@ export const siteCommands: readonly Command[] = [
       },
       'own-ca': { value: 'FILE', help: "authority for that address, or system; default: this store's" },
       'allow-http': { help: 'accept addresses without TLS, although secrets travel between the sites' },
-      bandwidth: { value: 'RATE', help: 'limit for each direction, such as 50MiB/s' },
+      bandwidth: { value: 'RATE', help: 'limit for each direction, such as 50MiB/s; or unlimited' },
       deletions: { value: 'on|off', help: 'replicate the deletions of versions; default: off' },
       reads: { value: 'on|off', help: "read what hasn't arrived yet from the other site; default: off" },
       compare: { value: 'DURATION', help: 'time between comparisons of a bucket, or off; default: 7d' },

@@ -1285,7 +1285,7 @@ class Client(Transport):
         :param own_endpoint: URL at which the other site reaches this one's S3 API.
         :param own_ca: Authorities of this site, as PEM. Null for the system's. Default: what its clients need.
         :param allow_http: Accepts endpoints without TLS on other hosts.
-        :param bandwidth: Bytes per second in each direction. Default: no limit.
+        :param bandwidth: Bytes per second in each direction, or null for no limit. Default: as in the last pairing, or else null.
         :param delete_versions: Replicates the deletions of versions. Default: as in the last pairing, or else false.
         :param read_through: Reads what hasn't arrived from the other site. Default: as in the last pairing, or else false.
         :param compare_interval_seconds: Time between two comparisons of a bucket, or 0 for none. Default: as in the last pairing, or else a week.

@@ -3618,7 +3618,7 @@ export class Client {
       own_ca?: string | null | undefined;
       /** Accepts endpoints without TLS on other hosts. */
       allow_http?: boolean | undefined;
-      /** Bytes per second in each direction. Default: no limit. */
+      /** Bytes per second in each direction, or null for no limit. Default: as in the last pairing, or else null. */
       bandwidth?: number | null | undefined;
       /** Replicates the deletions of versions. Default: as in the last pairing, or else false. */
       delete_versions?: boolean | undefined;

@@ -2,6 +2,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import type { PairRequest } from '../../../admin/sites/api.ts';
 import { readPairStatus } from '../../../admin/sites/status.ts';
 import { siteBucket } from '../../../auth/site_calls.ts';
+import { auditHaltedKey } from '../../../backend/state/lineage.ts';
 import { makeSiteKey } from '../../../iam/credentials/site_keys.ts';
 import type { NewKey } from '../../../iam/store/key_pair.ts';
 import { World } from '../world.ts';
@@ -107,6 +108,23 @@ it("gives a site's key neither `join` nor an unpaired bucket, and an administrat
   expect(await call('join', siteKey)).toContain('may not make this call');
   expect(await call('entries', key)).toContain('may not make this call');
   expect((await west.send('GET /fixed/k', { key: siteKey })).status).toBe(403);
+});
+
+it('lets a drill neither write to the other site, nor fence it, nor end its pair', async () => {
+  const { east, west, pair } = await twoStores();
+  await pair();
+  for (const site of [east, west, east]) await site.sites.exchange.round(signal);
+  // The drill takes east's place here, except that west's calls don't reach it.
+  east.isReachable = false;
+  await east.machine.state.set('state', auditHaltedKey, Buffer.from('restored'));
+  await east.send('PUT /fixed/k', { key });
+  await east.replicator.runNow();
+  expect((await west.send('GET /fixed/k', { key })).status).toBe(404);
+  await east.sites.failOver({ force: true, signal });
+  await east.sites.exchange.round(signal);
+  await east.sites.unpair({ force: true, signal });
+  await west.sites.exchange.round(signal);
+  expect(await readPairStatus(west.sites.own, signal)).toMatchObject({ here: { writes: 'open' } });
 });
 
 it('keeps the fence of a site that pairs again before it has heard of it', async () => {
