@@ -11,6 +11,7 @@ import { RemoteError } from '../remotes/remote.ts';
 import { isPaired, ruleFor, rulesOf, type Route } from '../replication_configuration.ts';
 import { unchanged, type Row } from '../state/state_rows.ts';
 import { ConflictError, type Destination } from './destination.ts';
+import type { Result } from './attempt_result.ts';
 import type { LocalVersion } from './local_versions.ts';
 import { sendToOther } from './send_to_other.ts';
 import { sendToS3d } from './send_to_s3d.ts';
@@ -28,18 +29,6 @@ export interface Attempt {
   readonly destination: Destination | RemoteError;
   readonly epoch: string;
   readonly signal: AbortSignal;
-}
-
-/** How an attempt ended. It has only `stored` if there was nothing to send. */
-export interface Result {
-  /** Row of the queue entry. */
-  readonly stored: Row;
-  readonly sent?: { readonly row: VersionRow; readonly copyId: string };
-  /** Whether the destination has confirmed a deletion. */
-  readonly isDeleted?: boolean;
-  readonly failure?: Failure;
-  /** `Identity.generation` of the bucket that the version was sent to. */
-  readonly generation?: string | undefined;
 }
 
 class CustomerKeyError extends Error {

@@ -10,7 +10,7 @@ import type { RemoteVersion } from '../remotes/remote.ts';
 import type { Route } from '../replication_configuration.ts';
 import { historyThere, lookAt, type Subject } from './destination.ts';
 import { historyHere, noChange } from './local_versions.ts';
-import type { Result } from './attempt.ts';
+import type { Result } from './attempt_result.ts';
 
 const maxVersions = 1000;
 const maxCovered = 4;

@@ -11,7 +11,7 @@ import type { ObjectChange } from '../object_changes.ts';
 import { isPaired, ruleFor, rulesOf, type Route } from '../replication_configuration.ts';
 import { isAbsenceCertain, type Row } from '../state/state_rows.ts';
 import { findLocal, noChange, rewrite, type LocalVersion } from './local_versions.ts';
-import type { Result } from './attempt.ts';
+import type { Result } from './attempt_result.ts';
 import { isDeletion, proposeDeletionResult } from './send_deletion.ts';
 
 /** Returns the version that waits for a queue entry, or undefined if it was deleted. */

@@ -1,0 +1,15 @@
+import type { Failure } from '../engine/rows/replication_rows.ts';
+import type { VersionRow } from '../engine/rows/version_row.ts';
+import type { Row } from '../state/state_rows.ts';
+
+/** How an attempt ended. It has only `stored` if there was nothing to send. */
+export interface Result {
+  /** Row of the queue entry. */
+  readonly stored: Row;
+  readonly sent?: { readonly row: VersionRow; readonly copyId: string };
+  /** Whether the destination has confirmed a deletion. */
+  readonly isDeleted?: boolean;
+  readonly failure?: Failure;
+  /** `Identity.generation` of the bucket that the version was sent to. */
+  readonly generation?: string | undefined;
+}
