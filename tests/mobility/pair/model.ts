@@ -24,6 +24,8 @@ export class PairModel {
   #recent: Change[] = [];
   /** Whether a site has lost changes since then. */
   #hasLost = false;
+  /** Whether an exchange has had a fault since then. What it has applied may arrive once more. */
+  hasFailed = false;
 
   constructor(views: Record<Side, View>) {
     this.views = views;
@@ -46,10 +48,10 @@ export class PairModel {
     }
     for (const permit of before.permits.difference(view.permits)) {
       // A grant that is still on its way can't be told from a later one.
-      const isGivenThere = this.#recent.some(
-        (one) => one.at !== at && one.isGiven && this.#isAlike(one.permit, permit),
-      );
-      if (revokes && !isGivenThere) this.#revoked.set(permit, new Set([at]));
+      const alike = this.#recent.filter((one) => this.#isAlike(one.permit, permit));
+      const hasArrived = alike.length === 1 && !this.#hasLost && !this.hasFailed;
+      const mayFollow = !hasArrived && alike.some((one) => one.at !== at && one.isGiven);
+      if (revokes && !mayFollow) this.#revoked.set(permit, new Set([at]));
       this.#recent.push({ at, permit, isGiven: false });
     }
     for (const version of view.versions.difference(before.versions)) this.#written.add(version);
@@ -127,7 +129,7 @@ export class PairModel {
       if (!isContested && !isGone && permits.has(permit) !== isGiven && !this.#hasClash())
         this.#fail('a change without a conflict is kept', at, `${isGiven ? '' : 'not '}${permit}`);
     }
-    [this.#recent, this.#hasLost] = [[], false];
+    [this.#recent, this.#hasLost, this.hasFailed] = [[], false, false];
   }
 
   /** Returns the versions that only the other site has. */

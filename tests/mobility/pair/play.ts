@@ -238,8 +238,9 @@ class Game {
         );
       } else {
         const method = ({ unpair: 'unpair', failover: 'failOver', failback: 'failBack' } as const)[step.do];
+        const isEnding = (await pairRow.read(site.machine.state))?.isEnding === true;
         await site.sites[method]({ force: step.force, signal });
-        if (step.do === 'unpair' && !step.force && !this.#needsMending)
+        if (step.do === 'unpair' && !step.force && !isEnding && !this.#needsMending)
           for (const side of sides)
             this.#requireNone('an unpairing leaves nothing behind', model.lacks(side));
       }
@@ -250,6 +251,7 @@ class Game {
       this.#lastRefusal = String(error);
     }
     machine.fault = undefined;
+    model.hasFailed ||= step.do === 'exchange' && fault !== undefined;
     const crashed = sides.find((side) => sites[side].machine.hasCrashed);
     if (crashed !== undefined) await sites[crashed].restart();
     for (const { machine } of [site, other]) {
