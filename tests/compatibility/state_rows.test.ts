@@ -793,8 +793,9 @@ describe('rows of paired sites', () => {
       isEnding: true,
     },
   });
+  const life = { sinceMs: timeMs, untilMs: timeMs };
   testCodec(pairProgressRow, {
-    'progress of a pair': { json: { pairedMs: timeMs, problems: [], conflicts: [] } },
+    'progress of a pair': { json: { pairedMs: timeMs, life, otherLife: life, problems: [], conflicts: [] } },
   });
 });
 
