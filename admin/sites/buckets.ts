@@ -172,7 +172,9 @@ export class Buckets implements Subject {
     };
     const ownerId = after['owner'] as string | undefined;
     if (ownerId === undefined) {
-      if ('owner' in before) await deleteBucket(this.#engine, { bucket, authorize: requireUnchanged });
+      // The other site has kept a bucket that was deleted here. Its settings arrive if the bucket is made again.
+      if (!('owner' in before)) return {};
+      await deleteBucket(this.#engine, { bucket, authorize: requireUnchanged });
       return undefined;
     }
     const facts = Object.keys({ ...before, ...after }).filter(
@@ -263,7 +265,9 @@ function refusalOf(error: unknown, bucket: string): Refusal {
   if (isPassing(error)) return {};
   if (error.code === 'BucketNotEmpty')
     return {
-      problem: `bucket ${bucket} was deleted at the other site, but has versions here; empty it here, or create it there again, with its settings, to get them back`,
+      // The next scan sends the settings back, so that a new bucket there doesn't take its policy from these versions.
+      facts: ['owner'],
+      problem: `bucket ${bucket} was deleted at the other site, but has versions here; empty it here, or create it there again to get them back`,
     };
   if (error.code === 'BucketAlreadyExists')
     return { problem: `bucket ${bucket} belongs to a different account at each site; delete one of the two` };

@@ -150,7 +150,7 @@ export class Exchange {
     if (subjectNames.every((name) => agreeOn(name, ours, theirs))) await note({ agreedMs: clock() });
     if (!hasCaughtUp(ours, theirs)) return;
     await note({ isFilled: true });
-    if (pair.order.here === 'opening') await obey(await follow(site.engine, opened(pair.order)));
+    if (pair.order.here === 'opening') await obey(await follow(site.engine, opened(site.engine, pair.order)));
   }
 
   /** Notices a restore of either site. The queue of the other one knows nothing of the versions that it has lost. */

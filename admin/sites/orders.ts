@@ -11,7 +11,7 @@ export function mirrored(order: Order): Order {
   return { ...order, here: order.there, there: order.here };
 }
 
-/** Returns an operator's order. It leaves a millisecond for `opened`, which must never win against it. */
+/** Returns an operator's order. It leaves a millisecond for each site's `opened`, which must never win against it. */
 export function newOrder(
   { clock, randomBytes }: Pick<EngineContext, 'clock' | 'randomBytes'>,
   { here, there, atMs }: Omit<Order, 'id'>,
@@ -21,8 +21,8 @@ export function newOrder(
 }
 
 /** Returns the order that follows when this site has caught up. */
-export function opened(order: Order): Order {
-  return { ...order, atMs: order.atMs + 1, id: `${order.id}+`, here: 'open' };
+export function opened(engine: Parameters<typeof newOrder>[0], order: Order): Order {
+  return { ...newOrder(engine, order), atMs: order.atMs + 1, here: 'open' };
 }
 
 export async function requirePair({ state }: EngineContext): Promise<Pair> {
