@@ -7,6 +7,7 @@ import type { Inputs } from '../runner/fingerprint.ts';
 const installation = ['package.json', 'tsconfig.build.json', 'bin/', 'packaging/'];
 const identities = ['iam/', 'auth/', 's3/access/'];
 const remotes = ['backend/remotes/', 's3/client/', 'server/features/'];
+const pairs = [...remotes, 'admin/sites/', 'backend/replication/', 'backend/engine/', 's3/replication/'];
 const disks = ['server/disks/', 'server/status/', 'shards/', 'wal/', 'base/files/', 'base/level/'];
 const members = ['backend/distributed/', 'server/cluster/', 'cmd/commands/nodes/'];
 const quorum = ['s3db/', 'server/database/', 'cmd/commands/database/'];
@@ -70,9 +71,11 @@ const subjects: Readonly<Record<string, readonly string[]>> = {
     ...[...installation, 'Dockerfile', 'tests/e2e/packaging/minio.compose.yaml'],
     ...['cmd/commands/server/', 'admin/minio/', 'backend/minio_disks/', 'backend/migration/'],
   ],
+  paired_reads: pairs,
   postgres: ['s3db/postgres/', 'backend/state/', 'server/database/', 'cmd/commands/database/'],
   proxies: ['base/http/', 'docs/deploy/network.md'],
   python_sdk: ['sdk/python/s3d_client/*.py', 'sdk/python/pyproject.toml', 'tests/e2e/clients/*.py', 'admin/'],
+  rate_limits: ['backend/rate_limits/', 'admin/rate_limits/', 's3/middleware/', 's3/authorization.ts'],
   recipes: ['docs/use/', 'docs/operate/', 'tests/recipes/', 'cmd/'],
   recover_hosts: [
     ...quorum,
@@ -107,6 +110,7 @@ const subjects: Readonly<Record<string, readonly string[]>> = {
   settings: ['server/config/', 'server/gateway/', 'admin/settings/', 'cmd/commands/settings/'],
   server_disks: ['cmd/commands/server/', 'cmd/commands/recover/', 'server/disks/', 'server/recovery_file/'],
   site: ['docs/', 'packaging/site.ts'],
+  sites: [...pairs, ...identities, 'cmd/commands/sites/', 'server/gateway/'],
   stand_ins: ['s3/testing/stand_in/'],
   three_machines: setup,
   tiers: [...remotes, 'backend/engine/tiers/', 'backend/engine/lifecycle/', 'backend/engine/garbage/'],
