@@ -27,7 +27,7 @@ const adminTasks: Readonly<Record<string, readonly string[]>> = {
   'Change settings, or apply a declared state': ['config', 'code', 'apply'],
   "Add, move and remove shard nodes ('s3d disk replace' replaces a failed disk)": ['node', 'set'],
   'Steer repair and other background jobs': ['jobs', 'heal', 'scrub', 'rebalance', 'audit'],
-  'Migrate, replicate and use tiers': ['remote', 'migrate', 'replication', 'tier'],
+  'Migrate, replicate and use tiers': ['remote', 'migrate', 'replication', 'site', 'tier'],
   'Run, back up and restore the database': ['db', 'recovery-key'],
   'Coordinate scripts with locks': ['lock'],
 };
