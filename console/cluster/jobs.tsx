@@ -40,6 +40,10 @@ const purposes: Readonly<Record<string, readonly [string, string]>> = {
   comparison: ['Comparison', 'Compares paired buckets with the other site.'],
   replication: ['Replication', 'Sends new versions to the destinations of replication rules.'],
   scrub: ['Scrubbing', 'Reads all stored data from time to time, to find damage early.'],
+  'site-exchange': [
+    'Exchange with the second site',
+    'Shares users, settings and the fence with a paired site.',
+  ],
   spread: ['Spreading', 'Moves shards out of a host, rack or zone that has too many of one object.'],
   tiers: ['Tiers', 'Recalls tiers, and deletes garbage in them.'],
   'tier-check': ['Check of tiers', 'Checks that tiers hold their content.'],

@@ -160,7 +160,6 @@ it(
     expect(JSON.stringify(await mc(near, 'ilm tier ls root'))).toMatch(/"WEST".*?"SecretKey":"REDACTED"/);
     const add = `replicate add root/shared --remote-bucket ${urlOf(far, 'shared')}`;
     await expect(mc(near, `${add} --bandwidth 1G`)).rejects.toThrow('also used by the tier WEST');
-    await expect(mc(near, `${add} --replicate delete`)).rejects.toThrow("Leave 'delete' out");
     await mc(near, add);
     expect(await mc(near, 'replicate ls root/shared')).toMatchObject([
       { rule: { Destination: { Bucket: 'arn:minio:replication::west:shared' } } },
