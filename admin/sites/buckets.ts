@@ -147,7 +147,7 @@ export class Buckets implements Subject {
         const change = (bucket: Bucket): Changes => alignment(bucket, pair);
         await updateBucketSettings(this.#engine, { bucket: listed.name, authorize, change });
       } catch (error) {
-        if (!(error instanceof BackendError)) throw error;
+        if (!isRefusal(error)) throw error;
         if (error.code !== 'NoSuchBucket')
           problems.push(`bucket ${listed.name} isn't paired: ${error.message}`);
       }

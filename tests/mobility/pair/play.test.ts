@@ -79,3 +79,12 @@ it("doesn't take the other site's setting for its own after a commit whose outco
     );
   }
 }, 120_000);
+
+it('tries again if it is unknown whether a bucket has left the pair', () =>
+  keepsAllPromises(
+    { at: 'west', do: 'pair' },
+    { at, do: 'make bucket', bucket: 'two', account: '1' },
+    sync,
+    { at: 'west', do: 'unpair', force: true },
+    { at: 'west', do: 'exchange', fault: { kind: 'lost answer', after: 2, strikesOther: false } },
+  ));
