@@ -27,6 +27,11 @@ type Listed = Pick<Bucket, 'name' | 'owner' | 'settings'>;
 
 /** The pair sets the first three at each site, and the others describe work of one site. */
 const ownSettings: readonly string[] = ['site', 'versioning', 'replication', 'migration', 'watch'];
+/**
+ * These only protect. If a deleted bucket is kept here, the next scan sends them back, and a new bucket of its name gets them.
+ * An old policy or lifecycle rule could open or expire that bucket's objects.
+ */
+const guardSettings: readonly string[] = ['public-access-block', 'encryption', 'ownership', 'object-lock'];
 const authorize = (): void => undefined;
 
 export interface SettingOfBucket {
@@ -265,9 +270,8 @@ function refusalOf(error: unknown, bucket: string): Refusal {
   if (isPassing(error)) return {};
   if (error.code === 'BucketNotEmpty')
     return {
-      // The next scan sends the settings back, so that a new bucket there doesn't take its policy from these versions.
-      facts: ['owner'],
-      problem: `bucket ${bucket} was deleted at the other site, but has versions here; empty it here, or create it there again to get them back`,
+      facts: ['owner', ...Object.keys(settingTable).filter((name) => !guardSettings.includes(name))],
+      problem: `bucket ${bucket} was deleted at the other site, but has versions here; empty it here, or create it there again, with its policy, to get them back`,
     };
   if (error.code === 'BucketAlreadyExists')
     return { problem: `bucket ${bucket} belongs to a different account at each site; delete one of the two` };

@@ -127,7 +127,7 @@ it('lets a drill neither write to the other site, nor fence it, nor end its pair
   expect(await readPairStatus(west.sites.own, signal)).toMatchObject({ here: { writes: 'open' } });
 });
 
-it('gives a bucket its settings back with its versions, if it is made again', async () => {
+it('gives a bucket its public access block back, but no old lifecycle rule, if it is made again', async () => {
   const { world, east, west, pair } = await twoStores();
   const exchange = async () => {
     world.nowMs += 11_000;
@@ -136,14 +136,19 @@ it('gives a bucket its settings back with its versions, if it is made again', as
   await addRule(east);
   await addRule(west);
   await pair();
+  const body =
+    '<PublicAccessBlockConfiguration><BlockPublicPolicy>true</BlockPublicPolicy></PublicAccessBlockConfiguration>';
+  await east.send('PUT /fixed?publicAccessBlock', { key, body });
   await exchange();
   await west.send('PUT /fixed/k', { key });
   expect((await east.send('DELETE /fixed', { key })).status).toBe(204);
   await exchange();
   await east.send('PUT /fixed', { key });
   await exchange();
-  for (const site of [east, west])
-    expect((await site.send('GET /fixed?lifecycle', { key })).status).toBe(200);
+  for (const site of [east, west]) {
+    expect((await site.send('GET /fixed?publicAccessBlock', { key })).status).toBe(200);
+    expect((await site.send('GET /fixed?lifecycle', { key })).status).toBe(404);
+  }
 });
 
 it('keeps the fence of a site that pairs again before it has heard of it', async () => {
