@@ -8,6 +8,7 @@ import { stateKey } from '../../backend/state/keys.ts';
 import { tryBatch } from '../../backend/state/state_rows.ts';
 import { Job } from '../../base/async/job.ts';
 import { essential } from '../../s3db/database.ts';
+import { asValues } from './entries.ts';
 import { OvertakenError } from './ledger.ts';
 import { follow, opened } from './orders.ts';
 import { agreeOn, hasCaughtUp, type Meeting, type OwnSite } from './own_site.ts';
@@ -19,7 +20,7 @@ const pauseMs = { paired: 1000, alone: 5000, most: 30_000 };
 const slowMs = 10_000;
 const maxShown = 20;
 
-/** What a round found of one task, and the state of the sites at which that still holds. */
+/** Cached result of an alignment or a pull. It is valid while `state`, a fingerprint of its inputs, is unchanged. */
 interface Outcome {
   readonly state: string;
   readonly atMs: number;
@@ -90,7 +91,7 @@ export class Exchange {
       const { exchangedMs, agreedMs } = stored;
       const isDue = clock() - (exchangedMs ?? 0) > slowMs || (agreedMs === undefined && 'agreedMs' in fields);
       const settled = isDue ? run.progress : { ...run.progress, exchangedMs, agreedMs };
-      if (isDeepStrictEqual(asStored(settled), asStored(stored))) return;
+      if (isDeepStrictEqual(asValues({ ...settled }), asValues({ ...stored }))) return;
       await progressRow.write(state, { json: (stored = run.progress) });
     };
     try {
@@ -214,8 +215,4 @@ export class Exchange {
     await tryBatch(engine.state, { conditions: [pairRow.unchanged(stored), essential], operations });
     this.#outcomes.clear();
   }
-}
-
-function asStored(progress: Progress): unknown {
-  return JSON.parse(JSON.stringify(progress));
 }

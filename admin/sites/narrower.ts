@@ -1,4 +1,4 @@
-/** Of two values that the sites gave to a fact at the same time, these return one that allows no more than either. */
+/** Merges concurrent changes of policies and lists. The result allows no more than either change does. */
 import { isDeepStrictEqual } from 'node:util';
 
 type Statement = Readonly<Record<string, unknown>>;

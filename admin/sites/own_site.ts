@@ -117,7 +117,7 @@ export class OwnSite {
     const withVerdict = (verdict: string): number => sum(({ comparison }) => comparison?.verdict === verdict);
     const isChecking =
       routes.some((route) => route.isBackfilling || route.isUnconfirmed || route.isEstimate) ||
-      // What is still at the source of a migration isn't queued yet.
+      // Objects that a migration has not copied yet are in no replication queue.
       buckets.some(({ settingPlaces }) => settingPlaces.has('migration'));
     // The second allows for the clocks of other gateways.
     const isOlder = (route: (typeof routes)[number]): boolean =>

@@ -20,7 +20,7 @@ const life = z.object({
   untilMs: z.number(),
 });
 
-/** What a site has yet to send to the other one. */
+/** Totals of a site's replication queues. */
 const queue = z.object({
   versions: z.int(),
   bytes: z.int(),

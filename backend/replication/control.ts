@@ -46,7 +46,7 @@ export interface RouteStatus extends Route {
 export interface ComparisonStatus {
   readonly intervalMs: number;
   readonly sampleShare: number;
-  /** Of the last complete comparison. `unknown`: there has been none with this destination. */
+  /** Result of the last complete comparison. It is `unknown` if this destination was never compared. */
   readonly verdict: 'unknown' | 'equal' | 'different';
   readonly last?: ComparisonResult;
   readonly isRunning: boolean;

@@ -19,7 +19,7 @@ import {
   type Field,
 } from '../state/fields.ts';
 
-/** What a site needs to answer for a version that it doesn't have. `parts` has all of them. */
+/** Metadata of a version at the other site, with all its parts. A site needs it to answer a read of that version. */
 export type DescribedObject = Pick<
   ObjectHead,
   'sizeBytes' | 'etag' | 'lastModifiedMs' | 'metadata' | 'checksum' | 'encryption' | 'tags' | 'lock' | 'parts'

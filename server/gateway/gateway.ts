@@ -170,7 +170,11 @@ export async function startGateway(
       : undefined;
   const { remotes, featureRoutes = [] } = features.admin;
   assert(remotes !== undefined, 'a feature has the remotes');
+  const servedBuckets = config.buckets.flatMap(({ name, pathname }) =>
+    pathname === undefined ? [] : [name],
+  );
   const sites = openSites(context, {
+    served: servedBuckets,
     engine,
     state,
     identities,
@@ -201,10 +205,7 @@ export async function startGateway(
     maintenance: {
       version: readVersion,
       inspector: backend.inspector,
-      servedBuckets:
-        served.cluster === undefined
-          ? config.buckets.flatMap(({ name, pathname }) => (pathname === undefined ? [] : [name]))
-          : [],
+      servedBuckets: served.cluster === undefined ? servedBuckets : [],
       cluster: served.cluster,
     },
     jobs,

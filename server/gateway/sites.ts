@@ -29,6 +29,8 @@ export function openSites(
     readonly remotes: NonNullable<AdminOptions['remotes']>['control'];
     readonly clientTrust: AdminOptions['clientTrust'];
     readonly jobs: JobBoard;
+    /** Buckets that serve a directory. */
+    readonly served: readonly string[];
   },
 ): {
   readonly answer: SiteApi;
@@ -37,13 +39,12 @@ export function openSites(
   /** Call it before the S3 port opens, so that a site that returns after a failover takes no write. */
   readonly start: () => Promise<void>;
 } {
-  const { config, shutdown, logger } = context;
-  const { engine, state, identities, remotes, jobs } = gateway;
+  const { shutdown, logger } = context;
+  const { engine, state, identities, remotes, jobs, served } = gateway;
   const sites = new Sites({
     ...identities,
-    ...{ engine, state, remotes },
+    ...{ engine, state, remotes, served },
     accounts: identities.credentials,
-    served: config.buckets.flatMap(({ name, pathname }) => (pathname === undefined ? [] : [name])),
     checkSetting: (setting) => checkSetting(context, engine, setting),
     otherUses: (remote) => remotes.usesOf(remote, { without: [replicationUses, pairUses] }),
     ownAuthority: async (host) => (await gateway.clientTrust?.(host))?.authority,

@@ -61,7 +61,7 @@ export class PairModel {
   changedByPair(at: Side, view: View): void {
     const before = this.views[at];
     this.views[at] = view;
-    // Of two equal entities of one name, one takes the ID of the other.
+    // If both sites made an equal entity of the same name, they merge the two under one ID.
     for (const [old, name] of before.names) {
       const id = [...view.names].find(([, one]) => one === name)?.[0];
       if (id === undefined || before.names.has(id) || old.includes('/') || !this.#wasOnlyAt(at, old))
