@@ -119,6 +119,9 @@ export class NamespaceNetwork implements TestNetwork {
   async close(): Promise<void> {
     try {
       await this.delay(undefined);
+      // The kernel removes a namespace's interfaces later, when this process may need their names again.
+      const links = JSON.parse(await run('ip', ['-json', 'link', 'show'])) as { ifname: string }[];
+      if (links.some(({ ifname }) => ifname === innerName(0))) await ip([`link del ${innerName(0)}`]);
     } finally {
       await removeNamespaces(this.#id);
     }
@@ -284,7 +287,7 @@ async function removeLeftovers(): Promise<void> {
   }
 }
 
-/** Removes a run's namespaces. This also removes their interfaces and the other ends of those. */
+/** Removes a run's namespaces. The kernel then removes their interfaces and the other ends of those. */
 async function removeNamespaces(id: string): Promise<void> {
   const names = (await namespaces()).filter((name) => new RegExp(`^${id}[rh]`).test(name));
   for (const name of names) {
