@@ -27,10 +27,7 @@ type Listed = Pick<Bucket, 'name' | 'owner' | 'settings'>;
 
 /** The pair sets the first three at each site, and the others describe work of one site. */
 const ownSettings: readonly string[] = ['site', 'versioning', 'replication', 'migration', 'watch'];
-/**
- * These only protect. If a deleted bucket is kept here, the next scan sends them back, and a new bucket of its name gets them.
- * An old policy or lifecycle rule could open or expire that bucket's objects.
- */
+/** These settings only protect. */
 const guardSettings: readonly string[] = ['public-access-block', 'encryption', 'ownership', 'object-lock'];
 const authorize = (): void => undefined;
 
@@ -83,12 +80,7 @@ export class Buckets implements Subject {
 
   /** Returns whether a bucket has neither shared settings nor versions, as one that the config of a new store has made. */
   async isBlank(bucket: Listed): Promise<boolean> {
-    if (Object.keys(factsOf(bucket)).length > 1) return false;
-    const pages = await Promise.all([
-      this.#engine.state.scan({ table: 'objects', prefix: currentKey(bucket.name, ''), limit: 1 }),
-      this.#engine.state.scan({ table: 'versions', prefix: orderedPrefix(bucket.name, ''), limit: 1 }),
-    ]);
-    return pages.every(({ items }) => items.length === 0);
+    return Object.keys(factsOf(bucket)).length === 1 && !(await this.#hasVersions(bucket.name));
   }
 
   /** Starts the walks that ask the other site for each version that it once had, and send what it lacks. */
@@ -166,7 +158,34 @@ export class Buckets implements Subject {
       yield* items.map(({ value }) => value);
   }
 
-  async #apply({ name, before, after }: Arrival): Promise<Refusal | undefined> {
+  async #hasVersions(bucket: string): Promise<boolean> {
+    const pages = await Promise.all([
+      this.#engine.state.scan({ table: 'objects', prefix: currentKey(bucket, ''), limit: 1 }),
+      this.#engine.state.scan({ table: 'versions', prefix: orderedPrefix(bucket, ''), limit: 1 }),
+    ]);
+    return pages.some(({ items }) => items.length > 0);
+  }
+
+  /**
+   * If the other site has deleted a bucket and made it again, the versions that it has here go into the new one. What has
+   * protected them stays, and the next scan sends it back. An old grant or lifecycle rule could open or expire new objects.
+   */
+  async #guarded({ name, before, after, facts }: Arrival): Promise<Values> {
+    const isMadeAgain = facts.includes('owner') && 'owner' in before && 'owner' in after;
+    if (!isMadeAgain || !(await this.#hasVersions(bucketOf(name)))) return after;
+    const guards = Object.entries(before).filter(([fact]) => guardSettings.includes(fact));
+    const [old, recent] = [before['policy'], after['policy']] as (string | undefined)[];
+    const hasDeny = narrowerPolicy(old, undefined) !== undefined;
+    return {
+      ...Object.fromEntries(guards),
+      ...after,
+      ...(hasDeny && { policy: narrowerPolicy(old, recent) }),
+    };
+  }
+
+  async #apply(arrival: Arrival): Promise<Refusal | undefined> {
+    const { name, before } = arrival;
+    const after = await this.#guarded(arrival);
     const bucket = bucketOf(name);
     if (this.served.includes(bucket))
       throw new BackendError('InvalidBucketState', 'Here it serves a directory.');
@@ -270,8 +289,7 @@ function refusalOf(error: unknown, bucket: string): Refusal {
   if (isPassing(error)) return {};
   if (error.code === 'BucketNotEmpty')
     return {
-      facts: ['owner', ...Object.keys(settingTable).filter((name) => !guardSettings.includes(name))],
-      problem: `bucket ${bucket} was deleted at the other site, but has versions here; empty it here, or create it there again, with its policy, to get them back`,
+      problem: `bucket ${bucket} was deleted at the other site, but has versions here; empty it here, or create it there again to get them back`,
     };
   if (error.code === 'BucketAlreadyExists')
     return { problem: `bucket ${bucket} belongs to a different account at each site; delete one of the two` };

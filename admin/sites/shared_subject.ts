@@ -107,6 +107,7 @@ export class SharedSubject {
       name,
       before: valuesOf(entry),
       after: valuesOf({ ...entry, ...incoming }),
+      facts: Object.keys(incoming),
     }));
     const refusals = await subject.apply(
       arrivals.filter(({ before, after }) => !isDeepStrictEqual(before, after)),
@@ -130,8 +131,11 @@ export class SharedSubject {
   }
 
   #entryWith({ entry, incoming = {} }: Stored, values: Values): Entry {
-    const arrived = Object.entries(incoming).filter(([fact, { value }]) =>
-      isDeepStrictEqual(value, values[fact]),
+    // A value that this site had before doesn't show that the change was applied, so it is fetched again.
+    const arrived = Object.entries(incoming).filter(
+      ([fact, { value }]) =>
+        isDeepStrictEqual(value, values[fact]) &&
+        (value === undefined || !isDeepStrictEqual(value, entry[fact]?.value)),
     );
     const known = { ...entry, ...Object.fromEntries(arrived) };
     const atMs = Math.floor(this.#clock());

@@ -9,6 +9,8 @@ export interface Arrival {
   /** If this site no longer has these values, nothing is changed: its own change must be merged first. */
   readonly before: Values;
   readonly after: Values;
+  /** The facts that have changed there. A value can be the same as before, if it was removed and set again. */
+  readonly facts: readonly string[];
 }
 
 /** Says that a change was not made, or only in part. */
