@@ -7,6 +7,9 @@ import type { Caller, Exchange, RequestRates, S3Env } from '../exchange.ts';
 import type { ClientBody } from '../http/client_body.ts';
 import type { Reply } from '../http/reply.ts';
 
+/** The six refusals, by their messages. A new error for each request of a flood would cost a stack trace. */
+const refusals = new Map<string, S3Error>();
+
 /**
  * Puts a request under the rate limits of tenants, if the store has any. It comes after the authentication.
  * @throws S3Error SlowDown if the request's bucket is at its limit
@@ -138,10 +141,9 @@ class MeteredRequest implements RequestRates {
     this.#meters.clear();
     const { kind, accountId, name } = limit;
     this.#exchange.rateRefusal = { kind, name: kind === 'user' ? `${accountId}:${name}` : name, rate };
-    this.#refusal = new S3Error(
-      'SlowDown',
-      `The ${kind} has reached its limit of ${rate} a second. Please reduce your request rate.`,
-    );
+    const message = `The ${kind} has reached its limit of ${rate} a second. Please reduce your request rate.`;
+    this.#refusal = refusals.get(message) ?? new S3Error('SlowDown', message);
+    refusals.set(message, this.#refusal);
     return this.#refusal;
   }
 

@@ -23,7 +23,7 @@ const requestLimit = 20;
 const byteLimit = 1024 ** 2;
 const largeBytes = 128 * 1024;
 const floodMs = 20_000;
-const neighbour = { perSecond: 100, rounds: 5, roundMs: 2400 };
+const neighbour = { perSecond: 100, rounds: 15, roundMs: 2400 };
 const cost = { warmRounds: 6, rounds: 12, requests: 500 };
 
 /** A load that another process sends at a fixed rate, whatever the answers are. */
