@@ -43,7 +43,9 @@ const schedule = named('ScheduledComparison', {
   sample_share: z.number().describe('Share of the versions, from 0 to 1, whose bytes are compared.'),
   verdict: z
     .enum(['unknown', 'equal', 'different'])
-    .describe('Of the last complete comparison. `unknown`: there has been none with this destination.'),
+    .describe(
+      'The result of the last complete comparison. It is `unknown` until one with this destination has ended.',
+    ),
   last: result.nullable(),
   is_running: z.boolean(),
   is_overdue: z.boolean().describe('Whether none has ended for two intervals.'),

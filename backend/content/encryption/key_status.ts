@@ -3,7 +3,7 @@ import { isSameKey, type UsedKey } from './key_register.ts';
 import type { MasterKeys } from './master_keys.ts';
 import { problemsOf } from './vault_keys.ts';
 
-/** Whether new content gets this very key. `unknown` if Vault doesn't say which version is its newest. */
+/** Whether a key is the one that encrypts new content. It is `unknown` if Vault doesn't name its newest version. */
 type Standing = 'current' | 'old' | 'unknown';
 
 /** The master keys of a store, as one gateway sees them. */

@@ -6,7 +6,7 @@ import { objectKey, routeName } from './replication_rows.ts';
 
 // backend/replication/FORMAT.md describes these rows of table `state`.
 
-/** `Difference` explains them. */
+/** The kinds of differences. `Difference` explains each. */
 export const differenceKinds = [
   'pending',
   'failed',
@@ -49,7 +49,7 @@ export interface ComparisonResult extends Tally {
   readonly endedMs: number;
 }
 
-/** This store's versions are walked first, and then those of the destination. */
+/** Position of a comparison, which walks this store's versions first, and then those of the destination. */
 export interface ComparePosition {
   /** Row key in `versions`. */
   readonly after?: Uint8Array;

@@ -16,7 +16,7 @@ export interface QueueEntry {
   readonly queuedMs: number;
   /** Whether the version is sent again, because its copy is lost or hidden. */
   readonly isRepeat?: true;
-  /** Whether a walk over a paired bucket has queued it. The other site has then lacked it since before `queuedMs`. */
+  /** Whether a walk over a paired bucket has queued the version. `queuedMs` then understates how long it has been missing. */
   readonly isCatchingUp?: true;
   /**
    * ID of the key's newest version at the destination before a write was sent there, or empty if it had none. If it is

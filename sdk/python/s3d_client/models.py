@@ -1473,7 +1473,7 @@ ScheduledComparison = TypedDict("ScheduledComparison", {
     "interval_seconds": float,
     # Share of the versions, from 0 to 1, whose bytes are compared.
     "sample_share": float,
-    # Of the last complete comparison. `unknown`: there has been none with this destination.
+    # The result of the last complete comparison. It is `unknown` until one with this destination has ended.
     "verdict": Literal["unknown", "equal", "different"],
     "last": "ComparisonResult | None",
     "is_running": bool,

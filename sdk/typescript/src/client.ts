@@ -1498,7 +1498,7 @@ export interface ScheduledComparison {
   interval_seconds: number;
   /** Share of the versions, from 0 to 1, whose bytes are compared. */
   sample_share: number;
-  /** Of the last complete comparison. `unknown`: there has been none with this destination. */
+  /** The result of the last complete comparison. It is `unknown` until one with this destination has ended. */
   verdict: 'unknown' | 'equal' | 'different';
   last: ComparisonResult | null;
   is_running: boolean;

@@ -101,7 +101,7 @@ export class Transit {
     const data = await this.#callVersion('encrypt', key, {
       context: contextOf(of.purpose),
       plaintext: Buffer.from(of.dataKey).toString('base64'),
-      // If the token may, Vault creates a missing key here, with this type. No key has it, so a deleted key stays deleted.
+      // Vault would create a missing key in this call. An invalid type prevents that, so a deleted key stays deleted.
       type: 'none',
     });
     return wrappedIn(data, key);
