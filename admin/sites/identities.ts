@@ -175,7 +175,7 @@ class Applying {
     return refusals;
   }
 
-  async #apply({ name, before, after }: Arrival): Promise<void> {
+  async #apply({ name, before, after }: Omit<Arrival, 'facts'>): Promise<void> {
     const kind = kindOf(name);
     const here = this.#found.get(name)?.entity;
     const fields = fieldsOf(kind, after, before);
