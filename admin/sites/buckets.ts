@@ -20,15 +20,23 @@ import { settingTable } from '../../s3/settings/table.ts';
 import { essential } from '../../s3db/database.ts';
 import { asValues, isAbsent, type Conflict, type Values } from './entries.ts';
 import { inBoth, narrowerPolicy } from './narrower.ts';
-import type { Arrival, Refusal, Subject } from './subject.ts';
+import type { Arrival, Existing, Refusal, Subject } from './subject.ts';
 
 type Changes = Partial<Record<BucketSetting, string | undefined>>;
-type Listed = Pick<Bucket, 'name' | 'owner' | 'settings'>;
+type Listed = Pick<Bucket, 'name' | 'owner' | 'settings' | 'createdMs'>;
 
 /** The pair sets the first three at each site, and the others describe work of one site. */
 const ownSettings: readonly string[] = ['site', 'versioning', 'replication', 'migration', 'watch'];
-/** These settings only protect. */
-const guardSettings: readonly string[] = ['public-access-block', 'encryption', 'ownership', 'object-lock'];
+/** The settings that decide who reaches objects, and how long they stay. */
+const guardedSettings = [
+  'policy',
+  'acl',
+  'public-access-block',
+  'ownership',
+  'encryption',
+  'object-lock',
+  'lifecycle',
+] as const;
 const authorize = (): void => undefined;
 
 export interface SettingOfBucket {
@@ -75,7 +83,7 @@ export class Buckets implements Subject {
     const request = { owner: anybody, ofAllOwners: true, withSettings: true, maxBuckets: Infinity };
     return (await listBuckets(this.#engine, request)).buckets
       .filter(({ name }) => !this.served.includes(name))
-      .map(({ name, owner, settings = new Map() }) => ({ name, owner, settings }));
+      .map(({ name, owner, createdMs, settings = new Map() }) => ({ name, owner, createdMs, settings }));
   }
 
   /** Returns whether a bucket has neither shared settings nor versions, as one that the config of a new store has made. */
@@ -93,9 +101,12 @@ export class Buckets implements Subject {
     }
   }
 
-  async read(): Promise<Map<string, Values>> {
+  async read(): Promise<Map<string, Existing>> {
     return new Map(
-      (await this.list()).map((bucket) => [`${bucket.owner.id}/${bucket.name}`, factsOf(bucket)]),
+      (await this.list()).map((bucket) => [
+        `${bucket.owner.id}/${bucket.name}`,
+        { values: factsOf(bucket), createdMs: bucket.createdMs },
+      ]),
     );
   }
 
@@ -123,7 +134,7 @@ export class Buckets implements Subject {
     for (const arrival of arrivals.toSorted(
       (a, b) => Number('owner' in a.after) - Number('owner' in b.after),
     )) {
-      const refusal = await this.#apply(arrival).catch((error: unknown) =>
+      const refusal = await this.#applyGuarded(arrival).catch((error: unknown) =>
         refusalOf(error, bucketOf(arrival.name)),
       );
       if (refusal !== undefined) refusals.set(arrival.name, refusal);
@@ -167,25 +178,32 @@ export class Buckets implements Subject {
   }
 
   /**
-   * If the other site has deleted a bucket and made it again, the versions that it has here go into the new one. What has
-   * protected them stays, and the next scan sends it back. An old grant or lifecycle rule could open or expire new objects.
+   * If the other site has recreated a bucket, the versions that it has here go into the new one. So the settings of each
+   * bucket must neither open nor expire the objects of the other. The next scan sends the stricter result back.
    */
-  async #guarded({ name, before, after, facts }: Arrival): Promise<Values> {
-    const isMadeAgain = facts.includes('owner') && 'owner' in before && 'owner' in after;
-    if (!isMadeAgain || !(await this.#hasVersions(bucketOf(name)))) return after;
-    const guards = Object.entries(before).filter(([fact]) => guardSettings.includes(fact));
-    const [old, recent] = [before['policy'], after['policy']] as (string | undefined)[];
-    const hasDeny = narrowerPolicy(old, undefined) !== undefined;
+  async #applyGuarded(arrival: Arrival): Promise<Refusal | undefined> {
+    const { name, before, after, recreated } = arrival;
+    if (recreated === undefined || !('owner' in after) || !(await this.#hasVersions(bucketOf(name))))
+      return this.#apply(arrival);
+    const stricter = guardedSettings.flatMap((fact): [string, unknown][] => {
+      const [earlier, later] = [before[fact], recreated[fact]];
+      const value = earlier === later ? later : this.resolve({ fact, earlier, later }, undefined);
+      return value === after[fact] ? [] : [[fact, value]];
+    });
+    const refusal = await this.#apply({
+      ...arrival,
+      after: asValues({ ...after, ...Object.fromEntries(stricter) }),
+    });
+    if (stricter.length === 0 || (refusal !== undefined && refusal.facts === undefined)) return refusal;
+    const facts = stricter.map(([fact]) => fact).join(', ');
     return {
-      ...Object.fromEntries(guards),
-      ...after,
-      ...(hasDeny && { policy: narrowerPolicy(old, recent) }),
+      facts: [],
+      ...refusal,
+      conflict: `${this.describe(name)}, which was deleted and created again: ${facts}`,
     };
   }
 
-  async #apply(arrival: Arrival): Promise<Refusal | undefined> {
-    const { name, before } = arrival;
-    const after = await this.#guarded(arrival);
+  async #apply({ name, before, after }: Arrival): Promise<Refusal | undefined> {
     const bucket = bucketOf(name);
     if (this.served.includes(bucket))
       throw new BackendError('InvalidBucketState', 'Here it serves a directory.');

@@ -15,6 +15,8 @@ const fact = z.object({
   stamp: z.string(),
   /** Stamps of the changes that this one replaced, the latest first. */
   past: z.array(z.string()).readonly(),
+  /** How often the fact was set by deleting the whole and creating it again. Only buckets count this. */
+  recreations: z.number().optional(),
 });
 export const entrySchema = z.record(z.string(), fact).readonly();
 
@@ -46,16 +48,24 @@ export function isAbsent(values: Values): boolean {
   return Object.keys(values).length === 0;
 }
 
-/** Returns the facts that must change for the entry to have these values. */
+/** Returns the facts that must change for the entry to have these values. All values of a recreated whole are new. */
 export function changedFacts(
   entry: Entry,
-  now: { readonly values: Values; readonly atMs: number; readonly newStamp: () => string },
+  now: {
+    readonly values: Values;
+    readonly atMs: number;
+    readonly newStamp: () => string;
+    readonly isRecreated?: boolean;
+  },
 ): Entry {
   const changed: Record<string, Fact> = {};
   for (const name of Object.keys({ ...entry, ...now.values })) {
     const [before, value] = [entry[name], now.values[name]];
-    if (isDeepStrictEqual(before?.value, value)) continue;
+    const isRecreated = now.isRecreated === true && value !== undefined;
+    if (!isRecreated && isDeepStrictEqual(before?.value, value)) continue;
+    const recreations = (before?.recreations ?? 0) + Number(isRecreated);
     changed[name] = {
+      ...(recreations > 0 && { recreations }),
       value,
       atMs: Math.max(now.atMs, (before?.atMs ?? 0) + 1),
       stamp: now.newStamp(),
@@ -99,7 +109,14 @@ function joined([one, other]: [Fact, Fact], resolve: (values: Omit<Conflict, 'fa
   const past = [later.stamp, earlier.stamp, ...later.past.slice(0, half), ...earlier.past.slice(0, half)];
   // With the value in the stamp, two sites that decide differently find another conflict, and not a false agreement.
   const stamp = hash('sha256', JSON.stringify([earlier.stamp, later.stamp, value]), 'base64url').slice(0, 12);
-  return { value, atMs: later.atMs, stamp, past: [...new Set(past)] };
+  const recreations = Math.max(one.recreations ?? 0, other.recreations ?? 0);
+  return {
+    value,
+    atMs: later.atMs,
+    stamp,
+    past: [...new Set(past)],
+    ...(recreations > 0 && { recreations }),
+  };
 }
 
 /** Returns a hash that is equal for equal entries, and tells nothing of their secrets. */

@@ -25,7 +25,7 @@ import {
   withRevocations,
   type SharedKey,
 } from './identity_facts.ts';
-import type { Arrival, Refusal, Subject } from './subject.ts';
+import type { Arrival, Existing, Refusal, Subject } from './subject.ts';
 
 type Entity = Entities[Kind];
 
@@ -59,9 +59,9 @@ export class Identities implements Subject {
     return Buffer.from(mark ?? []).toString('hex');
   }
 
-  async read(): Promise<Map<string, Values | undefined>> {
+  async read(): Promise<Map<string, Existing | undefined>> {
     const found = await readAll(this.#directory, this.#sealer);
-    return new Map([...found].map(([name, { values }]) => [name, values]));
+    return new Map([...found].map(([name, { values }]) => [name, values && { values }]));
   }
 
   resolve(conflict: Conflict): unknown {
@@ -175,7 +175,7 @@ class Applying {
     return refusals;
   }
 
-  async #apply({ name, before, after }: Omit<Arrival, 'facts'>): Promise<void> {
+  async #apply({ name, before, after }: Arrival): Promise<void> {
     const kind = kindOf(name);
     const here = this.#found.get(name)?.entity;
     const fields = fieldsOf(kind, after, before);

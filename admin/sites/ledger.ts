@@ -28,6 +28,8 @@ export interface Stored {
   readonly entry: Entry;
   /** Facts of the other site that are being applied. After a crash, they tell its changes from those of this site. */
   readonly incoming?: Entry | undefined;
+  /** `Existing.createdMs` at the last scan. */
+  readonly createdMs?: number | undefined;
 }
 
 /** The ledger as one round has read it. `write` keeps it current. */

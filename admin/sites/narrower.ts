@@ -4,6 +4,7 @@ import { isDeepStrictEqual } from 'node:util';
 type Statement = Readonly<Record<string, unknown>>;
 
 interface PolicyDocument {
+  readonly Version?: string;
   readonly Statement: Statement | readonly Statement[];
 }
 
@@ -33,7 +34,14 @@ export function narrowerPolicy(earlier: string | undefined, later: string | unde
   const statements = [...kept, ...added.map((statement) => ({ ...statement, Sid: undefined }))];
   // A policy needs a statement, so those of the later one stay in a form that never applies.
   const Statement = statements.length > 0 ? statements : recent.map((one) => ({ ...one, Condition: never }));
-  return JSON.stringify({ ...(JSON.parse(later ?? earlier ?? '{}') as PolicyDocument), Statement });
+  // Only this version has variables. In any other, an added Deny that has one would match nothing.
+  const { Version } = JSON.parse(earlier ?? '{}') as PolicyDocument;
+  const version = added.length > 0 && Version === '2012-10-17' && { Version };
+  return JSON.stringify({
+    ...(JSON.parse(later ?? earlier ?? '{}') as PolicyDocument),
+    ...version,
+    Statement,
+  });
 }
 
 function statementsOf(text: string | undefined): Statement[] {

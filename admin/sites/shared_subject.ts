@@ -1,18 +1,9 @@
 import { setImmediate } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
-import {
-  changedFacts,
-  isAbsent,
-  mergedFacts,
-  partOf,
-  valuesOf,
-  type Entry,
-  type Fact,
-  type Values,
-} from './entries.ts';
+import { changedFacts, isAbsent, mergedFacts, partOf, valuesOf, type Entry, type Fact } from './entries.ts';
 import { digestIfAny, type Ledger, type LedgerView, type Stored } from './ledger.ts';
 import type { AnswerOf, OtherSite } from './protocol.ts';
-import type { Subject } from './subject.ts';
+import type { Existing, Subject } from './subject.ts';
 
 /** A removal is remembered for this long, so that a site that is restored from a backup brings nothing back. */
 const keepRemovalsMs = 400 * 86_400_000;
@@ -71,12 +62,13 @@ export class SharedSubject {
     let count = 0;
     for (const name of names) {
       if (++count % entriesPerTurn === 0) await setImmediate();
-      const values = found.has(name) || again.has(name) ? found.get(name) : {};
-      if (values === undefined) continue;
+      const now: Existing | undefined = found.has(name) || again.has(name) ? found.get(name) : { values: {} };
+      if (now === undefined) continue;
       const stored = view.entries.get(name) ?? { entry: {} };
-      const entry = withoutOldRemovals(this.#entryWith(stored, values), agreedMs);
-      if (stored.incoming !== undefined || digestIfAny(name, entry) !== digestIfAny(name, stored.entry))
-        changes.set(name, { entry });
+      const entry = withoutOldRemovals(this.#entryWith(stored, now), agreedMs);
+      const isSame =
+        digestIfAny(name, entry) === digestIfAny(name, stored.entry) && now.createdMs === stored.createdMs;
+      if (stored.incoming !== undefined || !isSame) changes.set(name, { entry, createdMs: now.createdMs });
     }
     await this.ledger.write(view, changes, isStill ? mark : undefined);
     return view;
@@ -89,7 +81,7 @@ export class SharedSubject {
     const merged = new Map<string, Stored & { readonly incoming: Entry }>();
     const conflicts = new Map<string, string>();
     for await (const [name, sent] of this.#differing(view, other)) {
-      const { entry = {} } = view.entries.get(name) ?? {};
+      const { entry = {}, createdMs } = view.entries.get(name) ?? {};
       const theirs = withoutOldRemovals(sent, this.#clock(), entry);
       const living = [entry, theirs].map(valuesOf).filter((values) => !isAbsent(values));
       const facts: string[] = [];
@@ -97,7 +89,7 @@ export class SharedSubject {
         facts.push(conflict.fact);
         return subject.resolve(conflict, living.length === 1 ? living[0] : undefined);
       });
-      if (!isAbsent(incoming)) merged.set(name, { entry, incoming });
+      if (!isAbsent(incoming)) merged.set(name, { entry, incoming, createdMs });
       if (facts.length > 0)
         conflicts.set(name, `${subject.describe(name, living[0] ?? {})}: ${facts.join(', ')}`);
     }
@@ -107,13 +99,15 @@ export class SharedSubject {
       name,
       before: valuesOf(entry),
       after: valuesOf({ ...entry, ...incoming }),
-      facts: Object.keys(incoming),
+      recreated: isRecreation(entry, incoming) ? valuesOf(incoming) : undefined,
     }));
     const refusals = await subject.apply(
-      arrivals.filter(({ before, after }) => !isDeepStrictEqual(before, after)),
+      arrivals.filter(
+        ({ before, after, recreated }) => recreated !== undefined || !isDeepStrictEqual(before, after),
+      ),
     );
     const applied = new Map<string, Stored>();
-    for (const [name, { entry, incoming }] of merged) {
+    for (const [name, { entry, incoming, createdMs }] of merged) {
       const refusal = refusals.get(name);
       const taken = Object.entries(incoming).flatMap(([name, fact]): [string, Fact][] => {
         if (refusal === undefined || refusal.facts?.includes(name) === false) return [[name, fact]];
@@ -121,16 +115,16 @@ export class SharedSubject {
         const isKept = narrowed === undefined || isDeepStrictEqual(narrowed[name], entry[name]?.value);
         return isKept ? [] : [[name, partOf(fact, narrowed[name])]];
       });
-      applied.set(name, { entry: { ...entry, ...Object.fromEntries(taken) } });
+      applied.set(name, { entry: { ...entry, ...Object.fromEntries(taken) }, createdMs });
       if (refusal?.problem !== undefined) pulled.problems.push(refusal.problem);
-      const conflict = conflicts.get(name);
-      if (refusal === undefined && conflict !== undefined) pulled.conflicts.push(conflict);
+      const conflict = refusal === undefined ? conflicts.get(name) : refusal.conflict;
+      if (conflict !== undefined) pulled.conflicts.push(conflict);
     }
     await this.ledger.write(view, applied);
     return pulled;
   }
 
-  #entryWith({ entry, incoming = {} }: Stored, values: Values): Entry {
+  #entryWith({ entry, incoming = {}, createdMs: knownMs }: Stored, { values, createdMs }: Existing): Entry {
     // A value that this site had before doesn't show that the change was applied, so it is fetched again.
     const arrived = Object.entries(incoming).filter(
       ([fact, { value }]) =>
@@ -139,7 +133,9 @@ export class SharedSubject {
     );
     const known = { ...entry, ...Object.fromEntries(arrived) };
     const atMs = Math.floor(this.#clock());
-    return { ...known, ...changedFacts(known, { values, atMs, newStamp: this.#newStamp }) };
+    const wasDeleted = !isAbsent(known) && isAbsent(valuesOf(known));
+    const isRecreated = createdMs !== undefined && (wasDeleted || (knownMs ?? createdMs) !== createdMs);
+    return { ...known, ...changedFacts(known, { values, atMs, newStamp: this.#newStamp, isRecreated }) };
   }
 
   async *#differing(view: LedgerView, other: OtherSite): AsyncGenerator<readonly [string, Entry]> {
@@ -159,6 +155,13 @@ export class SharedSubject {
       for (const entry of entries) yield [names.shift() ?? '', entry];
     }
   }
+}
+
+function isRecreation(entry: Entry, incoming: Entry): boolean {
+  return Object.entries(entry).some(
+    ([name, { value, recreations = 0 }]) =>
+      value !== undefined && (incoming[name]?.recreations ?? 0) > recreations,
+  );
 }
 
 /** @param known facts that stay, because they still have something to remove */

@@ -9,14 +9,23 @@ export interface Arrival {
   /** If this site no longer has these values, nothing is changed: its own change must be merged first. */
   readonly before: Values;
   readonly after: Values;
-  /** The facts that have changed there. A value can be the same as before, if it was removed and set again. */
-  readonly facts: readonly string[];
+  /** Present if the other site has deleted the whole and created it again: the values that it has set since. */
+  readonly recreated?: Values | undefined;
+}
+
+/** Something that exists at this site. */
+export interface Existing {
+  readonly values: Values;
+  /** If a name can be reused, this time at this site shows a deletion and a creation between two scans. */
+  readonly createdMs?: number;
 }
 
 /** Says that a change was not made, or only in part. */
 export interface Refusal {
   /** What the operator must do. Absent if the next exchange will succeed by itself. */
   readonly problem?: string;
+  /** What was made stricter than the other site has asked. The status lists it among the conflicts. */
+  readonly conflict?: string;
   /** The facts that stay as they were. Default: all. */
   readonly facts?: readonly string[];
   /** The values with what the change revokes, if that was applied all the same. */
@@ -28,8 +37,8 @@ export interface Subject {
   readonly name: SubjectName;
   /** Returns a text that differs after every change. It is much cheaper than `read`. */
   mark(): Promise<string>;
-  /** Returns the values of all that exists, by the names of their entries. Undefined for one that was read amid a change. */
-  read(): Promise<ReadonlyMap<string, Values | undefined>>;
+  /** Returns all that exists, by the names of their entries. Undefined for one that was read amid a change. */
+  read(): Promise<ReadonlyMap<string, Existing | undefined>>;
   /** Returns the value that wins. `living` has the values of the one side that hasn't deleted the whole. */
   resolve(conflict: Conflict, living: Values | undefined): unknown;
   /**

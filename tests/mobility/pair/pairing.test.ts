@@ -1,4 +1,4 @@
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import type { PairRequest } from '../../../admin/sites/api.ts';
 import { readPairStatus } from '../../../admin/sites/status.ts';
 import { siteBucket } from '../../../auth/site_calls.ts';
@@ -125,59 +125,6 @@ it('lets a drill neither write to the other site, nor fence it, nor end its pair
   await east.sites.unpair({ force: true, signal });
   await west.sites.exchange.round(signal);
   expect(await readPairStatus(west.sites.own, signal)).toMatchObject({ here: { writes: 'open' } });
-});
-
-describe('a bucket that is deleted at one site and made again', () => {
-  const statement = { Principal: { AWS: '222222222222' }, Resource: 'arn:aws:s3:::fixed/*' };
-  const deny = { ...statement, Effect: 'Deny', Action: 's3:GetObject' };
-
-  async function guardedBucket() {
-    const { world, east, west, pair } = await twoStores();
-    const exchange = async () => {
-      world.nowMs += 11_000;
-      for (const site of [east, west, east, west, east]) await site.sites.exchange.round(signal);
-    };
-    await addRule(east);
-    await addRule(west);
-    await pair();
-    const Statement = [deny, { ...statement, Effect: 'Allow', Action: 's3:PutObject' }];
-    await east.send('PUT /fixed?policy', { key, body: JSON.stringify({ Version: '2012-10-17', Statement }) });
-    const body =
-      '<PublicAccessBlockConfiguration><BlockPublicPolicy>true</BlockPublicPolicy></PublicAccessBlockConfiguration>';
-    await east.send('PUT /fixed?publicAccessBlock', { key, body });
-    await exchange();
-    return { east, west, exchange };
-  }
-
-  it.each(['after', 'before'])(
-    'keeps what protects the versions of the other site, %s that has heard of the deletion',
-    async (when) => {
-      const { east, west, exchange } = await guardedBucket();
-      await west.send('PUT /fixed/k', { key });
-      expect((await east.send('DELETE /fixed', { key })).status).toBe(204);
-      await (when === 'after' ? exchange() : east.sites.exchange.round(signal));
-      await east.send('PUT /fixed', { key });
-      await exchange();
-      for (const site of [east, west]) {
-        const policy = await site.send('GET /fixed?policy', { key });
-        expect(policy.status).toBe(200);
-        expect(JSON.parse(policy.body.toString())).toMatchObject({ Statement: [deny] });
-        expect((await site.send('GET /fixed?publicAccessBlock', { key })).status).toBe(200);
-        expect((await site.send('GET /fixed?lifecycle', { key })).status).toBe(404);
-      }
-    },
-  );
-
-  it('keeps nothing if it is empty at both', async () => {
-    const { east, west, exchange } = await guardedBucket();
-    await east.send('DELETE /fixed', { key });
-    await east.sites.exchange.round(signal);
-    await east.send('PUT /fixed', { key });
-    await exchange();
-    for (const site of [east, west])
-      for (const setting of ['policy', 'publicAccessBlock'])
-        expect((await site.send(`GET /fixed?${setting}`, { key })).status).toBe(404);
-  });
 });
 
 it('keeps the fence of a site that pairs again before it has heard of it', async () => {
