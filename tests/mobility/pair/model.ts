@@ -126,6 +126,7 @@ export class PairModel {
       const { at, permit, isGiven } = change;
       const isContested = this.#recent.some((one) => one.at !== at && this.#overlap(one.permit, permit));
       const isGone = permit.includes('> is ') && !this.views[at].names.has(idsIn(permit)[0] ?? '');
+      if (isGiven && this.#mayBeGuarded(permit)) continue;
       if (!isContested && !isGone && permits.has(permit) !== isGiven && !this.#hasClash())
         this.#fail('a change without a conflict is kept', at, `${isGiven ? '' : 'not '}${permit}`);
     }
@@ -135,6 +136,16 @@ export class PairModel {
   /** Returns the versions that only the other site has. */
   lacks(at: Side): Set<string> {
     return this.views[opposite(at)].versions.difference(this.views[at].versions).difference(this.deleted);
+  }
+
+  /** Returns whether a permit is a setting of a deleted bucket's successor, which may get the old one's versions. */
+  #mayBeGuarded(permit: string): boolean {
+    const [id] = idsIn(permit);
+    return (
+      /> (?:allows|spares|expires) /.test(permit) &&
+      this.#recent.some((one) => !one.isGiven && one.permit === `<${id}> exists`) &&
+      this.#written.values().some((version) => version.startsWith(`${id} `))
+    );
   }
 
   /** Returns whether both sites have given one name. An entity that is refused for that loses what it would gain. */
