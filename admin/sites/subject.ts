@@ -24,7 +24,7 @@ export interface Existing {
 export interface Refusal {
   /** What the operator must do. Absent if the next exchange will succeed by itself. */
   readonly problem?: string;
-  /** What was made stricter than the other site has asked. The status lists it among the conflicts. */
+  /** The text of a conflict for the status, if stricter values were applied than those that arrived. */
   readonly conflict?: string;
   /** The facts that stay as they were. Default: all. */
   readonly facts?: readonly string[];
