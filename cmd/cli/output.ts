@@ -1,4 +1,5 @@
 import { visibleLine, visibleText } from '../../base/text/visible_text.ts';
+import type { Reporter } from '../../provision/reporter.ts';
 import type { FailureKind } from '../../server/errors.ts';
 
 /** The part of a standard stream that commands use. */
@@ -25,7 +26,7 @@ const clearLine = '\r\u001b[K';
  * Output of a command. With `-json`, standard output has nothing but JSON objects, one on each line. Invisible characters
  * are escaped in both forms, because names come from clients.
  */
-export class Output {
+export class Output implements Reporter {
   readonly isJson: boolean;
   readonly #options: OutputOptions;
   #lastProgress: string | undefined;

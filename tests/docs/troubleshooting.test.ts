@@ -2,7 +2,7 @@ import { globSync, readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 
 test('the messages that the troubleshooting page quotes are in the source', () => {
-  const source = globSync('{auth,backend,base,cmd,s3,s3db,server,shards,transport}/**/*.ts')
+  const source = globSync('{auth,backend,base,cmd,control,provision,s3,s3db,server,shards,transport}/**/*.ts')
     .filter((file) => !file.endsWith('.test.ts'))
     .map((file) => readFileSync(file, 'utf8'))
     .join('\n');
