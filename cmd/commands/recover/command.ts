@@ -6,9 +6,9 @@ import { UsageError } from '../../../server/errors.ts';
 import type { Call } from '../../cli/call.ts';
 import { requestOf } from '../database/archive/restore.ts';
 import { withServerConfig } from '../server/recover.ts';
-import { openHost } from './host.ts';
-import { recoverCluster } from './hosts/recover_cluster.ts';
-import { recoverFiles, recoverMachine } from './machine.ts';
+import { openHost } from '../../../provision/recover/host.ts';
+import { recoverCluster } from '../../../provision/recover/hosts/recover_cluster.ts';
+import { recoverFiles, recoverMachine } from '../../../provision/recover/machine.ts';
 
 /** Runs `s3d recover`. */
 export async function recover(call: Call): Promise<number> {

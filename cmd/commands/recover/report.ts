@@ -7,9 +7,9 @@ import { diskFolder, mountPointOf, nameOf } from '../../../server/disks/director
 import { exitCodes } from '../../../server/errors.ts';
 import type { Call } from '../../cli/call.ts';
 import { isInside } from '../setup/init/lists.ts';
-import { ownMembers, type Host } from './host.ts';
-import { givenBasePath } from './host_files.ts';
-import type { Layout } from './layout.ts';
+import { ownMembers, type Host } from '../../../provision/recover/host.ts';
+import { givenBasePath } from '../../../provision/recover/host_files.ts';
+import type { Layout } from '../../../provision/recover/layout.ts';
 
 interface Planned {
   readonly host: Host;

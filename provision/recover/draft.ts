@@ -1,0 +1,252 @@
+import { createReadStream } from 'node:fs';
+import { appendFile, copyFile, rm, statfs } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { builtInKey } from '../../backend/content/encryption/built_in_key.ts';
+import { KeyringError } from '../../backend/content/encryption/errors.ts';
+import { keyRowPrefix, neededKeyOf } from '../../backend/content/encryption/key_register.ts';
+import { readKeyring } from '../../backend/content/encryption/key_source.ts';
+import { Keyring } from '../../backend/content/encryption/keyring.ts';
+import { placeInVault } from '../../backend/content/encryption/vault_keys.ts';
+import { epochPrefix } from '../../backend/distributed/epochs.ts';
+import { diskArchiveRow } from '../../backend/state/archive_rows.ts';
+import { backupRows, recordBackup } from '../../backend/state/backup_rows.ts';
+import { deleteRow, putRow, scanPages } from '../../backend/state/state_rows.ts';
+import { makeDirectory } from '../../base/files/durable_directories.ts';
+import { counted } from '../../base/text/counted.ts';
+import { replayInto } from '../../s3db/backup/archive/replay.ts';
+import { loadBackup, loadReplica, writeOffline } from '../../s3db/cluster/offline_state.ts';
+import { StateMachine } from '../../s3db/state/state_machine.ts';
+import { decodeValues, valuesRow } from '../../server/config/stored_values.ts';
+import { UsageError } from '../../server/errors.ts';
+import { keySource } from '../../server/gateway/encryption.ts';
+import type { Call } from '../../cmd/cli/call.ts';
+import { checkContent, type ContentCounts, type Unreadable } from './check_content.ts';
+import { workSuffix } from './find_disks.ts';
+import { followUpOf, isMigrating } from './follow_up.ts';
+import type { Host, SurvivingNode } from './host.ts';
+import { warningsOfMarks } from './marks.ts';
+import { hasServed, originOf, originRows, readMarks } from './origin.ts';
+import type { Choice, Source } from './source.ts';
+
+/** The chosen metadata in a temporary folder, checked against the shards. */
+export interface Draft {
+  readonly state: StateMachine;
+  readonly counts: Readonly<ContentCounts>;
+  /** `unchecked`: nothing is known to be unreadable, but some content lies at a remote. */
+  readonly content: 'whole' | 'unchecked' | 'unreadable';
+  /** The first of the versions that can't be read. */
+  readonly unreadable: readonly Unreadable[];
+  /** The result of the check, for the operator. The lines have names that clients have chosen. */
+  readonly lines: readonly string[];
+  readonly warnings: readonly string[];
+  /** What to do once s3d runs. */
+  readonly steps: readonly string[];
+  /** Writes all versions that can't be read to a file in `base_path`, and returns its path. Null if there are none. */
+  saveUnreadable(): Promise<string | null>;
+  /** Removes the folder. */
+  close(): Promise<void>;
+}
+
+interface DraftOptions {
+  readonly host: Host;
+  readonly nodes: readonly SurvivingNode[];
+  readonly choice: Choice;
+  /** The nodes of all hosts whose disks were removed. */
+  readonly released: readonly number[];
+}
+
+const maxShown = 20;
+const progressRows = 200_000;
+
+/** Loads the chosen source, which must be on this host if it is a replica, and checks it. */
+export async function buildDraft(call: Call, options: DraftOptions): Promise<Draft> {
+  const { host, nodes, choice, released } = options;
+  const isNew = choice.keeps.length === 0;
+  const folder = await makeWorkFolder(call, host);
+  const list = join(folder, 'unreadable.jsonl');
+  const state = await StateMachine.open(folder);
+  const close = (): Promise<void> => state.close().finally(() => rm(folder, { recursive: true }));
+  try {
+    call.output.progress('loading the metadata');
+    await load(state, choice.source);
+    await resetArchiveReport(state);
+    await endEpochs(state);
+    const changes = isNew ? await keepArchiveOn(state, options) : [];
+    const { keyring, warnings } = await openKeyring(host);
+    warnings.push(...(await warningsOfKeys(state, keyring)));
+    const unreadable: Unreadable[] = [];
+    let rows = 0;
+    const counts = await checkContent(state, {
+      nodes,
+      keyring,
+      readsShards: call.has('read-shards'),
+      onUnreadable: async (versions) => {
+        unreadable.push(...versions.slice(0, maxShown - unreadable.length));
+        await appendFile(list, versions.map((one) => `${JSON.stringify(one)}\n`).join(''), { mode: 0o600 });
+      },
+      onProgress: (more) => {
+        rows += more;
+        call.output.progress(
+          `checking the objects${rows < progressRows ? '' : `: ${rows - (rows % progressRows)} rows`}`,
+        );
+      },
+    });
+    const [origin, marks] = [originOf(await state.getMany(originRows)), await readMarks(nodes)];
+    warnings.push(...warningsOfMarks(origin, marks, choice));
+    if (marks.length > 0 && !hasServed(origin, marks)) warnings.push(...judgeBackup(choice.source, counts));
+    // A majority goes on without the draft's corrections.
+    if (!isNew && counts.moved > 0)
+      warnings.push('some objects can be read only when repair has found their shards on other disks');
+    const followUp = isNew ? await followUpOf(state, released) : { warnings: [], steps: [] };
+    const hasUnchecked = counts.remote > 0 || (await isMigrating(state));
+    const saveUnreadable = async (): Promise<string | null> => {
+      if (counts.unreadable === 0) return null;
+      const file = join(host.config.base_path, `unreadable-${Date.now()}.jsonl`);
+      await copyFile(list, file);
+      return file;
+    };
+    return {
+      state,
+      counts,
+      unreadable,
+      content: counts.unreadable > 0 ? 'unreadable' : hasUnchecked ? 'unchecked' : 'whole',
+      lines: [
+        ...changes,
+        ...describe(counts, unreadable),
+        ...(hasUnchecked ? ['Content in tiers and at the sources of migrations was not checked.'] : []),
+      ],
+      warnings: [...warnings, ...followUp.warnings],
+      steps: followUp.steps,
+      saveUnreadable,
+      close,
+    };
+  } catch (error) {
+    await close();
+    throw error;
+  }
+}
+
+/** Makes an empty folder on the disk with the most room. The temporary folder of a system is often small, or in memory. */
+async function makeWorkFolder(call: Call, { found, config, clusterId }: Host): Promise<string> {
+  const given = call.text('work-dir');
+  const places =
+    found.nodes.length > 0
+      ? found.nodes.map(({ path }) => path)
+      : found.replicas.map(({ path }) => dirname(path));
+  const name = `${clusterId}.${workSuffix}`;
+  let best = { place: config.base_path, freeBytes: -1 };
+  for (const place of places) {
+    await rm(join(place, name), { recursive: true, force: true });
+    const { bavail, bsize } = await statfs(place);
+    if (bavail * bsize > best.freeBytes) best = { place, freeBytes: bavail * bsize };
+  }
+  const folder = join(given ?? best.place, name);
+  await rm(folder, { recursive: true, force: true });
+  await makeDirectory(folder, 0o700);
+  return folder;
+}
+
+async function load(state: StateMachine, source: Source): Promise<void> {
+  if (source.kind === 'replica') return loadReplica(state, source.replica);
+  if (source.kind === 'archive') return replayInto(state, source.archive);
+  await loadBackup(state, createReadStream(source.file, { highWaterMark: 1024 * 1024 }));
+  // A backup doesn't contain its own record, which keeps its content in case that it is needed once more.
+  const { logTime, created, index } = source.backup;
+  const { items } = await state.scan({ table: 'state', prefix: backupRows.key, limit: 100 });
+  const keys = items.map(({ key }) => key);
+  await writeOffline(state, recordBackup({ createdMs: Date.parse(logTime ?? created), index }, keys));
+}
+
+/** The report is about the old database. With it, `health` would call the new one archived before it is. */
+async function resetArchiveReport(state: StateMachine): Promise<void> {
+  const report = await diskArchiveRow.read(state);
+  if (report === undefined) return;
+  await writeOffline(state, [diskArchiveRow.put({ ...report, state: 'starting', index: 0, untilMs: 0 })]);
+}
+
+/** A state from before the archive was turned on would turn it off. Returns a line for the operator if it prevents that. */
+async function keepArchiveOn(state: StateMachine, { host, choice }: DraftOptions): Promise<string[]> {
+  const values = decodeValues(await state.get(valuesRow.table, valuesRow.key));
+  const stored = values['archive.disks'];
+  // The archiver may write one more file after the command that turns it off.
+  const wasJustTurnedOff = stored === false && choice.archives !== undefined;
+  if (!choice.isArchivedLater || wasJustTurnedOff || (stored ?? host.config.archive.disks) === true)
+    return [];
+  const value = Buffer.from(JSON.stringify({ ...values, 'archive.disks': true }));
+  await writeOffline(state, [putRow(valuesRow.key, value)]);
+  return ['The archive on the disks stays on, although it was off in this state.'];
+}
+
+/** No upload outlives a recovery. Until their epochs had expired, no disk could be removed. */
+async function endEpochs(state: StateMachine): Promise<void> {
+  for await (const { items } of scanPages(state, { table: 'state', prefix: epochPrefix, limit: 1000 })) {
+    if (items.length > 0)
+      await writeOffline(
+        state,
+        items.map(({ key }) => deleteRow(key)),
+      );
+  }
+}
+
+async function openKeyring({ config, secret }: Host): Promise<{ keyring: Keyring; warnings: string[] }> {
+  const builtIn = builtInKey(secret);
+  const source = keySource(config);
+  try {
+    const keyring =
+      source === undefined ? Keyring.ofBuiltIn(builtIn) : (await readKeyring(source)).withBuiltIn(builtIn);
+    return { keyring, warnings: [] };
+  } catch (error) {
+    if (!(error instanceof KeyringError)) throw error;
+    return {
+      keyring: Keyring.ofBuiltIn(builtIn),
+      warnings: [`s3d won't start without its encryption keys: ${error.message}`],
+    };
+  }
+}
+
+/** A state from before a rotation needs the retired key, even if none of its objects is under it. */
+async function warningsOfKeys(state: StateMachine, keyring: Keyring): Promise<string[]> {
+  const missing = new Set<string>();
+  const inVault = new Set<string>();
+  for await (const { items } of scanPages(state, { table: 'state', prefix: keyRowPrefix, limit: 1000 })) {
+    for (const needed of items.flatMap(({ key, value }) => neededKeyOf(key, value) ?? [])) {
+      if (!keyring.has(needed)) missing.add(needed.id);
+      const place = placeInVault(needed);
+      if (place !== undefined) inVault.add(`version ${place.version} of '${place.key}'`);
+    }
+  }
+  const warnings = [...missing].map(
+    (id) => `s3d won't start until you put back the encryption key '${id}' that this state was written with`,
+  );
+  if (inVault.size === 0) return warnings;
+  return [
+    ...warnings,
+    `Vault was not asked whether it has the keys that this state needs: ${[...inVault].join(', ')}. After the start, 's3d admin health' says so`,
+  ];
+}
+
+/**
+ * A backup doesn't name its store, so if the disks don't know its lineage, only its shards can tell.
+ * @throws UsageError if they speak against it
+ */
+function judgeBackup(source: Source, counts: ContentCounts): string[] {
+  if (source.kind !== 'backup' || counts.found > 0) return [];
+  if (counts.sharded === 0)
+    return [`nothing on the disks confirms that ${source.file} is a backup of this store`];
+  throw new UsageError(
+    `${source.file} seems to be a backup of another store: none of its shards is on these disks`,
+    { kind: 'refused' },
+  );
+}
+
+function describe(counts: ContentCounts, shown: readonly Unreadable[]): string[] {
+  const { versions, unreadable } = counts;
+  return [
+    `Checked ${counted(versions, 'object version')}: ${unreadable === 0 ? 'none lacks shards or keys that it needs.' : `${unreadable} can't be read.`}`,
+    ...shown.map(
+      ({ bucket, key, version_id: id, reason }) =>
+        `  ${bucket}/${key}${id === 'null' ? '' : ` (version ${id})`}: ${reason}`,
+    ),
+    ...(unreadable > shown.length ? [`  and ${unreadable - shown.length} more`] : []),
+  ];
+}

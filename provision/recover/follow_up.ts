@@ -1,0 +1,63 @@
+import { decodeMembers, membersKey } from '../../backend/distributed/members/members.ts';
+import { routeOfKey, routeProgress } from '../../backend/engine/rows/replication_rows.ts';
+import { tierRows } from '../../backend/engine/rows/tier_rows.ts';
+import { migrationRows, type MigrationRow } from '../../backend/migration/rows.ts';
+import type { StateMachine } from '../../s3db/state/state_machine.ts';
+
+/** What the operator must know and do because the state is older than the disks and remotes that it names. */
+interface FollowUp {
+  readonly warnings: readonly string[];
+  /** What to do once s3d runs, in this order. */
+  readonly steps: readonly string[];
+}
+
+/**
+ * Returns what follows from a new database with this state.
+ * @param released the shard nodes whose disks `s3d disk remove` has let go
+ */
+export async function followUpOf(state: StateMachine, released: readonly number[]): Promise<FollowUp> {
+  const members = await state.get('state', membersKey);
+  const gone = (members === undefined ? [] : decodeMembers(members).members).filter(
+    (member) => member.state !== 'removed' && released.includes(member.id),
+  );
+  const tiers = await Array.fromAsync(tierRows.scan(state), ({ row }) => row.name);
+  const replicated = await Array.fromAsync(routeProgress.scan(state), ({ key }) => routeOfKey(key).bucket);
+  const migrations = await Array.fromAsync(migrationRows.scan(state), ({ row }) => row);
+  return {
+    warnings: [
+      ...gone.map(
+        ({ id }) =>
+          `this state still has shard node ${id}, whose disk was removed later; it will be down, and objects will lack its shards until it is removed again`,
+      ),
+      ...migrations
+        .filter(isUnfinished)
+        .map(
+          ({ bucket, remote }) =>
+            `in this state, the migration of bucket ${bucket} is not finished, so remote ${remote} must still have its objects`,
+        ),
+    ],
+    steps: [
+      ...tiers.map(
+        (name) =>
+          `Run 's3d admin tier check ${name}'. Unless this is a drill, also run 's3d admin tier take-over ${name}'.`,
+      ),
+      ...[...new Set(replicated)].map(
+        (bucket) => `Run 's3d admin replication compare ${bucket}': its destination may have later writes.`,
+      ),
+      "No space is freed until you have checked your objects and run 's3d admin audit resume'.",
+      ...gone
+        .filter((member) => member.state !== 'removing')
+        .map(({ id }) => `After that, run 's3d admin node remove ${id}'.`),
+    ],
+  };
+}
+
+/** The objects that a migration has not reached yet have no rows, so no count includes them. */
+export async function isMigrating(state: StateMachine): Promise<boolean> {
+  for await (const { row } of migrationRows.scan(state)) if (isUnfinished(row)) return true;
+  return false;
+}
+
+function isUnfinished({ phase }: MigrationRow): boolean {
+  return phase === 'copy' || phase === 'verify';
+}
