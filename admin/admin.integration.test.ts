@@ -18,7 +18,7 @@ import { quotaRoutes } from './buckets/quota_routes.ts';
 import { administrators } from './http/authenticate.ts';
 import { bearerToken } from './http/bearer_token.ts';
 import type { ClusterControl } from './cluster/cluster_control.ts';
-import { ControlRefusedError } from './http/refused_error.ts';
+import { ControlRefusedError } from '../control/refused_error.ts';
 import { nothingToRepair, type FailedDiskView } from './cluster/cluster_view.ts';
 import { LoginThrottle } from '../base/http/login_throttle.ts';
 import type { AdminOptions } from './options.ts';

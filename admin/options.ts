@@ -26,7 +26,7 @@ import type { JobControl } from './jobs/ports.ts';
 import type { Maintenance } from './maintenance/ports.ts';
 import type { ConnectionControl } from './connections/ports.ts';
 import type { RecoveryKeyControl } from './recovery_key/ports.ts';
-import type { RemoteControl } from './remotes/remote_control.ts';
+import type { RemoteControl } from '../control/remotes/remote_control.ts';
 import type { ConfigControl } from './settings/config_control.ts';
 
 export interface AdminOptions {

@@ -5,8 +5,8 @@ import { Router } from '../http/router.ts';
 import { HttpError } from '../http/errors.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
 import { apply } from './api.ts';
-import { applyDeclaration } from './apply.ts';
-import { parseDeclaration } from './declaration.ts';
+import { applyDeclaration } from '../../control/apply/apply.ts';
+import { parseDeclaration } from '../../control/apply/declaration.ts';
 import { DeclarationError } from '../../base/text/declaration_problems.ts';
 
 const statuses: Readonly<Record<string, 403 | 409>> = {

@@ -4,7 +4,7 @@ import { auditReportRow } from '../../backend/state/audit_report.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
 import { auditHaltedKey } from '../../backend/state/lineage.ts';
 import { movedRow, movesNeedBackup } from '../../backend/state/moved_row.ts';
-import { ControlRefusedError } from '../http/refused_error.ts';
+import { ControlRefusedError } from '../../control/refused_error.ts';
 import type { AuditView } from './cluster_view.ts';
 
 /** Timeout in milliseconds for each database read. It is short, because health checks wait for these reads. */

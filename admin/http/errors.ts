@@ -13,7 +13,7 @@ import { S3Error } from '../../s3/errors.ts';
 import { UnavailableError, UnknownOutcomeError } from '../../s3db/errors.ts';
 import type { AdminEnv } from '../options.ts';
 import { loggedPath } from './login.ts';
-import { ControlRefusedError } from './refused_error.ts';
+import { ControlRefusedError } from '../../control/refused_error.ts';
 
 /** A refusal whose status doesn't follow from its code. */
 export class HttpError extends Error {

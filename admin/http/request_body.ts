@@ -3,7 +3,7 @@ import { decodePayload } from '../../auth/payload.ts';
 import { readableBytes } from '../../base/text/byte_sizes.ts';
 import { decodeText, TextEncodingError } from '../../base/files/text_file.ts';
 import { repeatedName } from '../../base/text/repeated_name.ts';
-import { ControlRefusedError } from './refused_error.ts';
+import { ControlRefusedError } from '../../control/refused_error.ts';
 import type { AdminEnv } from '../options.ts';
 
 const maxJsonBytes = 64 * 1024;

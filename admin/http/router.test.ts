@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { UserRefusedError } from '../../iam/store/user_refusals.ts';
 import { users } from '../users/api.ts';
 import { answerErrors } from './errors.ts';
-import { ControlRefusedError } from './refused_error.ts';
+import { ControlRefusedError } from '../../control/refused_error.ts';
 import { anyObject, text, wholeNumber } from './route.ts';
 import { Router } from './router.ts';
 

@@ -2,7 +2,7 @@ import { Hono } from 'hono';
 import { AuthError } from '../../auth/errors.ts';
 import { lockRoutes } from '../../s3db/locks/lock_routes.ts';
 import { HttpError } from '../http/errors.ts';
-import { ControlRefusedError } from '../http/refused_error.ts';
+import { ControlRefusedError } from '../../control/refused_error.ts';
 import { readJson } from '../http/request_body.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
 

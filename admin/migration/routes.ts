@@ -5,13 +5,13 @@ import type { MigrationStatus } from '../../backend/migration/control.ts';
 import { refuseState } from '../../backend/migration/start_plan.ts';
 import { mapConcurrently } from '../../base/async/concurrently.ts';
 import { requestClient } from '../../base/http/request_client.ts';
-import { ControlRefusedError } from '../http/refused_error.ts';
+import { ControlRefusedError } from '../../control/refused_error.ts';
 import { requireGrants } from '../http/key_rights.ts';
 import { Router } from '../http/router.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
 import { migrations, type Migration } from './api.ts';
-import type { DisksPorts, MigrationPorts } from './ports.ts';
-import { startBucket } from './start.ts';
+import type { DisksPorts, MigrationPorts } from '../../control/move_in/ports.ts';
+import { startBucket } from '../../control/move_in/start.ts';
 
 const bucketsAtOnce = 8;
 

@@ -1,5 +1,5 @@
 import type { Hono } from 'hono';
-import { ControlRefusedError } from '../http/refused_error.ts';
+import { ControlRefusedError } from '../../control/refused_error.ts';
 import { Router } from '../http/router.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
 import { recoveryKey as api } from './api.ts';

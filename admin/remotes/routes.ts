@@ -2,7 +2,7 @@ import type { Hono } from 'hono';
 import { Router } from '../http/router.ts';
 import type { AdminEnv } from '../options.ts';
 import { remotes as api } from './api.ts';
-import type { RemoteControl } from './remote_control.ts';
+import type { RemoteControl } from '../../control/remotes/remote_control.ts';
 
 export function remoteRoutes(remotes: RemoteControl): Hono<AdminEnv> {
   const router = new Router(api);

@@ -2,8 +2,8 @@ import type { Hono } from 'hono';
 import { Router } from '../http/router.ts';
 import type { AdminEnv } from '../options.ts';
 import { sites as api } from './api.ts';
-import type { Sites } from './sites.ts';
-import { readPairStatus } from './status.ts';
+import type { Sites } from '../../control/sites/sites.ts';
+import { readPairStatus } from '../../control/sites/status.ts';
 
 export function siteRoutes(sites: Sites): Hono<AdminEnv> {
   const router = new Router(api);

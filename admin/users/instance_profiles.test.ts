@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { roleOf } from '../../iam/store/profile_role.ts';
 import { memoryDirectory, testActor } from '../../iam/testing/memory_directory.ts';
 import { alice } from '../../s3/testing/harness.ts';
-import { openStore } from '../apply/testing/store.ts';
+import { openStore } from '../../control/apply/testing/store.ts';
 import { users as routes } from './api.ts';
 import { describeExport, importedOthers } from './user_json.ts';
 

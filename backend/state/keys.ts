@@ -178,7 +178,7 @@ export const stateKeys = [
   },
   {
     subject: 'Paired sites',
-    format: 'admin/sites/FORMAT.md',
+    format: 'control/sites/FORMAT.md',
     keys: {
       'site:pair': 'The other site, what is replicated to it, and which of the two takes writes.',
       'site:keys': 'The key with which the other site signs its requests.',

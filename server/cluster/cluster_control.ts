@@ -20,7 +20,7 @@ import type { GlobalState } from '../../backend/state/global_state.ts';
 import { Lineage } from '../../backend/state/lineage.ts';
 import { refuseWhileHalted } from '../../admin/cluster/audit_view.ts';
 import type { ClusterControl, DiskControl } from '../../admin/cluster/cluster_control.ts';
-import { ControlRefusedError } from '../../admin/http/refused_error.ts';
+import { ControlRefusedError } from '../../control/refused_error.ts';
 
 interface ControlParts {
   readonly registry: MemberRegistry;

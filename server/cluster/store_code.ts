@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import type { Suggestion } from '../../admin/cluster/api.ts';
 import type { CodeStatus } from '../../admin/code/api.ts';
 import type { CodeControl, CodeOrder } from '../../admin/code/code_control.ts';
-import { ControlRefusedError } from '../../admin/http/refused_error.ts';
+import { ControlRefusedError } from '../../control/refused_error.ts';
 import { codeText, isSameCode, usablePercent } from '../../backend/distributed/erasure/codec.ts';
 import { withCode } from '../../backend/distributed/members/code_changes.ts';
 import type { MemberRegistry } from '../../backend/distributed/members/member_registry.ts';

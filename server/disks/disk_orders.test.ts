@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import type { DiskOrder } from '../../admin/cluster/cluster_control.ts';
-import { ControlRefusedError } from '../../admin/http/refused_error.ts';
+import { ControlRefusedError } from '../../control/refused_error.ts';
 import { MemoryState } from '../../backend/testing/memory_state.ts';
 import { encodeRecord } from '../../base/bytes/cbor_record.ts';
 import { ManualClock } from '../../base/testing/manual_clock.ts';

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import type { DiskChange, DiskReplacement } from '../../admin/cluster/api.ts';
 import type { DiskOfProcess, DiskOrder, DiskToAdd } from '../../admin/cluster/cluster_control.ts';
-import { ControlRefusedError } from '../../admin/http/refused_error.ts';
+import { ControlRefusedError } from '../../control/refused_error.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
 import { decodeRecord, encodeRecord, type RecordFields } from '../../base/bytes/cbor_record.ts';
 import { sleep, systemClock, type Clock } from '../../base/time/clock.ts';

@@ -2,7 +2,7 @@ import { resolve } from 'node:path';
 import type { DiskReplacement } from '../../admin/cluster/api.ts';
 import type { DiskOrder } from '../../admin/cluster/cluster_control.ts';
 import { replacedPath } from '../../admin/cluster/failed_disks.ts';
-import { ControlRefusedError } from '../../admin/http/refused_error.ts';
+import { ControlRefusedError } from '../../control/refused_error.ts';
 import { hasCode } from '../../base/system_errors.ts';
 import { withTimeout } from '../../base/async/waiting.ts';
 import { UsageError } from '../errors.ts';

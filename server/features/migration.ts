@@ -1,5 +1,5 @@
 import { unread, type Problem } from '../../admin/cluster/verdict.ts';
-import type { MigrationPorts } from '../../admin/migration/ports.ts';
+import type { MigrationPorts } from '../../control/move_in/ports.ts';
 import { migrationRoutes } from '../../admin/migration/routes.ts';
 import { sseFor } from '../../backend/engine/content/protection.ts';
 import { migrationUses } from '../../backend/migration/control.ts';

@@ -1,11 +1,11 @@
 /** The part of the feature `migration` that `[minio] disks` of the config turns on. */
 import { isExampleKey } from '../../auth/example_keys.ts';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { configCaller } from '../../admin/apply/config_caller.ts';
+import { configCaller } from '../../control/apply/config_caller.ts';
 import type { MinioDisksView } from '../../admin/migration/api.ts';
-import { viewDisks } from '../../admin/migration/disks_view.ts';
-import type { MoveIn } from '../../admin/migration/move_in.ts';
-import type { MigrationPorts } from '../../admin/migration/ports.ts';
+import { viewDisks } from '../../control/move_in/disks_view.ts';
+import type { MoveIn } from '../../control/move_in/move_in.ts';
+import type { MigrationPorts } from '../../control/move_in/ports.ts';
 import { BackendError } from '../../backend/errors.ts';
 import { Freeing } from '../../backend/migration/disks/freeing.ts';
 import { Room, roomBytes } from '../../backend/migration/disks/room.ts';
@@ -75,7 +75,7 @@ export async function moveInAtStart(
   const root = config.auth.find(({ admin }) => admin) ?? config.auth[0];
   if (root === undefined)
     throw new UsageError(`${config.file}: minio.disks: the buckets need an [[auth]] to belong to`);
-  const moveIn = await import('../../admin/migration/move_in.ts').then(({ moveIn }) => moveIn);
+  const moveIn = await import('../../control/move_in/move_in.ts').then(({ moveIn }) => moveIn);
   const work = {
     ...{ ...ports, users, logger, source: remotes.disks, state: engine.state, rootUser: root.access_key_id },
     caller: configCaller(ports.s3, { accountId: root.account_id, displayName: root.name }),

@@ -2,7 +2,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { openStore } from '../../admin/apply/testing/store.ts';
+import { openStore } from '../../control/apply/testing/store.ts';
 import { quietLogger } from '../../base/testing/quiet_logger.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
 import { alice, bob } from '../../s3/testing/harness.ts';

@@ -1,13 +1,13 @@
 /** Applies the file in `[apply]` of the config when a gateway starts. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { applyDeclaration } from '../../admin/apply/apply.ts';
-import { planBuckets } from '../../admin/apply/buckets.ts';
-import { parseDeclaration, type Declaration } from '../../admin/apply/declaration.ts';
-import { readDeclaration } from '../../admin/apply/file.ts';
+import { applyDeclaration } from '../../control/apply/apply.ts';
+import { planBuckets } from '../../control/apply/buckets.ts';
+import { parseDeclaration, type Declaration } from '../../control/apply/declaration.ts';
+import { readDeclaration } from '../../control/apply/file.ts';
 import { DeclarationError, inFile, refuse } from '../../base/text/declaration_problems.ts';
-import { configCaller } from '../../admin/apply/config_caller.ts';
-import { reading, type S3Caller } from '../../admin/apply/s3_calls.ts';
-import { UsedKeys } from '../../admin/apply/used_keys.ts';
+import { configCaller } from '../../control/apply/config_caller.ts';
+import { reading, type S3Caller } from '../../control/apply/s3_calls.ts';
+import { UsedKeys } from '../../control/apply/used_keys.ts';
 import type { ClusterView } from '../../admin/cluster/cluster_view.ts';
 import { BackendError } from '../../backend/errors.ts';
 import type { SignInFacts } from '../../auth/policy/warnings.ts';

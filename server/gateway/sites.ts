@@ -1,10 +1,10 @@
 import type { Hono } from 'hono';
 import { unread, type Problem } from '../../admin/cluster/verdict.ts';
 import type { AdminEnv, AdminOptions } from '../../admin/options.ts';
-import type { SettingOfBucket } from '../../admin/sites/buckets.ts';
+import type { SettingOfBucket } from '../../control/sites/buckets.ts';
 import { siteRoutes } from '../../admin/sites/routes.ts';
-import { Sites } from '../../admin/sites/sites.ts';
-import { pairWarnings } from '../../admin/sites/status.ts';
+import { Sites } from '../../control/sites/sites.ts';
+import { pairWarnings } from '../../control/sites/status.ts';
 import type { SiteApi } from '../../auth/site_calls.ts';
 import { parseBucketEncryption } from '../../backend/content/encryption/bucket_encryption.ts';
 import { pairUses } from '../../backend/engine/buckets/paired_buckets.ts';

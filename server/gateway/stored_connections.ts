@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Connection, ConnectionName } from '../../admin/connections/api.ts';
 import type { ConnectionControl } from '../../admin/connections/ports.ts';
-import { ControlRefusedError } from '../../admin/http/refused_error.ts';
+import { ControlRefusedError } from '../../control/refused_error.ts';
 import { SealedSecretError } from '../../iam/store/sealed_secret.ts';
 import type { Config } from '../config/config.ts';
 import { connectionKey, connectionOfKey, connectionsOf, withConnection } from '../config/connections.ts';

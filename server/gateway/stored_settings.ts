@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
-import { ControlRefusedError } from '../../admin/http/refused_error.ts';
+import { ControlRefusedError } from '../../control/refused_error.ts';
 import type { ConfigKey, ConfigValues, ShownConfig } from '../../admin/settings/api.ts';
 import type { ConfigControl } from '../../admin/settings/config_control.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';

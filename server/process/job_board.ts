@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { unread, type Problem } from '../../admin/cluster/verdict.ts';
 import type { Admission } from '../../base/async/admission.ts';
-import { ControlRefusedError } from '../../admin/http/refused_error.ts';
+import { ControlRefusedError } from '../../control/refused_error.ts';
 import type { GatewayReport } from '../../admin/history/source.ts';
 import type { JobControl, JobOrder, ListedJob } from '../../admin/jobs/ports.ts';
 import { describeJob } from '../../admin/jobs/routes.ts';

@@ -1,6 +1,6 @@
 import type { Health, Suggestion } from '../../admin/cluster/api.ts';
 import { unread, type Problem } from '../../admin/cluster/verdict.ts';
-import { ControlRefusedError } from '../../admin/http/refused_error.ts';
+import { ControlRefusedError } from '../../control/refused_error.ts';
 import type { NewKeyRequest, RecoveryStatus } from '../../admin/recovery_key/api.ts';
 import type { RecoveryKeyControl } from '../../admin/recovery_key/ports.ts';
 import { isExampleKey } from '../../auth/example_keys.ts';

@@ -4,9 +4,9 @@
  */
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { Identities } from '../../admin/sites/identities.ts';
-import { Ledger } from '../../admin/sites/ledger.ts';
-import { SharedSubject } from '../../admin/sites/shared_subject.ts';
+import { Identities } from '../../control/sites/identities.ts';
+import { Ledger } from '../../control/sites/ledger.ts';
+import { SharedSubject } from '../../control/sites/shared_subject.ts';
 import type { Table } from '../../backend/state/global_state.ts';
 import { memoryDirectory } from '../../iam/testing/memory_directory.ts';
 

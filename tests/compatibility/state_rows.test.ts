@@ -4,10 +4,10 @@
  */
 import { readFileSync } from 'node:fs';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { UsedKeys } from '../../admin/apply/used_keys.ts';
-import type { Declaration } from '../../admin/apply/declaration.ts';
-import { ControlRefusedError } from '../../admin/http/refused_error.ts';
-import { progressRow as pairProgressRow } from '../../admin/sites/progress.ts';
+import { UsedKeys } from '../../control/apply/used_keys.ts';
+import type { Declaration } from '../../control/apply/declaration.ts';
+import { ControlRefusedError } from '../../control/refused_error.ts';
+import { progressRow as pairProgressRow } from '../../control/sites/progress.ts';
 import { pairRow } from '../../backend/engine/buckets/paired_buckets.ts';
 import { Checksums } from '../../backend/content/checksums/checksums.ts';
 import { KeyRegister } from '../../backend/content/encryption/key_register.ts';

@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto';
 import type { MigrationPlan } from '../../admin/migration/api.ts';
-import { startBucket } from '../../admin/migration/start.ts';
-import { RemoteControl } from '../../admin/remotes/remote_control.ts';
+import { startBucket } from '../../control/move_in/start.ts';
+import { RemoteControl } from '../../control/remotes/remote_control.ts';
 import type { Credential } from '../../auth/credentials.ts';
 import { staticAccounts } from '../../auth/static_credentials.ts';
 import type { BucketSetting } from '../../backend/backend.ts';

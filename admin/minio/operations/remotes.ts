@@ -1,12 +1,12 @@
 /** MinIO keeps an address and a key in each target and tier. Here they are a remote, which these functions find or make. */
 import type { EngineContext } from '../../../backend/engine/context.ts';
 import { RemoteError } from '../../../backend/remotes/remote.ts';
-import { ControlRefusedError } from '../../http/refused_error.ts';
+import { ControlRefusedError } from '../../../control/refused_error.ts';
 import { validBody } from '../../http/validation.ts';
 import type { AdminOptions } from '../../options.ts';
 import { remotes as api, type Remote, type RemoteFields } from '../../remotes/api.ts';
-import { checkedEndpoint } from '../../remotes/checks.ts';
-import { probeRemote } from '../../remotes/probe.ts';
+import { checkedEndpoint } from '../../../control/remotes/checks.ts';
+import { probeRemote } from '../../../control/remotes/probe.ts';
 import { badRequest, unsupported } from './refusals.ts';
 
 export type RemotePorts = NonNullable<AdminOptions['remotes']>;

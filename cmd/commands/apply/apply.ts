@@ -1,5 +1,5 @@
 import type { Applied, Change, ChangedField } from '../../../admin/apply/api.ts';
-import { readDeclaration } from '../../../admin/apply/file.ts';
+import { readDeclaration } from '../../../control/apply/file.ts';
 import { DeclarationError, inFile } from '../../../base/text/declaration_problems.ts';
 import { hasCode } from '../../../base/system_errors.ts';
 import { counted } from '../../../base/text/counted.ts';

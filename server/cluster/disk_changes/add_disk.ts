@@ -1,7 +1,7 @@
 import { join, resolve } from 'node:path';
 import type { DiskChange } from '../../../admin/cluster/api.ts';
 import type { DiskToAdd } from '../../../admin/cluster/cluster_control.ts';
-import { ControlRefusedError } from '../../../admin/http/refused_error.ts';
+import { ControlRefusedError } from '../../../control/refused_error.ts';
 import type { MemberRegistry } from '../../../backend/distributed/members/member_registry.ts';
 import {
   addMember,

@@ -1,6 +1,6 @@
 import type { DiskChange, DiskChangeList } from '../../../admin/cluster/api.ts';
 import type { DiskControl } from '../../../admin/cluster/cluster_control.ts';
-import { ControlRefusedError } from '../../../admin/http/refused_error.ts';
+import { ControlRefusedError } from '../../../control/refused_error.ts';
 import { MemberChangeError } from '../../../backend/distributed/members/members.ts';
 import { WorkLoop } from '../../../base/async/work_loop.ts';
 import { formatGate } from '../../history/format_gate.ts';

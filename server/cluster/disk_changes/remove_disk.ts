@@ -2,7 +2,7 @@ import { dirname, resolve } from 'node:path';
 import { messageOf } from '../../../base/text/error_causes.ts';
 import type { DiskChange } from '../../../admin/cluster/api.ts';
 import type { NodeView } from '../../../admin/cluster/cluster_view.ts';
-import { ControlRefusedError } from '../../../admin/http/refused_error.ts';
+import { ControlRefusedError } from '../../../control/refused_error.ts';
 import { codeText, shardCount } from '../../../backend/distributed/erasure/codec.ts';
 import type { MemberRegistry } from '../../../backend/distributed/members/member_registry.ts';
 import type { MemberSet, MemberState } from '../../../backend/distributed/members/members.ts';

@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished } from 'vitest';
 import type { PairRequest } from '../../../admin/sites/api.ts';
-import { readPairStatus } from '../../../admin/sites/status.ts';
+import { readPairStatus } from '../../../control/sites/status.ts';
 import { siteBucket } from '../../../auth/site_calls.ts';
 import { auditHaltedKey } from '../../../backend/state/lineage.ts';
 import { makeSiteKey } from '../../../iam/credentials/site_keys.ts';

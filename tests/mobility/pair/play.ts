@@ -1,7 +1,7 @@
 import { inspect, isDeepStrictEqual } from 'node:util';
-import { ControlRefusedError } from '../../../admin/http/refused_error.ts';
+import { ControlRefusedError } from '../../../control/refused_error.ts';
 import type { SitePair } from '../../../admin/sites/api.ts';
-import { pairWarnings, readPairStatus } from '../../../admin/sites/status.ts';
+import { pairWarnings, readPairStatus } from '../../../control/sites/status.ts';
 import { pairRow } from '../../../backend/engine/buckets/paired_buckets.ts';
 import { CommitUnknownError } from '../../../backend/engine/commit.ts';
 import { RemoteError } from '../../../backend/remotes/remote.ts';

@@ -1,6 +1,6 @@
 /** East deletes a bucket and creates it again, while west may still have versions in it. */
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { readPairStatus } from '../../../admin/sites/status.ts';
+import { readPairStatus } from '../../../control/sites/status.ts';
 import { World } from '../world.ts';
 import { changeBucket } from './clients.ts';
 import { adminOf, PairedSite } from './site.ts';

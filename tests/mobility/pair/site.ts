@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto';
-import { RemoteControl } from '../../../admin/remotes/remote_control.ts';
-import { Sites } from '../../../admin/sites/sites.ts';
+import { RemoteControl } from '../../../control/remotes/remote_control.ts';
+import { Sites } from '../../../control/sites/sites.ts';
 import type { Credential } from '../../../auth/credentials.ts';
 import { openEngine, type Engine } from '../../../backend/engine/engine.ts';
 import { StoredRemotes } from '../../../backend/remotes/stored_remotes.ts';

@@ -4,8 +4,8 @@ import { noSuchRemote, type Remotes, type RemoteUses } from '../../backend/remot
 import { remoteRows, sharerRows, type RemoteRow } from '../../backend/remotes/remote_rows.ts';
 import { maxRemotes, type StoredRemotes } from '../../backend/remotes/stored_remotes.ts';
 import { given } from '../../base/given.ts';
-import { ControlRefusedError } from '../http/refused_error.ts';
-import type { Remote, RemoteFields, RemoteTest } from './api.ts';
+import { ControlRefusedError } from '../refused_error.ts';
+import type { Remote, RemoteFields, RemoteTest } from '../../admin/remotes/api.ts';
 import { checkedAuthorities, checkedEndpoint, invalid } from './checks.ts';
 import { probeRemote } from './probe.ts';
 import { tryBatch, unchanged } from '../../backend/state/state_rows.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { checkDocument } from '../../auth/policy/access.ts';
 import { accessPolicies } from '../../s3/access/condition_keys.ts';
-import { policyFindings } from '../account/policy_findings.ts';
+import { policyFindings } from '../../admin/account/policy_findings.ts';
 import { parseDeclaration } from './declaration.ts';
 
 describe.each([

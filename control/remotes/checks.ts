@@ -1,5 +1,5 @@
 import { X509Certificate } from 'node:crypto';
-import { ControlRefusedError } from '../http/refused_error.ts';
+import { ControlRefusedError } from '../refused_error.ts';
 
 /** Returns the origin of an endpoint. No message quotes the text, which may contain a password. */
 export function checkedEndpoint(text: string): string {

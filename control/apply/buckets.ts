@@ -13,8 +13,8 @@ import { settingsInOrder } from '../../s3/settings/table.ts';
 import { placeOf } from '../../s3/xml/aws_json.ts';
 import type { XmlDocument } from '../../s3/xml/documents.ts';
 import { ElementError } from '../../s3/xml/read.ts';
-import { refusalMessage } from '../http/s3_entrance.ts';
-import type { Change, Leftover } from './api.ts';
+import { refusalMessage } from '../../admin/http/s3_entrance.ts';
+import type { Change, Leftover } from '../../admin/apply/api.ts';
 import type { Declaration } from './declaration.ts';
 import { difference, isSameDocument } from './difference.ts';
 import {

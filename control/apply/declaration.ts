@@ -12,8 +12,8 @@ import { expectedIfMissing } from '../../base/text/missing_field.ts';
 import { pastedCharacter } from '../../base/text/pasted_characters.ts';
 import { importableKeyId, importableSecret } from '../../iam/store/path_names.ts';
 import { settingsInOrder } from '../../s3/settings/table.ts';
-import { oneOf, text } from '../http/route.ts';
-import { byteRate, requestRate } from '../rate_limits/api.ts';
+import { oneOf, text } from '../../admin/http/route.ts';
+import { byteRate, requestRate } from '../../admin/rate_limits/api.ts';
 import {
   below,
   DeclarationError,

@@ -2,7 +2,7 @@
 import { pairRow, type Pair } from '../../backend/engine/buckets/paired_buckets.ts';
 import type { EngineContext } from '../../backend/engine/context.ts';
 import { essential } from '../../s3db/database.ts';
-import { ControlRefusedError } from '../http/refused_error.ts';
+import { ControlRefusedError } from '../refused_error.ts';
 
 export type Order = Pair['order'];
 
