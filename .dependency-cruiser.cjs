@@ -6,7 +6,7 @@
  */
 const floors = {
   // The file system opens LevelDB databases, and those use it.
-  base: ['text', 'bytes', 'time', 'async', 'threads', '(files|level)', 'http'],
+  base: ['runtime', 'text', 'bytes', 'time', 'async', 'threads', '(files|level)', 'http'],
   backend: [
     ...['state', 'jobs', 'rate_limits', 'requests', 'remotes', 'content', 'lifecycle', 'engine'],
     ...['distributed', 'minio_disks', 'filesystem', 'notifications', 'quotas', 'replication', 'migration'],
@@ -37,7 +37,7 @@ const floors = {
   ],
   s3: [
     ...['xml', 'http', 'access', 'request', 'cors', 'lifecycle', 'website', 'replication', 'settings'],
-    ...['access_log', 'middleware', 'operations', 'listen', 'watch', 'client'],
+    ...['access_log', 'middleware', 'operations', 'minio', 'watch', 'client'],
   ],
   's3/operations': ['buckets', 'objects', 'uploads'],
   iam: ['store', 'credentials', 'users', 'minio', 'providers', 'login', 'query', 'api', 'sts'],

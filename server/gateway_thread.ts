@@ -8,7 +8,7 @@ import type { Calls } from '../base/threads/calls.ts';
 import { ProviderError } from '../iam/providers/errors.ts';
 import { UserRefusedError } from '../iam/store/user_refusals.ts';
 import type { S3App } from '../s3/app.ts';
-import type { Health, HealthCheck } from '../s3/middleware/minio_api.ts';
+import type { Health, HealthCheck } from '../s3/minio/paths.ts';
 import type { RequestObservation, S3Metrics } from '../s3/observe.ts';
 import type { S3Server, TlsIdentity } from '../s3/server.ts';
 import { UnavailableError, UnknownOutcomeError } from '../s3db/errors.ts';

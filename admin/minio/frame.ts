@@ -15,7 +15,7 @@ import { QueryError } from '../../iam/query/errors.ts';
 import { requestValues } from '../../iam/query/protocol.ts';
 import { UserRefusedError } from '../../iam/store/user_refusals.ts';
 import { errorTable } from '../../s3/errors.ts';
-import { missingAdminRoute } from '../../s3/middleware/minio_api.ts';
+import { missingAdminRoute } from '../../s3/minio/paths.ts';
 import { answerOf, HttpError } from '../http/errors.ts';
 import { auditedAs } from '../http/login.ts';
 import type { AdminOptions } from '../options.ts';

@@ -4,7 +4,7 @@ import { bufferPool } from '../../base/bytes/buffer_pool.ts';
 import { unobserved, type DiskObserver } from '../../base/files/disk_observer.ts';
 import type { File } from '../../base/files/file_system.ts';
 import { NodeFileSystem } from '../../base/files/node_file_system.ts';
-import { native } from '../../base/native.ts';
+import { native } from '../../base/runtime/native.ts';
 import { hasCode, isNoDescriptor, isNoSpace, unlessMissing } from '../../base/system_errors.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
 import { toHex } from '../../s3db/key_bytes.ts';

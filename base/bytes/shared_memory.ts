@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { setTimeout } from 'node:timers';
 import { getHeapStatistics } from 'node:v8';
-import { native, type Native } from '../native.ts';
+import { native, type Native } from '../runtime/native.ts';
 import { webAssembly, webAssemblyPageBytes, type WebAssemblyMemory } from './webassembly.ts';
 
 /** Slabs consist of whole units. This is a multiple of the page size of every supported system. */

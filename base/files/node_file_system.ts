@@ -2,7 +2,7 @@ import * as fs from 'node:fs';
 import * as path from 'node:path';
 import { DirectoryLockedError } from '../level/lock_holder.ts';
 import { holdLevelLock, isLevelFull } from '../level/level_store.ts';
-import { native } from '../native.ts';
+import { native } from '../runtime/native.ts';
 import { hasCode, unlessMissing } from '../system_errors.ts';
 import { freeSpaceOf } from './free_space.ts';
 import type { DirectoryLock, File, FileSystem } from './file_system.ts';

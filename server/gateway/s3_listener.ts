@@ -12,7 +12,7 @@ import { systemClock } from '../../base/time/clock.ts';
 import type { UserCredentials } from '../../iam/credentials/user_credentials.ts';
 import { AccessLog } from '../../s3/access_log/access_log.ts';
 import { createS3App, type S3App } from '../../s3/app.ts';
-import type { Health } from '../../s3/middleware/minio_api.ts';
+import type { Health } from '../../s3/minio/paths.ts';
 import type { RequestObservation, S3Metrics } from '../../s3/observe.ts';
 import { siteCallName } from '../../s3/replication/site_call.ts';
 import { serveS3, type S3Server, type TlsIdentity } from '../../s3/server.ts';

@@ -1,6 +1,6 @@
 import { getHeapStatistics } from 'node:v8';
-import { garbageCollector } from '../../base/collect_garbage.ts';
-import { native } from '../../base/native.ts';
+import { garbageCollector } from '../../base/runtime/collect_garbage.ts';
+import { native } from '../../base/runtime/native.ts';
 
 const checkEveryMs = 15_000;
 /** Share of a core below which the process counts as idle. */

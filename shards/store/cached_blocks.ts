@@ -1,4 +1,4 @@
-import { native } from '../../base/native.ts';
+import { native } from '../../base/runtime/native.ts';
 import {
   createIdentity,
   decodeRecordHeader,

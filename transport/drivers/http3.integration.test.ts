@@ -3,7 +3,7 @@ import { connect as connectHttp2 } from 'node:http2';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Http3ClientSession, Http3SecureServer } from '@currentspace/http3';
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { native } from '../../base/native.ts';
+import { native } from '../../base/runtime/native.ts';
 import type { Driver } from '../driver.ts';
 import { until } from '../testing/bodies.ts';
 import { useEndlessHeadStart } from '../testing/head_start.ts';

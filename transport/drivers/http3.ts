@@ -4,7 +4,7 @@ import type * as Http3 from '@currentspace/http3';
 import { formatAddress } from '../../base/http/address.ts';
 import { endOfTurn } from '../../base/async/end_of_turn.ts';
 import { withTimeout } from '../../base/async/waiting.ts';
-import { native } from '../../base/native.ts';
+import { native } from '../../base/runtime/native.ts';
 import { CreditBudget } from '../body_reader.ts';
 import { connectAny } from '../connect_any.ts';
 import { limitClosing } from './closing.ts';

@@ -2,7 +2,7 @@
 import { flushCompileCache } from 'node:module';
 import { readFileSync } from 'node:fs';
 import { parentPort } from 'node:worker_threads';
-import { copyInMemory, loadCopy } from '../../addon_copies.ts';
+import { copyInMemory, loadCopy } from '../../runtime/addon_copies.ts';
 import { fieldsOf } from '../../threads/errors.ts';
 import type { LevelCursor, LevelDatabase, LevelOperation } from '../level_database.ts';
 import {
@@ -15,7 +15,7 @@ import {
   type Packed,
   type Request,
 } from './messages.ts';
-import { garbageCollector } from '../../collect_garbage.ts';
+import { garbageCollector } from '../../runtime/collect_garbage.ts';
 
 function send(answer: Answer): void {
   parentPort?.postMessage(answer);

@@ -3,7 +3,7 @@ import { hash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { getAsset, getRawAsset } from 'node:sea';
 import { getEnvironmentData, setEnvironmentData } from 'node:worker_threads';
-import { copyInMemory, loadCopy } from '../../../base/addon_copies.ts';
+import { copyInMemory, loadCopy } from '../../../base/runtime/addon_copies.ts';
 import { messageOf } from '../../../base/text/error_causes.ts';
 
 /** The SHA-256 of each add-on, as the build found it. */

@@ -3,7 +3,7 @@ import { readdirSync, readlinkSync, writeFileSync } from 'node:fs';
 import { enableCompileCache } from 'node:module';
 import { availableParallelism } from 'node:os';
 import { cgroupLimits } from '../../../base/cgroups.ts';
-import { native } from '../../../base/native.ts';
+import { native } from '../../../base/runtime/native.ts';
 import { hasCode } from '../../../base/system_errors.ts';
 
 const mib = 1024 * 1024;

@@ -10,7 +10,7 @@ import {
   takesConnections,
   type PortSharer,
 } from '../../../base/threads/connection_spread.ts';
-import type { Health } from '../../../s3/middleware/minio_api.ts';
+import type { Health } from '../../../s3/minio/paths.ts';
 import type { S3Metrics } from '../../../s3/observe.ts';
 import type { S3Server } from '../../../s3/server.ts';
 import { readVersion } from '../../version.ts';

@@ -9,7 +9,7 @@ import type { JobStatus } from '../../../base/async/job.ts';
 import type { CheckGuess } from '../../../iam/login/password_guesses.ts';
 import type { Providers } from '../../../iam/providers/providers.ts';
 import type { SharedFiles } from '../../../backend/filesystem/filesystem_backend.ts';
-import type { HealthCheck } from '../../../s3/middleware/minio_api.ts';
+import type { HealthCheck } from '../../../s3/minio/paths.ts';
 import type { RequestObservation } from '../../../s3/observe.ts';
 import type { Config } from '../../config/config.ts';
 import type { Flags } from '../../config/flags.ts';

@@ -5,7 +5,7 @@ import { errorTable, S3Error } from '../errors.ts';
 import type { Exchange } from '../exchange.ts';
 import { Query } from '../http/query.ts';
 import type { Reply } from '../http/reply.ts';
-import { callerOf } from './authentication.ts';
+import { callerOf } from '../middleware/authentication.ts';
 
 const bodyTimeoutMs = 10_000;
 

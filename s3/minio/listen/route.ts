@@ -1,6 +1,6 @@
-import type { ChangeFeed } from '../../backend/change_feed.ts';
-import type { Exchange, S3Env } from '../exchange.ts';
-import type { Operation } from '../operation.ts';
+import type { ChangeFeed } from '../../../backend/change_feed.ts';
+import type { Exchange, S3Env } from '../../exchange.ts';
+import type { Operation } from '../../operation.ts';
 
 /** Returns a function that chooses MinIO's operation for a request of a stream of events, and none for other requests. */
 export function watchRoute(

@@ -1,7 +1,7 @@
-import type { ObjectMetadata } from '../../backend/backend.ts';
-import type { WatchedChange } from '../../backend/change_feed.ts';
-import { sequencer } from '../../backend/notifications/event_json.ts';
-import { writeMetadata } from '../request/metadata.ts';
+import type { ObjectMetadata } from '../../../backend/backend.ts';
+import type { WatchedChange } from '../../../backend/change_feed.ts';
+import { sequencer } from '../../../backend/notifications/event_json.ts';
+import { writeMetadata } from '../../request/metadata.ts';
 import type { Shown } from './watch_access.ts';
 import { eventName } from './watch_request.ts';
 

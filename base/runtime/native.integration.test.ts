@@ -6,7 +6,7 @@ import { mkdtempSync, readdirSync, rmSync, statfsSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
-import { NodeFileSystem } from './files/node_file_system.ts';
+import { NodeFileSystem } from '../files/node_file_system.ts';
 import { native } from './native.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 's3d-native-'));

@@ -6,8 +6,8 @@ import { S3Error } from '../errors.ts';
 import type { Exchange, S3Env } from '../exchange.ts';
 import type { Query } from '../http/query.ts';
 import { emptyReply } from '../http/reply.ts';
-import type { Answerer } from './answer.ts';
-import { answerMinioAdminCall, type MinioAdminPort } from './minio_admin_call.ts';
+import type { Answerer } from '../middleware/answer.ts';
+import { answerMinioAdminCall, type MinioAdminPort } from './admin_call.ts';
 
 /** Kind of health check: `ready` passes if the gateway can serve reads, `write` if it can also store new objects. */
 export type HealthCheck = 'ready' | 'write';

@@ -1,16 +1,16 @@
 /** MinIO's reports on the replication of a bucket. */
-import { RemoteError } from '../../../backend/remotes/remote.ts';
+import { RemoteError } from '../../backend/remotes/remote.ts';
 import {
   replicationOf,
   type ReplicationReports,
   type RouteQueue,
-} from '../../../backend/replication_configuration.ts';
-import { S3Error } from '../../errors.ts';
-import type { Call, Exchange } from '../../exchange.ts';
-import { emptyReply, type Reply } from '../../http/reply.ts';
-import type { Operation } from '../../operation.ts';
-import { targetArn } from '../../replication/minio_form.ts';
-import { bucketRequest } from '../../request/bucket_request.ts';
+} from '../../backend/replication_configuration.ts';
+import { S3Error } from '../errors.ts';
+import type { Call, Exchange } from '../exchange.ts';
+import { emptyReply, type Reply } from '../http/reply.ts';
+import type { Operation } from '../operation.ts';
+import { targetArn } from '../replication/minio_form.ts';
+import { bucketRequest } from '../request/bucket_request.ts';
 
 /** Returns the operation if the request asks for one of the reports. */
 export function replicationReport(

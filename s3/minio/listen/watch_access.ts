@@ -1,7 +1,7 @@
-import { s3Arn } from '../../auth/policy/own_rights.ts';
-import type { Authorize, Bucket, ObjectMetadata } from '../../backend/backend.ts';
-import type { WatchedChange } from '../../backend/change_feed.ts';
-import { BackendError } from '../../backend/errors.ts';
+import { s3Arn } from '../../../auth/policy/own_rights.ts';
+import type { Authorize, Bucket, ObjectMetadata } from '../../../backend/backend.ts';
+import type { WatchedChange } from '../../../backend/change_feed.ts';
+import { BackendError } from '../../../backend/errors.ts';
 import {
   authorize,
   controlsAccess,
@@ -10,10 +10,10 @@ import {
   renewCaller,
   requireGrant,
   type AccessSubject,
-} from '../authorization.ts';
-import { S3Error } from '../errors.ts';
-import type { Call } from '../exchange.ts';
-import { Query } from '../http/query.ts';
+} from '../../authorization.ts';
+import { S3Error } from '../../errors.ts';
+import type { Call } from '../../exchange.ts';
+import { Query } from '../../http/query.ts';
 
 /** The parts of a change that a caller may see besides its key, size, ETag and time. */
 export interface Shown {

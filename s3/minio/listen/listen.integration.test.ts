@@ -5,13 +5,13 @@ import { S3Client } from '@aws-sdk/client-s3';
 import { SignatureV4 } from '@smithy/signature-v4';
 import aws4 from 'aws4';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import type { Credential } from '../../auth/credentials.ts';
-import type { Engine } from '../../backend/engine/engine.ts';
-import { openFixture } from '../../backend/engine/testing/fixture.ts';
-import { readLines } from '../../base/bytes/read_lines.ts';
-import { quietLogger } from '../../base/testing/quiet_logger.ts';
-import { serveS3, type S3Server } from '../server.ts';
-import { alice, bob, createHarness, region, type Harness } from '../testing/harness.ts';
+import type { Credential } from '../../../auth/credentials.ts';
+import type { Engine } from '../../../backend/engine/engine.ts';
+import { openFixture } from '../../../backend/engine/testing/fixture.ts';
+import { readLines } from '../../../base/bytes/read_lines.ts';
+import { quietLogger } from '../../../base/testing/quiet_logger.ts';
+import { serveS3, type S3Server } from '../../server.ts';
+import { alice, bob, createHarness, region, type Harness } from '../../testing/harness.ts';
 
 interface EventRecord {
   readonly eventName: string;
