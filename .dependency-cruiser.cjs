@@ -10,6 +10,7 @@ const floors = {
   backend: [
     ...['state', 'jobs', 'rate_limits', 'requests', 'remotes', 'content', 'lifecycle', 'engine'],
     ...['distributed', 'minio_disks', 'filesystem', 'notifications', 'quotas', 'replication', 'migration'],
+    'backups',
   ],
   'backend/content': ['cache', 'checksums', 'compression', 'encryption', 'frames'],
   'backend/engine': [
@@ -79,7 +80,6 @@ const floors = {
     'disks',
     'recovery_file',
     'history',
-    'backups',
     'features',
     'gateway',
     'database',

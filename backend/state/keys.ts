@@ -191,7 +191,7 @@ export const stateKeys = [
   },
   {
     subject: 'Scheduled backups',
-    format: 'server/backups/README.md',
+    format: 'backend/backups/README.md',
     keys: {
       'backup:schedule': 'The backups that `[backup]` has written, and its last attempt.',
       'backup:lease': 'Lease of the gateway that makes a backup.',

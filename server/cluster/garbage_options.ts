@@ -5,7 +5,7 @@ import { given } from '../../base/given.ts';
 import { reusedFor } from '../../base/async/reused_for.ts';
 import { defaultReserveBytes } from '../../s3db/replica/replica.ts';
 import { RESERVE_BYTES } from '../../shards/store/shard_store.ts';
-import { retainedBackups } from '../backups/schedule_row.ts';
+import { retainedBackups } from '../../backend/backups/schedule_row.ts';
 import type { Config } from '../config/config.ts';
 import { readGcDelayMs } from '../config/stored_values.ts';
 import { diskOf, keepForBackupBytes, keepsForBackup } from './backup_space.ts';

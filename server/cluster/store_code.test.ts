@@ -28,7 +28,7 @@ import { recordBackup } from '../../backend/state/backup_rows.ts';
 import { MemoryState } from '../../backend/testing/memory_state.ts';
 import { ManualClock } from '../../base/testing/manual_clock.ts';
 import { quietLogger } from '../../base/testing/quiet_logger.ts';
-import { noSchedule, scheduleRow } from '../backups/schedule_row.ts';
+import { noSchedule, scheduleRow } from '../../backend/backups/schedule_row.ts';
 import { backupSchema } from '../config/backup.ts';
 import { loadConfig } from '../config/load.ts';
 import { contentTolerance } from '../status/tolerance.ts';

@@ -74,7 +74,7 @@ import { removalRows } from '../../server/cluster/disk_changes/remove_disk.ts';
 import { DiskOrders } from '../../server/disks/disk_orders.ts';
 import { publishFailedDisks, readFailedDisks } from '../../server/disks/failed_disk_rows.ts';
 import type { OwnDisks } from '../../server/disks/own_disks.ts';
-import { scheduleRow } from '../../server/backups/schedule_row.ts';
+import { scheduleRow } from '../../backend/backups/schedule_row.ts';
 import { fileRows } from '../../server/recovery_file/rows.ts';
 import * as history from '../../server/history/rows.ts';
 import { Shutdown } from '../../server/process/shutdown.ts';

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { RequestError } from '../../../s3/client/errors.ts';
 import { countLatency, percentileMs, type LatencyHistogram } from '../../../base/latency_histogram.ts';
 import type { BucketClient } from '../../../s3/client/bucket_client.ts';
-import { TransferError } from '../export/errors.ts';
+import { TransferError } from '../../../control/export/errors.ts';
 
 export interface LoadLimits {
   readonly sizeBytes: number;

@@ -7,7 +7,7 @@ import type { Call } from '../../cli/call.ts';
 import { columns } from '../../cli/columns.ts';
 import { exitCodes, UsageError, type FailureKind } from '../../../server/errors.ts';
 import { BucketClient } from '../../../s3/client/bucket_client.ts';
-import { TransferError } from '../export/errors.ts';
+import { TransferError } from '../../../control/export/errors.ts';
 import { readStoreAccess } from '../client/store_access.ts';
 import { milliseconds, wholeNumber } from './arguments.ts';
 import { keyOf, SpeedLoad, type LoadLimits, type PhaseResult } from './speed_load.ts';

@@ -3,13 +3,13 @@ import type { Readable } from 'node:stream';
 import type { Call } from '../../cli/call.ts';
 import { exitCodes } from '../../../server/errors.ts';
 import { readStoreAccess } from '../client/store_access.ts';
-import { ArchiveReader } from './archive_reader.ts';
+import { ArchiveReader } from '../../../control/export/archive_reader.ts';
 import { BucketClient } from '../../../s3/client/bucket_client.ts';
-import { exportBucket } from './export_bucket.ts';
-import { streamOutput, withFileOutput, type ExportOutput } from './export_output.ts';
-import { importBucket } from './import_bucket.ts';
-import { Progress } from './progress.ts';
-import { readVersioning } from './versions.ts';
+import { exportBucket } from '../../../control/export/export_bucket.ts';
+import { streamOutput, withFileOutput, type ExportOutput } from '../../../control/export/export_output.ts';
+import { importBucket } from '../../../control/export/import_bucket.ts';
+import { Progress } from '../../../control/export/progress.ts';
+import { readVersioning } from '../../../control/export/versions.ts';
 
 /** Exit code of a command that ran to its end, but reported versions that it could not transfer. */
 const incomplete = 2;

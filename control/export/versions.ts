@@ -2,8 +2,8 @@ import { randomUUID } from 'node:crypto';
 import { open, unlink, type FileHandle } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { readListing } from '../../../s3/client/listing.ts';
-import type { BucketClient } from '../../../s3/client/bucket_client.ts';
+import { readListing } from '../../s3/client/listing.ts';
+import type { BucketClient } from '../../s3/client/bucket_client.ts';
 
 /** A version or delete marker in a listing. */
 export interface ListedVersion {

@@ -1,6 +1,6 @@
 /** The JSON records of an archive. FORMAT.md describes them. */
 import { z } from 'zod';
-import { sha256Hex } from '../../../auth/signature.ts';
+import { sha256Hex } from '../../auth/signature.ts';
 
 export const archiveFormat = 1;
 

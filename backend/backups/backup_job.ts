@@ -1,10 +1,10 @@
 import { createHash, randomBytes, type Hash } from 'node:crypto';
-import type { LeasedRun } from '../../backend/jobs/lease.ts';
-import { LeasedLoop, leasedRound } from '../../backend/jobs/leased_loop.ts';
-import { backupRows, recordBackup } from '../../backend/state/backup_rows.ts';
-import type { GlobalState } from '../../backend/state/global_state.ts';
-import { stateKey } from '../../backend/state/keys.ts';
-import { auditHaltedKey } from '../../backend/state/lineage.ts';
+import type { LeasedRun } from '../jobs/lease.ts';
+import { LeasedLoop, leasedRound } from '../jobs/leased_loop.ts';
+import { backupRows, recordBackup } from '../state/backup_rows.ts';
+import type { GlobalState } from '../state/global_state.ts';
+import { stateKey } from '../state/keys.ts';
+import { auditHaltedKey } from '../state/lineage.ts';
 import { Job } from '../../base/async/job.ts';
 import { abortable } from '../../base/async/waiting.ts';
 import type { Logger } from '../../base/logger.ts';

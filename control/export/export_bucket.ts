@@ -1,8 +1,8 @@
-import { RequestError } from '../../../s3/client/errors.ts';
-import { hasCode } from '../../../base/system_errors.ts';
-import { given } from '../../../base/given.ts';
+import { RequestError } from '../../s3/client/errors.ts';
+import { hasCode } from '../../base/system_errors.ts';
+import { given } from '../../base/given.ts';
 import { ArchiveWriter } from './archive_writer.ts';
-import type { BucketClient } from '../../../s3/client/bucket_client.ts';
+import type { BucketClient } from '../../s3/client/bucket_client.ts';
 import { download, readAttributes } from './download.ts';
 import { TransferError } from './errors.ts';
 import type { ExportOutput } from './export_output.ts';

@@ -1,6 +1,6 @@
-import { arrayOf, boolean, mapOf, number, optional, text } from '../../backend/state/fields.ts';
-import type { GlobalState } from '../../backend/state/global_state.ts';
-import { defineRow, type ValueOf } from '../../backend/state/row.ts';
+import { arrayOf, boolean, mapOf, number, optional, text } from '../state/fields.ts';
+import type { GlobalState } from '../state/global_state.ts';
+import { defineRow, type ValueOf } from '../state/row.ts';
 
 /** The backups that the schedule has written. It deletes no others. */
 export const scheduleRow = defineRow({

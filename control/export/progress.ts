@@ -1,5 +1,5 @@
-import { readableBytes } from '../../../base/text/byte_sizes.ts';
-import { counted } from '../../../base/text/counted.ts';
+import { readableBytes } from '../../base/text/byte_sizes.ts';
+import { counted } from '../../base/text/counted.ts';
 
 export interface Counts {
   /** Versions and delete markers that were transferred. */

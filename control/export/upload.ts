@@ -1,9 +1,9 @@
 import { hash } from 'node:crypto';
 import { buffer } from 'node:stream/consumers';
-import { headerValue } from '../../../s3/request/header_text.ts';
-import { element, parent, root } from '../../../s3/xml/write.ts';
+import { headerValue } from '../../s3/request/header_text.ts';
+import { element, parent, root } from '../../s3/xml/write.ts';
 import type { ArchivedObject } from './archive_reader.ts';
-import { contentMd5, type BucketCall, type BucketClient } from '../../../s3/client/bucket_client.ts';
+import { contentMd5, type BucketCall, type BucketClient } from '../../s3/client/bucket_client.ts';
 import { lockHeaders } from './locks.ts';
 
 const minPartBytes = 8 * 1024 * 1024;

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { describe, expect, it } from 'vitest';
-import { BucketClient } from '../../../s3/client/bucket_client.ts';
+import { BucketClient } from '../../s3/client/bucket_client.ts';
 import { listVersions, type ListedVersion } from './versions.ts';
 
 /** Lists a bucket of a server that answers with these pages. Also returns the `key-marker` of each request. */

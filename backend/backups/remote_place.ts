@@ -1,10 +1,10 @@
 import { hash } from 'node:crypto';
 import { Readable } from 'node:stream';
-import type { EngineContext } from '../../backend/engine/context.ts';
-import { findBucket } from '../../backend/engine/read_bucket.ts';
-import { versionsOfKey } from '../../backend/engine/rows/row_keys.ts';
-import { isSameBucket } from '../../backend/migration/source.ts';
-import { RemoteError, type BucketPlace, type Remotes } from '../../backend/remotes/remote.ts';
+import type { EngineContext } from '../engine/context.ts';
+import { findBucket } from '../engine/read_bucket.ts';
+import { versionsOfKey } from '../engine/rows/row_keys.ts';
+import { isSameBucket } from '../migration/source.ts';
+import { RemoteError, type BucketPlace, type Remotes } from '../remotes/remote.ts';
 import type { BackupPlace } from './place.ts';
 
 /** One part is in memory at a time. S3's 10,000 parts then hold 156 GiB. */

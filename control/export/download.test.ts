@@ -2,8 +2,8 @@ import { hash } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { expect, it } from 'vitest';
-import type { HttpSender } from '../../../base/http/http_sender.ts';
-import { BucketClient } from '../../../s3/client/bucket_client.ts';
+import type { HttpSender } from '../../base/http/http_sender.ts';
+import { BucketClient } from '../../s3/client/bucket_client.ts';
 import { download } from './download.ts';
 
 const content = '123456789';

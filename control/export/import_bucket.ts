@@ -1,7 +1,7 @@
-import { hasCode } from '../../../base/system_errors.ts';
-import { element, root } from '../../../s3/xml/write.ts';
+import { hasCode } from '../../base/system_errors.ts';
+import { element, root } from '../../s3/xml/write.ts';
 import type { ArchiveReader } from './archive_reader.ts';
-import { contentMd5, type BucketClient } from '../../../s3/client/bucket_client.ts';
+import { contentMd5, type BucketClient } from '../../s3/client/bucket_client.ts';
 import { ArchiveError, TransferError } from './errors.ts';
 import { KeyImport, withoutEncryption } from './key_import.ts';
 import { hasObjectLock, inForce } from './locks.ts';

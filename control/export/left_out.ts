@@ -1,6 +1,6 @@
-import { isAbsent, RequestError } from '../../../s3/client/errors.ts';
-import type { BucketClient } from '../../../s3/client/bucket_client.ts';
-import { settingsInOrder } from '../../../s3/settings/table.ts';
+import { isAbsent, RequestError } from '../../s3/client/errors.ts';
+import type { BucketClient } from '../../s3/client/bucket_client.ts';
+import { settingsInOrder } from '../../s3/settings/table.ts';
 
 /** In the order in which an archive names them. */
 const settings = settingsInOrder(

@@ -3,10 +3,10 @@ import { open, readFile, rename, rm, rmdir } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import type { Writable } from 'node:stream';
 import { z } from 'zod';
-import { makeDirectory } from '../../../base/files/durable_directories.ts';
-import { replaceFile, syncDirectory } from '../../../base/files/durable_files.ts';
-import { NodeFileSystem } from '../../../base/files/node_file_system.ts';
-import { UsageError } from '../../../server/errors.ts';
+import { makeDirectory } from '../../base/files/durable_directories.ts';
+import { replaceFile, syncDirectory } from '../../base/files/durable_files.ts';
+import { NodeFileSystem } from '../../base/files/node_file_system.ts';
+import { UsageError } from '../../server/errors.ts';
 
 const count = z.int().min(0);
 const checkpointSchema = z.object({

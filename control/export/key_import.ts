@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import type { ArchivedObject, ArchivedVersion } from './archive_reader.ts';
-import type { BucketCall, BucketClient } from '../../../s3/client/bucket_client.ts';
+import type { BucketCall, BucketClient } from '../../s3/client/bucket_client.ts';
 import { download, readAttributes, type Attributes, type VersionName } from './download.ts';
 import { TransferError } from './errors.ts';
 import { covers, lockOf } from './locks.ts';

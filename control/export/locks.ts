@@ -1,10 +1,10 @@
 /** Retention and legal holds: how an export reads them, and how an import sets and compares them. */
 import type { IncomingHttpHeaders } from 'node:http';
-import { isAbsent } from '../../../s3/client/errors.ts';
-import { hasCode } from '../../../base/system_errors.ts';
-import { given } from '../../../base/given.ts';
-import { parseMode, parseUntil } from '../../../s3/request/object_lock.ts';
-import type { BucketCall, BucketClient } from '../../../s3/client/bucket_client.ts';
+import { isAbsent } from '../../s3/client/errors.ts';
+import { hasCode } from '../../base/system_errors.ts';
+import { given } from '../../base/given.ts';
+import { parseMode, parseUntil } from '../../s3/request/object_lock.ts';
+import type { BucketCall, BucketClient } from '../../s3/client/bucket_client.ts';
 import type { VersionName } from './download.ts';
 import { TransferError } from './errors.ts';
 import type { Lock } from './records.ts';

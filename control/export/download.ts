@@ -1,10 +1,10 @@
 import { createHash } from 'node:crypto';
 import type { IncomingHttpHeaders } from 'node:http';
-import { askForChecksum, checksumOfEncrypted } from '../../../backend/content/checksums/answered_checksum.ts';
-import { Checksums, type Checksummer } from '../../../backend/content/checksums/checksums.ts';
-import { decodeHeaderText } from '../../../s3/request/header_text.ts';
-import type { BucketCall, BucketClient } from '../../../s3/client/bucket_client.ts';
-import type { HttpAnswer } from '../../../base/http/http_sender.ts';
+import { askForChecksum, checksumOfEncrypted } from '../../backend/content/checksums/answered_checksum.ts';
+import { Checksums, type Checksummer } from '../../backend/content/checksums/checksums.ts';
+import { decodeHeaderText } from '../../s3/request/header_text.ts';
+import type { BucketCall, BucketClient } from '../../s3/client/bucket_client.ts';
+import type { HttpAnswer } from '../../base/http/http_sender.ts';
 import { TransferError } from './errors.ts';
 import { preservedHeaders, type RecordOf } from './records.ts';
 
