@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import type { Call } from '../cli/call.ts';
 import { defaultConfigFile, flagTable, parseFlags, type Flags } from '../../server/config/flags.ts';
 import { readEnvironment } from '../../server/config/environment.ts';
-import { runningConfig } from './server/running.ts';
+import { runningConfig } from '../../provision/volumes/running.ts';
 
 /** Returns the flags of a server from a command's arguments and environment. */
 export function serverFlagsOf(call: Call, env = call.env): Flags {

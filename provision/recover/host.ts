@@ -14,7 +14,7 @@ import type { RecoveryFile } from '../../server/recovery_file/sealed_file.ts';
 import type { ShardStorage } from '../../shards/shard_storage.ts';
 import { ShardStore } from '../../shards/store/shard_store.ts';
 import type { Call } from '../../cmd/cli/call.ts';
-import { isInside, parseList } from '../../cmd/commands/setup/init/lists.ts';
+import { isInside, parseList } from '../plan/lists.ts';
 import { asideInfix, findDisks, joinFound, type FoundDisks, type Place } from './find_disks.ts';
 import { readHostFiles, readRecoveryFiles, survivingConfig, type HostFiles } from './host_files.ts';
 

@@ -3,7 +3,7 @@ import { basename, dirname, join } from 'node:path';
 import { entryOf, type DiskEntry } from '../../server/config/disks_file.ts';
 import type { DbConfig } from '../../server/config/roles.ts';
 import { diskFolder } from '../../server/disks/directories.ts';
-import { isInside } from '../../cmd/commands/setup/init/lists.ts';
+import { isInside } from '../plan/lists.ts';
 import { asideInfix } from './find_disks.ts';
 import { ownMembers, type Host } from './host.ts';
 import type { ReplicaSurvey } from './survey_replicas.ts';

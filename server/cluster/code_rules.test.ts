@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { codeText, parseCodeText } from '../../backend/distributed/erasure/codec.ts';
 import { seedMembers } from '../../backend/distributed/members/members.ts';
-import { defaultCode } from '../../cmd/commands/setup/init/protection.ts';
+import { defaultCode } from '../../provision/plan/protection.ts';
 import { betterCode, lossesOf, misfitOf, type CodedStore } from './code_rules.ts';
 
 /** @param hosts one letter for each disk, which is the name of its host. `zones` is the same for zones. */

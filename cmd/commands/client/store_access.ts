@@ -7,7 +7,7 @@ import { readIfPresent } from '../../../server/certificates/files.ts';
 import type { Call } from '../../cli/call.ts';
 import { readEnvironment } from '../../../server/config/environment.ts';
 import { UsageError } from '../../../server/errors.ts';
-import { runningConfig } from '../server/running.ts';
+import { runningConfig } from '../../../provision/volumes/running.ts';
 import { readProfile } from './aws_profile.ts';
 
 type Listener = 's3' | 'admin';

@@ -7,7 +7,7 @@ import { loadConfig } from '../../../server/config/load.ts';
 import { usesPostgres } from '../../../server/config/postgres.ts';
 import { UsageError } from '../../../server/errors.ts';
 import { DatabaseAdmin } from './client.ts';
-import { runningConfig } from '../server/running.ts';
+import { runningConfig } from '../../../provision/volumes/running.ts';
 import { s3dbAdmin, type EngineAdmin } from './engine.ts';
 
 /** Returns the config of a command of `s3d admin db`. */

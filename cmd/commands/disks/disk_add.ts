@@ -9,7 +9,7 @@ import type { Call } from '../../cli/call.ts';
 import { AdminClient } from '../client/admin_client.ts';
 import { AnsweredError } from '../client/https_call.ts';
 import { warnIfStopped } from '../maintenance/rebalance.ts';
-import { admitDisk } from '../service/sandbox.ts';
+import { admitDisk } from '../../../provision/service/sandbox.ts';
 import { loadHostConfig, thisHost } from './this_host.ts';
 
 /** Runs `s3d disk add PATH`, which offers a path of this host and has the running process take it. */

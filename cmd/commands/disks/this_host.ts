@@ -4,7 +4,7 @@ import { isLocalAddress } from '../../../server/config/roles.ts';
 import { UsageError } from '../../../server/errors.ts';
 import type { Call } from '../../cli/call.ts';
 import { accessConfig } from '../client/store_access.ts';
-import { runningConfig } from '../server/running.ts';
+import { runningConfig } from '../../../provision/volumes/running.ts';
 
 /** Reads the config by which the command also reaches the store. */
 export async function loadHostConfig(call: Call): Promise<Config> {

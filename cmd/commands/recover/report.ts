@@ -6,7 +6,7 @@ import { defaultConfigFile } from '../../../server/config/flags.ts';
 import { diskFolder, mountPointOf, nameOf } from '../../../server/disks/directories.ts';
 import { exitCodes } from '../../../server/errors.ts';
 import type { Call } from '../../cli/call.ts';
-import { isInside } from '../setup/init/lists.ts';
+import { isInside } from '../../../provision/plan/lists.ts';
 import { ownMembers, type Host } from '../../../provision/recover/host.ts';
 import { givenBasePath } from '../../../provision/recover/host_files.ts';
 import type { Layout } from '../../../provision/recover/layout.ts';

@@ -6,16 +6,16 @@ import { loadConfig } from '../../../server/config/load.ts';
 import { inTime } from '../../../server/disks/state_copies.ts';
 import { UsageError } from '../../../server/errors.ts';
 import type { Call } from '../../cli/call.ts';
-import { parseList } from '../setup/init/lists.ts';
-import { prepareHost } from './cluster/prepare_host.ts';
-import { runFiles } from './generated_config.ts';
-import { prepareMachine } from './machine.ts';
-import { renewCertificates } from './renewal.ts';
-import { RunFolder } from './run_folder.ts';
-import { runNames } from './running.ts';
+import { parseList } from '../../../provision/plan/lists.ts';
+import { prepareHost } from '../../../provision/volumes/cluster/prepare_host.ts';
+import { runFiles } from '../../../provision/volumes/generated_config.ts';
+import { prepareMachine } from '../../../provision/volumes/machine.ts';
+import { renewCertificates } from '../../../provision/volumes/renewal.ts';
+import { RunFolder } from '../../../provision/volumes/run_folder.ts';
+import { runNames } from '../../../provision/volumes/running.ts';
 import { readSettings } from './settings.ts';
-import { stateFiles } from './state_files.ts';
-import { ownFolder } from './volumes.ts';
+import { stateFiles } from '../../../provision/volumes/state_files.ts';
+import { ownFolder } from '../../../provision/volumes/volumes.ts';
 
 /** Runs a recovery. If `-disks` names those of an `s3d server`, the call gets a generated config in their place. */
 export async function withServerConfig(

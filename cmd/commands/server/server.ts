@@ -8,17 +8,17 @@ import { UsageError } from '../../../server/errors.ts';
 import { describeFailure, exitCodeOfServer } from '../../../server/process/start_failure.ts';
 import type { Call } from '../../cli/call.ts';
 import { serve } from '../serve.ts';
-import { confineTempFolder } from './claim.ts';
-import { runFiles } from './generated_config.ts';
-import { Keeper } from './keeper.ts';
-import { prepareMachine } from './machine.ts';
-import type { PreparedStore } from './prepared_store.ts';
-import { renewCertificates } from './renewal.ts';
-import { RunFolder } from './run_folder.ts';
-import { processMark, runNames } from './running.ts';
+import { confineTempFolder } from '../../../provision/volumes/claim.ts';
+import { runFiles } from '../../../provision/volumes/generated_config.ts';
+import { Keeper } from '../../../provision/volumes/keeper.ts';
+import { prepareMachine } from '../../../provision/volumes/machine.ts';
+import type { PreparedStore } from '../../../provision/volumes/prepared_store.ts';
+import { renewCertificates } from '../../../provision/volumes/renewal.ts';
+import { RunFolder } from '../../../provision/volumes/run_folder.ts';
+import { processMark, runNames } from '../../../provision/volumes/running.ts';
 import { readSettings, type ServerSettings } from './settings.ts';
-import { stateFiles } from './state_files.ts';
-import { saveStoreFiles } from './store.ts';
+import { stateFiles } from '../../../provision/volumes/state_files.ts';
+import { saveStoreFiles } from '../../../provision/volumes/store.ts';
 
 /**
  * Runs `s3d server`.
@@ -44,7 +44,7 @@ export async function server(call: Call): Promise<number> {
 async function prepare(settings: ServerSettings): Promise<PreparedStore> {
   const { volumes } = settings;
   if (volumes.kind === 'folders') return prepareMachine(settings, volumes.paths);
-  const { prepareHost } = await import('./cluster/prepare_host.ts');
+  const { prepareHost } = await import('../../../provision/volumes/cluster/prepare_host.ts');
   return prepareHost(settings, { volumes: volumes.disks, say });
 }
 

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { chooseCode } from './generated_config.ts';
+import { chooseCode } from '../../../provision/volumes/generated_config.ts';
 import { readSettings, type ServerSettings } from './settings.ts';
 
 type Values = Record<string, string>;

@@ -4,15 +4,19 @@ import { isDeepStrictEqual } from 'node:util';
 import { parseAddress } from '../../../base/http/address.ts';
 import { UsageError } from '../../../server/errors.ts';
 import type { Call } from '../../cli/call.ts';
-import { refusal } from '../setup/init/lists.ts';
-import { findCertificates, openKeyWarnings, type ClientCertificates } from './certs_dir.ts';
-import { parseDefaultBuckets, type DefaultBucket } from './default_buckets.ts';
+import { refusal } from '../../../provision/plan/lists.ts';
+import {
+  findCertificates,
+  openKeyWarnings,
+  type ClientCertificates,
+} from '../../../provision/volumes/certs_dir.ts';
+import { parseDefaultBuckets, type DefaultBucket } from '../../../provision/volumes/default_buckets.ts';
 import { readExtraConfig, type Tables } from './extra_config.ts';
 import { withBrokers } from './notify_variables.ts';
 import { otherVariables } from './other_variables.ts';
 import { readPasswords, type Passwords } from './root_key.ts';
 import { isOff, Variables, type Given } from './variables.ts';
-import { parseVolumes, type Volumes } from './volumes.ts';
+import { parseVolumes, type Volumes } from '../../../provision/volumes/volumes.ts';
 
 export interface ListenAddress {
   /** Undefined for all interfaces. */

@@ -5,14 +5,14 @@ import { readEnvironment } from '../../../server/config/environment.ts';
 import { parseFlags, type Flags } from '../../../server/config/flags.ts';
 import { loadConfig } from '../../../server/config/load.ts';
 import { initCluster } from './init/cluster.ts';
-import { singleHostText } from './init/config_text.ts';
-import { allOrNothing, requireAbsent } from './init/created_paths.ts';
-import { parseLocalDisks, type LocalDisk } from './init/local_disks.ts';
+import { singleHostText } from '../../../provision/plan/config_text.ts';
+import { allOrNothing, requireAbsent } from '../../../provision/plan/created_paths.ts';
+import { parseLocalDisks, type LocalDisk } from '../../../provision/plan/local_disks.ts';
 import { initMachine } from './init/machine.ts';
-import { parseHosts } from './init/plan.ts';
+import { parseHosts } from '../../../provision/plan/plan.ts';
 import { askAddress, askBasePath, askPort, Questions } from './init/questions.ts';
 import { serverFlagsOf } from '../server_flags.ts';
-import { initService } from '../service/init_service.ts';
+import { initService } from './init/service.ts';
 
 /** Flags that have a meaning only for several hosts. */
 const clusterFlags = ['zone', 'rack', 'out'];

@@ -1,7 +1,7 @@
 import { messageOf } from '../../../base/text/error_causes.ts';
 import { readVersion } from '../../../server/version.ts';
 import type { Call } from '../../../cmd/cli/call.ts';
-import { parseList } from '../../../cmd/commands/setup/init/lists.ts';
+import { parseList } from '../../plan/lists.ts';
 import { HostLinks } from './host_links.ts';
 import { openNetwork, type ClusterHost } from './host_network.ts';
 import { surveyHost } from './host_survey.ts';

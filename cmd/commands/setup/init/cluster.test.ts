@@ -8,7 +8,7 @@ import { runInProcess } from '../../testing/run_in_process.ts';
 import { parseFlags } from '../../../../server/config/flags.ts';
 import { loadConfig } from '../../../../server/config/load.ts';
 import { chooseRoles } from '../../../../server/config/roles.ts';
-import { allOrNothing } from './created_paths.ts';
+import { allOrNothing } from '../../../../provision/plan/created_paths.ts';
 
 let folder: string;
 beforeEach(async () => {

@@ -8,9 +8,9 @@ import { s3dCommand, shellQuote } from '../../../../server/config/command_line.t
 import type { Flags } from '../../../../server/config/flags.ts';
 import { loadConfig } from '../../../../server/config/load.ts';
 import { copyBundle } from '../certs_bundle.ts';
-import { clusterTexts, metricsTokenFile } from './config_text.ts';
-import { allOrNothing, requireAbsent } from './created_paths.ts';
-import { databasePlaces, parseDomains, placesOf } from './places.ts';
+import { clusterTexts, metricsTokenFile } from '../../../../provision/plan/config_text.ts';
+import { allOrNothing, requireAbsent } from '../../../../provision/plan/created_paths.ts';
+import { databasePlaces, parseDomains, placesOf } from '../../../../provision/plan/places.ts';
 import {
   checkListen,
   checkPort,
@@ -21,7 +21,7 @@ import {
   parseVoters,
   usablePercent,
   type Plan,
-} from './plan.ts';
+} from '../../../../provision/plan/plan.ts';
 import {
   databaseTolerance,
   defaultCode,
@@ -30,10 +30,10 @@ import {
   parseCode,
   toleranceOf,
   unevenLevel,
-} from './protection.ts';
+} from '../../../../provision/plan/protection.ts';
 import { askPort, type Questions } from './questions.ts';
-import { createRecoveryKey, recoveryKeyLines } from './recovery_key.ts';
-import { startScript } from './start_script.ts';
+import { createRecoveryKey, recoveryKeyLines } from '../../../../provision/plan/recovery_key.ts';
+import { startScript } from '../../../../provision/plan/start_script.ts';
 
 /** Absolute paths of what is made on this machine. */
 interface Places {

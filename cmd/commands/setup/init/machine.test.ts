@@ -12,9 +12,9 @@ import { runInProcess } from '../../testing/run_in_process.ts';
 import { parseFlags } from '../../../../server/config/flags.ts';
 import { loadConfig } from '../../../../server/config/load.ts';
 import { openRecoveryFiles, readRecoveryFile } from '../../../../server/recovery_file/sealed_file.ts';
-import { deviceWarnings, type LocalDisk } from './local_disks.ts';
-import { defaultDbDisks, machineCode, machineTolerance } from './machine_plan.ts';
-import { codeText, usablePercent } from './plan.ts';
+import { deviceWarnings, type LocalDisk } from '../../../../provision/plan/local_disks.ts';
+import { defaultDbDisks, machineCode, machineTolerance } from '../../../../provision/plan/machine_plan.ts';
+import { codeText, usablePercent } from '../../../../provision/plan/plan.ts';
 
 let folder: string;
 beforeEach(async () => {

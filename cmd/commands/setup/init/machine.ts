@@ -10,9 +10,9 @@ import { markNode, markReplica } from '../../../../server/disks/marks.ts';
 import { directoriesOf } from '../../../../server/disks/directories.ts';
 import { recipientsFile } from '../../../../server/recovery_file/recipients.ts';
 import { draftOf, needsFile, renewRecoveryFile } from '../../../../server/recovery_file/write.ts';
-import { machineText } from './config_text.ts';
-import { allOrNothing, requireEmpty } from './created_paths.ts';
-import { deviceWarnings, requireOffDisks, type LocalDisk } from './local_disks.ts';
+import { machineText } from '../../../../provision/plan/config_text.ts';
+import { allOrNothing, requireEmpty } from '../../../../provision/plan/created_paths.ts';
+import { deviceWarnings, requireOffDisks, type LocalDisk } from '../../../../provision/plan/local_disks.ts';
 import {
   allDisks,
   defaultDbDisks,
@@ -22,10 +22,10 @@ import {
   parseDbDisks,
   parseMachineCode,
   type MachinePlan,
-} from './machine_plan.ts';
-import { codeText, usablePercent } from './plan.ts';
+} from '../../../../provision/plan/machine_plan.ts';
+import { codeText, usablePercent } from '../../../../provision/plan/plan.ts';
 import { askAddress, askBasePath, askPort, type Questions } from './questions.ts';
-import { createRecoveryKey, recoveryKeyLines } from './recovery_key.ts';
+import { createRecoveryKey, recoveryKeyLines } from '../../../../provision/plan/recovery_key.ts';
 
 interface Given {
   readonly disks: readonly LocalDisk[];

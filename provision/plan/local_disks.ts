@@ -1,0 +1,107 @@
+import { accessSync, constants, existsSync, readdirSync, realpathSync, statSync } from 'node:fs';
+import { basename, dirname, join, resolve } from 'node:path';
+import { identityFile } from '../../s3db/replica/replica_identity.ts';
+import { STAMP_FILE } from '../../shards/store/stamp.ts';
+import { unexpandedPath } from '../../server/config/unexpanded_paths.ts';
+import { UsageError } from '../../server/errors.ts';
+import { checkDistinct, isDevicePath, isInside, parseList, refusal } from './lists.ts';
+
+/** Folder of this machine that stands for a disk. */
+export interface LocalDisk {
+  /** Absolute path as it was given. Its links are kept, so that they can be pointed at another disk later. */
+  readonly path: string;
+  /** Path without links. */
+  readonly realPath: string;
+  /** ID of its file system. */
+  readonly device: number;
+}
+
+/** Folders that a store has on a disk. */
+export const foldersOnDisk = { node: 'shards', db: 'db' } as const;
+
+/** Names that show a store: of this layout, or of a node or replica whose directory is the disk itself. */
+const signsOfStore = [...Object.values(foldersOnDisk), STAMP_FILE, identityFile];
+
+/**
+ * Parses a list of mount points of this machine.
+ * @throws UsageError for a disk that doesn't exist, is given twice or holds a store
+ */
+export function parseLocalDisks(text: string, flag: string): LocalDisk[] {
+  const disks = parseList(text, flag).map((item) => inspectDisk(item, flag));
+  checkDistinct(
+    disks.map(({ realPath }) => realPath),
+    flag,
+  );
+  return disks;
+}
+
+function inspectDisk(text: string, flag: string): LocalDisk {
+  const problem = /\p{Cc}/u.test(text) ? 'a path has a control character' : unexpandedPath(text, '.');
+  if (problem !== undefined) throw refusal(`${flag}: ${problem}`);
+  const path = resolve(text);
+  const advice = 'give the folder at which a disk is mounted';
+  if (isDevicePath(path)) throw refusal(`${flag}: '${text}' can't hold shards; ${advice}`);
+  try {
+    const stats = statSync(path, { throwIfNoEntry: false });
+    if (stats === undefined)
+      throw new UsageError(
+        `${flag}: ${path} doesn't exist; mount a disk there, or make the folder for a trial`,
+      );
+    if (!stats.isDirectory()) throw new UsageError(`${flag}: ${path} is no folder; ${advice}`);
+    const sign = readdirSync(path).find((name) => signsOfStore.includes(name));
+    if (sign !== undefined)
+      throw new UsageError(
+        `${flag}: ${path} holds a store already (${join(path, sign)}) and is left as it is; if its config is lost, 's3d recover' brings it back`,
+      );
+    accessSync(path, constants.W_OK);
+    return { path, realPath: realpathSync(path), device: stats.dev };
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    if (error instanceof UsageError || code === undefined) throw error;
+    throw new UsageError(
+      `${flag}: ${path} can't be used (${code}); the user who runs s3d must be able to write to it`,
+    );
+  }
+}
+
+/**
+ * Checks that a path which the store can't start without is on none of its disks.
+ * @param flag the flag that names another path
+ * @throws UsageError
+ */
+export function requireOffDisks(
+  path: string,
+  { disks, flag }: { readonly disks: readonly LocalDisk[]; readonly flag: string },
+): void {
+  const { realPath } = locate(path);
+  const disk = disks.find((one) => isInside(realPath, one.realPath));
+  if (disk === undefined) return;
+  throw new UsageError(
+    `${flag}: ${path} would be lost with the disk ${disk.path}; run init in a folder on another disk, or name one with ${flag}`,
+  );
+}
+
+/**
+ * Returns warnings about folders that don't fail independently. They are no errors, because a trial uses plain folders.
+ * @param essentials paths that the store can't start without
+ */
+export function deviceWarnings(disks: readonly LocalDisk[], essentials: readonly string[]): string[] {
+  const system = statSync('/').dev;
+  return [...Map.groupBy(disks, ({ device }) => device)].flatMap(([device, group]) => {
+    const [first, ...others] = group.map(({ path }) => path);
+    const subject = others.length === 0 ? `${first} is` : `${[first, ...others].join(', ')} are`;
+    if (device === system)
+      return `${subject} on the system disk, which will do only for a trial; if a disk belongs there, remove what init made, mount the disk and begin again`;
+    const together = [first, ...others, ...essentials.filter((path) => locate(path).device === device)];
+    return together.length === 1
+      ? []
+      : `${together.join(', ')} are on one file system and would be lost together`;
+  });
+}
+
+/** Returns where a path is, or will be once it is made. */
+export function locate(path: string): Pick<LocalDisk, 'realPath' | 'device'> {
+  if (existsSync(path)) return { realPath: realpathSync(path), device: statSync(path).dev };
+  const parent = locate(dirname(path));
+  return { ...parent, realPath: join(parent.realPath, basename(path)) };
+}

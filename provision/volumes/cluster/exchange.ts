@@ -1,0 +1,221 @@
+/** The one question that hosts ask each other under the password. README.md has the protocol. */
+import crypto from 'node:crypto';
+import { once } from 'node:events';
+import type { Socket } from 'node:net';
+import { connect, createServer, type TLSSocket } from 'node:tls';
+import { promisify } from 'node:util';
+import { z } from 'zod';
+import type { HostPort } from '../../../base/http/address.ts';
+import { LoginThrottle } from '../../../base/http/login_throttle.ts';
+import { jsonFields } from '../../../base/text/json_fields.ts';
+import { createAuthority } from '../../../server/certificates/authority.ts';
+import { hexBytes } from '../../../server/recovery_file/slots.ts';
+import { messageOf } from '../../../transport/errors.ts';
+import { listenAny } from '../../../transport/listen_any.ts';
+
+/** Identity of a host in the exchange: its name, its settings and its key. */
+export interface Member {
+  /** Its name in the line, and the names of all hosts. */
+  readonly host: string;
+  readonly hosts: readonly string[];
+  /** Digests of what must be the same on all hosts, by its name in messages. */
+  readonly terms: Readonly<Record<string, string>>;
+  /** Key from the password. */
+  readonly key: Uint8Array;
+}
+
+const standingSchema = z.object({
+  /** Whether its disks have been part of a running store; `unknown` if one can't be read, `storing` while they get the secrets. */
+  disks: z.enum(['unused', 'used', 'unknown', 'storing']),
+  /** The cluster's secrets, if it has them on its disks. */
+  secrets: z.string().optional(),
+});
+/** State of a host's disks, and its secrets. Only an authenticated host gets it. */
+export type Standing = z.output<typeof standingSchema>;
+
+/** Why a host gave no standing. `differs` has what is different on the two hosts. */
+export type NoStanding = { readonly differs: string } | { readonly problem: string };
+
+const questionSchema = z.object({
+  version: z.literal(1),
+  from: z.string(),
+  to: z.string(),
+  terms: z.record(z.string(), z.string()),
+  proof: hexBytes(32),
+});
+const answerSchema = z.union([
+  z.object({ proof: hexBytes(32), standing: standingSchema }),
+  z.object({ refused: z.string() }),
+]);
+
+const password = 'root user or password';
+const problems: Readonly<Record<string, string>> = {
+  throttled: 'refuses for up to a minute, after too many wrong passwords',
+  misdirected: 'has the address of another host',
+};
+/** Limit for a whole connection. */
+const connectionMs = 10_000;
+const maxConnections = 1024;
+const maxQuestionLength = 4096;
+const maxAnswerLength = 1024 ** 2;
+/** Time for which a refusal isn't shown again. */
+const quietMs = 30_000;
+
+/** Derives the key. This is the only costly step, and nothing that a peer sends makes a host repeat it. */
+export async function memberOf(given: {
+  readonly host: string;
+  readonly hosts: readonly string[];
+  readonly terms: Readonly<Record<string, string>>;
+  readonly user: string;
+  readonly password: string;
+}): Promise<Member> {
+  const digest = (text: string): string => crypto.hash('sha256', text);
+  const terms = Object.fromEntries(Object.entries(given.terms).map(([name, text]) => [name, digest(text)]));
+  const key = await promisify(crypto.argon2)('argon2id', {
+    message: given.password,
+    nonce: digest(JSON.stringify(['s3d exchange', given.user, terms])),
+    tagLength: 32,
+    memory: 64 * 1024,
+    passes: 3,
+    parallelism: 4,
+  });
+  return { host: given.host, hosts: given.hosts, terms, key };
+}
+
+/** Asks a host for its standing. Sends no secret, and believes only an answer that proves the password. */
+export async function askHost(member: Member, { host, port }: HostPort): Promise<Standing | NoStanding> {
+  // The certificate means nothing. The proofs hold only for this connection, so nobody can be in between.
+  const socket = connect({ host, port, minVersion: 'TLSv1.3', rejectUnauthorized: false });
+  const timer = setTimeout(() => socket.destroy(new Error('timeout')), connectionMs);
+  try {
+    await once(socket, 'secureConnect');
+    const names = { from: member.host, to: host };
+    const proofs = proofsOf(socket, { key: member.key, ...names });
+    socket.write(
+      `${JSON.stringify({ version: 1, ...names, terms: member.terms, proof: proofs.question })}\n`,
+    );
+    const answer = answerSchema.safeParse(await readMessage(socket, maxAnswerLength)).data;
+    if (answer === undefined) return { problem: "gives an answer that this version doesn't understand" };
+    if ('proof' in answer)
+      return isSame(answer.proof, proofs.answer) ? answer.standing : { problem: "can't prove the password" };
+    // A refusal has no proof, so its text is never shown.
+    const { refused } = answer;
+    if (refused === password || Object.hasOwn(member.terms, refused)) return { differs: refused };
+    return { problem: Object.entries(problems).find(([name]) => name === refused)?.[1] ?? 'refuses' };
+  } catch (error) {
+    return { problem: `doesn't answer (${(error as NodeJS.ErrnoException).code ?? messageOf(error)})` };
+  } finally {
+    clearTimeout(timer);
+    socket.destroy();
+  }
+}
+
+interface Answering {
+  readonly bind: string;
+  readonly port: number;
+  readonly standing: () => Promise<Standing>;
+  readonly say: (line: string) => void;
+}
+
+/**
+ * Answers the other hosts until it is closed.
+ * @throws ListenError
+ */
+export async function answerHosts(
+  member: Member,
+  options: Answering,
+): Promise<{ port: number; close(): void }> {
+  const { bind, port, standing, say } = options;
+  const throttle = new LoginThrottle(() => performance.now());
+  /** Has only names from the line. */
+  const saidMs = new Map<string, number>();
+  const sayRarely = (subject: string, line: string): void => {
+    if (performance.now() - (saidMs.get(subject) ?? -Infinity) < quietMs) return;
+    saidMs.set(subject, performance.now());
+    say(line);
+  };
+  const answer = async (socket: TLSSocket): Promise<z.output<typeof answerSchema>> => {
+    const question = questionSchema.safeParse(await readMessage(socket, maxQuestionLength)).data;
+    if (question === undefined) return { refused: 'malformed' };
+    const { from, to } = question;
+    const name = member.hosts.includes(from) ? from : 'a host';
+    const login = { address: socket.remoteAddress ?? '', accessKeyId: name };
+    const refuse = (term: string): { refused: string } => {
+      sayRarely(
+        `${name} ${term}`,
+        `refused ${name} at ${login.address}: it has another ${term} than this host`,
+      );
+      return { refused: term };
+    };
+    const differing = Object.keys(member.terms).find((term) => question.terms[term] !== member.terms[term]);
+    if (differing !== undefined) return refuse(differing);
+    if (to !== member.host || from === to) return { refused: 'misdirected' };
+    if (throttle.waitMs(login) > 0) return { refused: 'throttled' };
+    const proofs = proofsOf(socket, { key: member.key, from, to });
+    if (!isSame(question.proof, proofs.question)) {
+      throttle.failed(login);
+      return refuse(password);
+    }
+    throttle.succeeded(login);
+    return { proof: proofs.answer, standing: await standing() };
+  };
+
+  const { certificatePem, privateKeyPem } = await createAuthority({
+    clusterId: 'exchange',
+    nowMs: Date.now(),
+  });
+  const server = createServer(
+    { cert: certificatePem, key: privateKeyPem, minVersion: 'TLSv1.3' },
+    (socket) => {
+      // The asking host reports a connection that breaks.
+      socket.on('error', () => socket.destroy());
+      answer(socket).then(
+        (message) => socket.end(`${JSON.stringify(message)}\n`),
+        () => socket.destroy(),
+      );
+    },
+  );
+  server.maxConnections = maxConnections;
+  server.on('connection', (socket: Socket) => {
+    const timer = setTimeout(() => socket.destroy(), connectionMs).unref();
+    socket.unref().once('close', () => clearTimeout(timer));
+  });
+  await listenAny({ host: member.host, bind, port }, (host) =>
+    once(server.listen({ host, port }), 'listening'),
+  );
+  server.on('error', (error) =>
+    sayRarely('listener', `can't accept a host on port ${port}: ${error.message}`),
+  );
+  // It must not keep a process that has stopped.
+  server.unref();
+  return { port: (server.address() as { port: number }).port, close: () => void server.close() };
+}
+
+function proofsOf(
+  socket: TLSSocket,
+  { key, from, to }: { readonly key: Uint8Array; readonly from: string; readonly to: string },
+): Record<'question' | 'answer', string> {
+  const binding = socket.exportKeyingMaterial(32, 'EXPORTER-s3d-exchange', Buffer.alloc(0));
+  const proof = (role: string): string =>
+    crypto
+      .createHmac('sha256', key)
+      .update(binding)
+      .update(JSON.stringify([role, from, to]))
+      .digest('hex');
+  return { question: proof('question'), answer: proof('answer') };
+}
+
+function isSame(proof: string, expected: string): boolean {
+  return crypto.timingSafeEqual(Buffer.from(proof), Buffer.from(expected));
+}
+
+/** Reads one line of JSON. Returns undefined if it is something else, or too long. */
+async function readMessage(socket: TLSSocket, maxLength: number): Promise<unknown> {
+  let text = '';
+  for await (const piece of socket.setEncoding('utf8').iterator({ destroyOnReturn: false })) {
+    text += piece as string;
+    if (text.length > maxLength) return undefined;
+    if (text.endsWith('\n')) return jsonFields(Buffer.from(text));
+  }
+  throw new Error('connection closed');
+}

@@ -1,0 +1,213 @@
+/** Prepares this machine as one host of a cluster. */
+import { join } from 'node:path';
+import { z } from 'zod';
+import { isThere } from '../../../base/files/is_there.ts';
+import { isOnSystemDisk } from '../../../server/disks/marks.ts';
+import { inTime } from '../../../server/disks/state_copies.ts';
+import { exitCodes, UsageError } from '../../../server/errors.ts';
+import { argon2Needed, hasArgon2 } from '../../../server/recovery_file/slots.ts';
+import { LINEAGE_FILE } from '../../../shards/lineage_file.ts';
+import { foldersOnDisk } from '../../plan/local_disks.ts';
+import { codeText, nodeCount } from '../../plan/plan.ts';
+import { markMembers } from '../machine.ts';
+import type { PreparedStore } from '../prepared_store.ts';
+import type { RootKey } from '../../../cmd/commands/server/root_key.ts';
+import { clusterFileName, makeSecretFiles, openSecrets, sealFor } from '../secrets.ts';
+import type { ServerSettings } from '../../../cmd/commands/server/settings.ts';
+import { openDisks, placeDisks } from '../store.ts';
+import { parseSecretFiles, type SecretFiles } from '../store_file.ts';
+import { surveyDisks, type Disk } from '../survey.ts';
+import type { HostVolume } from '../volumes.ts';
+import { answerHosts, askHost, memberOf, type Standing } from './exchange.ts';
+import { describePlan, layoutOf, planCluster, positionsOf, type ClusterPlan } from './layout.ts';
+import { hostsOfLine, lineText, portsOf, type Host } from './line.ts';
+import { meet } from './meeting.ts';
+import { findOwnHost, type OwnHost } from './own_host.ts';
+import type { Patience } from './waiting.ts';
+
+/** What the first host seals with the secrets. */
+const foundingSchema = z.object({
+  line: z.string(),
+  /** Whether none of its folders was on its system disk. */
+  hadMounts: z.boolean(),
+});
+
+interface Start extends Patience {
+  readonly settings: ServerSettings;
+  readonly root: RootKey;
+  readonly hosts: readonly Host[];
+  readonly plan: ClusterPlan;
+  readonly own: OwnHost;
+  readonly mayJoin: boolean;
+}
+
+interface Options {
+  readonly volumes: readonly HostVolume[];
+  readonly say: Patience['say'];
+  /** False refuses a host that isn't a member yet. */
+  readonly mayJoin?: boolean;
+}
+
+const limitMs = 10 * 60_000;
+
+/** @throws UsageError */
+export async function prepareHost(
+  settings: ServerSettings,
+  { volumes, say, mayJoin = true }: Options,
+): Promise<PreparedStore> {
+  const { address, passwords, certificates } = settings;
+  const hosts = hostsOfLine(volumes, address.port);
+  const plan = planCluster(hosts, settings);
+  const { root } = passwords;
+  if (root === undefined)
+    throw new UsageError(
+      'the hosts of a cluster need the same MINIO_ROOT_USER and MINIO_ROOT_PASSWORD; set both',
+    );
+  if (!hasArgon2()) throw new UsageError(argon2Needed);
+  if (volumes[0]?.scheme === 'https' && certificates.folders.length === 0)
+    throw new UsageError(
+      'the URLs ask for HTTPS, but there is no certificate; name its folder with --certs-dir',
+    );
+  // As the first process of a container, this one would ignore the signals while it waits.
+  const stop = (): never => process.exit(mayJoin ? exitCodes.ok : exitCodes.failure);
+  process.on('SIGTERM', stop).on('SIGINT', stop);
+  try {
+    const own = await findOwnHost(hosts, { address: { ...address, host: address.host ?? '' }, limitMs, say });
+    refuseMinioDisks(await surveyDisks(own.disks));
+    const claimed = await openDisks(own.disks, nodeCount(plan));
+    return await joinCluster(claimed, { settings, root, hosts, plan, own, mayJoin, limitMs, say }).catch(
+      async (error: unknown) => {
+        await claimed.lock.release();
+        throw error;
+      },
+    );
+  } finally {
+    process.off('SIGTERM', stop).off('SIGINT', stop);
+  }
+}
+
+async function joinCluster(
+  { disks: found, files, isFounding, lock }: Awaited<ReturnType<typeof openDisks>>,
+  start: Start,
+): Promise<PreparedStore> {
+  const { settings, root, hosts, plan, own, say } = start;
+  if (isFounding && !start.mayJoin)
+    throw new UsageError(
+      `${own.host} has no disk of the cluster; name it with -without on the other hosts, and start it afterwards`,
+    );
+  const line = lineText(hosts);
+  const sealed = files.length === 0 ? undefined : await openSecrets(files, settings.passwords);
+  if (sealed !== undefined) requireLine(sealed.files, line);
+  const disks = placeDisks(found, positionsOf(plan, own.host));
+  const terms = {
+    'list of URLs': line,
+    region: settings.region ?? '',
+    'standard storage class': codeText(plan.code),
+    'encryption key': settings.masterKey?.key ?? '',
+  };
+  const member = await memberOf({ host: own.host, hosts: plan.hosts, terms, ...root });
+  // Secrets are offered only once they are on the disks: after a crash, the first host must not make others.
+  let offered = sealed && JSON.stringify(sealed.files);
+  let isStoring = false;
+  const standing = async (): Promise<Standing> =>
+    isStoring ? { disks: 'storing' } : { disks: await useOf(disks), secrets: offered };
+  await answerHosts(member, { bind: own.bind, port: portsOf(own).exchange, standing, say });
+
+  const ask = (name: string): ReturnType<typeof askHost> =>
+    askHost(member, { host: name, port: portsOf(hosts[plan.hosts.indexOf(name)] ?? own).exchange });
+  const met = isFounding
+    ? await meet({ ...start, own: await standing(), self: own.host, hosts: plan.hosts, ask })
+    : { secrets: offered, isNew: false };
+  isStoring = isFounding;
+  const secrets =
+    sealed ??
+    (await sealFor(
+      met.secrets === undefined ? await foundingFiles(line, disks) : parseSecretFiles(met.secrets),
+      root,
+    ));
+  const rejoins = isFounding && !met.isNew;
+  if (rejoins && !settings.allowsSystemDisk && requireLine(secrets.files, line).hadMounts)
+    await requireMounts(disks);
+  return {
+    secrets,
+    disks,
+    count: nodeCount(plan),
+    isFounding,
+    besideMinio: false,
+    lock,
+    layout: layoutOf(plan, { ...start, disks, secrets }),
+    flags: [`--node-host=${own.host}`],
+    lines: [
+      `this is ${own.host}, one of ${describePlan(plan)}`,
+      ...(met.isNew ? [`made a new cluster with the ID ${secrets.clusterId}`] : []),
+      ...(rejoins
+        ? [
+            "the disks are empty, so this host rejoins its cluster and is filled from the others; 's3d admin health' says when all is whole",
+          ]
+        : []),
+    ],
+    mark: async (config) => {
+      offered = JSON.stringify(secrets.files);
+      isStoring = false;
+      const isOwn = ({ host }: { readonly host: string }): boolean => host === own.host;
+      const members = { nodes: config.nodes.filter(isOwn), db: config.db.filter(isOwn) };
+      await markMembers(members, { config, clusterId: secrets.clusterId, mayFound: met.isNew });
+    },
+  };
+}
+
+function refuseMinioDisks(disks: readonly Disk[]): void {
+  const taken = disks.find(({ hasMinio }) => hasMinio);
+  if (taken === undefined || disks.some(({ file }) => file?.isFounded === true)) return;
+  throw new UsageError(
+    `${taken.path} holds data of MinIO, which a cluster of several hosts can't move in from its disks, and nothing was changed; keep MinIO running, start s3d on other folders and ports, and copy with 's3d admin migrate' (docs/use/migrate.md)`,
+  );
+}
+
+/** Returns whether a shard node of this host has served a database, which shows that the cluster has one. */
+async function useOf(disks: readonly Disk[]): Promise<Standing['disks']> {
+  const looks = disks.map(async ({ folder }) =>
+    inTime(folder, isThere(join(folder, foldersOnDisk.node, LINEAGE_FILE))),
+  );
+  const results = Promise.allSettled(looks);
+  // One disk that hangs must not hold back the answer of the others.
+  const isUsed = await Promise.any(
+    looks.map(async (look) => (await look) || Promise.reject(new Error('unused'))),
+  ).catch(() => false);
+  if (isUsed) return 'used';
+  return (await results).every(({ status }) => status === 'fulfilled') ? 'unused' : 'unknown';
+}
+
+async function foundingFiles(line: string, disks: readonly Disk[]): Promise<SecretFiles> {
+  const founding = { line, hadMounts: (await onSystemDisk(disks)) === undefined };
+  return { ...(await makeSecretFiles()), [clusterFileName]: JSON.stringify(founding) };
+}
+
+/** Returns what the founding has recorded, if it was for this line. */
+function requireLine(files: SecretFiles, line: string): z.output<typeof foundingSchema> {
+  const text = files[clusterFileName];
+  if (text === undefined)
+    throw new UsageError(
+      'these disks hold a store of one machine, and nothing was changed; give its folders without http://HOST',
+    );
+  const founding = foundingSchema.parse(JSON.parse(text));
+  if (founding.line === line) return founding;
+  throw new UsageError(
+    `this cluster was made with other URLs, and nothing was changed; start it with these hosts and folders, in this order: ${founding.line}`,
+  );
+}
+
+/** A host whose disks aren't mounted looks like a new one. Repair would fill its system disk. */
+async function requireMounts(disks: readonly Disk[]): Promise<void> {
+  const unmounted = await onSystemDisk(disks);
+  if (unmounted === undefined) return;
+  throw new UsageError(
+    `${unmounted.path} is empty and on the system disk; mount this host's disks, or set S3D_ALLOW_SYSTEM_DISK=on if the folder belongs there`,
+    { kind: 'unavailable' },
+  );
+}
+
+async function onSystemDisk(disks: readonly Disk[]): Promise<Disk | undefined> {
+  for (const disk of disks) if (await isOnSystemDisk(disk.folder)) return disk;
+  return undefined;
+}

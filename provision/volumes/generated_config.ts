@@ -1,0 +1,136 @@
+/** Writes the config of `s3d server`, and the files that it names. */
+import { existsSync } from 'node:fs';
+import { networkInterfaces } from 'node:os';
+import { join } from 'node:path';
+import { stringify } from 'smol-toml';
+import { given } from '../../base/given.ts';
+import { UsageError } from '../../server/errors.ts';
+import { accountId } from '../plan/config_text.ts';
+import type { Code } from '../plan/plan.ts';
+import { certificateCopies, copyNames, mainCertificateKeys } from './certs_dir.ts';
+import { declarationText, withFolders } from './default_buckets.ts';
+import { mergeTables, type Tables } from '../../cmd/commands/server/extra_config.ts';
+import { runNames } from './running.ts';
+import { secretFileName, type Secrets } from './secrets.ts';
+import type { ServerSettings } from '../../cmd/commands/server/settings.ts';
+import type { Disk } from './survey.ts';
+
+/** MinIO's widest code. */
+const maxShards = 16;
+
+/**
+ * Returns the erasure code for a number of disks: the usual one, or that with the parity of the standard storage class.
+ * @throws UsageError
+ */
+export function chooseCode(
+  { parity }: ServerSettings,
+  { disks, usual }: { readonly disks: number; readonly usual: Code },
+): Code {
+  if (parity === undefined) return usual;
+  const width = Math.min(disks, maxShards);
+  const [least, most] = [Math.min(1, disks - 1), Math.floor(width / 2)];
+  if (parity.shards >= least && parity.shards <= most)
+    return { data: width - parity.shards, parity: parity.shards };
+  throw new UsageError(
+    `${parity.name}: EC:${parity.shards} doesn't fit; ${disks === 1 ? 'one folder has no parity' : `${disks} disks allow EC:${least} to EC:${most}`}`,
+  );
+}
+
+interface Store {
+  /** Path of the run folder. */
+  readonly run: string;
+  readonly secrets: Secrets;
+  readonly disks: readonly Disk[];
+  /** Whether files of MinIO on the disks move in. */
+  readonly besideMinio: boolean;
+  /** The keys that say where the data is. They replace those from the settings. */
+  readonly layout: Tables;
+}
+
+/** Returns all files of the run folder by their names. The config is the last one. */
+export function runFiles(
+  settings: ServerSettings,
+  { run, secrets, disks, layout, besideMinio }: Store,
+): Record<string, string> {
+  const { address, region, domain, masterKey, certificates } = settings;
+  const ofMinio = disks.filter(({ hasMinio }) => besideMinio && hasMinio);
+  const minioDisks = ofMinio.length > 0 ? disks.map(({ path }) => path) : [];
+  // These buckets come with their own policies when s3d moves in.
+  const named = settings.buckets.filter(
+    ({ name }) => !ofMinio.some(({ path }) => existsSync(join(path, name))),
+  );
+  if (named.length > 0 && 'apply' in settings.extra)
+    throw new UsageError(
+      'there are both default buckets and [apply]; declare the buckets in the file of [apply]',
+    );
+  const buckets =
+    'apply' in settings.extra
+      ? []
+      : withFolders(
+          named,
+          disks.flatMap(({ bucketFolders }) => bucketFolders),
+        );
+  const pairs = certificates.folders.map((_, at) => ({
+    cert: join(run, copyNames(at).cert),
+    key: join(run, copyNames(at).key),
+  }));
+  const copies = certificateCopies(certificates);
+  const tables = {
+    version: '1.0',
+    base_path: run,
+    region: region ?? 'us-east-1',
+    any_region: region === undefined,
+    ...given({ domain }),
+    host: address.host ?? '0.0.0.0',
+    ...(address.host === undefined && { bind: allInterfaces() }),
+    port: address.port,
+    tls: pairs.length > 0 && { certificates: pairs, ...mainCertificateKeys(copies, run) },
+    admin: { ...adminAddress(settings), plain_http: true },
+    cluster: { secret_file: join(run, secretFileName), certs_dir: join(run, 'certs') },
+    objects: { inline: '4KiB' },
+    minio: {
+      api: true,
+      cors_origins: settings.corsOrigins,
+      disks: minioDisks,
+      ...(masterKey && { key_file: join(run, 'minio.key') }),
+    },
+    ...(buckets.length > 0 && { apply: { file: join(run, 'buckets.json'), keep_buckets: true } }),
+    ...(masterKey && {
+      encryption: { key_file: join(run, 'encryption.keys'), at_rest: masterKey.encryptsAll },
+    }),
+    auth: [
+      {
+        access_key_id: secrets.root.user,
+        secret_access_key: secrets.root.password,
+        account_id: accountId,
+        name: 'main',
+        admin: true,
+      },
+    ],
+  };
+  const title = `# s3d server on port ${address.port}. Each start writes this file again.`;
+  return {
+    ...secrets.files,
+    ...copies,
+    ...(buckets.length > 0 && { 'buckets.json': declarationText(buckets) }),
+    ...(masterKey && {
+      'minio.key': `${masterKey.id}:${masterKey.key}`,
+      'encryption.keys': stringify({
+        active: masterKey.id,
+        kms_default: masterKey.id,
+        keys: [{ id: masterKey.id, key: masterKey.key }],
+      }),
+    }),
+    [runNames.config]: `${title}\n${stringify(mergeTables(tables, layout, settings.extra))}`,
+  };
+}
+
+function adminAddress({ address, consoleAddress: { host, port } }: ServerSettings): Tables {
+  return host === address.host ? { port } : { port, bind: host ?? allInterfaces() };
+}
+
+/** Returns the address that also takes IPv6 if the machine has it. Health checks often ask `localhost`. */
+function allInterfaces(): string {
+  const addresses = Object.values(networkInterfaces()).flatMap((entries) => entries ?? []);
+  return addresses.some(({ family }) => family === 'IPv6') ? '::' : '0.0.0.0';
+}

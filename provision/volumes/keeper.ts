@@ -1,0 +1,150 @@
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import { WorkLoop } from '../../base/async/work_loop.ts';
+import { messageOf } from '../../base/text/error_causes.ts';
+import {
+  copiedFiles,
+  hasOwnMark,
+  inTime,
+  newestCopy,
+  readStateCopy,
+  writeStateCopy,
+} from '../../server/disks/state_copies.ts';
+import type { ProcessContext } from '../../server/process/context.ts';
+import { foldersOnDisk } from '../plan/local_disks.ts';
+import { certificateCopies, type ClientCertificates } from './certs_dir.ts';
+import type { PreparedStore } from './prepared_store.ts';
+import { renewCertificates } from './renewal.ts';
+import type { RunFolder } from './run_folder.ts';
+import { stateFiles } from './state_files.ts';
+import { storeFileOf, type PlacedDisk } from './store.ts';
+import { readStoreFile, writeStoreFile } from './store_file.ts';
+
+interface Kept {
+  readonly store: PreparedStore;
+  readonly run: RunFolder;
+  /** The files that the start has put into the run folder, but for those of `stateFiles`. */
+  readonly files: Readonly<Record<string, string>>;
+  readonly certificates: ClientCertificates;
+}
+
+const roundMs = 2000;
+const renewEveryMs = 60 * 60_000;
+
+/**
+ * Keeps the files of a running `s3d server` current. A disk that was replaced or has come back gets the sealed secrets, so
+ * that they outlast all the first disks. The run folder gets renewed certificates, and is made again if a cleaner of
+ * temporary files has removed it.
+ */
+export class Keeper {
+  readonly #context: ProcessContext;
+  readonly #kept: Kept;
+  readonly #files: Record<string, string>;
+  /** Disks with a call under way. One that hangs gets no second call. */
+  readonly #busy = new Set<string>();
+  readonly #warnings = new Map<string, string>();
+  #renewAtMs = performance.now() + renewEveryMs;
+
+  constructor(context: ProcessContext, kept: Kept) {
+    this.#context = context;
+    this.#kept = kept;
+    this.#files = { ...kept.files };
+  }
+
+  start(): void {
+    const loop = new WorkLoop({
+      name: "the upkeep of the server's files",
+      turn: () => this.#round().then(() => roundMs),
+      failed: (error) => {
+        this.#context.logger.error({ err: error }, "could not keep the server's files current");
+        return 15 * roundMs;
+      },
+    });
+    this.#context.shutdown.add("the server's files", () => loop.close());
+    loop.start();
+  }
+
+  async #round(): Promise<void> {
+    const { run, store } = this.#kept;
+    await this.#attempt(run.path, () => this.#keepRunFolder());
+    if (store.count === 1) return;
+    const surveyed = await Promise.all(
+      store.disks.map((disk) => this.#attempt(disk.path, () => this.#keepStoreFile(disk))),
+    );
+    const disks = surveyed.filter((disk) => disk !== undefined);
+    for (const [at, name] of copiedFiles.entries()) {
+      const newest = newestCopy(disks.map(({ copies }) => copies[at]));
+      if (newest === undefined) continue;
+      // A newer copy that this overwrites is still on other disks, and comes back in the next round.
+      const behind = disks.filter(({ copies }) => !isDeepStrictEqual(copies[at], newest));
+      for (const { folder } of behind)
+        await this.#attempt(folder, () => writeStateCopy(folder, name, newest));
+    }
+  }
+
+  async #keepRunFolder(): Promise<void> {
+    const { run, store, certificates } = this.#kept;
+    if (Object.keys(this.#files).some((name) => !existsSync(join(run.path, name)))) {
+      run.write({ ...(await stateFiles(store.disks)), ...this.#files });
+      await renewCertificates(this.#context.config, Date.now());
+      this.#context.logger.warn(
+        { path: run.path },
+        'files of the run folder were removed, and are written again',
+      );
+    }
+    if (performance.now() >= this.#renewAtMs) {
+      // The listeners read their certificates again, as they do for the signal.
+      if (await renewCertificates(this.#context.config, Date.now())) process.emit('SIGHUP');
+      this.#renewAtMs = performance.now() + renewEveryMs;
+    }
+    const renewed = Object.entries(certificateCopies(certificates)).filter(
+      ([name, text]) => this.#files[name] !== text,
+    );
+    if (renewed.length === 0) return;
+    run.write(Object.fromEntries(renewed));
+    Object.assign(this.#files, Object.fromEntries(renewed));
+  }
+
+  /** Returns the disk's copies of `copiedFiles`, or undefined if it isn't there. */
+  async #keepStoreFile(
+    disk: PlacedDisk,
+  ): Promise<
+    { readonly folder: string; readonly copies: Awaited<ReturnType<typeof readStateCopy>>[] } | undefined
+  > {
+    const { store } = this.#kept;
+    const { folder, position } = disk;
+    if (
+      !(await hasOwnMark({ id: position, path: join(folder, foldersOnDisk.node) }, store.secrets.clusterId))
+    )
+      return undefined;
+    const wanted = storeFileOf(disk, { ...store, isFounded: true });
+    const found = await readStoreFile(folder);
+    if (typeof found === 'object' && found.seal.generation > wanted.seal.generation)
+      throw new Error(
+        'this disk is sealed for a newer password than s3d was started with; restart it with that one',
+      );
+    if (!isDeepStrictEqual(found, wanted)) await writeStoreFile(folder, wanted);
+    return { folder, copies: await Promise.all(copiedFiles.map((name) => readStateCopy(folder, name))) };
+  }
+
+  /** Runs a call with a deadline. Logs a failure once, and returns undefined then. */
+  async #attempt<T>(path: string, call: () => Promise<T>): Promise<T | undefined> {
+    if (this.#busy.has(path)) return undefined;
+    this.#busy.add(path);
+    try {
+      const result = await inTime(
+        path,
+        call().finally(() => this.#busy.delete(path)),
+      );
+      this.#warnings.delete(path);
+      return result;
+    } catch (error) {
+      const problem = messageOf(error);
+      if (this.#warnings.get(path) !== problem)
+        this.#context.logger.warn({ path, problem }, "the server's files are not current here; will retry");
+      this.#warnings.set(path, problem);
+      return undefined;
+    }
+  }
+}

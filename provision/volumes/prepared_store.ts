@@ -1,0 +1,28 @@
+import type { DirectoryLock } from '../../base/files/file_system.ts';
+import type { Config } from '../../server/config/config.ts';
+import type { Tables } from '../../cmd/commands/server/extra_config.ts';
+import type { Secrets } from './secrets.ts';
+import type { PlacedDisk } from './store.ts';
+
+/** Secrets, disks and layout of the store that is about to start. */
+export interface PreparedStore {
+  readonly secrets: Secrets;
+  /** The disks of this machine. */
+  readonly disks: readonly PlacedDisk[];
+  /** Number of the store's disks, with those of other hosts. */
+  readonly count: number;
+  /** Whether all of `disks` are to get their store file and their marks now. */
+  readonly isFounding: boolean;
+  /** Whether files of MinIO on the disks move in. */
+  readonly besideMinio: boolean;
+  /** The locks of `claimDisks`. */
+  readonly lock: DirectoryLock;
+  /** The keys of the config that say where the data is. */
+  readonly layout: Tables;
+  /** Flags of the server that choose its roles. */
+  readonly flags: readonly string[];
+  /** Lines for the log of the start. */
+  readonly lines: readonly string[];
+  /** Marks the folders of a new store. It must be safe to repeat. */
+  mark(config: Config): Promise<void>;
+}

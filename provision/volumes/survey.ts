@@ -1,0 +1,179 @@
+/** Looks at the folders of `s3d server`. Nothing here writes. */
+import { access, constants, opendir, readdir, realpath, stat } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { isBucketName } from '../../backend/engine/buckets/bucket_names.ts';
+import { NodeFileSystem } from '../../base/files/node_file_system.ts';
+import { hasCode, unlessMissing } from '../../base/system_errors.ts';
+import { messageOf } from '../../base/text/error_causes.ts';
+import { identityFile } from '../../s3db/replica/replica_identity.ts';
+import { shellQuote } from '../../server/config/command_line.ts';
+import { defaultConfigFile } from '../../server/config/flags.ts';
+import { inTime } from '../../server/disks/state_copies.ts';
+import { UsageError } from '../../server/errors.ts';
+import { readStamp, STAMP_FILE } from '../../shards/store/stamp.ts';
+import { checkDistinct } from '../plan/lists.ts';
+import { foldersOnDisk } from '../plan/local_disks.ts';
+import { readStoreFile, storeFileName, type StoreFile } from './store_file.ts';
+import { ownFolder } from './volumes.ts';
+
+/** One DIR of the command line. */
+export interface Disk {
+  readonly path: string;
+  /** Its folder `.s3d.sys`. */
+  readonly folder: string;
+  /** `empty`: it has nothing of s3d, or doesn't exist. `failed`: what it has is unknown. */
+  readonly state: 'empty' | 'used' | 'failed';
+  /** Why it has failed. */
+  readonly reason?: string;
+  /** Undefined also if the file is damaged. */
+  readonly file?: StoreFile | undefined;
+  /** Its store and its place there, by the file or else by the mark of its shard node. */
+  readonly member?: { readonly clusterId: string; readonly position: number } | undefined;
+  readonly hasMinio: boolean;
+  /** Whether it has files of neither s3d nor MinIO. */
+  readonly hasOtherFiles: boolean;
+  /** Its empty folders. Scripts for MinIO make buckets by `mkdir` before the start. */
+  readonly bucketFolders: readonly string[];
+}
+
+/** Entries that `.s3d.sys` can have before the store file is written. */
+const beforeStoreFile = ['lock', 'tmp', `${storeFileName}.tmp`];
+
+const maxBucketFolders = 100;
+
+/** Files that show a store of `s3d init`. On MinIO's disks, objects of such names are folders. */
+const configNames = [defaultConfigFile, 'cluster.toml'];
+const otherSigns = [
+  ...['cluster.secret', 'data/cluster.secret', 'state/CURRENT', STAMP_FILE, identityFile],
+  ...[join(foldersOnDisk.node, STAMP_FILE), join(foldersOnDisk.db, identityFile)],
+];
+
+/**
+ * Surveys the folders at once. One that fails or hangs is returned as such.
+ * @throws UsageError if one holds a store of another kind, can't be written by this user, or is of another store than the rest
+ */
+export async function surveyDisks(paths: readonly string[]): Promise<Disk[]> {
+  const found = await Promise.all(
+    paths.map(async (path) => {
+      const blank = {
+        path,
+        folder: join(path, ownFolder),
+        hasMinio: false,
+        hasOtherFiles: false,
+        bucketFolders: [],
+      };
+      try {
+        return await inTime(path, inspect({ ...blank, state: 'empty' }));
+      } catch (error) {
+        if (error instanceof UsageError) throw error;
+        if (hasCode(error, 'EACCES', 'EPERM')) throw await notWritable(path);
+        return {
+          realPath: path,
+          disk: { ...blank, state: 'failed', reason: messageOf(error) } satisfies Disk,
+        };
+      }
+    }),
+  );
+  checkDistinct(
+    found.map(({ realPath }) => realPath),
+    'server',
+  );
+  const disks = found.map(({ disk }): Disk => disk);
+  requireOneStore(disks);
+  return disks;
+}
+
+async function inspect(blank: Disk): Promise<{ readonly disk: Disk; readonly realPath: string }> {
+  const { path, folder } = blank;
+  const names = await unlessMissing(readdir(path));
+  if (names === undefined) return { disk: blank, realPath: path };
+  const own = (await unlessMissing(readdir(folder))) ?? [];
+  const hasMinio = names.includes('.minio.sys');
+  const others = hasMinio ? [] : names.filter((name) => !name.startsWith('.') && name !== 'lost+found');
+  const bucketFolders = await emptyFolders(path, others.filter(isBucketName).slice(0, maxBucketFolders));
+  const found = { ...blank, hasMinio, hasOtherFiles: others.length > bucketFolders.length, bucketFolders };
+  const realPath = await realpath(path);
+  if (own.every((name) => beforeStoreFile.includes(name))) {
+    await refuseOtherLayout(path);
+    return { disk: found, realPath };
+  }
+  await access(folder, constants.W_OK);
+  const read = await readStoreFile(folder);
+  const file = read === 'damaged' ? undefined : read;
+  const shards = join(folder, foldersOnDisk.node);
+  const stamp = file === undefined ? await readStamp(new NodeFileSystem(), shards) : undefined;
+  const member = file ?? (stamp && { clusterId: stamp.clusterId, position: stamp.nodeId });
+  // MinIO's empty buckets look the same if its system folder is gone. They come only by a migration.
+  const isOfMinio = file?.besideMinio === true;
+  return {
+    disk: { ...found, state: 'used', file, member, ...(isOfMinio && { bucketFolders: [] }) },
+    realPath,
+  };
+}
+
+async function emptyFolders(path: string, names: readonly string[]): Promise<string[]> {
+  const empty: string[] = [];
+  for (const name of names) {
+    try {
+      await using folder = await opendir(join(path, name));
+      if ((await folder.read()) === null) empty.push(name);
+    } catch (error) {
+      if (!hasCode(error, 'ENOENT', 'ENOTDIR', 'EACCES', 'ELOOP')) throw error;
+    }
+  }
+  return empty;
+}
+
+async function refuseOtherLayout(path: string): Promise<void> {
+  for (const name of [...configNames, ...otherSigns]) {
+    const sign = join(path, name);
+    const stats = await stat(sign).catch((error: unknown) => {
+      if (!hasCode(error, 'ENOENT', 'ENOTDIR')) throw error;
+    });
+    if (stats?.isFile() !== true) continue;
+    const start = configNames.includes(name)
+      ? `start it in that folder with: s3d -config ${shellQuote(name)} (in a container: leave out the command)`
+      : "start it with its config, as 's3d -config FILE'; if that is lost, 's3d recover' brings it back";
+    throw new UsageError(
+      `${path} holds a store that 's3d init' made (${sign}), and is left as it is; ${start}`,
+    );
+  }
+}
+
+function requireOneStore(disks: readonly Disk[]): void {
+  const known = disks.filter(({ member }) => member !== undefined);
+  for (const { path, member } of known) {
+    const foreign = known.find((other) => other.member?.clusterId !== member?.clusterId);
+    if (foreign !== undefined)
+      throw new UsageError(
+        `${path} and ${foreign.path} belong to different stores, and nothing was changed; mount the right disks`,
+      );
+    const twin = known.find((other) => other.path !== path && other.member?.position === member?.position);
+    if (twin !== undefined)
+      throw new UsageError(
+        `${path} and ${twin.path} hold the same disk of the store; unmount the one that was replaced or copied`,
+      );
+  }
+}
+
+/** Returns the error for a folder that this user may not write to. It names the owner of what is in the way. */
+export async function notWritable(path: string): Promise<UsageError> {
+  let place = join(path, ownFolder);
+  let owner = await stat(place).catch(() => undefined);
+  while (owner === undefined && place !== dirname(place)) {
+    place = dirname(place);
+    owner = await stat(place).catch(() => undefined);
+  }
+  const [ids, own] = [`${owner?.uid}:${owner?.gid}`, `${process.getuid?.()}:${process.getgid?.()}`];
+  if (owner?.uid === process.getuid?.())
+    return new UsageError(
+      `user ${own} can't write to ${place}, although it is theirs; check its mode and the files in it`,
+    );
+  return new UsageError(
+    [
+      `user ${own} can't write to ${place}, which belongs to ${ids}`,
+      `in a compose file, add this line to the service:  user: "${ids}"`,
+      `with docker run, add --user ${ids}; in Kubernetes, set runAsUser; elsewhere, run s3d as that user`,
+    ].join('\n'),
+  );
+}
