@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { timeText } from '../../s3db/backup/archive/catalog.ts';
 import { exitCodes, UsageError } from '../../server/errors.ts';
 import type { Call } from '../../cmd/cli/call.ts';
-import { recordRestore } from '../../cmd/commands/database/archive/restore.ts';
+import { recordRestore } from '../database/replay.ts';
 import { buildDraft } from './draft.ts';
 import type { Host } from './host.ts';
 import { founderOf, install, installFiles } from './install.ts';

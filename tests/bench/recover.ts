@@ -9,7 +9,7 @@ import { decodeBucket } from '../../backend/engine/rows/bucket_row.ts';
 import { bucketKey } from '../../backend/engine/rows/row_keys.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
 import { NodeFileSystem } from '../../base/files/node_file_system.ts';
-import { readBackup } from '../../cmd/commands/database/backup.ts';
+import { readBackup } from '../../provision/database/backup.ts';
 import { loadBackup, writeOffline } from '../../s3db/cluster/offline_state.ts';
 import { encodeBackup } from '../../s3db/state/backup_file.ts';
 import { StateMachine } from '../../s3db/state/state_machine.ts';

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { CreateBucketCommand, type S3Client } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { DatabaseAdmin } from '../../cmd/commands/database/client.ts';
+import { DatabaseAdmin } from '../../server/database/database_admin.ts';
 import { runInProcess } from '../../cmd/commands/testing/run_in_process.ts';
 import { ClientEndpoint } from '../../s3db/client/client_endpoint.ts';
 import { loadConfig } from '../../server/config/load.ts';

@@ -6,9 +6,9 @@ import { defaultConfigFile } from '../../../server/config/flags.ts';
 import { loadConfig } from '../../../server/config/load.ts';
 import { usesPostgres } from '../../../server/config/postgres.ts';
 import { UsageError } from '../../../server/errors.ts';
-import { DatabaseAdmin } from './client.ts';
+import { DatabaseAdmin } from '../../../server/database/database_admin.ts';
 import { runningConfig } from '../../../provision/volumes/running.ts';
-import { s3dbAdmin, type EngineAdmin } from './engine.ts';
+import { s3dbAdmin, type EngineAdmin } from '../../../provision/database/engine.ts';
 
 /** Returns the config of a command of `s3d admin db`. */
 export function databaseConfig(call: Call): Promise<Config> {
@@ -48,6 +48,7 @@ export async function withReplicas<T>(
 /** Connects to the metadata engine of the config for as long as `use` takes. */
 export async function withEngine<T>(call: Call, use: (engine: EngineAdmin) => Promise<T>): Promise<T> {
   const config = await databaseConfig(call);
-  if (usesPostgres(config)) return use(await (await import('./postgres.ts')).postgresAdmin(config));
+  if (usesPostgres(config))
+    return use(await (await import('../../../provision/database/postgres.ts')).postgresAdmin(config));
   return withReplicas({ call, config }, (database) => use(s3dbAdmin(database)));
 }

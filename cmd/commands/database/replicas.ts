@@ -3,9 +3,9 @@ import type { Call } from '../../cli/call.ts';
 import type { Config } from '../../../server/config/config.ts';
 import { moveRow, rowOfCluster } from '../../../server/cluster/replica_moves/move_row.ts';
 import { UsageError } from '../../../server/errors.ts';
-import { DatabaseRefusedError, post, type DatabaseAdmin } from './client.ts';
+import { DatabaseRefusedError, post, type DatabaseAdmin } from '../../../server/database/database_admin.ts';
 import { s3dbConfig, withReplicas } from './open.ts';
-import { recover } from './recover.ts';
+import { recover } from '../../../provision/recover/lost_majority.ts';
 
 export async function join(call: Call): Promise<void> {
   const config = await s3dbConfig(call);

@@ -3,7 +3,7 @@ import { columns } from '../../cli/columns.ts';
 import { exitCodes } from '../../../server/errors.ts';
 import { AdminClient } from '../client/admin_client.ts';
 import { accessConfig } from '../client/store_access.ts';
-import type { EngineStatus } from './engine.ts';
+import type { EngineStatus } from '../../../provision/database/engine.ts';
 import { withEngine } from './open.ts';
 
 export async function status(call: Call): Promise<number> {

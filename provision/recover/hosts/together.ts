@@ -4,7 +4,7 @@ import { ReplicaListFile } from '../../../s3db/client/replica_list_file.ts';
 import { replicaListPath } from '../../../server/database/discovery.ts';
 import { exitCodes, UsageError } from '../../../server/errors.ts';
 import type { Call } from '../../../cmd/cli/call.ts';
-import { recordRestore } from '../../../cmd/commands/database/archive/restore.ts';
+import { recordRestore } from '../../database/replay.ts';
 import { buildDraft, type Draft } from '../draft.ts';
 import { install } from '../install.ts';
 import { planLayout } from '../layout.ts';

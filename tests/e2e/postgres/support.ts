@@ -1,5 +1,5 @@
 import { quietLogger } from '../../../base/testing/quiet_logger.ts';
-import { postgresStatus } from '../../../cmd/commands/database/postgres.ts';
+import { postgresStatus } from '../../../provision/database/postgres.ts';
 import type { Batch } from '../../../s3db/database.ts';
 import { dialectOf } from '../../../s3db/postgres/dialect.ts';
 import { PostgresDatabase, type PostgresOptions } from '../../../s3db/postgres/postgres_database.ts';

@@ -8,7 +8,7 @@ import { windowWarnings } from '../../../../server/config/archive.ts';
 import type { Call } from '../../../cli/call.ts';
 import type { Config } from '../../../../server/config/config.ts';
 import { gcDelayWith } from '../../../../server/config/stored_values.ts';
-import { DatabaseAdmin } from '../client.ts';
+import { DatabaseAdmin } from '../../../../server/database/database_admin.ts';
 import { s3dbConfig } from '../open.ts';
 import { isInOwnBucket } from './own_bucket.ts';
 import { readStoredValues, reportPosition } from './rows.ts';

@@ -3,7 +3,7 @@ import { bucketKey, currentKey } from '../../../../backend/engine/rows/row_keys.
 import { messageOf } from '../../../../base/text/error_causes.ts';
 import type { ArchiveStore } from '../../../../s3db/backup/archive/archive_store.ts';
 import { isUrl } from '../../../../server/config/archive.ts';
-import type { DatabaseAdmin } from '../client.ts';
+import type { DatabaseAdmin } from '../../../../server/database/database_admin.ts';
 import { readRow } from './rows.ts';
 
 /**

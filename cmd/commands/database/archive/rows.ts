@@ -2,7 +2,7 @@ import { externalArchiveRow } from '../../../../backend/state/archive_rows.ts';
 import type { ValueOf } from '../../../../backend/state/row.ts';
 import { essential } from '../../../../s3db/database.ts';
 import { valuesRow } from '../../../../server/config/stored_values.ts';
-import { post, type DatabaseAdmin } from '../client.ts';
+import { post, type DatabaseAdmin } from '../../../../server/database/database_admin.ts';
 
 const limitMs = 15_000;
 

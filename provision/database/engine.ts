@@ -1,5 +1,5 @@
 import { backUp, noteBackup, restore, type CheckedBackup, type Progress } from './backup.ts';
-import type { DatabaseAdmin } from './client.ts';
+import type { DatabaseAdmin } from '../../server/database/database_admin.ts';
 import { describeStatus } from './status.ts';
 
 export interface EngineStatus {

@@ -3,9 +3,9 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { KeyRegister, rowKey, type UsedKey } from '../../../backend/content/encryption/key_register.ts';
-import { LocalState } from '../../../backend/filesystem/local_state.ts';
-import { encodeBackup, type BackupRow } from '../../../s3db/state/backup_file.ts';
+import { KeyRegister, rowKey, type UsedKey } from '../../backend/content/encryption/key_register.ts';
+import { LocalState } from '../../backend/filesystem/local_state.ts';
+import { encodeBackup, type BackupRow } from '../../s3db/state/backup_file.ts';
 import { readBackup } from './backup.ts';
 import { describeKeys } from './backup_keys.ts';
 

@@ -2,24 +2,24 @@ import { randomBytes } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { link, open, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { essential, type Operation } from '../../../s3db/database.ts';
-import { backupRows, recordBackup } from '../../../backend/state/backup_rows.ts';
+import { essential, type Operation } from '../../s3db/database.ts';
+import { backupRows, recordBackup } from '../../backend/state/backup_rows.ts';
 import {
   decodeBackup,
   type BackupEnd,
   type BackupHead,
   type BackupRow,
-} from '../../../s3db/state/backup_file.ts';
-import { encodeBatch } from '../../../s3db/wire/command.ts';
-import { syncDirectory } from '../../../base/files/durable_files.ts';
-import { restoreIdOf } from '../../../s3db/backup/restore.ts';
-import type { UsedKey } from '../../../backend/content/encryption/key_register.ts';
-import type { Output } from '../../cli/output.ts';
-import { UsageError } from '../../../server/errors.ts';
+} from '../../s3db/state/backup_file.ts';
+import { encodeBatch } from '../../s3db/wire/command.ts';
+import { syncDirectory } from '../../base/files/durable_files.ts';
+import { restoreIdOf } from '../../s3db/backup/restore.ts';
+import type { UsedKey } from '../../backend/content/encryption/key_register.ts';
+import type { Output } from '../../cmd/cli/output.ts';
+import { UsageError } from '../../server/errors.ts';
 import { keysInUse } from './backup_keys.ts';
-import { DatabaseRefusedError, post, type DatabaseAdmin } from './client.ts';
-import { isThere } from '../../../base/files/is_there.ts';
-import { hasCode } from '../../../base/system_errors.ts';
+import { DatabaseRefusedError, post, type DatabaseAdmin } from '../../server/database/database_admin.ts';
+import { isThere } from '../../base/files/is_there.ts';
+import { hasCode } from '../../base/system_errors.ts';
 
 /**
  * Maximum numbers of rows and bytes in one part of a restore. They are the same for every attempt, so that an

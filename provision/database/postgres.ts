@@ -1,25 +1,25 @@
 import { createReadStream } from 'node:fs';
-import { essential } from '../../../s3db/database.ts';
-import { backupRows, recordBackup } from '../../../backend/state/backup_rows.ts';
-import { readableBytes } from '../../../base/text/byte_sizes.ts';
-import { UnavailableError, UnknownOutcomeError } from '../../../s3db/errors.ts';
-import { dumpRows, loadRows } from '../../../s3db/postgres/backup.ts';
+import { essential } from '../../s3db/database.ts';
+import { backupRows, recordBackup } from '../../backend/state/backup_rows.ts';
+import { readableBytes } from '../../base/text/byte_sizes.ts';
+import { UnavailableError, UnknownOutcomeError } from '../../s3db/errors.ts';
+import { dumpRows, loadRows } from '../../s3db/postgres/backup.ts';
 import {
   ConnectionLostError,
   messageOf,
   PostgresSetupError,
   sqlState,
-} from '../../../s3db/postgres/failures.ts';
-import { PostgresDatabase } from '../../../s3db/postgres/postgres_database.ts';
-import { Servers, type Connected, type ServersOptions } from '../../../s3db/postgres/servers.ts';
-import { serverStatuses, tryWrite, type ServerStatus } from '../../../s3db/postgres/status.ts';
-import { isSameServer } from '../../../s3db/postgres/timelines.ts';
-import { loadClusterSecret } from '../../../server/certificates/cluster_secret.ts';
-import type { Config } from '../../../server/config/config.ts';
-import { postgresLogin } from '../../../server/config/postgres.ts';
-import { openLogger } from '../../../server/process/logger.ts';
+} from '../../s3db/postgres/failures.ts';
+import { PostgresDatabase } from '../../s3db/postgres/postgres_database.ts';
+import { Servers, type Connected, type ServersOptions } from '../../s3db/postgres/servers.ts';
+import { serverStatuses, tryWrite, type ServerStatus } from '../../s3db/postgres/status.ts';
+import { isSameServer } from '../../s3db/postgres/timelines.ts';
+import { loadClusterSecret } from '../../server/certificates/cluster_secret.ts';
+import type { Config } from '../../server/config/config.ts';
+import { postgresLogin } from '../../server/config/postgres.ts';
+import { openLogger } from '../../server/process/logger.ts';
 import { backUp, readBackup, rowProgress, type CheckedBackup } from './backup.ts';
-import { DatabaseRefusedError } from './client.ts';
+import { DatabaseRefusedError } from '../../server/database/database_admin.ts';
 import type { EngineAdmin } from './engine.ts';
 
 /** Returns `s3d admin db` for metadata in PostgreSQL. */

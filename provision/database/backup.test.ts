@@ -2,8 +2,8 @@ import { mkdtemp, open, readdir, readFile, rm, writeFile } from 'node:fs/promise
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { BackupDamagedError, encodeBackup, type BackupRow } from '../../../s3db/state/backup_file.ts';
-import { UsageError } from '../../../server/errors.ts';
+import { BackupDamagedError, encodeBackup, type BackupRow } from '../../s3db/state/backup_file.ts';
+import { UsageError } from '../../server/errors.ts';
 import { backUp, publishFile, readBackup } from './backup.ts';
 
 type Source = Parameters<typeof backUp>[0];

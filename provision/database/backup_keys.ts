@@ -1,6 +1,6 @@
-import { neededKeyOf, type UsedKey } from '../../../backend/content/encryption/key_register.ts';
-import { placeInVault } from '../../../backend/content/encryption/vault_keys.ts';
-import type { BackupRow } from '../../../s3db/state/backup_file.ts';
+import { neededKeyOf, type UsedKey } from '../../backend/content/encryption/key_register.ts';
+import { placeInVault } from '../../backend/content/encryption/vault_keys.ts';
+import type { BackupRow } from '../../s3db/state/backup_file.ts';
 
 const tablePrefix = Buffer.from('state\0');
 

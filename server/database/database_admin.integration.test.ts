@@ -1,10 +1,10 @@
 import { appendFile } from 'node:fs/promises';
 import { expect, onTestFinished, test } from 'vitest';
-import { withEmbeddedDatabase } from '../../../server/config/embedded_database.ts';
-import { parseFlags } from '../../../server/config/flags.ts';
-import { loadConfig } from '../../../server/config/load.ts';
-import { testKeys, writeTestConfig } from '../../../tests/harness/test_config.ts';
-import { runInProcess } from '../testing/run_in_process.ts';
+import { withEmbeddedDatabase } from '../config/embedded_database.ts';
+import { parseFlags } from '../config/flags.ts';
+import { loadConfig } from '../config/load.ts';
+import { testKeys, writeTestConfig } from '../../tests/harness/test_config.ts';
+import { runInProcess } from '../../cmd/commands/testing/run_in_process.ts';
 
 async function refusal(nodes: number): Promise<{ file: string; stderr: string }> {
   const config = await writeTestConfig({ nodes, databases: 0 });

@@ -1,26 +1,26 @@
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { jsonFields } from '../../../base/text/json_fields.ts';
+import { jsonFields } from '../../base/text/json_fields.ts';
 import {
   ClientEndpoint,
   type Answer,
   type Call,
   type EndpointOptions,
-} from '../../../s3db/client/client_endpoint.ts';
-import type { StatusInfo } from '../../../s3db/server/database_service.ts';
-import { formatAddress } from '../../../base/http/address.ts';
-import { readPemFile, TextEncodingError } from '../../../base/files/text_file.ts';
-import type { Contact, ReplicaDiscovery } from '../../../s3db/client/replica_discovery.ts';
-import { downloadBackup } from '../../../server/database/backup_source.ts';
-import { endpointOptions, openDiscovery, type DatabaseAccess } from '../../../server/database/discovery.ts';
-import { hasSeeds } from '../../../server/config/discovery.ts';
-import { withEmbeddedDatabase } from '../../../server/config/embedded_database.ts';
-import { parseFlags } from '../../../server/config/flags.ts';
-import { CertificateError } from '../../../server/certificates/errors.ts';
-import { loadClusterSecret } from '../../../server/certificates/cluster_secret.ts';
-import type { Config } from '../../../server/config/config.ts';
-import { UsageError } from '../../../server/errors.ts';
-import { certificateDirectory } from '../../../server/certificates/cluster_identity.ts';
+} from '../../s3db/client/client_endpoint.ts';
+import type { StatusInfo } from '../../s3db/server/database_service.ts';
+import { formatAddress } from '../../base/http/address.ts';
+import { readPemFile, TextEncodingError } from '../../base/files/text_file.ts';
+import type { Contact, ReplicaDiscovery } from '../../s3db/client/replica_discovery.ts';
+import { downloadBackup } from './backup_source.ts';
+import { endpointOptions, openDiscovery, type DatabaseAccess } from './discovery.ts';
+import { hasSeeds } from '../config/discovery.ts';
+import { withEmbeddedDatabase } from '../config/embedded_database.ts';
+import { parseFlags } from '../config/flags.ts';
+import { CertificateError } from '../certificates/errors.ts';
+import { loadClusterSecret } from '../certificates/cluster_secret.ts';
+import type { Config } from '../config/config.ts';
+import { UsageError } from '../errors.ts';
+import { certificateDirectory } from '../certificates/cluster_identity.ts';
 
 /** The database refused a request. */
 export class DatabaseRefusedError extends Error {

@@ -1,5 +1,5 @@
-import { withoutMajority } from '../../../admin/cluster/findings.ts';
-import type { StatusInfo } from '../../../s3db/server/database_service.ts';
+import { withoutMajority } from '../../admin/cluster/findings.ts';
+import type { StatusInfo } from '../../s3db/server/database_service.ts';
 
 const maxNamedRows = 10;
 

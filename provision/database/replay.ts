@@ -1,20 +1,20 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { durationText } from '../../../../base/text/durations.ts';
-import { parseDate } from '../../../../base/time/parse_date.ts';
-import type { ArchiveFiles } from '../../../../s3db/backup/archive/archive_files.ts';
-import { baseName, restoreName, timeText } from '../../../../s3db/backup/archive/catalog.ts';
-import { replayToBackup } from '../../../../s3db/backup/archive/replay.ts';
-import { planRestore, type RestoreRequest } from '../../../../s3db/backup/archive/restore_plan.ts';
-import type { Call } from '../../../cli/call.ts';
-import type { Config } from '../../../../server/config/config.ts';
-import { readGcDelayMs } from '../../../../server/config/stored_values.ts';
-import type { GlobalState } from '../../../../backend/state/global_state.ts';
-import { backupJson, readBackup, restore, type CheckedBackup } from '../backup.ts';
-import { describeKeys } from '../backup_keys.ts';
-import { databaseConfig, s3dbConfig, withReplicas } from '../open.ts';
-import { openFiles } from './target.ts';
+import { durationText } from '../../base/text/durations.ts';
+import { parseDate } from '../../base/time/parse_date.ts';
+import type { ArchiveFiles } from '../../s3db/backup/archive/archive_files.ts';
+import { baseName, restoreName, timeText } from '../../s3db/backup/archive/catalog.ts';
+import { replayToBackup } from '../../s3db/backup/archive/replay.ts';
+import { planRestore, type RestoreRequest } from '../../s3db/backup/archive/restore_plan.ts';
+import type { Call } from '../../cmd/cli/call.ts';
+import type { Config } from '../../server/config/config.ts';
+import { readGcDelayMs } from '../../server/config/stored_values.ts';
+import type { GlobalState } from '../../backend/state/global_state.ts';
+import { backupJson, readBackup, restore, type CheckedBackup } from './backup.ts';
+import { describeKeys } from './backup_keys.ts';
+import { databaseConfig, s3dbConfig, withReplicas } from '../../cmd/commands/database/open.ts';
+import { openFiles } from '../../cmd/commands/database/archive/target.ts';
 
 /** The zone is required: a guess could restore a state that is hours off. */
 const timeForm = /^\d{4}-\d\d-\d\dT\d\d:\d\d(?::\d\d(?:\.\d{1,9})?)?(?:Z|[+-]\d\d:\d\d)$/;

@@ -1,18 +1,18 @@
 import { join } from 'node:path';
 import { createInterface } from 'node:readline/promises';
-import { messageOf } from '../../../base/text/error_causes.ts';
-import { identityFile } from '../../../s3db/replica/replica_identity.ts';
+import { messageOf } from '../../base/text/error_causes.ts';
+import { identityFile } from '../../s3db/replica/replica_identity.ts';
 import {
   inspectReplica,
   mostAdvanced,
   recoverFrom,
   supersede,
   type Survivor,
-} from '../../../s3db/backup/recover.ts';
-import type { Config } from '../../../server/config/config.ts';
-import type { Output } from '../../cli/output.ts';
-import { isThere } from '../../../base/files/is_there.ts';
-import { exitCodes, UsageError } from '../../../server/errors.ts';
+} from '../../s3db/backup/recover.ts';
+import type { Config } from '../../server/config/config.ts';
+import type { Output } from '../../cmd/cli/output.ts';
+import { isThere } from '../../base/files/is_there.ts';
+import { exitCodes, UsageError } from '../../server/errors.ts';
 
 interface RecoverOptions {
   /** IDs of the surviving replicas to choose from. Undefined: every [[db]] whose directory is on this host. */

@@ -2,20 +2,20 @@
 import { readdirSync, rmSync } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { loadConfig } from '../../../server/config/load.ts';
-import { inTime } from '../../../server/disks/state_copies.ts';
-import { UsageError } from '../../../server/errors.ts';
-import type { Call } from '../../cli/call.ts';
-import { parseList } from '../../../provision/plan/lists.ts';
-import { prepareHost } from '../../../provision/volumes/cluster/prepare_host.ts';
-import { runFiles } from '../../../provision/volumes/generated_config.ts';
-import { prepareMachine } from '../../../provision/volumes/machine.ts';
-import { renewCertificates } from '../../../provision/volumes/renewal.ts';
-import { RunFolder } from '../../../provision/volumes/run_folder.ts';
-import { runNames } from '../../../provision/volumes/running.ts';
-import { readSettings } from './settings.ts';
-import { stateFiles } from '../../../provision/volumes/state_files.ts';
-import { ownFolder } from '../../../provision/volumes/volumes.ts';
+import { loadConfig } from '../../server/config/load.ts';
+import { inTime } from '../../server/disks/state_copies.ts';
+import { UsageError } from '../../server/errors.ts';
+import type { Call } from '../../cmd/cli/call.ts';
+import { parseList } from '../plan/lists.ts';
+import { prepareHost } from '../volumes/cluster/prepare_host.ts';
+import { runFiles } from '../volumes/generated_config.ts';
+import { prepareMachine } from '../volumes/machine.ts';
+import { renewCertificates } from '../volumes/renewal.ts';
+import { RunFolder } from '../volumes/run_folder.ts';
+import { runNames } from '../volumes/running.ts';
+import { readSettings } from '../../cmd/commands/server/settings.ts';
+import { stateFiles } from '../volumes/state_files.ts';
+import { ownFolder } from '../volumes/volumes.ts';
 
 /** Runs a recovery. If `-disks` names those of an `s3d server`, the call gets a generated config in their place. */
 export async function withServerConfig(
