@@ -38,7 +38,7 @@ test('a loop of cached reads lets the event loop turn', async () => {
 test('files are read the same with S3D_NATIVE=off', () => {
   const program = `
     const { native } = await import('${new URL('native.ts', import.meta.url).href}');
-    const { NodeFileSystem } = await import('${new URL('files/node_file_system.ts', import.meta.url).href}');
+    const { NodeFileSystem } = await import('${new URL('../files/node_file_system.ts', import.meta.url).href}');
     const target = Buffer.alloc(8);
     await (await new NodeFileSystem().open(process.argv[1], 'read')).read(target, 5);
     console.log(typeof native, target.toString('hex'));`;
