@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { stringify } from 'smol-toml';
 import { given } from '../../base/given.ts';
+import { isTable } from '../../base/text/declaration_problems.ts';
 import { makeKeyPair } from '../../iam/store/key_pair.ts';
 import type { BackendType } from '../../server/config/backend.ts';
 import { movePort, movePorts } from '../../server/config/port_shift.ts';
@@ -248,4 +249,16 @@ function newKeyLines(): string {
 /** Returns a line of TOML that sets a config key. The value may contain any character. */
 function line(key: string, value: string | number): string {
   return stringify({ [key]: value }).trimEnd();
+}
+
+export type Tables = Readonly<Record<string, unknown>>;
+
+/** Lays configs over each other, key by key within their tables. */
+export function mergeTables(...all: readonly Tables[]): Tables {
+  const merged = new Map<string, unknown>();
+  for (const [key, value] of all.flatMap((tables) => Object.entries(tables))) {
+    const before = merged.get(key);
+    merged.set(key, isTable(before) && isTable(value) ? { ...before, ...value } : value);
+  }
+  return Object.fromEntries(merged);
 }

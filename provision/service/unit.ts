@@ -1,5 +1,6 @@
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
+import { dirname } from 'node:path';
 import { promisify } from 'node:util';
 import { UsageError } from '../../server/errors.ts';
 
@@ -44,4 +45,12 @@ export async function userPasses(check: '-w' | '-x', path: string): Promise<bool
   const asUser = [`--reuid=${unit.user}`, `--regid=${unit.user}`, '--init-groups'];
   const script = 'if test "$0" "$1"; then echo yes; fi';
   return (await runProgram('setpriv', ...asUser, 'sh', '-c', script, check, path)) === 'yes';
+}
+
+export async function requireUnit(): Promise<void> {
+  if (process.getuid?.() !== 0) throw new UsageError('init: -service needs root; run it with sudo');
+  if (!hasSystemd()) throw new UsageError("init: -service needs systemd, which doesn't run on this machine");
+  const hasFolders = [dirname(unit.config), unit.basePath].every((folder) => existsSync(folder));
+  if (!hasFolders || (await unitProperty('LoadState')) !== 'loaded')
+    throw new UsageError(`init: -service needs the unit ${unit.name} and the folders of the Debian package`);
 }

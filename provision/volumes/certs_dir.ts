@@ -4,7 +4,7 @@ import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { hasCode } from '../../base/system_errors.ts';
 import { UsageError } from '../../server/errors.ts';
-import { readText } from '../../cmd/commands/server/variables.ts';
+import { readText } from './given.ts';
 
 export interface ClientCertificates {
   /** The folders that have a pair, the main one first. Without any, clients get plain HTTP. */

@@ -1,6 +1,6 @@
 import { isBucketName } from '../../backend/engine/buckets/bucket_names.ts';
 import { UsageError } from '../../server/errors.ts';
-import type { Given } from '../../cmd/commands/server/variables.ts';
+import type { Given } from './given.ts';
 
 /** What everybody may do with a bucket and with its objects. */
 interface Rights {

@@ -5,14 +5,13 @@ import { join } from 'node:path';
 import { stringify } from 'smol-toml';
 import { given } from '../../base/given.ts';
 import { UsageError } from '../../server/errors.ts';
-import { accountId } from '../plan/config_text.ts';
+import { accountId, mergeTables, type Tables } from '../plan/config_text.ts';
 import type { Code } from '../plan/plan.ts';
 import { certificateCopies, copyNames, mainCertificateKeys } from './certs_dir.ts';
 import { declarationText, withFolders } from './default_buckets.ts';
-import { mergeTables, type Tables } from '../../cmd/commands/server/extra_config.ts';
 import { runNames } from './running.ts';
 import { secretFileName, type Secrets } from './secrets.ts';
-import type { ServerSettings } from '../../cmd/commands/server/settings.ts';
+import type { VolumeSettings } from './settings.ts';
 import type { Disk } from './survey.ts';
 
 /** MinIO's widest code. */
@@ -23,7 +22,7 @@ const maxShards = 16;
  * @throws UsageError
  */
 export function chooseCode(
-  { parity }: ServerSettings,
+  { parity }: VolumeSettings,
   { disks, usual }: { readonly disks: number; readonly usual: Code },
 ): Code {
   if (parity === undefined) return usual;
@@ -49,7 +48,7 @@ interface Store {
 
 /** Returns all files of the run folder by their names. The config is the last one. */
 export function runFiles(
-  settings: ServerSettings,
+  settings: VolumeSettings,
   { run, secrets, disks, layout, besideMinio }: Store,
 ): Record<string, string> {
   const { address, region, domain, masterKey, certificates } = settings;
@@ -125,7 +124,7 @@ export function runFiles(
   };
 }
 
-function adminAddress({ address, consoleAddress: { host, port } }: ServerSettings): Tables {
+function adminAddress({ address, consoleAddress: { host, port } }: VolumeSettings): Tables {
   return host === address.host ? { port } : { port, bind: host ?? allInterfaces() };
 }
 

@@ -1,17 +1,16 @@
 /** Prepares a store whose disks are all on this machine. */
 import { join } from 'node:path';
 import { isThere } from '../../base/files/is_there.ts';
+import { counted } from '../../base/text/counted.ts';
 import { identityFile } from '../../s3db/replica/replica_identity.ts';
 import type { Config } from '../../server/config/config.ts';
 import { movePort } from '../../server/config/port_shift.ts';
 import { markNode, markReplica } from '../../server/disks/marks.ts';
 import { UsageError } from '../../server/errors.ts';
-import { counted } from '../../base/text/counted.ts';
-import { machineDbPorts } from '../plan/config_text.ts';
+import { machineDbPorts, type Tables } from '../plan/config_text.ts';
 import { foldersOnDisk } from '../plan/local_disks.ts';
 import { defaultReplicas, machineCode } from '../plan/machine_plan.ts';
 import { clusterPorts, codeText, usablePercent } from '../plan/plan.ts';
-import type { Tables } from '../../cmd/commands/server/extra_config.ts';
 import { chooseCode } from './generated_config.ts';
 import { checkMinioDisks } from './minio_check.ts';
 import type { PreparedStore } from './prepared_store.ts';
@@ -24,12 +23,12 @@ import {
   sealFor,
   type Secrets,
 } from './secrets.ts';
-import type { ServerSettings } from '../../cmd/commands/server/settings.ts';
+import type { VolumeSettings } from './settings.ts';
 import { openDisks, placeDisks, type PlacedDisk } from './store.ts';
 
 /** @throws UsageError */
 export async function prepareMachine(
-  settings: ServerSettings,
+  settings: VolumeSettings,
   paths: readonly string[],
 ): Promise<PreparedStore> {
   const code = chooseCode(settings, {

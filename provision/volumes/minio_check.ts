@@ -11,7 +11,7 @@ import { messageOf } from '../../base/text/error_causes.ts';
 import { visibleText } from '../../base/text/visible_text.ts';
 import { UsageError } from '../../server/errors.ts';
 import type { Code } from '../plan/plan.ts';
-import type { ServerSettings } from '../../cmd/commands/server/settings.ts';
+import type { VolumeSettings } from './settings.ts';
 import { surveyDisks } from './survey.ts';
 
 const progressMs = 10_000;
@@ -21,7 +21,7 @@ const progressMs = 10_000;
  * @throws UsageError
  */
 export async function checkMinioDisks(
-  { masterKey, accepts }: ServerSettings,
+  { masterKey, accepts }: VolumeSettings,
   { paths, code }: { readonly paths: readonly string[]; readonly code: Code },
 ): Promise<void> {
   const found = await surveyDisks(paths);

@@ -1,8 +1,9 @@
 import type { DirectoryLock } from '../../base/files/file_system.ts';
 import type { Config } from '../../server/config/config.ts';
-import type { Tables } from '../../cmd/commands/server/extra_config.ts';
+import { UsageError } from '../../server/errors.ts';
+import type { Tables } from '../plan/config_text.ts';
 import type { Secrets } from './secrets.ts';
-import type { PlacedDisk } from './store.ts';
+import { saveStoreFiles, type PlacedDisk } from './store.ts';
 
 /** Secrets, disks and layout of the store that is about to start. */
 export interface PreparedStore {
@@ -25,4 +26,25 @@ export interface PreparedStore {
   readonly lines: readonly string[];
   /** Marks the folders of a new store. It must be safe to repeat. */
   mark(config: Config): Promise<void>;
+}
+
+/**
+ * Founds the store, or brings the store files up to date. After a crash at any step, the same line goes on.
+ * @returns warnings
+ */
+export async function writeDisks(store: PreparedStore, config: Config): Promise<string[]> {
+  const { secrets, disks } = store;
+  const require = (problems: readonly string[]): void => {
+    if (problems.length > 0) throw new UsageError(problems.join('\n'), { kind: 'unavailable' });
+  };
+  if (store.isFounding) {
+    require(await saveStoreFiles(disks, { ...store, isFounded: false }));
+    await store.mark(config);
+    require(await saveStoreFiles(disks, { ...store, isFounded: true }));
+    return [];
+  }
+  const members = disks.filter(({ member }) => member !== undefined);
+  const problems = await saveStoreFiles(members, { ...store, isFounded: true });
+  if (secrets.isResealed && problems.length >= members.length / 2) require(problems);
+  return problems;
 }

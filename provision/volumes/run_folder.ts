@@ -2,8 +2,8 @@ import { createHash } from 'node:crypto';
 import { mkdirSync, mkdtempSync, realpathSync, renameSync, rmSync, statfsSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { messageOf } from '../../base/text/error_causes.ts';
+import type { Environment } from '../../server/config/environment.ts';
 import { UsageError } from '../../server/errors.ts';
-import type { Environment } from '../../cmd/cli/call.ts';
 import { isInside } from '../plan/lists.ts';
 import { isPrivateFolder, runFolders, runPrefix, runRoots } from './running.ts';
 

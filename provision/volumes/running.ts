@@ -3,8 +3,8 @@ import { lstatSync, readdirSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { hasCode } from '../../base/system_errors.ts';
 import { shellQuote } from '../../base/text/shell_quote.ts';
+import type { Environment } from '../../server/config/environment.ts';
 import { UsageError } from '../../server/errors.ts';
-import type { Environment } from '../../cmd/cli/call.ts';
 
 export const runPrefix = 's3d-server-';
 export const runNames = { config: 'server.toml', process: 'process' } as const;

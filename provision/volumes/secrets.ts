@@ -5,7 +5,7 @@ import { createAuthority } from '../../server/certificates/authority.ts';
 import { formatSecret, parseSecret } from '../../server/certificates/cluster_secret.ts';
 import { UsageError } from '../../server/errors.ts';
 import { parseRecoveryKey } from '../../server/recovery_file/recovery_key.ts';
-import type { Passwords, RootKey } from '../../cmd/commands/server/root_key.ts';
+import type { Passwords, RootKey } from './settings.ts';
 import { openSeal, sealSecrets, type Seal, type SecretFiles, type StoreFile } from './store_file.ts';
 
 export const secretFileName = 'cluster.secret';

@@ -16,7 +16,7 @@ import {
   privateKeyOf,
   slotSchema,
 } from '../../server/recovery_file/slots.ts';
-import type { RootKey } from '../../cmd/commands/server/root_key.ts';
+import type { RootKey } from './settings.ts';
 
 export const storeFileName = 'store.json';
 

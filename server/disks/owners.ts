@@ -1,9 +1,9 @@
 /** Whoever has just mounted a disk is root, and s3d often runs as another user. That user gets what root makes for it. */
-import { constants } from 'node:fs';
-import { lstat, open, readdir, realpath, stat } from 'node:fs/promises';
+import { lchown, lstat, mkdir, open, readdir, realpath, rmdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { unlessMissing } from '../../base/system_errors.ts';
 import type { Config } from '../config/config.ts';
+import { constants } from 'node:fs';
 
 export interface Owner {
   readonly uid: number;
@@ -48,4 +48,24 @@ export async function giveDisk(disk: string, owner: Owner): Promise<void> {
   const names = (await unlessMissing(readdir(disk)))?.filter((name) => name !== 'lost+found') ?? [];
   if (names.length > 0 && names.every((name) => ownFolders.includes(name)))
     await giveFile(await realpath(disk), owner);
+}
+
+/** Gives the user of s3d the folder for the shards, and also an empty disk as a whole, so that a replica can move there. */
+export async function withFolderOfOwner<T>(
+  { config, disk }: { readonly config: Config; readonly disk: string },
+  add: () => Promise<T>,
+): Promise<T> {
+  const owner = await ownerToGiveTo(config);
+  if (owner === undefined || (await unlessMissing(stat(disk)))?.isDirectory() !== true) return add();
+  const names = await readdir(disk);
+  if (names.includes('shards')) return add();
+  const folder = join(disk, 'shards');
+  await mkdir(folder, { mode: 0o700 });
+  await lchown(folder, owner.uid, owner.gid);
+  const added = await add().catch(async (error: unknown) => {
+    if ((await readdir(folder)).length === 0) await rmdir(folder);
+    throw error;
+  });
+  if (names.every((name) => name === 'lost+found')) await giveDisk(disk, owner);
+  return added;
 }

@@ -1,9 +1,7 @@
-import { lchown, mkdir, readdir, rmdir, stat } from 'node:fs/promises';
-import { join, resolve } from 'node:path';
-import { hasCode, unlessMissing } from '../../../base/system_errors.ts';
+import { resolve } from 'node:path';
+import { hasCode } from '../../../base/system_errors.ts';
 import type { Config } from '../../../server/config/config.ts';
 import { offerDisk } from '../../../server/cluster/disk_changes/offers.ts';
-import { giveDisk, ownerToGiveTo } from '../../../server/disks/owners.ts';
 import { UsageError } from '../../../server/errors.ts';
 import type { Call } from '../../cli/call.ts';
 import { AdminClient } from '../client/admin_client.ts';
@@ -11,6 +9,7 @@ import { AnsweredError } from '../client/https_call.ts';
 import { warnIfStopped } from '../maintenance/rebalance.ts';
 import { admitDisk } from '../../../provision/service/sandbox.ts';
 import { loadHostConfig, thisHost } from './this_host.ts';
+import { withFolderOfOwner } from '../../../server/disks/owners.ts';
 
 /** Runs `s3d disk add PATH`, which offers a path of this host and has the running process take it. */
 export async function addDisk(call: Call): Promise<void> {
@@ -62,24 +61,4 @@ function neighbour(call: Call, config: Config): number {
   if (nodes.length === 0) throw call.mistake(`-node: ${config.file} has no [[nodes]] with id ${id}`);
   const host = thisHost(nodes, { config, host: call.text('node-host'), what: 'nodes' });
   return Math.min(...nodes.filter((node) => node.host === host).map((node) => node.id));
-}
-
-/** Gives the user of s3d the folder for the shards, and also an empty disk as a whole, so that a replica can move there. */
-async function withFolderOfOwner<T>(
-  { config, disk }: { readonly config: Config; readonly disk: string },
-  add: () => Promise<T>,
-): Promise<T> {
-  const owner = await ownerToGiveTo(config);
-  if (owner === undefined || (await unlessMissing(stat(disk)))?.isDirectory() !== true) return add();
-  const names = await readdir(disk);
-  if (names.includes('shards')) return add();
-  const folder = join(disk, 'shards');
-  await mkdir(folder, { mode: 0o700 });
-  await lchown(folder, owner.uid, owner.gid);
-  const added = await add().catch(async (error: unknown) => {
-    if ((await readdir(folder)).length === 0) await rmdir(folder);
-    throw error;
-  });
-  if (names.every((name) => name === 'lost+found')) await giveDisk(disk, owner);
-  return added;
 }

@@ -1,10 +1,9 @@
 /** The file of `S3D_EXTRA_CONFIG`, which has the keys of the config that no flag or variable sets. */
 import { parse, TomlError } from 'smol-toml';
 import { isTable } from '../../../base/text/declaration_problems.ts';
+import type { Tables } from '../../../provision/plan/config_text.ts';
+import { readText, type Given } from '../../../provision/volumes/given.ts';
 import { UsageError } from '../../../server/errors.ts';
-import { readText, type Given } from './variables.ts';
-
-export type Tables = Readonly<Record<string, unknown>>;
 
 /** Keys that say where the store is, or that belong to a flag or variable. */
 const reservedKeys = [
@@ -35,14 +34,4 @@ function parseTables(given: Given): Tables {
     if (!(error instanceof TomlError)) throw error;
     throw new UsageError(`${given.name}: ${given.value}:${error.line}:${error.column}: not valid TOML`);
   }
-}
-
-/** Lays configs over each other, key by key within their tables. */
-export function mergeTables(...all: readonly Tables[]): Tables {
-  const merged = new Map<string, unknown>();
-  for (const [key, value] of all.flatMap((tables) => Object.entries(tables))) {
-    const before = merged.get(key);
-    merged.set(key, isTable(before) && isTable(value) ? { ...before, ...value } : value);
-  }
-  return Object.fromEntries(merged);
 }

@@ -4,8 +4,8 @@ import { unescape } from 'node:querystring';
 import { given } from '../../../base/given.ts';
 import { urlHost } from '../../../base/http/address.ts';
 import { isTable } from '../../../base/text/declaration_problems.ts';
+import type { Tables } from '../../../provision/plan/config_text.ts';
 import { destinationSchema } from '../../../server/config/notifications.ts';
-import type { Tables } from './extra_config.ts';
 import { isOff, type Variables } from './variables.ts';
 
 /** Returns a variable of one target, by the part of its name after the kind. */

@@ -1,7 +1,8 @@
 /** Says what becomes of MinIO's variables that `s3d server` doesn't read. No message shows a value. */
+import type { Given } from '../../../provision/volumes/given.ts';
 import { flagTable } from '../../../server/config/flags.ts';
 import { UsageError } from '../../../server/errors.ts';
-import { isOff, type Given } from './variables.ts';
+import { isOff } from './variables.ts';
 
 interface Rule {
   /** Matches the name without `MINIO_`. */

@@ -1,21 +1,7 @@
 import { isExampleKey } from '../../../auth/example_keys.ts';
+import type { Passwords } from '../../../provision/volumes/settings.ts';
 import { UsageError } from '../../../server/errors.ts';
 import type { Variables } from './variables.ts';
-
-/** The administrator's access key. Its password also seals the store's secrets. */
-export interface RootKey {
-  readonly user: string;
-  readonly password: string;
-}
-
-export interface Passwords {
-  /** Undefined if the operator has given none. */
-  readonly root: RootKey | undefined;
-  /** The password before a change. */
-  readonly old: string | undefined;
-  /** Whether the password is one that everybody knows, and the operator has accepted that. */
-  readonly isWellKnown: boolean;
-}
 
 /** @throws UsageError, which shows no password */
 export function readPasswords(variables: Variables): Passwords {

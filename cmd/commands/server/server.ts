@@ -1,24 +1,22 @@
 import { join } from 'node:path';
 import { visibleText } from '../../../base/text/visible_text.ts';
+import { confineTempFolder } from '../../../provision/volumes/claim.ts';
+import { runFiles } from '../../../provision/volumes/generated_config.ts';
+import { Keeper } from '../../../provision/volumes/keeper.ts';
+import { prepareMachine } from '../../../provision/volumes/machine.ts';
+import { writeDisks, type PreparedStore } from '../../../provision/volumes/prepared_store.ts';
+import { renewCertificates } from '../../../provision/volumes/renewal.ts';
+import { RunFolder } from '../../../provision/volumes/run_folder.ts';
+import { processMark, runNames } from '../../../provision/volumes/running.ts';
+import { stateFiles } from '../../../provision/volumes/state_files.ts';
 import { shellQuote } from '../../../server/config/command_line.ts';
-import type { Config } from '../../../server/config/config.ts';
 import { parseFlags } from '../../../server/config/flags.ts';
 import { loadConfig } from '../../../server/config/load.ts';
 import { UsageError } from '../../../server/errors.ts';
 import { describeFailure, exitCodeOfServer } from '../../../server/process/start_failure.ts';
 import type { Call } from '../../cli/call.ts';
 import { serve } from '../serve.ts';
-import { confineTempFolder } from '../../../provision/volumes/claim.ts';
-import { runFiles } from '../../../provision/volumes/generated_config.ts';
-import { Keeper } from '../../../provision/volumes/keeper.ts';
-import { prepareMachine } from '../../../provision/volumes/machine.ts';
-import type { PreparedStore } from '../../../provision/volumes/prepared_store.ts';
-import { renewCertificates } from '../../../provision/volumes/renewal.ts';
-import { RunFolder } from '../../../provision/volumes/run_folder.ts';
-import { processMark, runNames } from '../../../provision/volumes/running.ts';
 import { readSettings, type ServerSettings } from './settings.ts';
-import { stateFiles } from '../../../provision/volumes/state_files.ts';
-import { saveStoreFiles } from '../../../provision/volumes/store.ts';
 
 /**
  * Runs `s3d server`.
@@ -70,7 +68,7 @@ async function run({ env }: Call, { settings, store }: Start): Promise<number> {
   const flags = parseFlags([`--config=${configFile}`, ...store.flags], { S3D_LOG_LEVEL: settings.logLevel });
   // A mistake in the settings shows here, before the disks are changed.
   const config = await loadConfig(configFile, flags);
-  await writeDisks(store, config);
+  for (const problem of await writeDisks(store, config)) say(`warning: ${problem}`);
   await confineTempFolder(store);
   await renewCertificates(config, Date.now());
   if (!folder.isInMemory)
@@ -86,24 +84,6 @@ async function run({ env }: Call, { settings, store }: Start): Promise<number> {
       new Keeper(context, { store, run: folder, files, certificates: settings.certificates }).start();
     },
   });
-}
-
-/** Founds the store, or brings the store files up to date. After a crash at any step, the same line goes on. */
-async function writeDisks(store: PreparedStore, config: Config): Promise<void> {
-  const { secrets, disks } = store;
-  const require = (problems: readonly string[]): void => {
-    if (problems.length > 0) throw new UsageError(problems.join('\n'), { kind: 'unavailable' });
-  };
-  if (store.isFounding) {
-    require(await saveStoreFiles(disks, { ...store, isFounded: false }));
-    await store.mark(config);
-    require(await saveStoreFiles(disks, { ...store, isFounded: true }));
-    return;
-  }
-  const members = disks.filter(({ member }) => member !== undefined);
-  const problems = await saveStoreFiles(members, { ...store, isFounded: true });
-  if (secrets.isResealed && problems.length >= members.length / 2) require(problems);
-  for (const problem of problems) say(`warning: ${problem}`);
 }
 
 function startLines({ settings, store }: Start): string[] {

@@ -2,59 +2,26 @@ import { isIP } from 'node:net';
 import { join, resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { parseAddress } from '../../../base/http/address.ts';
-import { UsageError } from '../../../server/errors.ts';
-import type { Call } from '../../cli/call.ts';
 import { refusal } from '../../../provision/plan/lists.ts';
 import {
   findCertificates,
   openKeyWarnings,
   type ClientCertificates,
 } from '../../../provision/volumes/certs_dir.ts';
-import { parseDefaultBuckets, type DefaultBucket } from '../../../provision/volumes/default_buckets.ts';
-import { readExtraConfig, type Tables } from './extra_config.ts';
+import { parseDefaultBuckets } from '../../../provision/volumes/default_buckets.ts';
+import type { Given } from '../../../provision/volumes/given.ts';
+import type { ListenAddress, VolumeSettings } from '../../../provision/volumes/settings.ts';
+import { parseVolumes, type Volumes } from '../../../provision/volumes/volumes.ts';
+import { UsageError } from '../../../server/errors.ts';
+import type { Call } from '../../cli/call.ts';
+import { readExtraConfig } from './extra_config.ts';
 import { withBrokers } from './notify_variables.ts';
 import { otherVariables } from './other_variables.ts';
-import { readPasswords, type Passwords } from './root_key.ts';
-import { isOff, Variables, type Given } from './variables.ts';
-import { parseVolumes, type Volumes } from '../../../provision/volumes/volumes.ts';
-
-export interface ListenAddress {
-  /** Undefined for all interfaces. */
-  readonly host: string | undefined;
-  readonly port: number;
-}
-
-/** A master key for encryption at rest. */
-interface MasterKey {
-  readonly id: string;
-  /** 32 bytes in Base64. */
-  readonly key: string;
-  /** Whether objects are encrypted without being asked for. */
-  readonly encryptsAll: boolean;
-}
+import { readPasswords } from './root_key.ts';
+import { isOff, Variables } from './variables.ts';
 
 /** Everything that the command line and the variables of `s3d server` say. */
-export interface ServerSettings {
-  readonly volumes: Volumes;
-  readonly address: ListenAddress;
-  readonly consoleAddress: ListenAddress;
-  readonly passwords: Passwords;
-  readonly certificates: ClientCertificates;
-  /** Undefined if clients may sign for any region. */
-  readonly region: string | undefined;
-  readonly domain: string | undefined;
-  /** Origins of web pages that may use buckets without CORS rules. */
-  readonly corsOrigins: readonly string[];
-  /** Parity shards of the standard storage class. Undefined if the number of disks decides. */
-  readonly parity: { readonly name: string; readonly shards: number } | undefined;
-  readonly buckets: readonly DefaultBucket[];
-  readonly masterKey: MasterKey | undefined;
-  /** What the operator accepts about a move from MinIO's disks. */
-  readonly accepts: Readonly<Record<'unreadable' | 'noRoom' | 'missingDisks', boolean>>;
-  /** Tables that the operator adds to the config. */
-  readonly extra: Tables;
-  /** Whether a host may rejoin its cluster with folders on the system disk. */
-  readonly allowsSystemDisk: boolean;
+export interface ServerSettings extends VolumeSettings {
   readonly logLevel: string | undefined;
   /** What has no effect or is unsafe, for the first lines of the log. */
   readonly notices: readonly string[];
@@ -187,7 +154,7 @@ function parseParity(given: Given | undefined): ServerSettings['parity'] {
   return { name: given.name, shards: Number(shards) };
 }
 
-function readMasterKey(variables: Variables): MasterKey | undefined {
+function readMasterKey(variables: Variables): ServerSettings['masterKey'] {
   const given = variables.secret('KMS_SECRET_KEY');
   const encryptsAll = variables.isOn('KMS_AUTO_ENCRYPTION');
   if (given === undefined) {

@@ -1,13 +1,8 @@
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { isAbsolute, join } from 'node:path';
+import { readText, type Given } from '../../../provision/volumes/given.ts';
 import { UsageError } from '../../../server/errors.ts';
 import type { Environment } from '../../cli/call.ts';
-
-/** Value of a flag or variable, and the name under which it was given. */
-export interface Given {
-  readonly name: string;
-  readonly value: string;
-}
 
 /** Where Docker mounts secrets. */
 const secretsFolder = '/run/secrets';
@@ -91,14 +86,4 @@ function parseFile(file: Given): Environment {
     values.set(name, /^(["'])(.*)\1$/.exec(value)?.[2] ?? value);
   }
   return Object.fromEntries(values);
-}
-
-/** @throws UsageError that names the variable */
-export function readText({ name, value: path }: Given): string {
-  try {
-    return readFileSync(path, 'utf8');
-  } catch (error) {
-    const { code = String(error) } = error as NodeJS.ErrnoException;
-    throw new UsageError(`${name}: ${path} can't be read (${code})`, { cause: error });
-  }
 }

@@ -1,52 +1,19 @@
-import { NodeFileSystem } from '../../../base/files/node_file_system.ts';
-import { describeSetSize, type Stamp } from '../../../shards/errors.ts';
-import { readStamp, replaceStamp } from '../../../shards/store/stamp.ts';
-import { loadClusterSecret } from '../../../server/certificates/cluster_secret.ts';
+import { formatNode } from '../../../provision/plan/format_node.ts';
 import { loadConfig } from '../../../server/config/load.ts';
-import { isOnSystemDisk } from '../../../server/disks/marks.ts';
 import { UsageError } from '../../../server/errors.ts';
-import { openStampedStore } from '../../../server/shard_host/shard_nodes.ts';
 import type { Call } from '../../cli/call.ts';
 import { serverFlagsOf } from '../server_flags.ts';
 
-/**
- * Runs `s3d format -node N`, which marks an empty directory as belonging to node N, so that no other node can use it.
- */
+/** Runs `s3d format -node N`. */
 export async function format(call: Call): Promise<void> {
   const flags = serverFlagsOf(call);
   const config = await loadConfig(flags.configFile, flags);
   const node = config.nodes.find((entry) => entry.id === flags.node);
   if (node === undefined)
     throw new UsageError(`-node: give the id of one of the [[nodes]] of ${config.file}`);
-  const { clusterId } = await loadClusterSecret(config.cluster.secret_file);
-  const setSize = config.sets?.size;
-  const stamp = { clusterId, nodeId: node.id, setSize };
-  await reformatIfUnused(node.path, stamp);
-  const store = await openStampedStore(node.path, stamp);
-  await store.close();
-  const placement = setSize === undefined ? '' : `, formatted for ${describeSetSize(setSize)}`;
-  const done = `${node.path} belongs to node ${node.id} of cluster ${clusterId}${placement}`;
-  const warnings =
-    node.require_mark === true && (await isOnSystemDisk(node.path))
-      ? [
-          `${node.path} is on the system disk; if a disk of its own belongs there, empty this directory, mount the disk and run this again`,
-        ]
-      : [];
+  const { clusterId, summary, warnings } = await formatNode(node, config);
   call.output.result({ path: node.path, node: node.id, cluster_id: clusterId, warnings }, [
-    done,
+    summary,
     ...warnings.map((warning) => `warning: ${warning}`),
   ]);
-}
-
-/** Changes the placement of the node's own directory if it has no shards, for example after a start with a wrong config. */
-async function reformatIfUnused(directory: string, stamp: Stamp): Promise<void> {
-  const fileSystem = new NodeFileSystem();
-  const found = await readStamp(fileSystem, directory);
-  if (found === undefined || found.setSize === stamp.setSize) return;
-  const store = await openStampedStore(directory, { ...stamp, setSize: found.setSize });
-  try {
-    if ((await store.usage()).shards === 0) await replaceStamp(fileSystem, { directory, stamp });
-  } finally {
-    await store.close();
-  }
 }

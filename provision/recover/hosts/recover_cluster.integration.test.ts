@@ -10,7 +10,7 @@ import { loadConfig } from '../../../server/config/load.ts';
 import { recoveredCluster } from '../../../server/database/recovered_cluster.ts';
 import { markNode } from '../../../server/disks/marks.ts';
 import { runCommand } from '../../../cmd/commands/run.ts';
-import { copyBundle } from '../../../cmd/commands/setup/certs_bundle.ts';
+import { copyBundle } from '../../plan/bundle.ts';
 
 let cluster: TestCluster;
 const ids = [1, 2, 3];

@@ -2,15 +2,15 @@
 import { join } from 'node:path';
 import { counted } from '../../../base/text/counted.ts';
 import { UsageError } from '../../../server/errors.ts';
+import type { Tables } from '../../plan/config_text.ts';
 import { foldersOnDisk } from '../../plan/local_disks.ts';
 import { databasePlaces } from '../../plan/places.ts';
 import { codeText, nodeCount, usablePercent, type Code, type Hardware } from '../../plan/plan.ts';
 import { defaultCode, defaultVoters, toleranceOf } from '../../plan/protection.ts';
-import type { Tables } from '../../../cmd/commands/server/extra_config.ts';
 import { chooseCode } from '../generated_config.ts';
 import { distributedTables } from '../machine.ts';
 import { databaseKey, type Secrets } from '../secrets.ts';
-import type { ServerSettings } from '../../../cmd/commands/server/settings.ts';
+import type { VolumeSettings } from '../settings.ts';
 import type { PlacedDisk } from '../store.ts';
 import { ownFolder } from '../volumes.ts';
 import { portsOf, type Host } from './line.ts';
@@ -22,7 +22,7 @@ export interface ClusterPlan extends Hardware {
 }
 
 /** @throws UsageError if the storage class has too little parity for the loss of a host */
-export function planCluster(hosts: readonly Host[], settings: ServerSettings): ClusterPlan {
+export function planCluster(hosts: readonly Host[], settings: VolumeSettings): ClusterPlan {
   const hardware = { hosts: hosts.map(({ host }) => host), disks: hosts[0]?.disks ?? [] };
   const usual = defaultCode(hardware);
   const code = chooseCode(settings, { disks: nodeCount(hardware), usual });
@@ -50,7 +50,7 @@ interface Known {
   /** The disks of this host, which may have changed their mount points. */
   readonly disks: readonly PlacedDisk[];
   readonly secrets: Secrets;
-  readonly settings: ServerSettings;
+  readonly settings: VolumeSettings;
 }
 
 /** Returns the keys of this host's config that describe the cluster. */

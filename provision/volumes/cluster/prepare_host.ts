@@ -11,9 +11,8 @@ import { foldersOnDisk } from '../../plan/local_disks.ts';
 import { codeText, nodeCount } from '../../plan/plan.ts';
 import { markMembers } from '../machine.ts';
 import type { PreparedStore } from '../prepared_store.ts';
-import type { RootKey } from '../../../cmd/commands/server/root_key.ts';
 import { clusterFileName, makeSecretFiles, openSecrets, sealFor } from '../secrets.ts';
-import type { ServerSettings } from '../../../cmd/commands/server/settings.ts';
+import type { RootKey, VolumeSettings } from '../settings.ts';
 import { openDisks, placeDisks } from '../store.ts';
 import { parseSecretFiles, type SecretFiles } from '../store_file.ts';
 import { surveyDisks, type Disk } from '../survey.ts';
@@ -33,7 +32,7 @@ const foundingSchema = z.object({
 });
 
 interface Start extends Patience {
-  readonly settings: ServerSettings;
+  readonly settings: VolumeSettings;
   readonly root: RootKey;
   readonly hosts: readonly Host[];
   readonly plan: ClusterPlan;
@@ -52,7 +51,7 @@ const limitMs = 10 * 60_000;
 
 /** @throws UsageError */
 export async function prepareHost(
-  settings: ServerSettings,
+  settings: VolumeSettings,
   { volumes, say, mayJoin = true }: Options,
 ): Promise<PreparedStore> {
   const { address, passwords, certificates } = settings;

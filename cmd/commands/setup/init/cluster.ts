@@ -1,15 +1,8 @@
-import { randomBytes } from 'node:crypto';
 import { join, relative, resolve } from 'node:path';
 import type { DomainLevel } from '../../../../backend/distributed/placement/failure_domains.ts';
 import { counted } from '../../../../base/text/counted.ts';
-import { certificateDirectory, makeIdentity } from '../../../../server/certificates/cluster_identity.ts';
-import type { Call } from '../../../cli/call.ts';
-import { s3dCommand, shellQuote } from '../../../../server/config/command_line.ts';
-import type { Flags } from '../../../../server/config/flags.ts';
-import { loadConfig } from '../../../../server/config/load.ts';
-import { copyBundle } from '../certs_bundle.ts';
-import { clusterTexts, metricsTokenFile } from '../../../../provision/plan/config_text.ts';
-import { allOrNothing, requireAbsent } from '../../../../provision/plan/created_paths.ts';
+import { writeCluster, type Places } from '../../../../provision/plan/create.ts';
+import { requireAbsent } from '../../../../provision/plan/created_paths.ts';
 import { databasePlaces, parseDomains, placesOf } from '../../../../provision/plan/places.ts';
 import {
   checkListen,
@@ -31,17 +24,12 @@ import {
   toleranceOf,
   unevenLevel,
 } from '../../../../provision/plan/protection.ts';
+import { certificateDirectory } from '../../../../server/certificates/cluster_identity.ts';
+import { s3dCommand, shellQuote } from '../../../../server/config/command_line.ts';
+import type { Flags } from '../../../../server/config/flags.ts';
+import type { Call } from '../../../cli/call.ts';
+import { recoveryKeyLines } from '../../recovery_key/key_lines.ts';
 import { askPort, type Questions } from './questions.ts';
-import { createRecoveryKey, recoveryKeyLines } from '../../../../provision/plan/recovery_key.ts';
-import { startScript } from '../../../../provision/plan/start_script.ts';
-
-/** Absolute paths of what is made on this machine. */
-interface Places {
-  readonly file: string;
-  readonly basePath: string;
-  /** Folder that has a folder for each host. */
-  readonly out: string;
-}
 
 interface Given {
   readonly hosts: readonly string[];
@@ -96,30 +84,6 @@ async function choosePlan(call: Call, { hosts, flags, questions }: Given): Promi
   });
   const port = await askPort(questions, { flags, check: (value) => checkPort(value, hardware) });
   return { ...hardware, code, voters, port, listen };
-}
-
-/** Returns the recovery key. Each host writes its recovery files when it starts. */
-function writeCluster(plan: Plan, { file, basePath, out }: Places): Promise<string> {
-  const texts = clusterTexts(plan);
-  return allOrNothing(async (create) => {
-    await create.folder(basePath);
-    await create.folder(out);
-    await create.file(file, { text: texts.forAdministrator(basePath), mode: 0o600 });
-    await create.file(join(basePath, metricsTokenFile), {
-      text: randomBytes(32).toString('hex'),
-      mode: 0o600,
-    });
-    const config = await loadConfig(file);
-    const { recoveryKey } = await createRecoveryKey(create, { config, identity: await makeIdentity(config) });
-    for (const host of plan.hosts) {
-      const folder = join(out, host);
-      await create.folder(folder);
-      await copyBundle(config, { host, folder });
-      await create.file(join(folder, 'cluster.toml'), { text: texts.forHost(host), mode: 0o600 });
-      await create.file(join(folder, 'start'), { text: startScript(host), mode: 0o700 });
-    }
-    return recoveryKey;
-  });
 }
 
 function report(

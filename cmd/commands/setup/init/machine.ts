@@ -1,17 +1,8 @@
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { counted } from '../../../../base/text/counted.ts';
-import { certificateDirectory, makeIdentity } from '../../../../server/certificates/cluster_identity.ts';
-import type { Call } from '../../../cli/call.ts';
-import { configFlag, s3dCommand, s3dCommandAnywhere } from '../../../../server/config/command_line.ts';
-import { defaultConfigFile, type Flags } from '../../../../server/config/flags.ts';
-import { loadConfig } from '../../../../server/config/load.ts';
-import { markNode, markReplica } from '../../../../server/disks/marks.ts';
-import { directoriesOf } from '../../../../server/disks/directories.ts';
-import { recipientsFile } from '../../../../server/recovery_file/recipients.ts';
-import { draftOf, needsFile, renewRecoveryFile } from '../../../../server/recovery_file/write.ts';
-import { machineText } from '../../../../provision/plan/config_text.ts';
-import { allOrNothing, requireEmpty } from '../../../../provision/plan/created_paths.ts';
+import { writeMachine, type Machine } from '../../../../provision/plan/create.ts';
+import { requireEmpty } from '../../../../provision/plan/created_paths.ts';
 import { deviceWarnings, requireOffDisks, type LocalDisk } from '../../../../provision/plan/local_disks.ts';
 import {
   allDisks,
@@ -21,11 +12,14 @@ import {
   machineTolerance,
   parseDbDisks,
   parseMachineCode,
-  type MachinePlan,
 } from '../../../../provision/plan/machine_plan.ts';
 import { codeText, usablePercent } from '../../../../provision/plan/plan.ts';
+import { certificateDirectory } from '../../../../server/certificates/cluster_identity.ts';
+import { configFlag, s3dCommand, s3dCommandAnywhere } from '../../../../server/config/command_line.ts';
+import { defaultConfigFile, type Flags } from '../../../../server/config/flags.ts';
+import type { Call } from '../../../cli/call.ts';
+import { recoveryKeyLines } from '../../recovery_key/key_lines.ts';
 import { askAddress, askBasePath, askPort, type Questions } from './questions.ts';
-import { createRecoveryKey, recoveryKeyLines } from '../../../../provision/plan/recovery_key.ts';
 
 interface Given {
   readonly disks: readonly LocalDisk[];
@@ -33,13 +27,6 @@ interface Given {
   readonly file: string;
   readonly flags: Flags;
   readonly questions: Questions;
-}
-
-interface Machine extends MachinePlan {
-  readonly file: string;
-  readonly basePath: string;
-  readonly host: string;
-  readonly port: number;
 }
 
 /** Runs `s3d init -disks` without `-hosts`, which makes a store on the disks of this machine. */
@@ -75,49 +62,6 @@ export async function chooseMachine(call: Call, { disks, file, flags, questions 
     },
   });
   return { disks, dbDisks, code, file, basePath, host, port };
-}
-
-/** For a config that gets its name only when the store is complete. */
-interface Staging {
-  /** Where the config is written meanwhile. */
-  readonly file: string;
-  /** The last step, which gets the paths of all else that was made. If it fails, they are removed. */
-  readonly finish: (made: readonly string[]) => Promise<void>;
-}
-
-/** Returns the recovery key. */
-export function writeMachine(machine: Machine, staging?: Staging): Promise<string> {
-  const configText = machineText(machine);
-  return allOrNothing(async (create) => {
-    await create.file(staging?.file ?? machine.file, { text: configText, mode: 0o600 });
-    const config = await loadConfig(machine.file, { text: configText });
-    await create.folder(certificateDirectory(config));
-    create.adopt(config.cluster.secret_file);
-    const identity = await makeIdentity(config);
-    const { clusterId } = identity;
-    for (const node of config.nodes) {
-      await create.folder(node.path);
-      await markNode(node, { config, clusterId });
-    }
-    for (const db of config.db) {
-      await create.folder(db.path);
-      await markReplica(db, { mayFound: true });
-    }
-    const { recoveryKey, recipients } = await createRecoveryKey(create, { config, identity });
-    const roles = { gateway: true, nodes: config.nodes, dbs: config.db, isWholeStore: true };
-    const draft = await draftOf({ config, configText, roles, flags: {}, identity }, recipients);
-    for (const directory of directoriesOf(roles))
-      await renewRecoveryFile(directory, {
-        draft,
-        nowMs: recipients.madeMs,
-        creates: needsFile(directory, config),
-      });
-    await staging?.finish([
-      ...[certificateDirectory(config), config.cluster.secret_file, recipientsFile(config)],
-      ...directoriesOf(roles).map(({ path }) => path),
-    ]);
-    return recoveryKey;
-  });
 }
 
 /** @param options.serviceStart the command that starts the store, if it is a service, which needs no advice on that */

@@ -1,0 +1,58 @@
+import type { Tables } from '../plan/config_text.ts';
+import type { ClientCertificates } from './certs_dir.ts';
+import type { DefaultBucket } from './default_buckets.ts';
+import type { Volumes } from './volumes.ts';
+
+/** The administrator's access key. Its password also seals the store's secrets. */
+export interface RootKey {
+  readonly user: string;
+  readonly password: string;
+}
+
+export interface Passwords {
+  /** Undefined if the operator has given none. */
+  readonly root: RootKey | undefined;
+  /** The password before a change. */
+  readonly old: string | undefined;
+  /** Whether the password is one that everybody knows, and the operator has accepted that. */
+  readonly isWellKnown: boolean;
+}
+
+export interface ListenAddress {
+  /** Undefined for all interfaces. */
+  readonly host: string | undefined;
+  readonly port: number;
+}
+
+/** A master key for encryption at rest. */
+interface MasterKey {
+  readonly id: string;
+  /** 32 bytes in Base64. */
+  readonly key: string;
+  /** Whether objects are encrypted without being asked for. */
+  readonly encryptsAll: boolean;
+}
+
+/** What the operator has chosen for the store of an `s3d server`. */
+export interface VolumeSettings {
+  readonly volumes: Volumes;
+  readonly address: ListenAddress;
+  readonly consoleAddress: ListenAddress;
+  readonly passwords: Passwords;
+  readonly certificates: ClientCertificates;
+  /** Undefined if clients may sign for any region. */
+  readonly region: string | undefined;
+  readonly domain: string | undefined;
+  /** Origins of web pages that may use buckets without CORS rules. */
+  readonly corsOrigins: readonly string[];
+  /** Parity shards of the standard storage class. Undefined if the number of disks decides. */
+  readonly parity: { readonly name: string; readonly shards: number } | undefined;
+  readonly buckets: readonly DefaultBucket[];
+  readonly masterKey: MasterKey | undefined;
+  /** What the operator accepts about a move from MinIO's disks. */
+  readonly accepts: Readonly<Record<'unreadable' | 'noRoom' | 'missingDisks', boolean>>;
+  /** Tables that the operator adds to the config. */
+  readonly extra: Tables;
+  /** Whether a host may rejoin its cluster with folders on the system disk. */
+  readonly allowsSystemDisk: boolean;
+}
