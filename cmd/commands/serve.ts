@@ -1,236 +1,33 @@
-import { flushCompileCache } from 'node:module';
 import { resolve } from 'node:path';
-import { RowChanges } from '../../s3db/tables/row_changes.ts';
-import { ownServers } from '../../transport/drivers/in_process.ts';
-import { Admission } from '../../base/async/admission.ts';
-import { formatAddress } from '../../base/http/address.ts';
-import { bufferPool } from '../../base/bytes/buffer_pool.ts';
-import { exitNow } from '../../base/files/exit_now.ts';
-import type { Logger } from '../../base/logger.ts';
+import { runProcess, type ProcessOptions } from '../../server/run_process.ts';
 import { isExampleKey } from '../../auth/example_keys.ts';
-import { requireMovedMetadata } from '../../server/config/metadata.ts';
-import { Settings } from '../../server/config/settings.ts';
-import { Ballast } from '../../server/process/ballast.ts';
 import { configFlag, s3dCommandAnywhere } from '../../server/config/command_line.ts';
-import type { Config } from '../../server/config/config.ts';
-import { readConfigText } from '../../server/config/config_text.ts';
-import { loadConfig } from '../../server/config/load.ts';
 import type { ProcessContext } from '../../server/process/context.ts';
-import { configWarnings } from '../../server/process/config_warnings.ts';
-import { refuseExampleKeys } from '../../server/process/credentials.ts';
-import { OwnDisks } from '../../server/disks/own_disks.ts';
-import { withEmbeddedDatabase } from '../../server/config/embedded_database.ts';
-import { exitCodes, UsageError } from '../../server/errors.ts';
 import { clientEnvironment } from './setup/env.ts';
-import { requireUsedTables } from './first_start.ts';
 import { startLines } from './start_lines.ts';
 import type { Flags } from '../../server/config/flags.ts';
-import { expiryMetric, watchExpiry } from '../../server/certificates/expiry.ts';
-import { openIdentity } from '../../server/certificates/cluster_identity.ts';
-import { Threads } from '../../server/process/threads/threads.ts';
-import { Reloads } from '../../server/process/reloads.ts';
-import { SharedThread } from '../../shards/store/disk_pace.ts';
-import { exitWithin, Shutdown } from '../../server/process/shutdown.ts';
-import { LogHistory } from '../../server/process/diagnostics/log_history.ts';
-import { ProcessDiagnostics } from '../../server/process/diagnostics/process_diagnostics.ts';
-import { openTracer } from '../../server/process/tracing/open_tracer.ts';
-import { openLogger } from '../../server/process/logger.ts';
-import { processMeters, type Meters } from '../../server/metrics/meters.ts';
-import { chooseRoles, isLoopback } from '../../server/config/roles.ts';
-import { thisMachine } from '../../server/config/machine.ts';
-import { oneThread, threadPlan } from '../../server/config/threads.ts';
-import { memoryPlan } from '../../server/config/memory.ts';
-import { budgetMetric } from '../../server/metrics/memory.ts';
-import { keepMemoryBudget } from '../../server/process/memory_pressure.ts';
-import { fullCollection } from '../../server/process/idle_memory.ts';
-
-/** Maximum time to close all parts. It includes the time for running requests to finish. */
-const closeMs = 30_000;
-/** Maximum time that the process may continue to run after all parts were closed. */
-const exitMs = 3000;
+import { isLoopback } from '../../server/config/roles.ts';
 
 /** Options for a command that generates the config, such as `s3d server`. */
-interface ServeOptions {
+interface ServeOptions extends Omit<ProcessOptions, 'onReady'> {
   /** Whether commands find the config without a flag. */
   readonly isConfigFound?: boolean;
-  /** Whether the operator has accepted a key that everybody knows. */
-  readonly allowsExampleKeys?: boolean;
-  /** Called when the roles have started, before the process says that it is ready. */
-  readonly onStarted?: (context: ProcessContext) => Promise<void>;
 }
 
-/**
- * Starts the roles that flags and config select, prints the addresses, and serves requests until a signal or a fatal
- * failure.
- * @returns the exit code
- */
-export async function serve(
+/** Runs the server, and prints its addresses when it is ready. Returns the exit code. */
+export function serve(
   flags: Flags,
   print: (line: string) => void,
   options: ServeOptions = {},
 ): Promise<number> {
-  const configText = await readConfigText(flags.configFile);
-  const config = withEmbeddedDatabase(
-    flags,
-    await loadConfig(flags.configFile, { ...flags, text: configText }),
-  );
-  const roles = chooseRoles(flags, config);
-  if (options.allowsExampleKeys !== true) refuseExampleKeys(config, roles);
-  requireMovedMetadata(config, roles);
-  const disks = await OwnDisks.check(config, roles);
-  const unused = requireUsedTables(config, roles);
-  const machine = thisMachine();
-  const plan = flags.shardsOnly ? oneThread : threadPlan(config, roles, machine);
-  const memory = memoryPlan(config, { roles, threads: plan, machine });
-  bufferPool.useSharedMemory(memory.poolBytes);
-  const log = new LogHistory();
-  const logger = openLogger(flags.logLevel, { isShared: plan.gateways > 1, history: log });
-  for (const warning of await configWarnings(config)) logger.warn({ file: config.file }, warning);
-  if (unused !== undefined) logger.warn({ backend: config.backend }, unused);
-  if (memory.fixedBytes > memory.budgetBytes) {
-    logger.warn(
-      { budgetBytes: memory.budgetBytes, neededBytes: memory.fixedBytes },
-      "threads and caches need more than the memory budget; lower 'gateways' or the sizes of the caches",
-    );
-  }
-  if (flags.oldVariables.length > 0) {
-    logger.info(
-      { variables: flags.oldVariables },
-      'these environment variables have an effect; other programs may use their names too, so prefer S3D_...',
-    );
-  }
-  const shutdown = new Shutdown(logger);
-  const ending = Promise.withResolvers<Error | NodeJS.Signals>();
-  const reloads = new Reloads(logger);
-  const stopSignals = watchSignals(ending.resolve, logger);
-  const stopReleasing = keepMemoryBudget(memory);
-  const ballast = new Ballast(() => dataDirectories(config, disks), logger);
-  // A disk may have failed because it is full.
-  disks.beforeReopening = () => ballast.drop(disks.directories.map(({ path }) => path));
-  // A signal to reload must not end the process while it starts or stops.
-  const stopReload = watchReload(reloads);
-  try {
-    const starting = (async () => {
-      await ballast.drop();
-      const tracer = await openTracer({ config, roles, logger, shutdown });
-      const meters = await processMeters(config);
-      budgetMetric(meters.registry, memory.budgetBytes);
-      const admission = new Admission();
-      const ofThread: ProcessContext = {
-        meters,
-        memory,
-        flags,
-        config,
-        settings: new Settings(config),
-        roles,
-        identity: await openIdentity(flags, config, {
-          make: roles.isWholeStore || config.backend === 'filesystem',
-        }),
-        logger,
-        tracer,
-        diagnostics: new ProcessDiagnostics({ config, log, tracer }),
-        shutdown,
-        clock: Date.now,
-        admission,
-        ownServers: ownServers(roles.dbs.map(({ host, raft_port: port }) => ({ host, port }))),
-        rowChanges: new RowChanges(),
-        sharedThread: new SharedThread({ admission }),
-        fatal: ending.resolve,
-        onReload: (name, reload) => reloads.add(name, reload),
-      };
-      const context = { ...ofThread, threads: plan.gateways > 1 ? new Threads(ofThread, plan) : undefined };
-      // The start has deadlines, so jobs make way for it as for a client.
-      admission.requestStarted();
-      const addresses = await start(context, { disks, metrics: meters.registry, configText });
-      admission.requestFinished();
-      disks.followFile(context);
-      // Node.js would keep a copy of the compiler's cache in memory until the exit: 13 MiB in a gateway.
-      flushCompileCache();
-      // With many disks, their probes keep the process from ever counting as idle.
-      if (roles.nodes.length > 1) fullCollection('last-resort')();
-      const stopWatching = watchExpiry(context.identity.used, context);
-      shutdown.add('certificate watch', async () => stopWatching());
-      await options.onStarted?.(context);
-      return addresses;
-    })();
-    // The start may wait for other processes for minutes, or for a disk. A signal or the failure of a part ends this wait.
-    const started = await Promise.race([starting, ending.promise.then(() => undefined)]);
-    if (started === undefined) {
-      starting.catch((error: unknown) => logger.debug({ err: error }, 'the start was aborted'));
-    } else {
-      [...startLines({ config, roles }, disks), ...started.lines].forEach(print);
-      if (roles.gateway) (await firstSteps({ ...options, config, roles, flags }, started.url)).forEach(print);
-      print(`s3d ready ${started.url}`);
-      ballast.keep();
-    }
-    const end = await ending.promise;
-    reloads.close();
-    // Waiting for other processes can end the start, or show a wrong setting only after it. Both are reported in one
-    // line, like a start that fails at once.
-    if (end instanceof UsageError || (started === undefined && end instanceof Error)) throw end;
-    if (end instanceof Error) logger.error({ err: end }, 'stopping: a part failed');
-    else logger.info({ signal: end }, 'stopping');
-    const clean = await shutdown.close(closeMs);
-    return end instanceof Error || !clean ? exitCodes.failure : exitCodes.ok;
-  } catch (error) {
-    await shutdown.close(closeMs);
-    throw error;
-  } finally {
-    stopSignals();
-    stopReload();
-    stopReleasing();
-    ballast.close();
-    logger.flush();
-    exitWithin(exitMs, (held) => {
-      process.stderr.write(
-        `s3d: all parts are closed, but ${held.join(', ')} would keep the process: it ends now\n`,
-      );
-    });
-  }
-}
-
-/** Returns the directories in which this process stores data, without those that are out of service. */
-function dataDirectories(config: Config, { directories, failed }: OwnDisks): string[] {
-  const users = [...(config.backend === 'filesystem' ? [config.metadata] : []), ...directories];
-  const paths = new Set([
-    ...(config.disks.copy_state ? [] : [config.base_path]),
-    ...users.map(({ path }) => path),
-  ]);
-  return [...paths].filter((path) => !failed.some((disk) => disk.path === path));
-}
-
-/**
- * Starts the roles. Their modules are loaded here, because a process should have in its memory only what its roles need:
- * a database replica, for example, nothing of the S3 API.
- */
-async function start(
-  context: ProcessContext,
-  parts: { readonly disks: OwnDisks; readonly metrics: Meters['registry']; readonly configText: string },
-): Promise<{ url: string; lines: readonly string[] }> {
-  const { roles, config } = context;
-  const { metrics: registry } = parts;
-  if (roles.gateway && config.backend === 'filesystem') {
-    return import('../../server/backends/filesystem.ts').then(({ startFilesystem }) =>
-      startFilesystem(context, registry),
-    );
-  }
-  if (!roles.gateway) expiryMetric(registry, context.identity.used);
-  const databases = await import('../../server/database/databases.ts').then(({ startDatabases }) =>
-    startDatabases(context, parts),
-  );
-  if (roles.gateway) {
-    return import('../../server/backends/distributed.ts').then(({ startDistributed }) =>
-      startDistributed(context, { ...parts, databases }),
-    );
-  }
-  const database = [...databases.current.values()][0]?.local;
-  if (database === undefined) throw new Error('no database was chosen');
-  await import('../../server/database/replica_recovery_files.ts').then(({ keepReplicaFiles }) =>
-    keepReplicaFiles(context, { ...parts, databases }),
-  );
-  const url = `https://${formatAddress(database)}`;
-  const count = database.status().replica_list?.replicas.length ?? config.db.length;
-  return { url, lines: [`database ${url}, one of ${count}`] };
+  return runProcess(flags, {
+    ...options,
+    onReady: async ({ config, roles, disks, url, lines }) => {
+      [...startLines({ config, roles }, disks), ...lines].forEach(print);
+      if (roles.gateway) (await firstSteps({ ...options, config, roles, flags }, url)).forEach(print);
+      print(`s3d ready ${url}`);
+    },
+  });
 }
 
 /**
@@ -268,29 +65,4 @@ function overrides({ host, port, basePath }: Flags): string[] {
     ...(port === undefined ? [] : ['-port', String(port)]),
     ...(basePath === undefined ? [] : ['-base-path', resolve(basePath)]),
   ];
-}
-
-/**
- * Calls `end` on the first signal, so that running requests can finish. A second signal ends the process immediately,
- * which loses nothing that was acknowledged.
- */
-function watchSignals(end: (signal: NodeJS.Signals) => void, logger: Logger): () => void {
-  let stopping = false;
-  const onSignal = (signal: NodeJS.Signals): void => {
-    if (stopping) {
-      logger.warn({ signal }, 'a second signal: stopping without draining');
-      exitNow(exitCodes.failure);
-    }
-    stopping = true;
-    end(signal);
-  };
-  process.on('SIGTERM', onSignal).on('SIGINT', onSignal);
-  return () => process.off('SIGTERM', onSignal).off('SIGINT', onSignal);
-}
-
-/** Reloads certificates and encryption keys on SIGHUP. If new ones can't be used, the old ones stay in use. */
-function watchReload(reloads: Reloads): () => void {
-  const onReload = (): void => reloads.request();
-  process.on('SIGHUP', onReload);
-  return () => process.off('SIGHUP', onReload);
 }

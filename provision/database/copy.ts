@@ -4,24 +4,22 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { BackupEnd } from '../../s3db/state/backup_file.ts';
+import type { Reporter } from '../reporter.ts';
 import { Registry } from 'prom-client';
 import { formatAddress, loopbackOf } from '../../base/http/address.ts';
 import { openIdentity } from '../../server/certificates/cluster_identity.ts';
 import { loadClusterSecret } from '../../server/certificates/cluster_secret.ts';
 import { startDatabases } from '../../server/database/databases.ts';
 import { OwnDisks } from '../../server/disks/own_disks.ts';
-import { shellQuote } from '../../server/config/command_line.ts';
 import type { Config } from '../../server/config/config.ts';
-import { withEmbeddedDatabase } from '../../server/config/embedded_database.ts';
 import { parseFlags } from '../../server/config/flags.ts';
-import { loadConfig } from '../../server/config/load.ts';
 import { usesPostgres } from '../../server/config/postgres.ts';
 import { chooseRoles } from '../../server/config/roles.ts';
 import { Settings } from '../../server/config/settings.ts';
 import { UsageError } from '../../server/errors.ts';
 import { openLogger } from '../../server/process/logger.ts';
 import { Shutdown } from '../../server/process/shutdown.ts';
-import type { Call } from '../../cmd/cli/call.ts';
 import { DatabaseAdmin, DatabaseRefusedError } from '../../server/database/database_admin.ts';
 import { s3dbAdmin, type EngineAdmin } from './engine.ts';
 import { postgresAdmin } from './postgres.ts';
@@ -30,53 +28,45 @@ const flags = parseFlags([], {});
 const connectMs = 2000;
 const closeMs = 30_000;
 
+interface CopyOptions {
+  readonly from: Config;
+  readonly to: Config;
+  readonly caFile: string | undefined;
+  readonly reporter: Reporter;
+}
+
 /**
- * Runs `s3d admin db copy`: a backup of one config's metadata, and a restore into that of the other. The source is only
- * read.
+ * Makes a backup of one config's metadata, and restores it into that of the other. The source is only read.
+ * @param onCopied called before the cleanup, whose failure doesn't undo the copy
  * @throws UsageError, DatabaseRefusedError
  */
-export async function copy(call: Call): Promise<void> {
-  const { output } = call;
-  const [from, to] = await Promise.all([configOf(call, 'from'), configOf(call, 'to')]);
+export async function copyMetadata(
+  { from, to, caFile, reporter }: CopyOptions,
+  onCopied: (backup: BackupEnd) => void,
+): Promise<void> {
   await requireCopyable(from, to);
   const shutdown = new Shutdown(openLogger('warn'));
   const directory = await mkdtemp(join(tmpdir(), 's3d-copy-'));
   const file = join(directory, 'metadata');
   try {
-    const source = await openEngine(from, { shutdown, caFile: call.text('tls-ca') });
-    const target = await openEngine(to, { shutdown, caFile: call.text('tls-ca') });
-    output.note(`reading the metadata of ${from.file}`);
+    const source = await openEngine(from, { shutdown, caFile });
+    const target = await openEngine(to, { shutdown, caFile });
+    reporter.note(`reading the metadata of ${from.file}`);
     const { rows, contents } = await source.backUp(file);
-    output.note(`writing ${rows} rows to the database of ${to.file}`);
-    await target.restore(file, output);
-    output.note('checking that the source has not changed');
+    reporter.note(`writing ${rows} rows to the database of ${to.file}`);
+    await target.restore(file, reporter);
+    reporter.note('checking that the source has not changed');
     await rm(file);
     if ((await source.backUp(file)).contents !== contents) {
       throw new DatabaseRefusedError(
         'the source changed during the copy, so the copy must not be used: stop all gateways, and copy into a new database',
       );
     }
-    output.result({ rows, contents }, [
-      `${rows} rows are copied and checked, contents ${contents}`,
-      `start all nodes with ${to.file}; nothing is deleted until 's3d admin audit resume -config ${shellQuote(to.file)}'`,
-    ]);
+    onCopied({ rows, contents });
   } finally {
     await shutdown.close(closeMs);
     await rm(directory, { recursive: true });
   }
-}
-
-async function configOf(call: Call, flag: 'from' | 'to'): Promise<Config> {
-  const file = call.text(flag);
-  if (file === undefined || file.includes('://')) {
-    throw new UsageError(
-      `admin db copy: -${flag} expects a config file: the one in use for -from, and the future one for -to`,
-    );
-  }
-  const config = await loadConfig(file, { basePath: call.text('base-path') });
-  if (config.backend === 'filesystem')
-    throw new UsageError(`${file}: the filesystem backend has no database to copy`);
-  return withEmbeddedDatabase(flags, config);
 }
 
 async function requireCopyable(from: Config, to: Config): Promise<void> {
@@ -102,13 +92,7 @@ async function requireCopyable(from: Config, to: Config): Promise<void> {
   }
 }
 
-async function isListening({
-  host,
-  port,
-}: {
-  readonly host: string;
-  readonly port: number;
-}): Promise<boolean> {
+async function isListening({ host, port }: Pick<Config, 'host' | 'port'>): Promise<boolean> {
   const socket = connect({ host, port });
   const connecting = once(socket, 'connect', { signal: AbortSignal.timeout(connectMs) });
   return connecting

@@ -1,4 +1,5 @@
-import { backUp, noteBackup, restore, type CheckedBackup, type Progress } from './backup.ts';
+import type { Reporter } from '../reporter.ts';
+import { backUp, recordOf, restore, type CheckedBackup } from './backup.ts';
 import type { DatabaseAdmin } from '../../server/database/database_admin.ts';
 import { describeStatus } from './status.ts';
 
@@ -18,14 +19,15 @@ export interface EngineAdmin {
   /** Records the backup in the metadata, so that the content that it names is kept. */
   noteBackup(backup: CheckedBackup): Promise<void>;
   /** Loads a backup into the empty database, and verifies the number and the digest of its rows there. */
-  restore(file: string, output: Progress): Promise<CheckedBackup>;
+  restore(file: string, reporter: Reporter): Promise<CheckedBackup>;
 }
 
 export function s3dbAdmin(database: DatabaseAdmin): EngineAdmin {
   return {
     status: async () => describeStatus(await database.statuses(), database.readReplicas),
     backUp: (file) => backUp(database.backup(), file),
-    noteBackup: (backup) => noteBackup(database, backup),
-    restore: (file, output) => restore(database, file, output),
+    // The record releases what was kept for the backup before, so a nearly full database must accept it.
+    noteBackup: async (backup) => database.writeEssential(await recordOf(database, backup)),
+    restore: (file, reporter) => restore(database, file, reporter),
   };
 }

@@ -1,6 +1,5 @@
 import { createReadStream } from 'node:fs';
 import { essential } from '../../s3db/database.ts';
-import { backupRows, recordBackup } from '../../backend/state/backup_rows.ts';
 import { readableBytes } from '../../base/text/byte_sizes.ts';
 import { UnavailableError, UnknownOutcomeError } from '../../s3db/errors.ts';
 import { dumpRows, loadRows } from '../../s3db/postgres/backup.ts';
@@ -18,7 +17,7 @@ import { loadClusterSecret } from '../../server/certificates/cluster_secret.ts';
 import type { Config } from '../../server/config/config.ts';
 import { postgresLogin } from '../../server/config/postgres.ts';
 import { openLogger } from '../../server/process/logger.ts';
-import { backUp, readBackup, rowProgress, type CheckedBackup } from './backup.ts';
+import { backUp, readBackup, rowProgress, recordOf, type CheckedBackup } from './backup.ts';
 import { DatabaseRefusedError } from '../../server/database/database_admin.ts';
 import type { EngineAdmin } from './engine.ts';
 
@@ -36,10 +35,10 @@ export async function postgresAdmin(config: Config): Promise<EngineAdmin> {
     status: () => postgresStatus(options),
     backUp: (file) => connected(options, (server) => backUp(dumpRows(server, clusterId), file)),
     noteBackup: (backup) => noteBackup(options, backup).catch(refuse),
-    restore: async (file, output) => {
+    restore: async (file, reporter) => {
       const backup = await readBackup(file);
       await connected({ ...options, mayCreate: true, isRestore: true }, (server) =>
-        loadRows(server, { pieces: createReadStream(file), onRows: rowProgress(backup.rows, output) }),
+        loadRows(server, { pieces: createReadStream(file), onRows: rowProgress(backup.rows, reporter) }),
       );
       return backup;
     },
@@ -102,18 +101,10 @@ function writeProblems(options: ServersOptions, blocked: readonly ServerStatus[]
   }).catch((error: unknown) => [messageOf(error)]);
 }
 
-async function noteBackup(
-  options: ServersOptions,
-  { logTime, created, index }: CheckedBackup,
-): Promise<void> {
+async function noteBackup(options: ServersOptions, backup: CheckedBackup): Promise<void> {
   const database = await PostgresDatabase.open(options);
   try {
-    const { items } = await database.scan({ table: 'state', prefix: backupRows.key, limit: 100 });
-    const keys = items.map(({ key }) => key);
-    await database.batch({
-      conditions: [essential],
-      operations: recordBackup({ createdMs: Date.parse(logTime ?? created), index }, keys),
-    });
+    await database.batch({ conditions: [essential], operations: await recordOf(database, backup) });
   } finally {
     await database.close();
   }

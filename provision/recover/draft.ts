@@ -9,7 +9,6 @@ import { Keyring } from '../../backend/content/encryption/keyring.ts';
 import { placeInVault } from '../../backend/content/encryption/vault_keys.ts';
 import { epochPrefix } from '../../backend/distributed/epochs.ts';
 import { diskArchiveRow } from '../../backend/state/archive_rows.ts';
-import { backupRows, recordBackup } from '../../backend/state/backup_rows.ts';
 import { deleteRow, putRow, scanPages } from '../../backend/state/state_rows.ts';
 import { makeDirectory } from '../../base/files/durable_directories.ts';
 import { counted } from '../../base/text/counted.ts';
@@ -19,12 +18,13 @@ import { StateMachine } from '../../s3db/state/state_machine.ts';
 import { decodeValues, valuesRow } from '../../server/config/stored_values.ts';
 import { UsageError } from '../../server/errors.ts';
 import { keySource } from '../../server/gateway/encryption.ts';
-import type { Call } from '../../cmd/cli/call.ts';
+import { recordOf } from '../database/backup.ts';
 import { checkContent, type ContentCounts, type Unreadable } from './check_content.ts';
 import { workSuffix } from './find_disks.ts';
 import { followUpOf, isMigrating } from './follow_up.ts';
 import type { Host, SurvivingNode } from './host.ts';
 import { warningsOfMarks } from './marks.ts';
+import type { RecoverOptions } from './options.ts';
 import { hasServed, originOf, originRows, readMarks } from './origin.ts';
 import type { Choice, Source } from './source.ts';
 
@@ -47,7 +47,10 @@ export interface Draft {
   close(): Promise<void>;
 }
 
-interface DraftOptions {
+/** The result of a draft's check. It is plain JSON. */
+export type Checked = Omit<Draft, 'state' | 'saveUnreadable' | 'close'>;
+
+interface DraftInputs {
   readonly host: Host;
   readonly nodes: readonly SurvivingNode[];
   readonly choice: Choice;
@@ -59,19 +62,19 @@ const maxShown = 20;
 const progressRows = 200_000;
 
 /** Loads the chosen source, which must be on this host if it is a replica, and checks it. */
-export async function buildDraft(call: Call, options: DraftOptions): Promise<Draft> {
-  const { host, nodes, choice, released } = options;
+export async function buildDraft(options: RecoverOptions, inputs: DraftInputs): Promise<Draft> {
+  const { host, nodes, choice, released } = inputs;
   const isNew = choice.keeps.length === 0;
-  const folder = await makeWorkFolder(call, host);
+  const folder = await makeWorkFolder(options.workFolder, host);
   const list = join(folder, 'unreadable.jsonl');
   const state = await StateMachine.open(folder);
   const close = (): Promise<void> => state.close().finally(() => rm(folder, { recursive: true }));
   try {
-    call.output.progress('loading the metadata');
+    options.reporter.progress('loading the metadata');
     await load(state, choice.source);
     await resetArchiveReport(state);
     await endEpochs(state);
-    const changes = isNew ? await keepArchiveOn(state, options) : [];
+    const changes = isNew ? await keepArchiveOn(state, inputs) : [];
     const { keyring, warnings } = await openKeyring(host);
     warnings.push(...(await warningsOfKeys(state, keyring)));
     const unreadable: Unreadable[] = [];
@@ -79,14 +82,14 @@ export async function buildDraft(call: Call, options: DraftOptions): Promise<Dra
     const counts = await checkContent(state, {
       nodes,
       keyring,
-      readsShards: call.has('read-shards'),
+      readsShards: options.readsShards,
       onUnreadable: async (versions) => {
         unreadable.push(...versions.slice(0, maxShown - unreadable.length));
         await appendFile(list, versions.map((one) => `${JSON.stringify(one)}\n`).join(''), { mode: 0o600 });
       },
       onProgress: (more) => {
         rows += more;
-        call.output.progress(
+        options.reporter.progress(
           `checking the objects${rows < progressRows ? '' : `: ${rows - (rows % progressRows)} rows`}`,
         );
       },
@@ -127,8 +130,10 @@ export async function buildDraft(call: Call, options: DraftOptions): Promise<Dra
 }
 
 /** Makes an empty folder on the disk with the most room. The temporary folder of a system is often small, or in memory. */
-async function makeWorkFolder(call: Call, { found, config, clusterId }: Host): Promise<string> {
-  const given = call.text('work-dir');
+async function makeWorkFolder(
+  given: string | undefined,
+  { found, config, clusterId }: Host,
+): Promise<string> {
   const places =
     found.nodes.length > 0
       ? found.nodes.map(({ path }) => path)
@@ -151,10 +156,7 @@ async function load(state: StateMachine, source: Source): Promise<void> {
   if (source.kind === 'archive') return replayInto(state, source.archive);
   await loadBackup(state, createReadStream(source.file, { highWaterMark: 1024 * 1024 }));
   // A backup doesn't contain its own record, which keeps its content in case that it is needed once more.
-  const { logTime, created, index } = source.backup;
-  const { items } = await state.scan({ table: 'state', prefix: backupRows.key, limit: 100 });
-  const keys = items.map(({ key }) => key);
-  await writeOffline(state, recordBackup({ createdMs: Date.parse(logTime ?? created), index }, keys));
+  await writeOffline(state, await recordOf(state, source.backup));
 }
 
 /** The report is about the old database. With it, `health` would call the new one archived before it is. */
@@ -165,7 +167,7 @@ async function resetArchiveReport(state: StateMachine): Promise<void> {
 }
 
 /** A state from before the archive was turned on would turn it off. Returns a line for the operator if it prevents that. */
-async function keepArchiveOn(state: StateMachine, { host, choice }: DraftOptions): Promise<string[]> {
+async function keepArchiveOn(state: StateMachine, { host, choice }: DraftInputs): Promise<string[]> {
   const values = decodeValues(await state.get(valuesRow.table, valuesRow.key));
   const stored = values['archive.disks'];
   // The archiver may write one more file after the command that turns it off.

@@ -13,10 +13,10 @@ import { UsageError } from '../../server/errors.ts';
 import type { RecoveryFile } from '../../server/recovery_file/sealed_file.ts';
 import type { ShardStorage } from '../../shards/shard_storage.ts';
 import { ShardStore } from '../../shards/store/shard_store.ts';
-import type { Call } from '../../cmd/cli/call.ts';
-import { isInside, parseList } from '../plan/lists.ts';
+import { isInside } from '../plan/lists.ts';
 import { asideInfix, findDisks, joinFound, type FoundDisks, type Place } from './find_disks.ts';
 import { readHostFiles, readRecoveryFiles, survivingConfig, type HostFiles } from './host_files.ts';
+import { OptionError, type RecoverOptions } from './options.ts';
 
 /** Shard node of this host or of another one. A recovery only reads from it. */
 export interface SurvivingNode {
@@ -38,26 +38,26 @@ export interface Host extends HostFiles {
  * Finds the disks, the config and the secret, and opens the shard nodes.
  * @throws UsageError if s3d runs, or if the disks aren't of one store
  */
-export async function openHost(call: Call): Promise<Host> {
-  const { warn } = call.output;
-  const listed = call.text('disks');
-  const disks = listed === undefined ? [] : parseList(listed, '-disks').map((disk) => resolve(disk));
-  const surviving = await survivingConfig(call);
+export async function openHost(options: RecoverOptions): Promise<Host> {
+  const { warn } = options.reporter;
+  const { disks: listed } = options;
+  const disks = listed?.map((disk) => resolve(disk)) ?? [];
+  const surviving = await survivingConfig(options);
   if (surviving === undefined && listed === undefined)
-    throw call.mistake('there is no config here, so name the surviving disks with -disks');
+    throw new OptionError('there is no config here, so name the surviving disks with -disks');
   const first = await findDisks(
     surviving !== undefined && listed === undefined
-      ? placesOf(surviving, call.text('node-host'))
+      ? placesOf(surviving, options.nodeHost)
       : disks.map((path) => ({ path })),
   );
   if (first.nodes.length + first.replicas.length === 0 && surviving === undefined) throw nothingOn(first);
   const recoveryFiles = await readRecoveryFiles(first, warn);
   requireOneStore(first, recoveryFiles);
-  const files = await readHostFiles(call, { config: surviving, files: recoveryFiles });
+  const files = await readHostFiles(options, { config: surviving, files: recoveryFiles });
   const own = { path: files.config.cluster.secret_file, clusterId: files.clusterId };
   requireOneStore(first, [own, ...recoveryFiles]);
   const config = withEmbeddedDatabase(parseFlags([], {}), { ...files.config, backend: 'distributed' });
-  const name = hostName(call, { ...files, config, found: first });
+  const name = hostName(options.nodeHost, { ...files, config, found: first });
   // s3d will use what lies at the config's paths, so that counts even if the operator has not named it.
   const all = joinFound([first, await findDisks(placesOf(config, name))]);
   requireOneStore(all, [own]);
@@ -69,7 +69,7 @@ export async function openHost(call: Call): Promise<Host> {
   for (const disk of disks)
     if (!(await hasAny(disk, found)))
       warn(`${disk} has nothing that this store uses; unless its disk was removed, check that it is mounted`);
-  return { ...files, config, name, ...(await openNodes(call, found)) };
+  return { ...files, config, name, ...(await openNodes(options, found)) };
 }
 
 /** Returns the shard nodes or replicas that belong to the host. */
@@ -108,13 +108,12 @@ function placesOf(config: Config, name: string | undefined): Place[] {
 }
 
 function hostName(
-  call: Call,
+  given: string | undefined,
   { config, sealed, found }: HostFiles & Pick<Host, 'found'>,
 ): string | undefined {
   const hosts = [...new Set([...config.nodes, ...config.db].map(({ host }) => host))];
-  const given = call.text('node-host');
   if (given !== undefined && !hosts.includes(given))
-    throw call.mistake(`-node-host: the config has only the hosts ${hosts.join(', ')}`);
+    throw new OptionError(`-node-host: the config has only the hosts ${hosts.join(', ')}`);
   if (hosts.length === 1 && !hasSeeds(config)) return undefined;
   if (given !== undefined || sealed !== undefined) return given ?? sealed?.host ?? undefined;
   const [only, another] = new Set(
@@ -125,7 +124,7 @@ function hostName(
   );
   if (only !== undefined && another === undefined) return only;
   if (another !== undefined && hosts.every(isLocalAddress) && !hasSeeds(config)) return undefined;
-  throw call.mistake(`say with -node-host which of ${hosts.join(', ')} this is`);
+  throw new OptionError(`say with -node-host which of ${hosts.join(', ')} this is`);
 }
 
 function requireOneStore(
@@ -179,7 +178,7 @@ async function hasAny(disk: string, { nodes, replicas, failed }: FoundDisks): Pr
 }
 
 async function openNodes(
-  { output }: Call,
+  { reporter }: RecoverOptions,
   found: FoundDisks,
 ): Promise<Pick<Host, 'found' | 'nodes' | 'close'>> {
   const nodes: { readonly id: number; readonly storage: ShardStore }[] = [];
@@ -189,7 +188,7 @@ async function openNodes(
   };
   await Promise.all(
     found.nodes.map(async ({ path, stamp }) => {
-      const onReindex = (): void => output.progress('rebuilding the index of a disk');
+      const onReindex = (): void => reporter.progress('rebuilding the index of a disk');
       try {
         const storage = await ShardStore.open({ directory: path, stamp, mustExist: true, onReindex });
         nodes.push({ id: stamp.nodeId, storage });
@@ -205,7 +204,7 @@ async function openNodes(
     throw error;
   }
   const failed = errors.map(({ path, error }) => ({ path, reason: messageOf(error) }));
-  for (const { path, reason } of failed) output.warn(`${path} is left out: ${reason}`);
+  for (const { path, reason } of failed) reporter.warn(`${path} is left out: ${reason}`);
   const working = found.nodes.filter(({ stamp }) => nodes.some(({ id }) => id === stamp.nodeId));
   return { nodes, close, found: { ...found, nodes: working, failed: [...found.failed, ...failed] } };
 }

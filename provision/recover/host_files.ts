@@ -1,14 +1,13 @@
 import { existsSync } from 'node:fs';
 import { dirname, relative, resolve } from 'node:path';
+import type { RecoverOptions } from './options.ts';
 import { parse, stringify } from 'smol-toml';
-import { readTextFile } from '../../base/files/text_file.ts';
 import { messageOf } from '../../base/text/error_causes.ts';
 import { loadClusterSecret, parseSecret } from '../../server/certificates/cluster_secret.ts';
 import { createOnce, ensureDirectory } from '../../server/certificates/files.ts';
 import type { Config } from '../../server/config/config.ts';
 import { disksFilePath, parseDiskEntries } from '../../server/config/disks_file.ts';
-import { readEnvironment } from '../../server/config/environment.ts';
-import { defaultConfigFile, parseFlags } from '../../server/config/flags.ts';
+import { parseFlags } from '../../server/config/flags.ts';
 import { loadConfig } from '../../server/config/load.ts';
 import { UsageError } from '../../server/errors.ts';
 import type { RecoveryContents } from '../../server/recovery_file/contents.ts';
@@ -17,9 +16,7 @@ import {
   readRecoveryFile,
   type RecoveryFile,
 } from '../../server/recovery_file/sealed_file.ts';
-import type { Call } from '../../cmd/cli/call.ts';
 import type { FoundDisks } from './find_disks.ts';
-import { readLine } from '../../cmd/commands/recover/question.ts';
 
 /** A host's config and secret: from its system disk, or from a recovery file. */
 export interface HostFiles {
@@ -32,20 +29,11 @@ export interface HostFiles {
   readonly missingFiles: RecoveryContents['files'];
 }
 
-export function givenBasePath(call: Call): string | undefined {
-  return call.text('base-path') ?? readEnvironment(call.env, 'BASE_PATH')?.value;
-}
-
-function givenConfig(call: Call): string | undefined {
-  const named = call.text('config') ?? readEnvironment(call.env, 'CONFIG')?.value;
-  return named ?? ['cluster.toml', defaultConfigFile].find((file) => existsSync(file));
-}
-
 /** Returns the config, or undefined if it is lost. */
-export async function survivingConfig(call: Call): Promise<Config | undefined> {
-  const file = givenConfig(call);
+export async function survivingConfig(options: RecoverOptions): Promise<Config | undefined> {
+  const file = options.configFile;
   if (file === undefined || !existsSync(file)) return undefined;
-  const config = await loadConfig(file, { basePath: givenBasePath(call) });
+  const config = await loadConfig(file, { basePath: options.basePath });
   if (config.nodes.length + config.db.length > 0) return config;
   throw new UsageError(
     `${file} is for the filesystem backend, which is restored from a copy of its base_path; for a store on several disks, run this in another folder, or give another -config`,
@@ -70,10 +58,10 @@ export async function readRecoveryFiles(
 
 /** Reads the config and the secret. Asks for the recovery key only if one of them is lost. Writes nothing. */
 export async function readHostFiles(
-  call: Call,
+  options: RecoverOptions,
   { config, files }: { readonly config: Config | undefined; readonly files: readonly RecoveryFile[] },
 ): Promise<HostFiles> {
-  const wantsUnsealing = call.has('secret-file') && files.length > 0;
+  const wantsUnsealing = options.unseals && files.length > 0;
   if (config !== undefined && existsSync(config.cluster.secret_file) && !wantsUnsealing)
     return {
       config,
@@ -87,38 +75,23 @@ export async function readHostFiles(
       { kind: 'not_found' },
     );
   }
-  const { contents, newer } = await openRecoveryFiles(files, await readSecret(call));
+  const { contents, newer } = await openRecoveryFiles(files, await options.readSecret());
   if (newer[0] !== undefined) {
     throw new UsageError(
       `this secret opens only an outdated recovery file, and not ${newer[0].path}; give the newest recovery key, or move the newer files away to go on with the outdated config`,
       { kind: 'denied' },
     );
   }
-  return unsealed(call, contents);
+  return unsealed(options, contents);
 }
 
-async function readSecret(call: Call): Promise<string> {
-  const file = call.text('secret-file') ?? '-';
-  if (file !== '-') {
-    if (!existsSync(file))
-      throw call.mistake('-secret-file: there is no such file; it takes the name of a file, not the key');
-    return readTextFile(file);
-  }
-  if (process.stdin.isTTY)
-    call.output.report("Enter the recovery key or the administrator's secret key. It isn't shown.");
-  const secret = await readLine({ hides: true });
-  if (secret === '')
-    throw call.mistake('the recovery key is needed; give it on standard input, or with -secret-file FILE');
-  return secret;
-}
-
-async function unsealed(call: Call, sealed: RecoveryContents): Promise<HostFiles> {
+async function unsealed(options: RecoverOptions, sealed: RecoveryContents): Promise<HostFiles> {
   // The working directory takes the place of the one in which s3d ran.
   const below = relative(sealed.workingDirectory, sealed.config.path);
   const isElsewhere = below.startsWith('..') || sealed.workingDirectory === '/';
-  const file = givenConfig(call) ?? (isElsewhere ? sealed.config.path : below);
+  const file = options.configFile ?? (isElsewhere ? sealed.config.path : below);
   const flags = parseFlags(sealed.flags, {});
-  const basePath = givenBasePath(call) ?? flags.basePath;
+  const basePath = options.basePath ?? flags.basePath;
   const text = existsSync(file) ? undefined : withBasePath(sealed.config.text, basePath);
   const overrides = { text, basePath, backend: 'distributed' } as const;
   const plain = await loadConfig(file, overrides);

@@ -1,5 +1,4 @@
 import { join } from 'node:path';
-import { createInterface } from 'node:readline/promises';
 import { messageOf } from '../../base/text/error_causes.ts';
 import { identityFile } from '../../s3db/replica/replica_identity.ts';
 import {
@@ -10,33 +9,33 @@ import {
   type Survivor,
 } from '../../s3db/backup/recover.ts';
 import type { Config } from '../../server/config/config.ts';
-import type { Output } from '../../cmd/cli/output.ts';
 import { isThere } from '../../base/files/is_there.ts';
-import { exitCodes, UsageError } from '../../server/errors.ts';
+import { UsageError } from '../../server/errors.ts';
+import type { Reporter } from '../reporter.ts';
 
-interface RecoverOptions {
+interface InPlaceOptions {
   /** IDs of the surviving replicas to choose from. Undefined: every [[db]] whose directory is on this host. */
   readonly ids: readonly number[] | undefined;
-  /** Whether to continue without asking for confirmation. */
-  readonly yes: boolean;
-  readonly output: Output;
+  /** Unless this resolves with true, nothing is changed. */
+  readonly confirm: (question: string) => Promise<boolean>;
+  readonly reporter: Reporter;
   readonly nowMs: number;
 }
 
 /**
  * Creates a new database cluster from the surviving replica with the newest data on this host, after a majority of the
- * voters was lost for good. The surviving replicas must be stopped. First prints what may be missing, and asks for
+ * voters was lost for good. The surviving replicas must be stopped. First reports what may be missing, and asks for
  * confirmation.
- * @returns the exit code
+ * @returns the ID of the new cluster's only voter, or undefined if the operator declines
  */
-export async function recover(config: Config, options: RecoverOptions): Promise<number> {
-  const { output, nowMs } = options;
+export async function recoverInPlace(config: Config, options: InPlaceOptions): Promise<number | undefined> {
+  const { reporter, nowMs } = options;
   const survivors = await survivorsOf(config, options.ids);
   const chosen = mostAdvanced(survivors);
   if (chosen === undefined) {
     throw new UsageError(`${config.file}: none of its [[db]] has a directory on this host`);
   }
-  for (const survivor of survivors) output.note(describe(survivor));
+  for (const survivor of survivors) reporter.note(describe(survivor));
   const clusters = new Set(survivors.map(({ clusterId }) => clusterId));
   if (clusters.size > 1) {
     throw new UsageError('they are not of one cluster: name those to choose from with -db-node I,J');
@@ -47,18 +46,12 @@ export async function recover(config: Config, options: RecoverOptions): Promise<
       `${votersAmong(survivors)} of ${chosen.voters} voters are here, a majority: start them, nothing needs to be recovered`,
     );
   }
-  for (const line of consequences(chosen, survivors)) output.note(line);
-  if (!options.yes && !(await agreed(chosen))) {
-    output.result({ status: 'unchanged' }, 'nothing was changed');
-    return exitCodes.failure;
-  }
+  for (const line of consequences(chosen, survivors)) reporter.note(line);
+  if (!(await options.confirm(`Give up the lost replicas and go on with db ${chosen.slot}?`)))
+    return undefined;
   await recoverFrom(chosen, nowMs);
   for (const other of survivors) if (other !== chosen) await supersede(other, chosen, nowMs);
-  output.result(
-    { status: 'recovered', id: chosen.slot },
-    `db ${chosen.slot} is the only voter of a new cluster: start it, then the others`,
-  );
-  return exitCodes.ok;
+  return chosen.slot;
 }
 
 async function survivorsOf(config: Config, ids: readonly number[] | undefined): Promise<Survivor[]> {
@@ -104,17 +97,4 @@ function consequences(chosen: Survivor, survivors: readonly Survivor[]): string[
 
 function timeOf({ lastWriteMs }: Survivor): string {
   return lastWriteMs === 0 ? 'never' : new Date(lastWriteMs).toISOString();
-}
-
-async function agreed(chosen: Survivor): Promise<boolean> {
-  if (!process.stdin.isTTY) throw new UsageError('recover: -yes is needed where nobody can be asked');
-  const lines = createInterface({ input: process.stdin, output: process.stderr });
-  try {
-    const answer = await lines.question(
-      `Give up the lost replicas and go on with db ${chosen.slot}? (yes/no) `,
-    );
-    return answer.trim() === 'yes';
-  } finally {
-    lines.close();
-  }
 }

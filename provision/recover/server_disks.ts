@@ -1,53 +1,50 @@
 /** Lets `s3d recover` work on the disks of an `s3d server`, which have no config. */
 import { readdirSync, rmSync } from 'node:fs';
 import { stat } from 'node:fs/promises';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import { loadConfig } from '../../server/config/load.ts';
 import { inTime } from '../../server/disks/state_copies.ts';
 import { UsageError } from '../../server/errors.ts';
-import type { Call } from '../../cmd/cli/call.ts';
-import { parseList } from '../plan/lists.ts';
+import type { Reporter } from '../reporter.ts';
 import { prepareHost } from '../volumes/cluster/prepare_host.ts';
 import { runFiles } from '../volumes/generated_config.ts';
 import { prepareMachine } from '../volumes/machine.ts';
 import { renewCertificates } from '../volumes/renewal.ts';
 import { RunFolder } from '../volumes/run_folder.ts';
 import { runNames } from '../volumes/running.ts';
-import { readSettings } from '../../cmd/commands/server/settings.ts';
+import type { ServerSettings } from '../../cmd/commands/server/settings.ts';
 import { stateFiles } from '../volumes/state_files.ts';
 import { ownFolder } from '../volumes/volumes.ts';
 
-/** Runs a recovery. If `-disks` names those of an `s3d server`, the call gets a generated config in their place. */
-export async function withServerConfig(
-  call: Call,
-  recover: (call: Call) => Promise<number>,
-): Promise<number> {
-  const listed = call.text('disks');
-  const words = listed === undefined ? [] : parseList(listed, '-disks');
-  const isCluster = words.some((word) => /^https?:\/\//i.test(word));
-  const paths = isCluster ? [] : words.map((path) => resolve(path));
+/** Returns whether any of these absolute paths is a disk of an `s3d server`. */
+export async function hasServerDisk(paths: readonly string[]): Promise<boolean> {
   const found = await Promise.allSettled(paths.map((path) => inTime(path, stat(join(path, ownFolder)))));
-  if (!isCluster && !found.some(({ status }) => status === 'fulfilled')) return recover(call);
-  const unused = ['config', 'base-path', 'secret-file'].find((flag) => call.has(flag));
-  if (unused !== undefined)
-    throw call.mistake(`-${unused}: the disks of 's3d server' need only its variables, with the password`);
-  const settings = {
-    ...readSettings({ args: isCluster ? words : paths, env: call.env, text: () => undefined }),
-    buckets: [],
-  };
-  if (isCluster && settings.volumes.kind !== 'hosts')
-    throw call.mistake('-disks has URLs, but a variable names folders');
-  const { secrets, disks, count, layout, lock, isFounding, besideMinio } = await (isCluster &&
-  settings.volumes.kind === 'hosts'
-    ? prepareHost(settings, { volumes: settings.volumes.disks, say: call.output.note, mayJoin: false })
-    : prepareMachine(settings, paths));
+  return found.some(({ status }) => status === 'fulfilled');
+}
+
+interface ServerDisks {
+  readonly settings: ServerSettings;
+  readonly volumes: ServerSettings['volumes'];
+  readonly env: NodeJS.ProcessEnv;
+  readonly reporter: Reporter;
+}
+
+/** Locks the disks and generates their config, for as long as `recover` takes. */
+export async function withServerConfig<T>(
+  { settings, volumes, env, reporter }: ServerDisks,
+  recover: (configFile: string) => Promise<T>,
+): Promise<T> {
+  const isCluster = volumes.kind === 'hosts';
+  const { secrets, disks, count, layout, lock, isFounding, besideMinio } = await (isCluster
+    ? prepareHost(settings, { volumes: volumes.disks, say: reporter.note, mayJoin: false })
+    : prepareMachine(settings, volumes.paths));
   try {
     if (isFounding) throw new UsageError("this store has never served; 's3d server' finishes making it");
     if (count === 1)
       throw new UsageError(
         `a store in one folder has no second copy to recover from; restore ${ownFolder} from a snapshot`,
       );
-    const folder = RunFolder.create(call.env, {
+    const folder = RunFolder.create(env, {
       clusterId: secrets.clusterId,
       paths: disks.map(({ path }) => path),
     });
@@ -61,7 +58,7 @@ export async function withServerConfig(
       const configFile = join(folder.path, runNames.config);
       // The hosts of a cluster need their certificates to meet.
       if (isCluster) await renewCertificates(await loadConfig(configFile), Date.now());
-      return await recover(call.without('disks').with('config', configFile));
+      return await recover(configFile);
     } finally {
       process.off('exit', removeSecrets);
       removeSecrets();

@@ -6,12 +6,11 @@ import { timeText } from '../../s3db/backup/archive/catalog.ts';
 import type { RestoreRequest } from '../../s3db/backup/archive/restore_plan.ts';
 import { isClusterId } from '../../s3db/replica/replica_identity.ts';
 import { UsageError } from '../../server/errors.ts';
-import type { Call } from '../../cmd/cli/call.ts';
-import { requestOf } from '../database/replay.ts';
 import { openStore } from '../../cmd/commands/database/archive/target.ts';
 import { readBackup, type CheckedBackup } from '../database/backup.ts';
 import { choose, type FoundSource } from './choose.ts';
 import type { Host, SurvivingNode } from './host.ts';
+import type { Wanted, RecoverOptions } from './options.ts';
 import { readMarks } from './origin.ts';
 import { readReplaced } from './replaced.ts';
 import { surveyArchive, type ArchiveSurvey } from './survey_archive.ts';
@@ -66,24 +65,24 @@ interface FoundArchives {
 const tornMs = 5000;
 
 /**
- * Looks at all copies of the metadata, and chooses the one that the flags ask for, or else the newest. Opens no replica.
+ * Looks at all copies of the metadata, and chooses the one that the operator asks for, or else the newest. Opens no replica.
  * @throws UsageError
  */
-export async function findSource(call: Call, survivors: Survivors): Promise<Choice> {
+export async function findSource(options: RecoverOptions, survivors: Survivors): Promise<Choice> {
   const { host, nodes, replicas } = survivors;
-  const file = call.text('backup');
+  const { backup: file, moment, database } = options.wanted;
   const backup =
     file === undefined ? undefined : ({ kind: 'backup', file, backup: await readBackup(file) } as const);
-  const request: RestoreRequest = call.has('to') ? requestOf(call) : { to: 'latest' };
-  const archives = await surveyArchives(call, { ...survivors, request });
-  if (call.has('to') && archives.requested.length === 0)
+  const request: RestoreRequest = moment ?? { to: 'latest' };
+  const archives = await surveyArchives(options, { ...survivors, request });
+  if (moment !== undefined && archives.requested.length === 0)
     throw new UsageError(
       ['-to: no archive has that moment', ...archives.misses, ...archives.problems].join('\n'),
       {
         kind: 'not_found',
       },
     );
-  for (const problem of archives.problems) call.output.warn(problem);
+  for (const problem of archives.problems) options.reporter.warn(problem);
   const marks = await readMarks(nodes);
   const copies = [...replicas, ...archives.newest];
   const replaced = [
@@ -95,12 +94,12 @@ export async function findSource(call: Call, survivors: Survivors): Promise<Choi
     backup !== undefined
       ? { source: backup, keeps: [], hasMajority: false, warnings: [] }
       : choose({
-          replicas: call.has('to') ? [] : replicas,
+          replicas: moment === undefined ? replicas : [],
           archives: archives.requested,
           marks,
           replaced,
           wantsPast: request.to !== 'latest',
-          database: call.text('database'),
+          database,
         });
   const seen = [
     ...replaced,
@@ -161,8 +160,8 @@ export async function findSource(call: Call, survivors: Survivors): Promise<Choi
 }
 
 /** Returns whether the operator has named the state, instead of asking for the newest. */
-export function isRestore(call: Call): boolean {
-  return call.has('backup') || call.has('to');
+export function isRestore({ backup, moment }: Wanted): boolean {
+  return backup !== undefined || moment !== undefined;
 }
 
 function describeSource(source: Source): { readonly name: string; readonly timeMs: number } {
@@ -178,10 +177,12 @@ function nameOf(copy: ReplicaSurvey | ArchiveSurvey): string {
 }
 
 async function surveyArchives(
-  call: Call,
+  options: RecoverOptions,
   { host, nodes, request }: Survivors & { readonly request: RestoreRequest },
 ): Promise<FoundArchives> {
-  call.output.progress('reading the archives');
+  const { backup, archives } = options.wanted;
+  const isNamed = archives.length > 0;
+  options.reporter.progress('reading the archives');
   const found: FoundArchives = {
     newest: [],
     requested: [],
@@ -202,7 +203,7 @@ async function surveyArchives(
         request.to === 'latest' ? newest : await surveyArchive(store, { ...options, request }),
       );
     } catch (error) {
-      if (!(error instanceof ArchiveRefusedError) || (isExternal && call.has('archive'))) throw error;
+      if (!(error instanceof ArchiveRefusedError) || (isExternal && isNamed)) throw error;
       found.misses.push(`${nameOf(newest)}: ${error.message}`);
     }
   };
@@ -229,13 +230,13 @@ async function surveyArchives(
       warn(`${store.location}, written until ${timeText(newestMs)}, can't be used: ${reason}`);
     }
   }
-  if (!call.has('archive') && (call.has('backup') || host.config.archive.target === undefined)) return found;
+  if (!isNamed && (backup !== undefined || host.config.archive.target === undefined)) return found;
   try {
-    await survey(await openStore(host.config, call.list('archive')), true);
+    await survey(await openStore(host.config, archives), true);
   } catch (error) {
     // The config's archive may have been lost with the machine.
     const problem = `the external archive can't be used: ${messageOf(error)}`;
-    if (call.has('archive')) throw new UsageError(problem, { kind: 'refused', cause: error });
+    if (isNamed) throw new UsageError(problem, { kind: 'refused', cause: error });
     warn(problem);
     found.lacksExternal = true;
   }

@@ -3,12 +3,11 @@ import { makeDirectory } from '../../base/files/durable_directories.ts';
 import { announcement } from './announced_replicas.ts';
 import { replicaListRow, type ReplicaList } from './replica_list.ts';
 import type { Operation } from '../database.ts';
-import { asBuffer } from '../key_bytes.ts';
 import type { SnapshotMeta } from '../raft/types.ts';
 import { openUndamaged } from '../replica/replica_files.ts';
 import { mintIdentity, saveIdentity, type ClusterIdentity } from '../replica/replica_identity.ts';
 import { mintRequestId } from '../request_id.ts';
-import { decodeBackup, type BackupRow } from '../state/backup_file.ts';
+import { decodeBackup, putOf } from '../state/backup_file.ts';
 import type { StateMachine } from '../state/state_machine.ts';
 import { encodeSnapshot, type SnapshotRow } from '../state/state_snapshot.ts';
 import { sealValue, tablePrefix } from '../tables/level_tables.ts';
@@ -115,14 +114,4 @@ async function* rowsOf(state: StateMachine, list: ReplicaList): AsyncGenerator<S
   // With the list, even the first snapshot in an archive says which databases this one has replaced.
   const key = Buffer.concat([tablePrefix(replicaListRow.table), replicaListRow.key]);
   yield [key, sealValue(key, Buffer.from(JSON.stringify(list)))];
-}
-
-function putOf([levelKey, value]: BackupRow): Operation {
-  const at = levelKey.indexOf(0);
-  return {
-    type: 'put',
-    table: asBuffer(levelKey).toString('latin1', 0, at),
-    key: levelKey.subarray(at + 1),
-    value,
-  };
 }

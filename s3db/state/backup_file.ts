@@ -1,5 +1,6 @@
 import { createHash, type Hash } from 'node:crypto';
 import { ByteReader, MalformedBytesError } from '../../base/bytes/byte_codec.ts';
+import type { Operation } from '../database.ts';
 import {
   endOfFrame,
   framesOfRows,
@@ -163,4 +164,15 @@ function decodeEnd(payload: Uint8Array, sum: Hash): BackupEnd {
   input.end();
   if (!bytesEqual(whole, sum.digest())) throw new MalformedBytesError('its checksum does not match');
   return { rows, contents };
+}
+
+/** Returns the operation that writes a row of a backup. */
+export function putOf([levelKey, value]: BackupRow): Operation {
+  const at = levelKey.indexOf(0);
+  return {
+    type: 'put',
+    table: asBuffer(levelKey).toString('latin1', 0, at),
+    key: levelKey.subarray(at + 1),
+    value,
+  };
 }

@@ -7,6 +7,7 @@ import {
   type Call,
   type EndpointOptions,
 } from '../../s3db/client/client_endpoint.ts';
+import { essential, type Operation } from '../../s3db/database.ts';
 import type { StatusInfo } from '../../s3db/server/database_service.ts';
 import { formatAddress } from '../../base/http/address.ts';
 import { readPemFile, TextEncodingError } from '../../base/files/text_file.ts';
@@ -31,6 +32,12 @@ interface Address {
   readonly id: number;
   readonly host: string;
   readonly port: number;
+}
+
+export interface RowRange {
+  readonly table: string;
+  readonly prefix: Uint8Array;
+  readonly limit: number;
 }
 
 const callMs = 30_000;
@@ -152,6 +159,32 @@ export class DatabaseAdmin {
       await delay(retryPauseMs);
     }
     throw new DatabaseRefusedError(reason);
+  }
+
+  /** Returns the first rows with a prefix. Fails like `askLeader`. */
+  async scan(
+    { table, prefix, limit }: RowRange,
+    limitMs?: number,
+  ): Promise<{ readonly items: readonly { readonly key: Uint8Array; readonly value: Uint8Array }[] }> {
+    const path = `/v1/scan/${table}?prefix=${Buffer.from(prefix).toString('hex')}&limit=${limit}`;
+    const page = await this.askLeader({ method: 'GET', path, headers: {} }, limitMs);
+    const items = (page['items'] as readonly { key: string; value: string }[]).map(({ key, value }) => ({
+      key: Buffer.from(key, 'hex'),
+      value: Buffer.from(value, 'base64'),
+    }));
+    return { items };
+  }
+
+  /** Writes a batch that even a nearly full database accepts. Fails like `askLeader`. */
+  async writeEssential(batch: readonly Operation[], limitMs?: number): Promise<void> {
+    const operations = batch.map((operation) => ({
+      type: operation.type,
+      table: operation.table,
+      key: Buffer.from(operation.key).toString('hex'),
+      ...(operation.type === 'put' ? { value: Buffer.from(operation.value).toString('base64') } : {}),
+    }));
+    const conditions = [{ table: essential.table, prefix: '', empty: true }];
+    await this.askLeader(post('/v1/batch', { conditions, operations }), limitMs);
   }
 
   /**

@@ -1,8 +1,9 @@
 import type { Call } from '../../cli/call.ts';
 import { exitCodes } from '../../../server/errors.ts';
-import { backupJson, readBackup } from '../../../provision/database/backup.ts';
+import { readBackup } from '../../../provision/database/backup.ts';
 import { describeKeys } from '../../../provision/database/backup_keys.ts';
 import { DatabaseRefusedError } from '../../../server/database/database_admin.ts';
+import { backupJson } from './backup_json.ts';
 import { withEngine } from './open.ts';
 
 export function backup(call: Call): Promise<number> {
@@ -28,8 +29,7 @@ export function backup(call: Call): Promise<number> {
 }
 
 export async function restore(call: Call): Promise<void> {
-  if (usesArchive(call))
-    return import('../../../provision/database/replay.ts').then(({ restoreTo }) => restoreTo(call));
+  if (usesArchive(call)) return import('./archive/restore.ts').then(({ restoreTo }) => restoreTo(call));
   const file = fileOf(call);
   const restored = await withEngine(call, async (engine) => {
     const loaded = await engine.restore(file, call.output);
@@ -50,8 +50,7 @@ export async function restore(call: Call): Promise<void> {
 }
 
 export async function verify(call: Call): Promise<void> {
-  if (usesArchive(call))
-    return import('../../../provision/database/replay.ts').then(({ verifyTo }) => verifyTo(call));
+  if (usesArchive(call)) return import('./archive/restore.ts').then(({ verifyTo }) => verifyTo(call));
   const file = fileOf(call);
   const found = await readBackup(file);
   call.output.result({ file, ...backupJson(found) }, [

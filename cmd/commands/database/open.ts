@@ -10,15 +10,15 @@ import { DatabaseAdmin } from '../../../server/database/database_admin.ts';
 import { runningConfig } from '../../../provision/volumes/running.ts';
 import { s3dbAdmin, type EngineAdmin } from '../../../provision/database/engine.ts';
 
+/** Returns the config file that the operator has named, or else the one in the working directory. */
+export function givenConfig(call: Call): string | undefined {
+  const named = call.text('config') ?? readEnvironment(call.env, 'CONFIG')?.value;
+  return named ?? ['cluster.toml', defaultConfigFile].find((file) => existsSync(file));
+}
+
 /** Returns the config of a command of `s3d admin db`. */
 export function databaseConfig(call: Call): Promise<Config> {
-  const usual = ['cluster.toml', defaultConfigFile].find((file) => existsSync(file));
-  const file =
-    call.text('config') ??
-    readEnvironment(call.env, 'CONFIG')?.value ??
-    usual ??
-    runningConfig(call.env) ??
-    'cluster.toml';
+  const file = givenConfig(call) ?? runningConfig(call.env) ?? 'cluster.toml';
   return loadConfig(file, { basePath: call.text('base-path') });
 }
 

@@ -2,10 +2,11 @@ import { formatAddress, parseAddress } from '../../../base/http/address.ts';
 import type { Call } from '../../cli/call.ts';
 import type { Config } from '../../../server/config/config.ts';
 import { moveRow, rowOfCluster } from '../../../server/cluster/replica_moves/move_row.ts';
-import { UsageError } from '../../../server/errors.ts';
+import { UsageError, exitCodes } from '../../../server/errors.ts';
 import { DatabaseRefusedError, post, type DatabaseAdmin } from '../../../server/database/database_admin.ts';
+import { confirm } from '../../cli/confirm.ts';
 import { s3dbConfig, withReplicas } from './open.ts';
-import { recover } from '../../../provision/recover/lost_majority.ts';
+import { recoverInPlace } from '../../../provision/recover/lost_majority.ts';
 
 export async function join(call: Call): Promise<void> {
   const config = await s3dbConfig(call);
@@ -55,22 +56,33 @@ export async function recoverCluster(call: Call): Promise<number> {
     .text('db-node')
     ?.split(',')
     .map((text) => idOf(call, text));
-  return recover(await s3dbConfig(call), {
+  const id = await recoverInPlace(await s3dbConfig(call), {
     ids,
-    yes: call.has('yes'),
-    output: call.output,
+    confirm: async (question) => {
+      if (call.has('yes')) return true;
+      if (!process.stdin.isTTY) throw new UsageError('recover: -yes is needed where nobody can be asked');
+      return confirm(question);
+    },
+    reporter: call.output,
     nowMs: Date.now(),
   });
+  if (id === undefined) {
+    call.output.result({ status: 'unchanged' }, 'nothing was changed');
+    return exitCodes.failure;
+  }
+  call.output.result(
+    { status: 'recovered', id },
+    `db ${id} is the only voter of a new cluster: start it, then the others`,
+  );
+  return exitCodes.ok;
 }
 
 /** @throws DatabaseRefusedError if a move has retired the ID. The replica would be removed again at once. */
 async function refuseRetired(database: DatabaseAdmin, id: number): Promise<void> {
-  const get = (path: string) => database.askLeader({ method: 'GET', path, headers: {} });
-  const { items } = await get(`/v1/scan/state?prefix=${Buffer.from(moveRow.key).toString('hex')}&limit=1`);
-  const [item] = items as readonly { readonly value: string }[];
+  const [item] = (await database.scan({ table: 'state', prefix: moveRow.key, limit: 1 })).items;
   if (item === undefined) return;
-  const { cluster_id: cluster } = await get('/status');
-  if (rowOfCluster(moveRow.decode(Buffer.from(item.value, 'base64')), String(cluster)).retired.includes(id))
+  const { cluster_id: cluster } = await database.askLeader({ method: 'GET', path: '/status', headers: {} });
+  if (rowOfCluster(moveRow.decode(item.value), String(cluster)).retired.includes(id))
     throw new DatabaseRefusedError(
       `another replica has taken over from db ${id}; choose an id that was never used`,
     );

@@ -113,7 +113,7 @@ export const databaseCommands: readonly Command[] = [
       'tls-ca': direct.shared['tls-ca'],
     },
     ignored: formerFlags('config='),
-    load: () => import('../../../provision/database/copy.ts').then(({ copy }) => copy),
+    load: () => import('./copy.ts').then(({ copy }) => copy),
   },
   {
     ...direct,

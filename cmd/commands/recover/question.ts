@@ -1,6 +1,9 @@
+import { existsSync } from 'node:fs';
 import { createInterface } from 'node:readline';
+import { readTextFile } from '../../../base/files/text_file.ts';
 import { UsageError } from '../../../server/errors.ts';
 import type { Call } from '../../cli/call.ts';
+import { confirm } from '../../cli/confirm.ts';
 
 /**
  * Asks the operator whether to go on, unless `-yes` is given.
@@ -11,19 +14,31 @@ export async function agreed(call: Call, question: string): Promise<boolean> {
   if (!process.stdin.isTTY)
     throw new UsageError(
       'recover: the metadata is unchanged, because nobody can be asked; to go on, add -yes',
-      {
-        kind: 'usage',
-      },
+      { kind: 'usage' },
     );
   call.output.endProgress();
-  process.stderr.write(`${question} (yes/no) `);
-  return (await readLine({ hides: false })) === 'yes';
+  return confirm(question);
+}
+
+export async function readSecret(call: Call): Promise<string> {
+  const file = call.text('secret-file') ?? '-';
+  if (file !== '-') {
+    if (!existsSync(file))
+      throw call.mistake('-secret-file: there is no such file; it takes the name of a file, not the key');
+    return readTextFile(file);
+  }
+  if (process.stdin.isTTY)
+    call.output.report("Enter the recovery key or the administrator's secret key. It isn't shown.");
+  const secret = await readHiddenLine();
+  if (secret === '')
+    throw call.mistake('the recovery key is needed; give it on standard input, or with -secret-file FILE');
+  return secret;
 }
 
 /** Reads a line of standard input. It is empty if the input has ended. */
-export async function readLine({ hides }: { readonly hides: boolean }): Promise<string> {
+async function readHiddenLine(): Promise<string> {
   // A reader that edits the line itself, but has no output, shows nothing of what is typed.
-  const reader = createInterface({ input: process.stdin, terminal: hides && process.stdin.isTTY });
+  const reader = createInterface({ input: process.stdin, terminal: process.stdin.isTTY });
   try {
     const { value } = await reader[Symbol.asyncIterator]().next();
     return value?.trim() ?? '';

@@ -1,23 +1,41 @@
 import { resolve } from 'node:path';
 import { counted } from '../../../base/text/counted.ts';
 import { inText, shellQuote } from '../../../base/text/shell_quote.ts';
+import type { Planned, Recovered } from '../../../provision/recover/operator.ts';
+import { timeText } from '../../../s3db/backup/archive/catalog.ts';
 import { s3dCommand } from '../../../server/config/command_line.ts';
+import { readEnvironment } from '../../../server/config/environment.ts';
 import { defaultConfigFile } from '../../../server/config/flags.ts';
 import { diskFolder, mountPointOf, nameOf } from '../../../server/disks/directories.ts';
-import { exitCodes } from '../../../server/errors.ts';
 import type { Call } from '../../cli/call.ts';
 import { isInside } from '../../../provision/plan/lists.ts';
 import { ownMembers, type Host } from '../../../provision/recover/host.ts';
-import { givenBasePath } from '../../../provision/recover/host_files.ts';
 import type { Layout } from '../../../provision/recover/layout.ts';
 
-interface Planned {
-  readonly host: Host;
-  readonly layout: Layout;
+export function givenBasePath(call: Call): string | undefined {
+  return call.text('base-path') ?? readEnvironment(call.env, 'BASE_PATH')?.value;
+}
+
+export function printPlanned({ output }: Call, { host, layout, lines, checked }: Planned): void {
+  for (const line of [...describeLayout(host, layout), ...lines]) output.note(line);
+  if (checked === undefined) return;
+  if (!output.isJson) output.listing({}, checked.lines);
+  for (const warning of checked.warnings) output.note(`warning: ${warning}`);
+}
+
+export function printRecovered(call: Call, recovered: Recovered): void {
+  const { file = null, renamed = [], cluster, advice } = recovered;
+  const place = cluster === undefined ? '' : ` on ${cluster.builder}`;
+  call.output.result(jsonOf(call, recovered), [
+    ...(file === null ? [] : [`${file}${place} lists all versions that can't be read.`]),
+    ...(renamed.length === 0 ? [] : [`The old replicas are kept in ${renamed.join(', ')}.`]),
+    ...nextSteps(call, recovered),
+    ...advice,
+  ]);
 }
 
 /** Says which disks were found, and what will change on the host. */
-export function describeLayout({ config, name, nodes, missingFiles }: Host, layout: Layout): string[] {
+function describeLayout({ config, name, nodes, missingFiles }: Host, layout: Layout): string[] {
   const missing = missingDisks(layout);
   const written = new Set(
     missingFiles.map(({ path }) => (isInside(path, config.base_path) ? config.base_path : path)),
@@ -51,26 +69,29 @@ export function nextSteps(call: Call, { host, layout }: Planned): string[] {
   ];
 }
 
-/** Returns what `-json` prints about the host. */
-export function hostJson(call: Call, { host, layout }: Planned): object {
+/** Returns what `-json` prints, which leaves out the fields that are undefined. */
+function jsonOf(call: Call, recovered: Recovered): object {
+  const { host, layout, checked, cluster, file } = recovered;
   return {
     status: 'recovered',
-    // A recovery that looks at the metadata replaces these.
-    content: 'unchecked',
-    warnings: [],
-    steps: [],
+    content: checked?.content ?? 'unchecked',
+    warnings: checked?.warnings ?? [],
+    steps: checked?.steps ?? [],
     config: resolve(host.config.file),
     start: startCommand(call, host),
     written: host.missingFiles.map(({ path }) => path),
     withheld: host.sealed?.withheld ?? [],
     missing_disks: missingDisks(layout),
     replicas: layout.replicas.map(({ id, path }) => ({ id, path })),
+    source: recovered.source,
+    database: recovered.database,
+    time: checked && timeText(checked.timeMs),
+    versions: checked?.counts.versions,
+    unreadable: checked && { count: checked.counts.unreadable, first: checked.unreadable, file },
+    set_aside: recovered.renamed,
+    hosts: cluster?.hosts,
+    built_on: cluster?.builder,
   };
-}
-
-export function declined({ output }: Call): number {
-  output.result({ status: 'unchanged' }, 'Nothing was changed.');
-  return exitCodes.failure;
 }
 
 function missingDisks({ missing }: Layout): string[] {

@@ -1,15 +1,12 @@
-import { dumpStore, reindexStore, verifyStore } from '../../../shards/store/inspect.ts';
-import { DirectoryLockedError } from '../../../base/level/lock_holder.ts';
-import { StampMissingError } from '../../../shards/errors.ts';
-import type { ShardKey } from '../../../shards/shard_storage.ts';
+import { dumpFolder, reindexFolder, verifyFolder } from '../../../provision/shard_folder.ts';
 import type { Call } from '../../cli/call.ts';
 import { jsonValue } from '../../cli/output.ts';
 import { inText, s3dCommand } from '../../../server/config/command_line.ts';
-import { exitCodes, UsageError } from '../../../server/errors.ts';
+import { exitCodes } from '../../../server/errors.ts';
 
 export async function verify(call: Call): Promise<number> {
   const directory = call.arg(0);
-  const report = await verifyStore({ directory }).catch(explain);
+  const report = await verifyFolder(directory);
   const { sound, segments, records, bytes, shards, damaged } = report;
   const damagedShards = report.damagedShards.map(({ shard, reason }) => ({ shard: printed(shard), reason }));
   const indexDifferences = report.indexDifferences.map(printed);
@@ -30,29 +27,20 @@ export async function verify(call: Call): Promise<number> {
 
 export async function reindex(call: Call): Promise<void> {
   const directory = call.arg(0);
-  const { replay } = await reindexStore({ directory }).catch(explain);
+  const { replay } = await reindexFolder(directory);
   call.output.result({ replay }, `the index of ${directory} was made from its segments: ${json(replay)}`);
 }
 
 export async function dump(call: Call): Promise<void> {
-  try {
-    for await (const found of dumpStore({ directory: call.arg(0) })) {
-      const item = found.shard === undefined ? found : { ...found, shard: printed(found.shard) };
-      call.output.result(item, json(item));
-    }
-  } catch (error) {
-    explain(error);
+  for await (const found of dumpFolder(call.arg(0))) {
+    const item = found.shard === undefined ? found : { ...found, shard: printed(found.shard) };
+    call.output.result(item, json(item));
   }
 }
 
 /** Returns a shard as the output shows it. Scripts know the content ID by the name `objectHash`. */
-function printed({ contentId, ...rest }: ShardKey): object {
+function printed({ contentId, ...rest }: { readonly contentId: Uint8Array }): object {
   return { objectHash: contentId, ...rest };
-}
-
-function explain(error: unknown): never {
-  const isRefused = error instanceof StampMissingError || error instanceof DirectoryLockedError;
-  throw isRefused ? new UsageError(error.message, { kind: 'refused' }) : error;
 }
 
 function json(value: unknown): string {

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
-import type { Call } from '../../../cmd/cli/call.ts';
 import type { SurvivingNode } from '../host.ts';
+import type { RecoverOptions } from '../options.ts';
 import { findSource, isRestore, type Choice } from '../source.ts';
 import type { ReplicaSurvey } from '../survey_replicas.ts';
 import type { ClusterHost } from './host_network.ts';
@@ -25,7 +25,10 @@ export interface Decision extends Omit<Choice, 'source'> {
   readonly replica: ReplicaSurvey | undefined;
 }
 
-export async function decide(call: Call, company: Company): Promise<{ choice: Choice; decision: Decision }> {
+export async function decide(
+  options: RecoverOptions,
+  company: Company,
+): Promise<{ choice: Choice; decision: Decision }> {
   const { host, surveys, nodes } = company;
   const replicas = surveys.filter(({ canFound }) => canFound).flatMap((survey) => survey.replicas);
   const replaced = surveys.flatMap((survey) => survey.replaced);
@@ -37,8 +40,8 @@ export async function decide(call: Call, company: Company): Promise<{ choice: Ch
           `${directory} on ${name} (entry ${lastIndex} of database ${clusterId}) is not used, because that host has no replica that votes; to use it, copy it to one that has, and add it to -disks there`,
       ),
     );
-  const choice = await findSource(call, { host, nodes, replicas, replaced }).catch((error: unknown) => {
-    unused.forEach(call.output.warn);
+  const choice = await findSource(options, { host, nodes, replicas, replaced }).catch((error: unknown) => {
+    unused.forEach(options.reporter.warn);
     throw error;
   });
   const { source, timeMs, keeps, hasMajority, isArchivedLater, lines, archives } = choice;
@@ -50,16 +53,19 @@ export async function decide(call: Call, company: Company): Promise<{ choice: Ch
     former: [...new Set([...choice.former, ...surveys.flatMap(({ seen }) => seen)])].filter(
       (id) => id !== database,
     ),
-    warnings: [...choice.warnings, ...(hasMajority ? [] : [...unused, ...warningsOfAbsent(call, company)])],
+    warnings: [
+      ...choice.warnings,
+      ...(hasMajority ? [] : [...unused, ...warningsOfAbsent(options, company)]),
+    ],
   };
   return { choice, decision };
 }
 
-function warningsOfAbsent(call: Call, { surveys, without }: Company): string[] {
+function warningsOfAbsent(options: RecoverOptions, { surveys, without }: Company): string[] {
   const lacking = surveys
     .filter(({ lacksDisks }) => lacksDisks)
     .map(({ name }) => `the missing disks of ${name}`);
-  const absent = isRestore(call) ? [] : [...without, ...lacking];
+  const absent = isRestore(options.wanted) ? [] : [...without, ...lacking];
   const voters = surveys
     .flatMap(({ configured }) => configured)
     .filter(({ readReplica }) => readReplica !== true);

@@ -11,7 +11,6 @@ import { ListenError } from '../../../transport/listen_any.ts';
 import { dialPeer } from '../../../transport/peer.ts';
 import { listenTransport } from '../../../transport/server.ts';
 import type { Handlers, Peer, TransportServer } from '../../../transport/transport.ts';
-import type { Call } from '../../../cmd/cli/call.ts';
 import { ownMembers, type Host } from '../host.ts';
 import type { Endpoint } from './host_links.ts';
 
@@ -29,9 +28,16 @@ export interface HostNetwork {
   close(): Promise<void>;
 }
 
-export async function openNetwork(call: Call, host: ClusterHost): Promise<HostNetwork> {
+export interface NetworkOptions {
+  /** IP address to listen on instead of the host's own. */
+  readonly bind: string | undefined;
+  /** The variables that s3d starts with, which may name its certificates. */
+  readonly env: NodeJS.ProcessEnv;
+}
+
+export async function openNetwork(options: NetworkOptions, host: ClusterHost): Promise<HostNetwork> {
   const { config, name, clusterId, secret, sealed } = host;
-  const flags = parseFlags(sealed?.flags ?? [], call.env);
+  const flags = parseFlags(sealed?.flags ?? [], options.env);
   const { certFile, keyFile, caFile } = filesOf(flags, config, name);
   const pem = async (file: string): Promise<string> => {
     const text = await textOf(host, file);
@@ -61,7 +67,7 @@ export async function openNetwork(call: Call, host: ClusterHost): Promise<HostNe
     dial: (endpoint) => dialPeer({ ...endpoint, ...common, self }),
     listen: async (handlers) => {
       for (const { port, peer, bind } of own) {
-        const place = { host: name, port, self: peer, bind: call.text('bind') ?? flags.bind ?? bind };
+        const place = { host: name, port, self: peer, bind: options.bind ?? flags.bind ?? bind };
         servers.push(
           await listenTransport({ ...common, ...place, handlers }).catch((error: unknown) =>
             refuse(error, name),

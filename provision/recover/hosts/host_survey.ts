@@ -3,9 +3,9 @@ import type { DbAddress } from '../../../s3db/cluster/db_address.ts';
 import type { ReplicaList } from '../../../s3db/cluster/replica_list.ts';
 import { addressOf } from '../../../server/database/discovery.ts';
 import { UsageError } from '../../../server/errors.ts';
-import type { Call } from '../../../cmd/cli/call.ts';
 import { ownMembers } from '../host.ts';
 import { planLayout } from '../layout.ts';
+import type { RecoverOptions } from '../options.ts';
 import { readReplaced } from '../replaced.ts';
 import { surveyReplicas, type ReplicaSurvey } from '../survey_replicas.ts';
 import type { ClusterHost } from './host_network.ts';
@@ -30,23 +30,18 @@ export interface HostSurvey {
   readonly lacksBackup: boolean;
 }
 
-function requestOf(call: Call): string {
-  const given = ['backup', 'to', 'archive', 'chain', 'database'].filter((flag) => call.has(flag));
-  return given.map((flag) => `-${flag} ${String(call.text(flag))}`).join(' ');
-}
-
 export async function surveyHost(
-  call: Call,
+  options: RecoverOptions,
   host: ClusterHost,
   list: ReplicaList | undefined,
 ): Promise<HostSurvey> {
   const layout = planLayout(host, []);
-  const backup = call.text('backup');
+  const { backup, text } = options.wanted;
   return {
     name: host.name,
     nodes: host.nodes.map(({ id }) => id),
     released: host.config.released_nodes ?? [],
-    replicas: await surveyReplicas(host, call.output.warn),
+    replicas: await surveyReplicas(host, options.reporter.warn),
     configured: host.config.db.map(addressOf),
     seen: [list?.cluster, ...host.found.replicas.map(({ database }) => database)].filter(
       (id) => id !== undefined,
@@ -54,7 +49,7 @@ export async function surveyHost(
     replaced: await readReplaced(host.found),
     canFound: layout.replicas.some((db) => db.read_replica !== true),
     lacksDisks: layout.missing.length > 0 || layout.lacksReplicaDisk,
-    request: requestOf(call),
+    request: text,
     lacksBackup: backup !== undefined && !existsSync(backup),
   };
 }

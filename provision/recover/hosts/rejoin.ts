@@ -9,12 +9,9 @@ import {
 } from '../../../s3db/cluster/replica_list.ts';
 import { UnavailableError } from '../../../s3db/errors.ts';
 import { replicaListPath } from '../../../server/database/discovery.ts';
-import { exitCodes } from '../../../server/errors.ts';
-import type { Call } from '../../../cmd/cli/call.ts';
 import { install } from '../install.ts';
 import { planLayout } from '../layout.ts';
-import { agreed } from '../../../cmd/commands/recover/question.ts';
-import { declined, describeLayout, hostJson, nextSteps } from '../../../cmd/commands/recover/report.ts';
+import type { Recovery } from '../operator.ts';
 import type { ClusterHost, HostNetwork } from './host_network.ts';
 import type { HostSurvey } from './host_survey.ts';
 
@@ -41,31 +38,27 @@ export async function runningDatabase(
 
 /** Brings one host back into a store that works without it. */
 export async function rejoin(
-  call: Call,
+  options: Recovery,
   { host, own, list }: { readonly host: ClusterHost; readonly own: HostSurvey; readonly list: ReplicaList },
-): Promise<number> {
-  const { output } = call;
+): Promise<boolean> {
   const { cluster: database, former } = list;
   const isMember = ({ slot, replicaId, isSetAside }: HostSurvey['replicas'][number]): boolean =>
     !isSetAside && listedReplica(list, slot)?.incarnation === replicaId;
   const layout = planLayout(host, own.replicas.filter(isMember));
-  for (const line of describeLayout(host, layout)) output.note(line);
-  output.note(
+  const lines = [
     'The store works on the other hosts, so this host joins it, and the metadata stays as they have it.',
-  );
-  if (!(await agreed(call, 'Recover this host?'))) return declined(call);
+  ];
+  if (!(await options.confirm('Recover this host?', { host, layout, lines }))) return false;
   const renamed = await install(host, { layout, database, former });
-  await new ReplicaListFile(replicaListPath(host.config), output.warn).save(list, { isCurrent: true });
+  await new ReplicaListFile(replicaListPath(host.config), options.reporter.warn).save(list, {
+    isCurrent: true,
+  });
   const strangers = layout.replicas.filter(
     ({ id }) => listedReplica(list, id) === undefined && !list.left.includes(id),
   );
-  output.result({ ...hostJson(call, { host, layout }), source: 'cluster', database, set_aside: renamed }, [
-    ...(renamed.length === 0 ? [] : [`The old replicas are kept in ${renamed.join(', ')}.`]),
-    ...nextSteps(call, { host, layout }),
-    ...strangers.map(
-      ({ id }) =>
-        `If the configs of the other hosts lack database ${id}, also run 's3d admin db join ${id}'.`,
-    ),
-  ]);
-  return exitCodes.ok;
+  const advice = strangers.map(
+    ({ id }) => `If the configs of the other hosts lack database ${id}, also run 's3d admin db join ${id}'.`,
+  );
+  options.onRecovered({ host, layout, lines, source: 'cluster', database, renamed, advice });
+  return true;
 }

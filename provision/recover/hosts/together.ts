@@ -1,47 +1,43 @@
 import { decodeMembers, membersKey } from '../../../backend/distributed/members/members.ts';
-import { timeText } from '../../../s3db/backup/archive/catalog.ts';
 import { ReplicaListFile } from '../../../s3db/client/replica_list_file.ts';
 import { replicaListPath } from '../../../server/database/discovery.ts';
-import { exitCodes, UsageError } from '../../../server/errors.ts';
-import type { Call } from '../../../cmd/cli/call.ts';
+import { UsageError } from '../../../server/errors.ts';
 import { recordRestore } from '../../database/replay.ts';
-import { buildDraft, type Draft } from '../draft.ts';
+import { buildDraft, type Draft, type Checked } from '../draft.ts';
 import { install } from '../install.ts';
 import { planLayout } from '../layout.ts';
-import { agreed } from '../../../cmd/commands/recover/question.ts';
-import { declined, describeLayout, hostJson, nextSteps } from '../../../cmd/commands/recover/report.ts';
+import type { Recovery } from '../operator.ts';
 import type { Choice } from '../source.ts';
 import { decide, type Company, type Decision } from './decision.ts';
 import { chooserOf, membersOf } from './host_survey.ts';
 import type { Meeting } from './meeting.ts';
 
-type Checked = Pick<Draft, 'counts' | 'content' | 'steps' | 'unreadable' | 'lines' | 'warnings'>;
-
 /** Recovers a cluster whose hosts have met. Nothing changes until the operator has agreed on every one of them. */
-export async function recoverTogether(call: Call, meeting: Meeting, company: Company): Promise<number> {
-  const { output } = call;
+export async function recoverTogether(
+  options: Recovery,
+  meeting: Meeting,
+  company: Company,
+): Promise<boolean> {
   const { host, surveys, nodes } = company;
-  const made = chooserOf(surveys).name === host.name ? await decide(call, company) : undefined;
+  const made = chooserOf(surveys).name === host.name ? await decide(options, company) : undefined;
   const decision = await fromOne(meeting.share(made?.decision, 'to choose the newest state'));
-  const { builder, database, former, keeps } = decision;
+  const { builder, database, former, keeps, lines, timeMs } = decision;
   const members = membersOf(surveys, keeps);
   const isNew = keeps.length === 0;
   const layout = planLayout(host, keeps);
   const choice = builder === host.name ? (made?.choice ?? choiceOf(decision)) : undefined;
   const released = surveys.flatMap((survey) => survey.released);
-  const draft = choice && (await buildDraft(call, { host, nodes, choice, released }));
+  const draft = choice && (await buildDraft(options, { host, nodes, choice, released }));
   try {
     const checked = await fromOne(
       meeting.share(draft && (await check(draft, company)), 'to check the objects'),
     );
     const warnings = [...decision.warnings, ...checked.warnings];
-    output.note(`This is ${host.name}. The hosts ${meeting.hosts.join(', ')} take part.`);
-    for (const line of [...describeLayout(host, layout), ...decision.lines]) output.note(line);
-    if (!output.isJson) output.listing({}, checked.lines);
-    for (const warning of warnings) output.note(`warning: ${warning}`);
-    if (!(await agreed(call, 'Recover the store?'))) {
+    options.reporter.note(`This is ${host.name}. The hosts ${meeting.hosts.join(', ')} take part.`);
+    const planned = { host, layout, lines, checked: { ...checked, warnings, timeMs } };
+    if (!(await options.confirm('Recover the store?', planned))) {
       await meeting.leave('the answer was no, so nothing was changed');
-      return declined(call);
+      return false;
     }
     await meeting.share(true, 'to get an answer');
     await meeting.requireNobodyElse();
@@ -56,36 +52,21 @@ export async function recoverTogether(call: Call, meeting: Meeting, company: Com
       });
       // Replicas that aren't in this host's config could not be found otherwise.
       const list = { ...members, format: 1, cluster: database, former, version: 1 } as const;
-      await new ReplicaListFile(replicaListPath(host.config), output.warn).save(list);
+      await new ReplicaListFile(replicaListPath(host.config), options.reporter.warn).save(list);
       return renamed;
     };
     // The others give up their replicas only when the new database is on a disk.
     const first = draft && (await installHere());
     if (choice?.source.kind === 'archive' && choice.source.archive.isExternal)
-      await recordRestore(choice.source.archive.files, output.note);
+      await recordRestore(choice.source.archive.files, options.reporter);
     const file = await fromOne(meeting.share(await draft?.saveUnreadable(), 'to write the database'));
     const renamed = first ?? (await installHere());
     await meeting.share(true, 'to finish');
-    output.result(
-      {
-        ...hostJson(call, { host, layout }),
-        ...{ database, warnings, hosts: meeting.hosts, built_on: builder, set_aside: renamed },
-        source: isNew ? decision.kind : 'majority',
-        time: timeText(decision.timeMs),
-        content: checked.content,
-        steps: checked.steps,
-        versions: checked.counts.versions,
-        unreadable: { count: checked.counts.unreadable, first: checked.unreadable, file },
-      },
-      [
-        ...(file === null ? [] : [`${file} on ${builder} lists all versions that can't be read.`]),
-        ...(renamed.length === 0 ? [] : [`The old replicas are kept in ${renamed.join(', ')}.`]),
-        ...nextSteps(call, { host, layout }),
-        'Start all hosts together.',
-        ...checked.steps,
-      ],
-    );
-    return exitCodes.ok;
+    const source = isNew ? decision.kind : 'majority';
+    const cluster = { hosts: meeting.hosts, builder };
+    const advice = ['Start all hosts together.', ...checked.steps];
+    options.onRecovered({ ...planned, source, database, renamed, file, cluster, advice });
+    return true;
   } finally {
     await draft?.close();
   }

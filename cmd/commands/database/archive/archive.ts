@@ -9,7 +9,7 @@ import type { Call } from '../../../cli/call.ts';
 import type { Config } from '../../../../server/config/config.ts';
 import { gcDelayWith } from '../../../../server/config/stored_values.ts';
 import { DatabaseAdmin } from '../../../../server/database/database_admin.ts';
-import { s3dbConfig } from '../open.ts';
+import { s3dbConfig, withReplicas } from '../open.ts';
 import { isInOwnBucket } from './own_bucket.ts';
 import { readStoredValues, reportPosition } from './rows.ts';
 import { openFiles, openStore } from './target.ts';
@@ -37,12 +37,7 @@ export async function archive(call: Call): Promise<void> {
 }
 
 async function forget(call: Call, config: Config): Promise<void> {
-  const database = await DatabaseAdmin.open(config, call.text('tls-ca'));
-  try {
-    await reportPosition(database, undefined);
-  } finally {
-    await database.close();
-  }
+  await withReplicas({ call, config }, (database) => reportPosition(database, undefined));
   call.output.result({ forgotten: true }, [
     "'health' no longer watches the external archive; its files are unchanged",
   ]);

@@ -1,8 +1,7 @@
 import { externalArchiveRow } from '../../../../backend/state/archive_rows.ts';
 import type { ValueOf } from '../../../../backend/state/row.ts';
-import { essential } from '../../../../s3db/database.ts';
 import { valuesRow } from '../../../../server/config/stored_values.ts';
-import { post, type DatabaseAdmin } from '../../../../server/database/database_admin.ts';
+import type { DatabaseAdmin } from '../../../../server/database/database_admin.ts';
 
 const limitMs = 15_000;
 
@@ -15,11 +14,8 @@ export async function readRow(
   database: DatabaseAdmin,
   { table, key }: { readonly table: string; readonly key: Uint8Array },
 ): Promise<Uint8Array | undefined> {
-  const hex = Buffer.from(key).toString('hex');
-  const path = `/v1/scan/${table}?prefix=${hex}&limit=1`;
-  const { items } = await database.askLeader({ method: 'GET', path, headers: {} }, limitMs);
-  const [first] = items as readonly { readonly key: string; readonly value: string }[];
-  return first?.key === hex ? Buffer.from(first.value, 'base64') : undefined;
+  const [first] = (await database.scan({ table, prefix: key, limit: 1 }, limitMs)).items;
+  return first !== undefined && Buffer.compare(first.key, key) === 0 ? first.value : undefined;
 }
 
 /** Tells the gateways how far the archive reaches, or with undefined that there is none any more. */
@@ -27,11 +23,6 @@ export async function reportPosition(
   database: DatabaseAdmin,
   position: ValueOf<typeof externalArchiveRow> | undefined,
 ): Promise<void> {
-  const row = { table: 'state', key: Buffer.from(externalArchiveRow.key).toString('hex') };
-  const operation =
-    position === undefined
-      ? { type: 'delete', ...row }
-      : { type: 'put', ...row, value: Buffer.from(externalArchiveRow.encode(position)).toString('base64') };
-  const conditions = [{ table: essential.table, prefix: '', empty: true }];
-  await database.askLeader(post('/v1/batch', { conditions, operations: [operation] }), limitMs);
+  const operation = position === undefined ? externalArchiveRow.delete() : externalArchiveRow.put(position);
+  await database.writeEssential([operation], limitMs);
 }

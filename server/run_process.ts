@@ -1,0 +1,252 @@
+import { flushCompileCache } from 'node:module';
+import { Admission } from '../base/async/admission.ts';
+import { bufferPool } from '../base/bytes/buffer_pool.ts';
+import { exitNow } from '../base/files/exit_now.ts';
+import { formatAddress } from '../base/http/address.ts';
+import type { Logger } from '../base/logger.ts';
+import { RowChanges } from '../s3db/tables/row_changes.ts';
+import { SharedThread } from '../shards/store/disk_pace.ts';
+import { ownServers } from '../transport/drivers/in_process.ts';
+import { openIdentity } from './certificates/cluster_identity.ts';
+import { expiryMetric, watchExpiry } from './certificates/expiry.ts';
+import type { Config } from './config/config.ts';
+import { readConfigText } from './config/config_text.ts';
+import { withEmbeddedDatabase } from './config/embedded_database.ts';
+import type { Flags } from './config/flags.ts';
+import { loadConfig } from './config/load.ts';
+import { thisMachine } from './config/machine.ts';
+import { memoryPlan } from './config/memory.ts';
+import { requireMovedMetadata } from './config/metadata.ts';
+import { chooseRoles } from './config/roles.ts';
+import { Settings } from './config/settings.ts';
+import { oneThread, threadPlan } from './config/threads.ts';
+import { requireUsedTables } from './config/used_tables.ts';
+import { OwnDisks } from './disks/own_disks.ts';
+import { exitCodes, UsageError } from './errors.ts';
+import { budgetMetric } from './metrics/memory.ts';
+import { processMeters, type Meters } from './metrics/meters.ts';
+import { Ballast } from './process/ballast.ts';
+import { configWarnings } from './process/config_warnings.ts';
+import type { ProcessContext } from './process/context.ts';
+import { refuseExampleKeys } from './process/credentials.ts';
+import { LogHistory } from './process/diagnostics/log_history.ts';
+import { ProcessDiagnostics } from './process/diagnostics/process_diagnostics.ts';
+import { fullCollection } from './process/idle_memory.ts';
+import { openLogger } from './process/logger.ts';
+import { keepMemoryBudget } from './process/memory_pressure.ts';
+import { Reloads } from './process/reloads.ts';
+import { exitWithin, Shutdown } from './process/shutdown.ts';
+import { Threads } from './process/threads/threads.ts';
+import { openTracer } from './process/tracing/open_tracer.ts';
+
+/** Maximum time to close all parts. It includes the time for running requests to finish. */
+const closeMs = 30_000;
+/** Maximum time that the process may continue to run after all parts were closed. */
+const exitMs = 3000;
+
+/** A process whose roles have started. `lines` names its addresses. */
+interface Ready extends Pick<ProcessContext, 'config' | 'roles'> {
+  readonly disks: OwnDisks;
+  readonly url: string;
+  readonly lines: readonly string[];
+}
+
+export interface ProcessOptions {
+  /** Whether the operator has accepted a key that everybody knows. */
+  readonly allowsExampleKeys?: boolean;
+  /** Called when the roles have started, before the process says that it is ready. */
+  readonly onStarted?: (context: ProcessContext) => Promise<void>;
+  readonly onReady: (ready: Ready) => Promise<void>;
+}
+
+/**
+ * Starts the roles that flags and config select, and serves requests until a signal or a fatal failure.
+ * @returns the exit code
+ */
+export async function runProcess(flags: Flags, options: ProcessOptions): Promise<number> {
+  const configText = await readConfigText(flags.configFile);
+  const config = withEmbeddedDatabase(
+    flags,
+    await loadConfig(flags.configFile, { ...flags, text: configText }),
+  );
+  const roles = chooseRoles(flags, config);
+  if (options.allowsExampleKeys !== true) refuseExampleKeys(config, roles);
+  requireMovedMetadata(config, roles);
+  const disks = await OwnDisks.check(config, roles);
+  const unused = requireUsedTables(config, roles);
+  const machine = thisMachine();
+  const plan = flags.shardsOnly ? oneThread : threadPlan(config, roles, machine);
+  const memory = memoryPlan(config, { roles, threads: plan, machine });
+  bufferPool.useSharedMemory(memory.poolBytes);
+  const log = new LogHistory();
+  const logger = openLogger(flags.logLevel, { isShared: plan.gateways > 1, history: log });
+  for (const warning of await configWarnings(config)) logger.warn({ file: config.file }, warning);
+  if (unused !== undefined) logger.warn({ backend: config.backend }, unused);
+  if (memory.fixedBytes > memory.budgetBytes) {
+    logger.warn(
+      { budgetBytes: memory.budgetBytes, neededBytes: memory.fixedBytes },
+      "threads and caches need more than the memory budget; lower 'gateways' or the sizes of the caches",
+    );
+  }
+  if (flags.oldVariables.length > 0) {
+    logger.info(
+      { variables: flags.oldVariables },
+      'these environment variables have an effect; other programs may use their names too, so prefer S3D_...',
+    );
+  }
+  const shutdown = new Shutdown(logger);
+  const ending = Promise.withResolvers<Error | NodeJS.Signals>();
+  const reloads = new Reloads(logger);
+  const stopSignals = watchSignals(ending.resolve, logger);
+  const stopReleasing = keepMemoryBudget(memory);
+  const ballast = new Ballast(() => dataDirectories(config, disks), logger);
+  // A disk may have failed because it is full.
+  disks.beforeReopening = () => ballast.drop(disks.directories.map(({ path }) => path));
+  // A signal to reload must not end the process while it starts or stops.
+  const stopReload = watchReload(reloads);
+  try {
+    const starting = (async () => {
+      await ballast.drop();
+      const tracer = await openTracer({ config, roles, logger, shutdown });
+      const meters = await processMeters(config);
+      budgetMetric(meters.registry, memory.budgetBytes);
+      const admission = new Admission();
+      const ofThread: ProcessContext = {
+        meters,
+        memory,
+        flags,
+        config,
+        settings: new Settings(config),
+        roles,
+        identity: await openIdentity(flags, config, {
+          make: roles.isWholeStore || config.backend === 'filesystem',
+        }),
+        logger,
+        tracer,
+        diagnostics: new ProcessDiagnostics({ config, log, tracer }),
+        shutdown,
+        clock: Date.now,
+        admission,
+        ownServers: ownServers(roles.dbs.map(({ host, raft_port: port }) => ({ host, port }))),
+        rowChanges: new RowChanges(),
+        sharedThread: new SharedThread({ admission }),
+        fatal: ending.resolve,
+        onReload: (name, reload) => reloads.add(name, reload),
+      };
+      const context = { ...ofThread, threads: plan.gateways > 1 ? new Threads(ofThread, plan) : undefined };
+      // The start has deadlines, so jobs make way for it as for a client.
+      admission.requestStarted();
+      const addresses = await start(context, { disks, metrics: meters.registry, configText });
+      admission.requestFinished();
+      disks.followFile(context);
+      // Node.js would keep a copy of the compiler's cache in memory until the exit: 13 MiB in a gateway.
+      flushCompileCache();
+      // With many disks, their probes keep the process from ever counting as idle.
+      if (roles.nodes.length > 1) fullCollection('last-resort')();
+      const stopWatching = watchExpiry(context.identity.used, context);
+      shutdown.add('certificate watch', async () => stopWatching());
+      await options.onStarted?.(context);
+      return addresses;
+    })();
+    // The start may wait for other processes for minutes, or for a disk. A signal or the failure of a part ends this wait.
+    const started = await Promise.race([starting, ending.promise.then(() => undefined)]);
+    if (started === undefined) {
+      starting.catch((error: unknown) => logger.debug({ err: error }, 'the start was aborted'));
+    } else {
+      await options.onReady({ ...started, config, roles, disks });
+      ballast.keep();
+    }
+    const end = await ending.promise;
+    reloads.close();
+    // Waiting for other processes can end the start, or show a wrong setting only after it. Both are reported in one
+    // line, like a start that fails at once.
+    if (end instanceof UsageError || (started === undefined && end instanceof Error)) throw end;
+    if (end instanceof Error) logger.error({ err: end }, 'stopping: a part failed');
+    else logger.info({ signal: end }, 'stopping');
+    const clean = await shutdown.close(closeMs);
+    return end instanceof Error || !clean ? exitCodes.failure : exitCodes.ok;
+  } catch (error) {
+    await shutdown.close(closeMs);
+    throw error;
+  } finally {
+    stopSignals();
+    stopReload();
+    stopReleasing();
+    ballast.close();
+    logger.flush();
+    exitWithin(exitMs, (held) => {
+      process.stderr.write(
+        `s3d: all parts are closed, but ${held.join(', ')} would keep the process: it ends now\n`,
+      );
+    });
+  }
+}
+
+/** Returns the directories in which this process stores data, without those that are out of service. */
+function dataDirectories(config: Config, { directories, failed }: OwnDisks): string[] {
+  const users = [...(config.backend === 'filesystem' ? [config.metadata] : []), ...directories];
+  const paths = new Set([
+    ...(config.disks.copy_state ? [] : [config.base_path]),
+    ...users.map(({ path }) => path),
+  ]);
+  return [...paths].filter((path) => !failed.some((disk) => disk.path === path));
+}
+
+/**
+ * Starts the roles. Their modules are loaded here, because a process should have in its memory only what its roles need:
+ * a database replica, for example, nothing of the S3 API.
+ */
+async function start(
+  context: ProcessContext,
+  parts: { readonly disks: OwnDisks; readonly metrics: Meters['registry']; readonly configText: string },
+): Promise<{ url: string; lines: readonly string[] }> {
+  const { roles, config } = context;
+  const { metrics: registry } = parts;
+  if (roles.gateway && config.backend === 'filesystem') {
+    return import('./backends/filesystem.ts').then(({ startFilesystem }) =>
+      startFilesystem(context, registry),
+    );
+  }
+  if (!roles.gateway) expiryMetric(registry, context.identity.used);
+  const databases = await import('./database/databases.ts').then(({ startDatabases }) =>
+    startDatabases(context, parts),
+  );
+  if (roles.gateway) {
+    return import('./backends/distributed.ts').then(({ startDistributed }) =>
+      startDistributed(context, { ...parts, databases }),
+    );
+  }
+  const database = [...databases.current.values()][0]?.local;
+  if (database === undefined) throw new Error('no database was chosen');
+  await import('./database/replica_recovery_files.ts').then(({ keepReplicaFiles }) =>
+    keepReplicaFiles(context, { ...parts, databases }),
+  );
+  const url = `https://${formatAddress(database)}`;
+  const count = database.status().replica_list?.replicas.length ?? config.db.length;
+  return { url, lines: [`database ${url}, one of ${count}`] };
+}
+
+/**
+ * Calls `end` on the first signal, so that running requests can finish. A second signal ends the process immediately,
+ * which loses nothing that was acknowledged.
+ */
+function watchSignals(end: (signal: NodeJS.Signals) => void, logger: Logger): () => void {
+  let stopping = false;
+  const onSignal = (signal: NodeJS.Signals): void => {
+    if (stopping) {
+      logger.warn({ signal }, 'a second signal: stopping without draining');
+      exitNow(exitCodes.failure);
+    }
+    stopping = true;
+    end(signal);
+  };
+  process.on('SIGTERM', onSignal).on('SIGINT', onSignal);
+  return () => process.off('SIGTERM', onSignal).off('SIGINT', onSignal);
+}
+
+/** Reloads certificates and encryption keys on SIGHUP. If new ones can't be used, the old ones stay in use. */
+function watchReload(reloads: Reloads): () => void {
+  const onReload = (): void => reloads.request();
+  process.on('SIGHUP', onReload);
+  return () => process.off('SIGHUP', onReload);
+}
