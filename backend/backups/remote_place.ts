@@ -1,5 +1,6 @@
 import { hash } from 'node:crypto';
 import { Readable } from 'node:stream';
+import { inParts } from '../../base/bytes/in_parts.ts';
 import type { EngineContext } from '../engine/context.ts';
 import { findBucket } from '../engine/read_bucket.ts';
 import { versionsOfKey } from '../engine/rows/row_keys.ts';
@@ -35,7 +36,8 @@ export async function remotePlace(
         if ((await engine.state.scan(rows)).items.length > 0) throw ownStore(where);
       }
       const parts: { partNumber: number; etag: string }[] = [];
-      for await (const bytes of partsOf(pieces)) {
+      // Some stores demand that all parts but the last have the same size.
+      for await (const bytes of inParts(pieces, partBytes)) {
         const partNumber = parts.length + 1;
         const content = {
           body: Readable.from(bytes),
@@ -75,19 +77,4 @@ function ownStore({ remote }: BucketPlace): Error {
   return new Error(
     `the remote ${remote} leads to this store, so its backups would be lost with the metadata; give [backup] another store or a folder`,
   );
-}
-
-/** Some stores demand that all parts but the last have the same size. */
-async function* partsOf(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Buffer> {
-  let held: Uint8Array[] = [];
-  let heldBytes = 0;
-  for await (const piece of pieces) {
-    held.push(piece);
-    for (heldBytes += piece.length; heldBytes > partBytes; heldBytes -= partBytes) {
-      const all = Buffer.concat(held);
-      held = [Buffer.from(all.subarray(partBytes))];
-      yield all.subarray(0, partBytes);
-    }
-  }
-  yield Buffer.concat(held);
 }

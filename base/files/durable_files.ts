@@ -2,9 +2,18 @@ import { open, rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { hasCode } from '../system_errors.ts';
 
-/** Writes and syncs a file that only its owner can read. Its directory entry is durable after `syncDirectory`. */
-export async function writeSynced(path: string, content: string | Uint8Array): Promise<void> {
-  const file = await open(path, 'w', 0o600);
+type Content = string | Uint8Array | AsyncIterable<Uint8Array>;
+
+/**
+ * Writes and syncs a file that only its owner can read. Its directory entry is durable after `syncDirectory`.
+ * With `isExclusive`, it throws EEXIST instead of writing into a file that exists.
+ */
+export async function writeSynced(
+  path: string,
+  content: Content,
+  { isExclusive = false } = {},
+): Promise<void> {
+  const file = await open(path, isExclusive ? 'wx' : 'w', 0o600);
   try {
     await file.writeFile(content);
     await file.sync();
@@ -40,13 +49,13 @@ export async function createFile(
 
 /**
  * Replaces the content of a file atomically and durably. The new content is first written to `temporary`, which must be
- * on the same file system.
+ * on the same file system, and stays after a failure. With `isExclusive`, `temporary` must not exist.
  */
 export async function replaceFile(
   path: string,
-  options: { readonly temporary: string; readonly content: string },
+  options: { readonly temporary: string; readonly content: Content; readonly isExclusive?: boolean },
 ): Promise<void> {
-  await writeSynced(options.temporary, options.content);
+  await writeSynced(options.temporary, options.content, options);
   await rename(options.temporary, path);
   await syncDirectory(dirname(path));
 }

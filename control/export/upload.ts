@@ -1,5 +1,6 @@
 import { hash } from 'node:crypto';
 import { buffer } from 'node:stream/consumers';
+import { inParts } from '../../base/bytes/in_parts.ts';
 import { headerValue } from '../../s3/request/header_text.ts';
 import { element, parent, root } from '../../s3/xml/write.ts';
 import type { ArchivedObject } from './archive_reader.ts';
@@ -115,20 +116,4 @@ async function putPart(
 
 function etagOf(content: string | Buffer): string {
   return `"${hash('md5', content)}"`;
-}
-
-/** Cuts content into parts. They share one buffer, so each is valid only until the next is requested. */
-async function* inParts(content: AsyncIterable<Uint8Array>, partBytes: number): AsyncGenerator<Buffer> {
-  const part = Buffer.alloc(partBytes);
-  let filled = 0;
-  for await (const piece of content) {
-    for (let at = 0; at < piece.length;) {
-      const taken = piece.subarray(at, at + partBytes - filled);
-      part.set(taken, filled);
-      at += taken.length;
-      filled = (filled + taken.length) % partBytes;
-      if (filled === 0) yield part;
-    }
-  }
-  if (filled > 0) yield part.subarray(0, filled);
 }

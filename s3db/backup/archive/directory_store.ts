@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
-import { readdir, readFile, rename, rm } from 'node:fs/promises';
+import { readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { syncDirectory, writeSynced } from '../../../base/files/durable_files.ts';
+import { replaceFile } from '../../../base/files/durable_files.ts';
 import { freeSpaceOf } from '../../../base/files/free_space.ts';
 import { makeDirectory } from '../../../base/files/durable_directories.ts';
 import { unlessMissing } from '../../../base/system_errors.ts';
@@ -40,13 +40,11 @@ export class DirectoryStore implements ArchiveStore {
     }
     const temporary = join(this.location, `archive-${randomBytes(8).toString('hex')}.tmp`);
     try {
-      await writeSynced(temporary, bytes);
-      await rename(temporary, join(this.location, name));
+      await replaceFile(join(this.location, name), { temporary, content: bytes });
     } catch (error) {
       await rm(temporary, { force: true });
       throw error;
     }
-    await syncDirectory(this.location);
   }
 
   async delete(name: string): Promise<void> {
