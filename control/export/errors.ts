@@ -7,3 +7,8 @@ export class TransferError extends Error {
 export class ArchiveError extends TransferError {
   override readonly name = 'ArchiveError';
 }
+
+/** Thrown when an export would replace a file, or can't continue from its checkpoint. */
+export class OutputRefusedError extends TransferError {
+  override readonly name = 'OutputRefusedError';
+}

@@ -6,7 +6,7 @@ import { z } from 'zod';
 import { makeDirectory } from '../../base/files/durable_directories.ts';
 import { replaceFile, syncDirectory } from '../../base/files/durable_files.ts';
 import { NodeFileSystem } from '../../base/files/node_file_system.ts';
-import { UsageError } from '../../server/errors.ts';
+import { OutputRefusedError } from './errors.ts';
 
 const count = z.int().min(0);
 const checkpointSchema = z.object({
@@ -42,7 +42,7 @@ export function streamOutput(stream: Writable): ExportOutput {
 /**
  * Runs an export in the directory `PATH.partial`, from its checkpoint if it has one. The archive gets its name only when
  * it is complete and durable.
- * @throws UsageError if the file exists, or if the checkpoint can't be used
+ * @throws OutputRefusedError if the file exists, or if the checkpoint can't be used
  */
 export async function withFileOutput(
   { path, source }: { readonly path: string; readonly source: string },
@@ -80,7 +80,7 @@ export async function withFileOutput(
 }
 
 function refuseExisting(path: string): void {
-  if (existsSync(path)) throw new UsageError(`export: ${path} exists, and is not replaced`);
+  if (existsSync(path)) throw new OutputRefusedError(`${path} exists, and is not replaced`);
 }
 
 async function readCheckpoint(
@@ -89,7 +89,7 @@ async function readCheckpoint(
 ): Promise<Checkpoint | undefined> {
   if (!existsSync(path)) return undefined;
   const refusal = (why: string): Error =>
-    new UsageError(`export: ${dirname(path)} ${why}; remove it to start again`);
+    new OutputRefusedError(`${dirname(path)} ${why}; remove it to start again`);
   const text = await readFile(path, 'utf8');
   let checkpoint: z.infer<typeof checkpointSchema>;
   try {

@@ -1,10 +1,11 @@
 import { open } from 'node:fs/promises';
 import type { Readable } from 'node:stream';
 import type { Call } from '../../cli/call.ts';
-import { exitCodes } from '../../../server/errors.ts';
+import { exitCodes, UsageError } from '../../../server/errors.ts';
 import { readStoreAccess } from '../client/store_access.ts';
 import { ArchiveReader } from '../../../control/export/archive_reader.ts';
 import { BucketClient } from '../../../s3/client/bucket_client.ts';
+import { OutputRefusedError } from '../../../control/export/errors.ts';
 import { exportBucket } from '../../../control/export/export_bucket.ts';
 import { streamOutput, withFileOutput, type ExportOutput } from '../../../control/export/export_output.ts';
 import { importBucket } from '../../../control/export/import_bucket.ts';
@@ -30,6 +31,8 @@ export async function exportArchive(call: Call): Promise<number> {
       exportBucket(output, { client, progress, versioned });
     const source = `bucket ${bucket} at ${access.urls.join(', ')}`;
     return path === undefined ? run(streamOutput(process.stdout)) : withFileOutput({ path, source }, run);
+  }).catch((error: unknown) => {
+    throw error instanceof OutputRefusedError ? new UsageError(`export: ${error.message}`) : error;
   });
 }
 
