@@ -1,11 +1,10 @@
 import { setMaxListeners } from 'node:events';
 import { mapConcurrently } from '../../base/async/concurrently.ts';
 import { withTimeout } from '../../base/async/waiting.ts';
-import type { Authorize } from '../backend.ts';
 import type { LoadedBucket } from '../engine/bucket_settings.ts';
 import { refuse, type EngineContext } from '../engine/context.ts';
 import type { MigrationSource } from '../engine/migration_source.ts';
-import { NULL_VERSION } from '../engine/versions/versioning.ts';
+import { seemsAllowed } from '../engine/versions/targets.ts';
 import { BackendError } from '../errors.ts';
 import { markArrived } from './copy_key.ts';
 import { copyVersion } from './copy_version.ts';
@@ -105,20 +104,6 @@ function ignoring(code: BackendError['code']): (error: unknown) => undefined {
     if (error instanceof BackendError && error.code === code) return undefined;
     throw error;
   };
-}
-
-/** The real decision needs the object's tags, so a refusal isn't final here. */
-function seemsAllowed(
-  bucket: LoadedBucket,
-  { key, authorize }: { readonly key: string; readonly authorize: Authorize },
-): boolean {
-  try {
-    authorize(bucket, { key, owner: bucket.owner, versionId: NULL_VERSION });
-    return true;
-  } catch {
-    // The request is authorized again after the adoption, which throws this error if it still applies.
-    return false;
-  }
 }
 
 function refuseBusy(): never {

@@ -9,8 +9,7 @@ import { checkReadPreconditions } from '../engine/objects/preconditions.ts';
 import type { OtherSite } from '../engine/other_site.ts';
 import { findBucket } from '../engine/read_bucket.ts';
 import { removalRow } from '../engine/rows/comparison_rows.ts';
-import { headOf, readTarget } from '../engine/versions/targets.ts';
-import { NULL_VERSION } from '../engine/versions/versioning.ts';
+import { headOf, readTarget, seemsAllowed } from '../engine/versions/targets.ts';
 import { RemoteError, type RemoteBucket } from '../remotes/remote.ts';
 import { readsThrough, routesOf, type Route } from '../replication_configuration.ts';
 import type { DescribeVersionRequest } from '../requests/foreign.ts';
@@ -233,18 +232,6 @@ async function bucketThatLacks(
       ? headOf(await readTarget(context, { ...asStore, bucket, key }))
       : await findLocal(context, { bucket, key, versionId });
   return version === undefined ? found : undefined;
-}
-
-/** The real decision needs the object's tags and ACL, so a refusal isn't final here. */
-function seemsAllowed(bucket: LoadedBucket, request: HeadObjectRequest): boolean {
-  const { key, versionId = NULL_VERSION } = request;
-  try {
-    request.authorize(bucket, { key, versionId, owner: bucket.owner });
-    return true;
-  } catch {
-    // The request is authorized again before any answer, which throws this error if it still applies.
-    return false;
-  }
 }
 
 /** @throws BackendError PreconditionFailed, NotModified, InvalidRange, InvalidPartNumber */

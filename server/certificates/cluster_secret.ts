@@ -3,7 +3,7 @@ import { dirname } from 'node:path';
 import { parse, TomlError } from 'smol-toml';
 import { pastedInLine } from '../../base/text/pasted_characters.ts';
 import { CertificateError } from './errors.ts';
-import { createOnce, ensureDirectory, readIfPresent, requirePrivate } from './files.ts';
+import { createOnce, ensureDirectory, readIfPresent, readRequired, requirePrivate } from './files.ts';
 
 /** Secret that makes a process a member of this cluster. */
 interface ClusterSecret {
@@ -59,8 +59,7 @@ function parseTable(file: string, text: string): Record<string, unknown> {
  *   secret.
  */
 export async function loadClusterSecret(file: string): Promise<ClusterSecret> {
-  const text = await readIfPresent(file);
-  if (text === undefined) throw new CertificateError('missing', file, `there is no such file; ${hint}`);
+  const text = await readRequired(file, hint);
   await requirePrivate(file);
   return parseSecret(file, text);
 }

@@ -1,6 +1,6 @@
 import type { z } from 'zod';
+import { unknownKey } from '../../base/text/declaration_problems.ts';
 import { expectedIfMissing, valueAt } from '../../base/text/missing_field.ts';
-import { nearest } from '../../base/text/nearest.ts';
 import { pastedCharacter } from '../../base/text/pasted_characters.ts';
 import { visibleLine } from '../../base/text/visible_text.ts';
 import { configSchema } from './schema.ts';
@@ -22,7 +22,7 @@ export function describeIssues(
     const path = pathInFile(issue.path);
     if (issue.code !== 'unrecognized_keys') return `${formatPath(path)}: ${problemOf(issue, settings)}`;
     const known = knownKeys(issue.path);
-    return issue.keys.map((key) => `${formatPath([...path, key])}: unknown key; ${fixForKey(key, known)}`);
+    return issue.keys.map((key) => `${formatPath([...path, key])}: ${unknownKey(key, known)}`);
   });
   // The entries of a range repeat the mistakes of their table.
   return [...new Set(lines)].map(visibleLine);
@@ -35,13 +35,6 @@ function problemOf(issue: z.core.$ZodIssue, settings: unknown): string {
   const value = valueAt(settings, issue.path);
   const pasted = typeof value === 'string' ? pastedCharacter(value) : undefined;
   return pasted === undefined ? message : `${message}; the value has ${pasted}`;
-}
-
-function fixForKey(key: string, known: readonly string[]): string {
-  const pasted = pastedCharacter(key);
-  if (pasted !== undefined) return `it has ${pasted}`;
-  const near = nearest(key, known);
-  return near === undefined ? `the keys here are ${known.join(', ')}` : `did you mean '${near}'?`;
 }
 
 export function formatPath(path: Path): string {

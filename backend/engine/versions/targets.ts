@@ -1,5 +1,5 @@
 import { given } from '../../../base/given.ts';
-import type { BucketRequest, ExistingObject, VersionIdentity } from '../../backend.ts';
+import type { BucketRequest, ExistingObject, HeadObjectRequest, VersionIdentity } from '../../backend.ts';
 import type { Condition } from '../../../s3db/database.ts';
 import type { RowReader } from '../../state/row_copies.ts';
 import { refuse, type EngineContext } from '../context.ts';
@@ -270,4 +270,19 @@ export function unchanged(target: Target): Condition[] {
       ? []
       : [rowUnchanged('versions', target.markerKey, target.marker)]),
   ];
+}
+
+/** Guesses at access to a version that another store holds. The real decision needs its tags and ACL, so this isn't final. */
+export function seemsAllowed(
+  bucket: LoadedBucket,
+  request: Pick<HeadObjectRequest, 'key' | 'versionId' | 'authorize'>,
+): boolean {
+  const { key, versionId = NULL_VERSION } = request;
+  try {
+    request.authorize(bucket, { key, versionId, owner: bucket.owner });
+    return true;
+  } catch {
+    // The request is authorized again before any answer, which throws this error if it still applies.
+    return false;
+  }
 }

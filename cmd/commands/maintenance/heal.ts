@@ -1,4 +1,5 @@
 import type { NodeList, Repair } from '../../../admin/cluster/api.ts';
+import { holdsShards } from '../../../admin/cluster/failed_disks.ts';
 import { protectionLines } from '../../../admin/cluster/protection.ts';
 import { counted } from '../../../base/text/counted.ts';
 import type { Call } from '../../cli/call.ts';
@@ -60,8 +61,4 @@ export async function heal(call: Call): Promise<number | undefined> {
       ...protectionLines(protection),
     ],
   });
-}
-
-function holdsShards({ membership }: NodeList['nodes'][number]): boolean {
-  return membership !== 'drained' && membership !== 'removed';
 }
