@@ -19,7 +19,7 @@ import { publicAccessSwitches } from '../../s3/access/bucket_access.ts';
 import { settingTable } from '../../s3/settings/table.ts';
 import { essential } from '../../s3db/database.ts';
 import { asValues, isAbsent, type Conflict, type Values } from './entries.ts';
-import { inBoth, narrowerPolicy } from './narrower.ts';
+import { inBoth, narrowerPolicy } from '../../auth/policy/narrower.ts';
 import type { Arrival, Existing, Refusal, Subject } from './subject.ts';
 
 type Changes = Partial<Record<BucketSetting, string | undefined>>;

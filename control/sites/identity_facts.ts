@@ -3,7 +3,7 @@ import { hash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import type { Entities, KeyTerms, Kind, ManagedPolicy, User } from '../../iam/store/entities.ts';
 import { asValues, type Conflict, type Values } from './entries.ts';
-import { inBoth, narrowerPolicy } from './narrower.ts';
+import { inBoth, narrowerPolicy } from '../../auth/policy/narrower.ts';
 
 /** A key with its plain secret, because each site encrypts secrets with a key of its own. */
 export interface SharedKey {
