@@ -292,3 +292,8 @@ export function refusalOf(error: unknown): Refusal {
   if (!isRefusal(error) || error.code === 'InternalError') return new S3Error('InternalError');
   return error;
 }
+
+/** Returns the message of an error. Many of S3's have only the usual one of their code. */
+export function refusalMessage({ code, message }: Refusal): string {
+  return message === '' ? errorTable[code].message : message;
+}

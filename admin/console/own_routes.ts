@@ -1,11 +1,12 @@
 import { Hono, type Context } from 'hono';
 import { z } from 'zod';
+import { auditedAs } from '../../auth/policy/identity.ts';
 import { signedRequest } from '../../auth/request.ts';
 import type { LoginThrottle } from '../../base/http/login_throttle.ts';
 import { requestClient } from '../../base/http/request_client.ts';
 import { OwnAccess } from '../../iam/login/own_access.ts';
 import { requestValues } from '../../iam/query/protocol.ts';
-import { auditAction, auditedAs, clientOf } from '../http/login.ts';
+import { auditAction, clientOf } from '../http/login.ts';
 import { proofOf } from '../http/session_proof.ts';
 import { chosenKey, termsEdit } from '../keys/api.ts';
 import type { AdminEnv } from '../options.ts';

@@ -1,8 +1,9 @@
 import { Hono } from 'hono';
 import { z } from 'zod';
+import { auditedAs } from '../../auth/policy/identity.ts';
 import { given } from '../../base/given.ts';
 import { isDotSegment } from '../../iam/store/path_names.ts';
-import { auditAction, auditedAs, clientOf } from '../http/login.ts';
+import { auditAction, clientOf } from '../http/login.ts';
 import type { AdminEnv } from '../options.ts';
 import type { Link } from './api.ts';
 import {

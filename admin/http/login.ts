@@ -1,7 +1,6 @@
 import type { IncomingMessage } from 'node:http';
 import type { Context, MiddlewareHandler } from 'hono';
-import type { Credential } from '../../auth/credentials.ts';
-import { principalArn } from '../../auth/policy/access.ts';
+import { auditedAs } from '../../auth/policy/identity.ts';
 import { given } from '../../base/given.ts';
 import type { Logger } from '../../base/logger.ts';
 import { LoginThrottle } from '../../base/http/login_throttle.ts';
@@ -80,12 +79,6 @@ export function adminLogin(
 /** Returns the address of the client: the other end of the connection, or what a trusted proxy says. */
 export function clientOf(request: IncomingMessage): string | undefined {
   return requestClient(request).address;
-}
-
-/** Returns the fields that tell who acts. The ID of temporary credentials alone would tell nobody. */
-export function auditedAs(credential: Credential): Omit<Client, 'client'> {
-  const { accessKeyId, temporary } = credential;
-  return temporary === undefined ? { accessKeyId } : { accessKeyId, principal: principalArn(credential) };
 }
 
 /** Writes a request that was carried out, or failed for other reasons than its credentials, to the audit log. */

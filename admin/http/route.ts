@@ -1,6 +1,9 @@
 /** How a subject's `api.ts` describes its routes. The console's types come from here too, so nothing may need Node. */
 import { z } from 'zod';
+import { named, type Json } from '../../control/schema.ts';
 import type { Answer, Content, Security } from './model.ts';
+
+export { named, oneOf, text, time, wholeNumber, type Json } from '../../control/schema.ts';
 
 /** Routes by their line: `METHOD /path/{parameter}`. */
 export type Routes = Readonly<Record<string, Route>>;
@@ -38,32 +41,12 @@ export interface Route {
   >;
 }
 
-/** A value of a schema as it is sent. */
-export type Json<Schema> = DeepReadonly<z.input<Schema>>;
-type DeepReadonly<T> = T extends object ? { readonly [Key in keyof T]: DeepReadonly<T[Key]> } : T;
-
 /** Names of the parameters in the path of a line. */
 export type PathNames<Line> = Line extends `${string}{${infer Name}}${infer Rest}`
   ? Name | PathNames<Rest>
   : never;
 
 export type AnswerOf<R> = R extends { readonly answer: infer Schema } ? Json<Schema> : never;
-
-/** Returns the schema of an object that is a type of this name in the document and the SDKs. */
-export function named<Shape extends z.ZodRawShape>(id: string, shape: Shape): z.ZodObject<Shape> {
-  return z.object(shape).meta({ id });
-}
-
-export function wholeNumber(min: number, max: number): z.ZodInt {
-  const rule = `expected a whole number from ${min} to ${max}`;
-  return z.int(rule).min(min, rule).max(max, rule);
-}
-
-export function oneOf<const Choice extends string>(
-  choices: readonly Choice[],
-): z.ZodEnum<{ [One in Choice]: One }> {
-  return z.enum(choices, `expected one of ${choices.join(', ')}`);
-}
 
 /** Returns the schema of an object whose fields the API leaves open. */
 export function anyObject<T extends object = object>(): z.ZodType<T, T> {
@@ -72,6 +55,4 @@ export function anyObject<T extends object = object>(): z.ZodType<T, T> {
     .meta({ type: 'object', additionalProperties: {} });
 }
 
-export const text = z.string();
-export const time = z.iso.datetime();
 export const outcome = named('Outcome', { status: z.enum(['ok', 'done', 'accepted']) });

@@ -3,7 +3,7 @@ import { RESPONSE_ALREADY_SENT } from '@hono/node-server/utils/response';
 import type { Context } from 'hono';
 import { payloadCheck } from '../../auth/payload_check.ts';
 import { given } from '../../base/given.ts';
-import { errorTable, type Refusal } from '../../s3/errors.ts';
+import { refusalMessage, type Refusal } from '../../s3/errors.ts';
 import type { TranslatedRequest } from '../../s3/exchange.ts';
 import { RequestHeaders } from '../../s3/http/headers.ts';
 import type { Reply } from '../../s3/http/reply.ts';
@@ -91,11 +91,6 @@ function targetOf({ bucket, key, query = {} }: Translation): string {
 
 export function jsonReply(status: number, value: object, headers: Reply['headers'] = {}): Reply {
   return { status, headers: { ...headers, 'content-type': 'application/json' }, body: JSON.stringify(value) };
-}
-
-/** Returns the message of an error. Many of S3's have only the usual one of their code. */
-export function refusalMessage({ code, message }: Refusal): string {
-  return message === '' ? errorTable[code].message : message;
 }
 
 function jsonRefusal(refusal: Refusal, reply: Reply): Reply {

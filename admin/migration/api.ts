@@ -1,22 +1,11 @@
 import { z } from 'zod';
+import { minioDisks, notes, optionalSettings, plan } from '../../control/move_in/shapes.ts';
 import { lifecyclePreview } from '../account/lifecycle_api.ts';
 import { named, oneOf, outcome, text, time, type Json, type Routes } from '../http/route.ts';
 
-/** Settings that keep a bucket from moving if they can't be carried over, unless they are left out on request. */
-export const optionalSettings = ['policy', 'encryption', 'public-access-block'] as const;
+export type { MigrationPlan, MinioDisksView } from '../../control/move_in/shapes.ts';
 
-const notes = z.array(text).describe('Settings that are not carried over as they were, with the reason.');
-
-const plan = named('MigrationPlan', {
-  bucket: text,
-  outcome: z
-    .enum(['ready', 'started', 'unchanged', 'refused'])
-    .describe('ready: it would start. unchanged: it was started from this remote before.'),
-  settings: z.array(text).describe('Names of the settings that are carried over.'),
-  notes,
-  obstacles: z.array(text).describe('Why it is refused.'),
-});
-export type MigrationPlan = Json<typeof plan>;
+export type OptionalSetting = (typeof optionalSettings)[number];
 
 const migration = named('Migration', {
   bucket: text,
@@ -41,19 +30,6 @@ const migration = named('Migration', {
   notes,
 });
 export type Migration = Json<typeof migration>;
-
-const minioDisks = named('MinioDisks', {
-  buckets: z.array(
-    named('MinioDisksBucket', {
-      bucket: text,
-      stage: z.enum(['waiting', 'started', 'freeing', 'freed']).describe('waiting: it could not move in.'),
-    }),
-  ),
-  warnings: z.array(text),
-  steps: z.array(named('MinioDisksStep', { problem: text, remedy: text })).describe('What is left to do.'),
-  notes: z.array(text).describe('Users, groups, policies and keys that are not carried over as they were.'),
-});
-export type MinioDisksView = Json<typeof minioDisks>;
 
 const marker = text.max(4096).optional().describe('next_marker of the previous answer.');
 /** Whoever may create a bucket may steer its migration. */

@@ -8,16 +8,17 @@ import {
   type MinioAdminApi,
   type MinioAdminRequest,
 } from '../../auth/minio_admin_api.ts';
+import { auditedAs } from '../../auth/policy/identity.ts';
 import { mayBeAllowed } from '../../auth/policy/reach.ts';
 import type { PayloadCheck } from '../../auth/request.ts';
 import { given } from '../../base/given.ts';
+import { answerOf } from '../../control/error_answers.ts';
 import { QueryError } from '../../iam/query/errors.ts';
 import { requestValues } from '../../iam/query/protocol.ts';
 import { UserRefusedError } from '../../iam/store/user_refusals.ts';
 import { errorTable } from '../../s3/errors.ts';
 import { missingAdminRoute } from '../../s3/minio/paths.ts';
-import { answerOf, HttpError } from '../http/errors.ts';
-import { auditedAs } from '../http/login.ts';
+import { HttpError } from '../http/errors.ts';
 import type { AdminOptions } from '../options.ts';
 import { invalidArgument, MinioCall } from './call.ts';
 import { logIn } from './login.ts';
@@ -160,7 +161,7 @@ function refusalOf(
 ): Parameters<typeof minioRefusal>[0] {
   if (error instanceof AuthError)
     return { ...errorTable[error.code], code: error.code, message: error.message };
-  if (error instanceof QueryError) return error;
+  if (error instanceof QueryError || error instanceof HttpError) return error;
   if (error instanceof UserRefusedError && error.code === 'Busy')
     return { status: 503, code: 'SlowDown', message: error.message };
   return answerOf(error instanceof Error ? error : new Error(String(error)), audience);

@@ -22,7 +22,7 @@ export interface MinioRoute {
   readonly status?: 204;
   /**
    * Returns the answer, which is sent as JSON, or undefined for none. To refuse, it throws an `HttpError` with MinIO's
-   * code, or any error of ../http/errors.ts. mc repeats a request after 408, 429, 502 and 503.
+   * code, or any error of control/error_answers.ts. mc repeats a request after 408, 429, 502 and 503.
    */
   readonly handle: (call: MinioCall) => unknown;
 }

@@ -1,9 +1,6 @@
 import { z } from 'zod';
-import { named, oneOf, outcome, text, wholeNumber, type Json, type Routes } from '../http/route.ts';
-
-export const requestRate = wholeNumber(1, 1e9);
-/** With less, transfers would stand still for so long that clients give up. */
-export const byteRate = wholeNumber(16 * 1024, 1e15);
+import { byteRate, requestRate } from '../../control/schema.ts';
+import { named, oneOf, outcome, text, type Json, type Routes } from '../http/route.ts';
 
 const kind = oneOf(['account', 'user', 'bucket']);
 

@@ -1,98 +1,10 @@
 import { z } from 'zod';
-import { named, outcome, text, time, type Json, type Routes } from '../http/route.ts';
-import { remoteName, remoteSettings } from '../remotes/api.ts';
+import { pair, pairRequest } from '../../control/sites/shapes.ts';
+import { named, outcome, text, type Routes } from '../http/route.ts';
 
-const { endpoint, access_key_id, secret_access_key, ca, bandwidth } = remoteSettings.shape;
-const kept = 'Default: as in the last pairing, or else';
-
-const pairRequest = z.strictObject({
-  name: remoteName.describe('Name for the other site.'),
-  endpoint,
-  ca,
-  access_key_id: access_key_id.describe("An administrator's key of the other site. It isn't stored."),
-  secret_access_key,
-  own_name: remoteName.describe('Name for this site.'),
-  own_endpoint: endpoint.describe("URL at which the other site reaches this one's S3 API."),
-  own_ca: ca.describe(
-    "Authorities of this site, as PEM. Null for the system's. Default: what its clients need.",
-  ),
-  allow_http: z.boolean().optional().describe('Accepts endpoints without TLS on other hosts.'),
-  bandwidth: bandwidth.describe(`Bytes per second in each direction, or null for no limit. ${kept} null.`),
-  delete_versions: z.boolean().optional().describe(`Replicates the deletions of versions. ${kept} false.`),
-  read_through: z
-    .boolean()
-    .optional()
-    .describe(`Reads what hasn't arrived from the other site. ${kept} false.`),
-  compare_interval_seconds: z
-    .int()
-    .refine(
-      (seconds) => seconds === 0 || (seconds >= 10 && seconds <= 365 * 86_400),
-      'expected 0, or 10 seconds to a year',
-    )
-    .optional()
-    .describe(`Time between two comparisons of a bucket, or 0 for none. ${kept} a week.`),
-  compare_sample: z
-    .number()
-    .min(0)
-    .max(1)
-    .optional()
-    .describe(`Share of the versions whose bytes are compared. ${kept} 0.01.`),
-});
-
-const lack = named('SiteLack', {
-  at: time.describe('When the other site said so.'),
-  versions: z
-    .int()
-    .describe('Versions and deletions that the other site has yet to send, with the failed ones.'),
-  bytes: z.int(),
-  failed: z.int(),
-  oldest_age_seconds: z.int(),
-  is_complete: z.boolean().describe('False while the other site is still finding out what this one lacks.'),
-});
-
-const side = named('SiteState', {
-  writes: z.enum(['open', 'fenced', 'opening']).describe('`opening` is fenced until the site has caught up.'),
-  is_confirmed: z.boolean().describe('Whether the site is known to follow `writes` in all its buckets.'),
-  has_caught_up: z
-    .boolean()
-    .describe(
-      'Whether it has all that the other site had accepted before the last pairing, failover or failback.',
-    ),
-  lacks: lack.nullable().describe('Null if the other site has never said.'),
-  compared: named('SiteComparisons', { equal: z.int(), different: z.int(), unknown: z.int() })
-    .nullable()
-    .describe('Numbers of its buckets by their last comparison with the other site.'),
-  problems: z.array(text),
-  conflicts: z
-    .array(named('SiteConflict', { at: time, what: text }))
-    .describe('The last changes that both sites had made at the same time.'),
-});
-
-const pair = named('SitePair', {
-  name: text.describe('The other site.'),
-  endpoint: text,
-  paired_at: time,
-  is_ending: z.boolean(),
-  delete_versions: z.boolean(),
-  read_through: z.boolean(),
-  compare_interval_seconds: z.int(),
-  compare_sample: z.number(),
-  error: text
-    .nullable()
-    .describe("Why the other site can't be asked now, or why the last exchange has failed."),
-  last_exchange_at: time.nullable(),
-  identities_equal: z.boolean().nullable().describe("Null if the other site can't be asked."),
-  settings_equal: z.boolean().nullable().describe('The same for the buckets and their settings.'),
-  left_out: z.array(text).describe("This site's buckets that serve a directory, and aren't replicated."),
-  here: side,
-  there: side,
-});
+export type { PairRequest, SitePair, SiteState } from '../../control/sites/shapes.ts';
 
 const force = (effect: string) => z.strictObject({ force: z.boolean().optional().describe(effect) });
-
-export type PairRequest = z.output<typeof pairRequest>;
-export type SitePair = Json<typeof pair>;
-export type SiteState = Json<typeof side>;
 
 /** Two stores that have the same buckets, settings and identities. */
 export const sites = {

@@ -51,3 +51,12 @@ export function principalId({ principal, accessKeyId }: Credential): string {
   if (principal?.kind === 'external') return `${principal.provider}:${principal.subject}`;
   return principal?.id ?? accessKeyId;
 }
+
+/** Returns the fields that tell who acts. The ID of temporary credentials alone would tell nobody. */
+export function auditedAs(credential: Credential): {
+  readonly accessKeyId: string;
+  readonly principal?: string;
+} {
+  const { accessKeyId, temporary } = credential;
+  return temporary === undefined ? { accessKeyId } : { accessKeyId, principal: principalArn(credential) };
+}

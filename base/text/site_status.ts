@@ -1,4 +1,4 @@
-/** The status of a pair of sites in words, for the command and the console. The types are parts of those in admin/sites/api.ts. */
+/** The status of a pair of sites in words, for the command and the console. The types are parts of those in control/sites/shapes.ts. */
 import { readableBytes } from './byte_sizes.ts';
 import { counted } from './counted.ts';
 import { readableDuration } from './durations.ts';

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import type { MigrationPlan, optionalSettings } from '../../admin/migration/api.ts';
+import type { MigrationPlan, OptionalSetting } from '../../admin/migration/api.ts';
 import { Checkbox, Input, More } from '../bucket_settings/inputs.tsx';
 import { testRemote } from '../remotes/calls.ts';
 import { TestResult } from '../remotes/remote_form.tsx';
@@ -17,7 +17,7 @@ import { stepHref, Steps, type StepProps } from './steps.tsx';
 /** The gateway reads each bucket's settings from the source, and a request must end within a minute. */
 const bucketsPerRequest = 16;
 
-const omissions: Readonly<Record<(typeof optionalSettings)[number], string>> = {
+const omissions: Readonly<Record<OptionalSetting, string>> = {
   policy: 'Without the bucket policy',
   encryption: 'Without default encryption',
   'public-access-block': 'Without the block of public access',

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { alice, bob } from '../../s3/testing/harness.ts';
-import type { Applied } from '../../admin/apply/api.ts';
+import type { Applied } from './shapes.ts';
 import { openStore } from './testing/store.ts';
 
 const secret = 'a-long-private-secret';

@@ -4,7 +4,7 @@ import type { StoredRateLimits } from '../../backend/rate_limits/rows.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Actor, Directory } from '../../iam/store/directory.ts';
 import { isRefusal } from '../../s3/errors.ts';
-import type { Applied, Change } from '../../admin/apply/api.ts';
+import type { Applied, Change } from './shapes.ts';
 import { describeRefusal, planBuckets, type BucketOptions, type BucketStep } from './buckets.ts';
 import type { Declaration } from './declaration.ts';
 import { changeIdentities, type IdentityOptions, type IdentityOutcome } from './identities.ts';

@@ -4,7 +4,7 @@ import { ofEngineAlone } from '../../backend/filesystem/served_buckets.ts';
 import { isPaired } from '../../backend/replication_configuration.ts';
 import { given } from '../../base/given.ts';
 import { authorize, signedOwner } from '../../s3/authorization.ts';
-import { errorTable, isRefusal, type Refusal } from '../../s3/errors.ts';
+import { errorTable, isRefusal, refusalMessage, type Refusal } from '../../s3/errors.ts';
 import type { Call } from '../../s3/exchange.ts';
 import { createBucket } from '../../s3/operations/buckets/create_bucket.ts';
 import { deleteBucket } from '../../s3/operations/buckets/delete_bucket.ts';
@@ -13,8 +13,7 @@ import { settingsInOrder } from '../../s3/settings/table.ts';
 import { placeOf } from '../../s3/xml/aws_json.ts';
 import type { XmlDocument } from '../../s3/xml/documents.ts';
 import { ElementError } from '../../s3/xml/read.ts';
-import { refusalMessage } from '../../admin/http/s3_entrance.ts';
-import type { Change, Leftover } from '../../admin/apply/api.ts';
+import type { Change, Leftover } from './shapes.ts';
 import type { Declaration } from './declaration.ts';
 import { difference, isSameDocument } from './difference.ts';
 import {

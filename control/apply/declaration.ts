@@ -12,8 +12,6 @@ import { expectedIfMissing } from '../../base/text/missing_field.ts';
 import { pastedCharacter } from '../../base/text/pasted_characters.ts';
 import { importableKeyId, importableSecret } from '../../iam/store/path_names.ts';
 import { settingsInOrder } from '../../s3/settings/table.ts';
-import { oneOf, text } from '../../admin/http/route.ts';
-import { byteRate, requestRate } from '../../admin/rate_limits/api.ts';
 import {
   below,
   DeclarationError,
@@ -22,6 +20,7 @@ import {
   type Problem,
   type Table,
 } from '../../base/text/declaration_problems.ts';
+import { byteRate, oneOf, requestRate, text } from '../schema.ts';
 
 const maxEntries = { buckets: 200, identities: 5000 } as const;
 

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { given } from '../../base/given.ts';
-import type { ChangedField } from '../../admin/apply/api.ts';
+import type { ChangedField } from './shapes.ts';
 import { below, isTable } from '../../base/text/declaration_problems.ts';
 
 /** Returns the fields in which two JSON values differ. The order of the keys in a table doesn't count. */

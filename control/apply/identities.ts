@@ -18,7 +18,7 @@ import { usesOf } from '../../iam/store/entity_rows.ts';
 import { defaultDocument, withVersion } from '../../iam/store/policy_versions.ts';
 import { UserRefusedError } from '../../iam/store/user_refusals.ts';
 import { grantWarnings } from '../../iam/users/user_warnings.ts';
-import type { Change, Leftover } from '../../admin/apply/api.ts';
+import type { Change, Leftover } from './shapes.ts';
 import {
   ownPolicyName,
   type Declaration,

@@ -7,7 +7,7 @@ import {
 } from '../../backend/rate_limits/rows.ts';
 import { given } from '../../base/given.ts';
 import { below, refuse } from '../../base/text/declaration_problems.ts';
-import type { Change, Leftover } from '../../admin/apply/api.ts';
+import type { Change, Leftover } from './shapes.ts';
 import type { Declaration } from './declaration.ts';
 import { difference } from './difference.ts';
 

@@ -7,7 +7,7 @@ import type { DiskSource } from '../../backend/migration/disks/source.ts';
 import { disksRemote, RemoteError } from '../../backend/remotes/remote.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
 import { counted } from '../../base/text/counted.ts';
-import type { MinioDisksView } from '../../admin/migration/api.ts';
+import type { MinioDisksView } from './shapes.ts';
 import type { MigrationPorts } from './ports.ts';
 
 interface ViewPorts extends Pick<MigrationPorts, 'control'> {

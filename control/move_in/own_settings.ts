@@ -2,7 +2,7 @@
 import { listOf, shownPolicy, statementsOf } from '../../auth/policy/anonymous_only.ts';
 import type { Bucket, BucketSetting } from '../../backend/backend.ts';
 import type { StartPlan } from '../../backend/migration/start_plan.ts';
-import { optionalSettings } from '../../admin/migration/api.ts';
+import { optionalSettings } from './shapes.ts';
 
 interface Source {
   readonly settings: Bucket['settings'];

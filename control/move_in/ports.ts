@@ -3,7 +3,7 @@ import type { BucketEncryption } from '../../backend/content/encryption/bucket_e
 import type { MigrationControl } from '../../backend/migration/control.ts';
 import type { Freeing } from '../../backend/migration/disks/freeing.ts';
 import type { Remotes } from '../../backend/remotes/remote.ts';
-import type { MinioDisksView } from '../../admin/migration/api.ts';
+import type { MinioDisksView } from './shapes.ts';
 
 export interface DisksPorts {
   readonly viewDisks: () => Promise<MinioDisksView | undefined>;

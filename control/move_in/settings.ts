@@ -11,7 +11,7 @@ import type { MigrationSource } from '../../s3/settings/setting.ts';
 import { settingsInOrder } from '../../s3/settings/table.ts';
 import { rehearsal } from '../apply/rehearsal.ts';
 import { overriding, run, type BucketCall } from '../apply/s3_calls.ts';
-import { optionalSettings } from '../../admin/migration/api.ts';
+import { optionalSettings } from './shapes.ts';
 import { carriedPolicy } from './policy.ts';
 import type { MigrationPorts } from './ports.ts';
 import type { SourceBucket } from './source_bucket.ts';

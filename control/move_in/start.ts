@@ -1,7 +1,7 @@
 import type { BucketSetting, Owner } from '../../backend/backend.ts';
 import { disksRemote } from '../../backend/remotes/remote.ts';
 import { reading, type S3Caller } from '../apply/s3_calls.ts';
-import type { MigrationPlan } from '../../admin/migration/api.ts';
+import type { MigrationPlan } from './shapes.ts';
 import { reviewOwnSettings } from './own_settings.ts';
 import type { MigrationPorts } from './ports.ts';
 import { carrySettings, isRefusal } from './settings.ts';

@@ -1,5 +1,5 @@
 import { RemoteError, type Remotes } from '../../backend/remotes/remote.ts';
-import type { RemoteTest } from '../../admin/remotes/api.ts';
+import type { RemoteTest } from './shapes.ts';
 
 /** Advice by the message of an error. The first row that fits wins. */
 const adviceTable: readonly (readonly [RegExp, string])[] = [

@@ -5,7 +5,7 @@ import { remoteRows, sharerRows, type RemoteRow } from '../../backend/remotes/re
 import { maxRemotes, type StoredRemotes } from '../../backend/remotes/stored_remotes.ts';
 import { given } from '../../base/given.ts';
 import { ControlRefusedError } from '../refused_error.ts';
-import type { Remote, RemoteFields, RemoteTest } from '../../admin/remotes/api.ts';
+import type { Remote, RemoteFields, RemoteTest } from './shapes.ts';
 import { checkedAuthorities, checkedEndpoint, invalid } from './checks.ts';
 import { probeRemote } from './probe.ts';
 import { tryBatch, unchanged } from '../../backend/state/state_rows.ts';

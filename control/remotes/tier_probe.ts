@@ -1,7 +1,7 @@
 import type { EngineContext } from '../../backend/engine/context.ts';
 import { readTierHealth } from '../../backend/engine/tiers/tiers.ts';
 import { checkSample } from '../../backend/engine/tiers/version_check.ts';
-import type { RemoteTest } from '../../admin/remotes/api.ts';
+import type { RemoteTest } from './shapes.ts';
 
 /** Reads a little of each tier at a remote, or in one of its buckets. Returns the fields of the test that this changes. */
 export async function probeTiers(

@@ -9,7 +9,7 @@ import type { NewKey } from '../../iam/store/key_pair.ts';
 import { ControlRefusedError } from '../refused_error.ts';
 import { checkedEndpoint, invalid } from '../remotes/checks.ts';
 import type { RemoteControl } from '../remotes/remote_control.ts';
-import type { PairRequest } from '../../admin/sites/api.ts';
+import type { PairRequest } from './shapes.ts';
 import { factsOf, ruleObstacle } from './buckets.ts';
 import { mirrored, newOrder } from './orders.ts';
 import type { OwnSite } from './own_site.ts';

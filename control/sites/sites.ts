@@ -1,13 +1,13 @@
+import { auditedAs } from '../../auth/policy/identity.ts';
 import type { SiteAnswer, SiteCall } from '../../auth/site_calls.ts';
 import type { Pair } from '../../backend/engine/buckets/paired_buckets.ts';
 import { RemoteError } from '../../backend/remotes/remote.ts';
 import { auditHaltedKey } from '../../backend/state/lineage.ts';
 import { counted } from '../../base/text/counted.ts';
 import { readableDuration } from '../../base/text/durations.ts';
-import { answerOf } from '../../admin/http/errors.ts';
-import { auditedAs } from '../../admin/http/login.ts';
+import { answerOf } from '../error_answers.ts';
 import { ControlRefusedError } from '../refused_error.ts';
-import type { PairRequest } from '../../admin/sites/api.ts';
+import type { PairRequest } from './shapes.ts';
 import type { Entry } from './entries.ts';
 import { Exchange } from './exchange.ts';
 import { changePair, follow, newOrder, requirePair, type Order } from './orders.ts';

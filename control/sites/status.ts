@@ -4,7 +4,7 @@ import type { EngineContext } from '../../backend/engine/context.ts';
 import { RemoteError } from '../../backend/remotes/remote.ts';
 import { remoteRows } from '../../backend/remotes/remote_rows.ts';
 import { readableDuration } from '../../base/text/durations.ts';
-import type { SitePair, SiteState } from '../../admin/sites/api.ts';
+import type { SitePair, SiteState } from './shapes.ts';
 import { agreeOn, hasCaughtUp, isQueueComplete, type OwnSite } from './own_site.ts';
 import { readProgress } from './progress.ts';
 import type { Queue, Report } from './protocol.ts';

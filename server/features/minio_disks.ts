@@ -2,7 +2,7 @@
 import { isExampleKey } from '../../auth/example_keys.ts';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { configCaller } from '../../control/apply/config_caller.ts';
-import type { MinioDisksView } from '../../admin/migration/api.ts';
+import type { MinioDisksView } from '../../control/move_in/shapes.ts';
 import { viewDisks } from '../../control/move_in/disks_view.ts';
 import type { MoveIn } from '../../control/move_in/move_in.ts';
 import type { MigrationPorts } from '../../control/move_in/ports.ts';
