@@ -2,7 +2,7 @@ import { createServer as createHttp, type RequestListener } from 'node:http';
 import { createServer as createHttps } from 'node:https';
 import { getRequestListener } from '@hono/node-server';
 import { limitCalls, limitConnections } from '../base/http/connection_limits.ts';
-import { answerHalfClosed } from '../base/http/half_closed.ts';
+import { answerHalfClosed } from '../base/runtime/socket_fields.ts';
 import { listenOn } from '../base/http/listen.ts';
 import { explainPlainHttp } from '../base/http/plain_http.ts';
 import { TrustedProxies, type ProxySettings } from '../base/http/proxy/trusted_proxies.ts';

@@ -1,5 +1,5 @@
 import { limitCalls, limitConnections } from '../base/http/connection_limits.ts';
-import { answerHalfClosed } from '../base/http/half_closed.ts';
+import { answerHalfClosed } from '../base/runtime/socket_fields.ts';
 import { listenOn } from '../base/http/listen.ts';
 import { explainPlainHttp } from '../base/http/plain_http.ts';
 import type { Logger } from '../base/logger.ts';

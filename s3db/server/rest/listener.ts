@@ -2,7 +2,7 @@ import { getRequestListener } from '@hono/node-server';
 import { createServer, type Server } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { limitCalls, limitConnections, type OpenConnections } from '../../../base/http/connection_limits.ts';
-import { answerHalfClosed } from '../../../base/http/half_closed.ts';
+import { answerHalfClosed } from '../../../base/runtime/socket_fields.ts';
 import { listenOn } from '../../../base/http/listen.ts';
 import { explainPlainHttp } from '../../../base/http/plain_http.ts';
 import { listenAny } from '../../../transport/listen_any.ts';

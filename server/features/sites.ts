@@ -12,11 +12,11 @@ import { sseFor } from '../../backend/engine/content/protection.ts';
 import { refuse, type EngineContext } from '../../backend/engine/context.ts';
 import { destinationOfArn, notificationRulesOf } from '../../backend/notifications/configuration.ts';
 import { replicationUses } from '../../backend/replication/routes.ts';
-import { healthReading, type OpenBackend } from '../features/feature.ts';
+import { healthReading, type OpenBackend } from './feature.ts';
 import { sharedReading } from '../metrics/reading.ts';
 import type { ProcessContext } from '../process/context.ts';
 import type { JobBoard } from '../process/job_board.ts';
-import type { openUsers } from './runtime_users.ts';
+import type { openUsers } from '../gateway/runtime_users.ts';
 
 /** A start waits this long for the other site's fence and revocations. */
 const firstRoundMs = 15_000;
