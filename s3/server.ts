@@ -1,5 +1,5 @@
 import { limitCalls, limitConnections } from '../base/http/connection_limits.ts';
-import { answerHalfClosed } from '../base/runtime/socket_fields.ts';
+import { answerHalfClosed, isAnswering } from '../base/runtime/socket_fields.ts';
 import { listenOn } from '../base/http/listen.ts';
 import { explainPlainHttp } from '../base/http/plain_http.ts';
 import type { Logger } from '../base/logger.ts';
@@ -291,10 +291,4 @@ function answerRejected(
   // That closes only our half of the connection, and the client may never close its own.
   const timer = setTimeout(() => socket.destroy(), lingerMs);
   socket.once('close', () => clearTimeout(timer));
-}
-
-/** Returns whether an answer has begun on the socket and isn't complete. Only node:http knows which one has its turn. */
-function isAnswering(socket: Duplex): boolean {
-  const { _httpMessage: answer } = socket as { readonly _httpMessage?: ServerResponse | null };
-  return answer?.headersSent === true && !answer.writableEnded;
 }

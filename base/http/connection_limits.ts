@@ -2,6 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Server, Socket } from 'node:net';
 import { ClientCounts } from './client_counts.ts';
 import { clientNetwork } from './client_network.ts';
+import { keepParsing } from '../runtime/socket_fields.ts';
 
 /** Share of a server's connections that one client may hold. */
 const clientShare = 0.75;
@@ -86,20 +87,6 @@ export function limitCalls(handler: Handler): Handler {
     if (incoming.headers['transfer-encoding'] !== undefined) refuseTinyChunks(incoming);
     handler(incoming, outgoing);
   };
-}
-
-/**
- * Keeps node:http from pausing its parser. It would do so after the handler returns, if a request arrives while earlier
- * answers fill the socket's buffer. That happens without pipelining too, because a client can have all of an answer
- * before the socket reports the drain. TLS goes on delivering the records that it has received, the paused parser
- * rejects them with HPE_PAUSED, and a valid request is lost.
- *
- * Buffers stay bounded without the pause: a connection has at most `maxPipelined` requests, and each body and each
- * answer has its own back-pressure. The socket, which node:http has stopped, reads again when the request is complete or
- * its body is asked for. Node.js has no public switch for this.
- */
-function keepParsing(socket: Socket): void {
-  Object.assign(socket, { _paused: false });
 }
 
 /** Watches the chunks where node:http delivers them, before they are buffered. */

@@ -1,5 +1,6 @@
 import type { Server, Socket } from 'node:net';
 import { hasCode } from '../system_errors.ts';
+import { socketBelow } from '../runtime/socket_fields.ts';
 
 /** Reason phrase of the answer, by which s3d's own clients know it. */
 export const tlsExpected = 'TLS Expected';
@@ -13,11 +14,9 @@ const answer =
  * so TLS connections pay nothing for this. It is no redirect, because a client would go on sending its data unencrypted.
  */
 export function explainPlainHttp(server: Server): void {
-  // Node closes the TCP socket below the TLS socket directly after this event, and has no public name for it.
-  server.prependListener(
-    'tlsClientError',
-    (error, { _parent: plain }: { readonly _parent?: Socket | null }) => {
-      if (hasCode(error, 'ERR_SSL_HTTP_REQUEST') && plain?.writable === true) plain.write(answer);
-    },
-  );
+  // Node closes the TCP socket directly after this event.
+  server.prependListener('tlsClientError', (error, socket: Socket) => {
+    const plain = socketBelow(socket);
+    if (hasCode(error, 'ERR_SSL_HTTP_REQUEST') && plain?.writable === true) plain.write(answer);
+  });
 }
