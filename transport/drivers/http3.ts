@@ -1,4 +1,4 @@
-import type { Http2SecureServer, ServerHttp2Stream } from 'node:http2';
+import type { ServerHttp2Stream } from 'node:http2';
 import { given } from '../../base/given.ts';
 import type * as Http3 from '@currentspace/http3';
 import { formatAddress } from '../../base/http/address.ts';
@@ -35,6 +35,7 @@ import {
   requireServerTls,
 } from './http.ts';
 import { Http2ByteStream } from './http2.ts';
+import { fields } from './http3_fields.ts';
 import { QuicByteStream } from './quic_stream.ts';
 
 /**
@@ -134,7 +135,7 @@ class Http3Listener implements Listener {
     });
     server.on('session', (session: Http3.Http3ServerSession) => {
       this.#session(session, sessions);
-      if (this.#closing.has(server)) session._h2Session?.destroy();
+      if (this.#closing.has(server)) fields.http2Session(session)?.destroy();
     });
     server.on('stream', (stream: Http3.ServerHttp3Stream, headers: Http3.IncomingHeaders) => {
       this.#stream(stream, headers, sessions);
@@ -149,7 +150,7 @@ class Http3Listener implements Listener {
       this.#options.logger?.warn({ error: error.message }, 'the HTTP/3 listener reports an error');
     });
     this.#server = server;
-    this.#beginClosing = limitClosing(server['_h2Server'] as Http2SecureServer);
+    this.#beginClosing = limitClosing(fields.http2Server(server));
     this.#tls = tls;
     this.#port = server.address()?.port ?? port;
     await this.#guideProbes(sessions);
@@ -171,17 +172,17 @@ class Http3Listener implements Listener {
     session.on('error', (error: Error) => {
       this.#options.logger?.info({ error: error.message }, 'a connection failed');
     });
-    const http2 = session._h2Session;
+    const http2 = fields.http2Session(session);
     if (http2 !== null) {
       // The library ignores `metricsIntervalMs` for HTTP/2, and would wake the process each second for each connection.
-      session._stopMetricsEmitter();
+      fields.stopMetrics(session);
       http2.setTimeout(idleMs, () => http2.destroy());
       if ('setLocalWindowSize' in http2 && typeof http2.setLocalWindowSize === 'function') {
         http2.setLocalWindowSize(http2ConnectionWindowBytes);
       }
       return;
     }
-    const handle = session._connHandle;
+    const handle = fields.handle(session);
     sessions.set(handle, session);
     session.on('close', () => sessions.delete(handle));
   }
@@ -191,8 +192,7 @@ class Http3Listener implements Listener {
     headers: Http3.IncomingHeaders,
     sessions: ReadonlyMap<number, Http3.Http3ServerSession>,
   ): void {
-    // The handle is -1 for a stream over HTTP/2.
-    const session = sessions.get(stream._connHandle);
+    const session = sessions.get(fields.handle(stream));
     const drop = (): void => {
       if (session === undefined) stream.close();
       else this.#settle(session.close(noError));
@@ -208,17 +208,15 @@ class Http3Listener implements Listener {
       return;
     }
     const origin = { address: session?.remoteAddress ?? '', drop };
-    if ('_h2Stream' in stream) {
-      this.#accept(answerOverHttp2(stream, stream._h2Stream as ServerHttp2Stream), origin);
+    const http2 = fields.http2Stream(stream);
+    if (http2 !== undefined) {
+      this.#accept(answerOverHttp2(stream, http2), origin);
       return;
     }
     stream.respond({ ':status': '200' });
     const bytes = new QuicByteStream(stream, {
       abort: () => stream.close(requestCancelled),
-      sendNow: (chunk) =>
-        stream._blocked
-          ? 0
-          : (stream._eventLoop?.streamSend(stream._connHandle, stream.id, chunk, false) ?? 0),
+      sendNow: (chunk) => fields.sendAsServer(stream, chunk),
     });
     this.#accept(bytes, origin);
   }
@@ -365,8 +363,7 @@ class Http3Connection implements Connection {
     });
     return new QuicByteStream(stream, {
       abort: () => stream.close(requestCancelled),
-      sendNow: (chunk) =>
-        stream._blocked ? 0 : (stream._eventLoop?.streamSend(stream.id, chunk, false) ?? 0),
+      sendNow: (chunk) => fields.sendAsClient(stream, chunk),
     });
   }
 

@@ -1,6 +1,6 @@
 /**
  * WebTransport sessions over HTTP/2. Only this file uses private fields of the library, to work around the faults that
- * `library.test.ts` reproduces. Check it when the library's version changes.
+ * `library.integration.test.ts` reproduces. Check it when the library's version changes.
  */
 import type { Buffer } from 'node:buffer';
 import type { EventEmitter } from 'node:events';
