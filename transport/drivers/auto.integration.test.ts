@@ -87,6 +87,7 @@ describe('auto', () => {
   afterEach(async () => {
     await rig.close();
     vi.doUnmock('@currentspace/http3');
+    vi.doUnmock('../../base/runtime/native.ts');
     vi.resetModules();
   });
 
@@ -271,6 +272,18 @@ describe('auto', () => {
     for (let i = 0; i < 14; i++) expect(peer.notify('count', Buffer.alloc(mib))).toBe(true);
     await until(() => got.length === 14);
     expect(states).toEqual(['up']);
+  });
+
+  it('prefers HTTP/2 without native socket options, and still uses HTTP/3 where TCP is blocked', async () => {
+    vi.resetModules();
+    vi.doMock('../../base/runtime/native.ts', () => ({ native: undefined }));
+    const { autoDriver: driver } = await import('./auto.ts');
+    (await import('../testing/head_start.ts')).useEndlessHeadStart();
+    const { port } = await rig.serve({ echo }, { driver });
+    const peers = [rig.dial(port, { driver }), rig.dial(await relayOnlyUdp(port), { driver })];
+    for (const peer of peers) await peer.call('echo', {}, { deadlineMs: 60_000 });
+    expect(peers.map((peer) => peer.via)).toEqual(['http2', 'http3']);
+    expect(driver.better?.('http2')).toBeUndefined();
   });
 
   it('listens and dials over HTTP/2 where the library can’t be loaded', async () => {

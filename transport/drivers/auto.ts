@@ -1,5 +1,6 @@
 import { sleep, systemClock } from '../../base/time/clock.ts';
 import { given } from '../../base/given.ts';
+import { native } from '../../base/runtime/native.ts';
 import type { Connection, Driver, DriverConnectOptions, Listener } from '../driver.ts';
 import { TransportError, messageOf } from '../errors.ts';
 import { headStartMs, rescueHeadStartMs } from '../limits.ts';
@@ -9,8 +10,12 @@ import { http3Driver, loadHttp3 } from './http3.ts';
 /**
  * Uses HTTP/3 if possible, otherwise HTTP/2. A listener accepts both on the same port number, or only HTTP/2 if the
  * HTTP/3 library cannot be loaded. If a connection falls back to HTTP/2, a peer tries HTTP/3 again from time to time.
+ * Without native socket options it prefers HTTP/2, because HTTP/3 would then send fragments, which some paths drop.
  */
-export const autoDriver: Driver = eitherOf(http3Driver, http2Driver, 'auto');
+export const autoDriver: Driver =
+  native === undefined
+    ? eitherOf(http2Driver, http3Driver, 'auto')
+    : eitherOf(http3Driver, http2Driver, 'auto');
 
 /** Like `auto`, but prefers HTTP/2. Uses HTTP/3 only where TCP is blocked. */
 export const tcpFirstDriver: Driver = eitherOf(http2Driver, http3Driver, 'auto over TCP');
