@@ -1,7 +1,6 @@
 import { Hono } from 'hono';
 import { accessRoutes } from './access/routes.ts';
 import { accountRoutes } from './account/routes.ts';
-import { applyRoutes } from './apply/routes.ts';
 import { bucketRoutes } from './buckets/bucket_routes.ts';
 import { uploadRoutes } from './buckets/upload_routes.ts';
 import { usageRoutes } from './buckets/usage_routes.ts';
@@ -26,7 +25,6 @@ import { objectRoutes } from './buckets/object_routes.ts';
 import type { AdminEnv, AdminOptions } from './options.ts';
 import { answerErrors } from './http/errors.ts';
 import { routePath } from './http/route_path.ts';
-import { minioUserRoutes } from './users/minio_routes.ts';
 import { userRoutes } from './users/routes.ts';
 import { recoveryKeyRoutes } from './recovery_key/routes.ts';
 import { storageClassRoutes, tierRoutes } from './tiers/routes.ts';
@@ -70,12 +68,10 @@ export function createAdminApp(options: AdminOptions): Hono<AdminEnv> {
   app.route('/', connectionRoutes(options));
   app.route('/', diagnosticsRoutes(options));
   app.route('/', adminLockRoutes(options));
-  app.route('/', minioUserRoutes(options));
   app.route('/', userRoutes(options));
   app.route('/', keyRoutes(options));
   app.route('/', recoveryKeyRoutes(options));
   app.route('/', accessRoutes(options));
-  app.route('/', applyRoutes(options));
   app.route('/', bucketRoutes(options));
   app.route('/', usageRoutes(options));
   app.route('/', uploadRoutes(options));

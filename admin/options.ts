@@ -6,9 +6,7 @@ import type { AccountDirectory, Credential } from '../auth/credentials.ts';
 import type { SignInFacts } from '../auth/policy/warnings.ts';
 import type { PayloadCheck } from '../auth/request.ts';
 import type { Backend, Owner } from '../backend/backend.ts';
-import type { EngineContext } from '../backend/engine/context.ts';
 import type { Tiers } from '../backend/engine/tiers/tiers.ts';
-import type { StoredRateLimits } from '../backend/rate_limits/rows.ts';
 import type { Usage } from '../backend/state/usage_rows.ts';
 import type { Logger } from '../base/logger.ts';
 import type { LoginThrottle } from '../base/http/login_throttle.ts';
@@ -26,7 +24,6 @@ import type { JobControl } from './jobs/ports.ts';
 import type { Maintenance } from './maintenance/ports.ts';
 import type { ConnectionControl } from './connections/ports.ts';
 import type { RecoveryKeyControl } from './recovery_key/ports.ts';
-import type { RemoteControl } from '../control/remotes/remote_control.ts';
 import type { ConfigControl } from './settings/config_control.ts';
 
 export interface AdminOptions {
@@ -43,17 +40,11 @@ export interface AdminOptions {
   readonly directory?: Directory | undefined;
   /** The keys of the config, and the time. If absent, there is no route that explains decisions. */
   readonly access?: { readonly configured: readonly Credential[]; readonly clock: () => number } | undefined;
-  /** Whether the S3 port serves MinIO's admin API. Default: false. */
-  readonly hasMinioApi?: boolean;
   /** Returns the present providers and their claims, for warnings about policies. */
   readonly signIn?: (() => SignInFacts) | undefined;
   readonly policySurvey?: PolicySurvey | undefined;
   /** Overview, background work, usage and inspection. If absent, there are no routes for them. */
   readonly maintenance?: Maintenance | undefined;
-  /** The remotes, and the engine that uses them. */
-  readonly remotes?: { readonly control: RemoteControl; readonly engine: EngineContext };
-  /** If absent, a declaration can't have rate limits. */
-  readonly rateLimits?: StoredRateLimits;
   /** Storage classes in remotes. If absent, there are no routes for them. */
   readonly tiers?: Tiers | undefined;
   /** Absent for the filesystem backend. */

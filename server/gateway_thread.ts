@@ -105,8 +105,10 @@ function gateway(ofProcess: RoleContext, main: Calls<GatewayHostOffer>): Gateway
           backend,
           ldap: { verifyPassword: (login) => main.call('verifyPassword', login) },
         }),
-        minioAdmin: (request) => main.call('minioAdmin', request),
-        siteApi: (call) => main.call('siteApi', call),
+        mounts: () => ({
+          minioAdmin: (request) => main.call('minioAdmin', request),
+          siteApi: (call) => main.call('siteApi', call),
+        }),
         metrics: reportedMetrics(context, { main, backend, jobs }),
         health: healthOf(main),
         jobs,

@@ -1,4 +1,5 @@
 import type { Hono } from 'hono';
+import type { StoredRateLimits } from '../../backend/rate_limits/rows.ts';
 import { requestClient } from '../../base/http/request_client.ts';
 import { adminActor } from '../http/actor.ts';
 import { Router } from '../http/router.ts';
@@ -15,15 +16,8 @@ const statuses: Readonly<Record<string, 403 | 409>> = {
   BucketAlreadyExists: 409,
 };
 
-export function applyRoutes({
-  s3,
-  directory,
-  accounts,
-  configuredBuckets = [],
-  logger,
-  signIn,
-  rateLimits,
-}: AdminOptions): Hono<AdminEnv> {
+export function applyRoutes(options: AdminOptions, rateLimits: StoredRateLimits): Hono<AdminEnv> {
+  const { s3, directory, accounts, configuredBuckets = [], logger, signIn } = options;
   const router = new Router(apply);
   if (directory === undefined) return router;
 

@@ -22,6 +22,8 @@ import { remoteRoutes } from '../remotes/routes.ts';
 import { replicationRoutes } from '../replication/routes.ts';
 import { siteRoutes } from '../sites/routes.ts';
 import { serveAdmin, type AdminServer } from '../server.ts';
+import { applyRoutes } from '../apply/routes.ts';
+import { minioUserRoutes } from '../users/minio_routes.ts';
 
 const region = 'us-east-1';
 const grants = [{ bucket: '*', actions: ['s3:*'] }];
@@ -148,6 +150,8 @@ beforeAll(async () => {
       quotaRoutes,
       (admin) => rateLimitRoutes({ ...admin, limits: failing(), providerAccounts: () => [] }),
       historyRoutes,
+      minioUserRoutes,
+      (admin) => applyRoutes(admin, failing()),
       () => remoteRoutes(failing()),
       () => encryptionRoutes(failing()),
       () => replicationRoutes(failing()),

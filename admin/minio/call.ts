@@ -8,9 +8,10 @@ import { Query } from '../../s3/http/query.ts';
 import { HttpError } from '../http/errors.ts';
 import type { AdminOptions } from '../options.ts';
 import { isDeniedByName, accessDenied, mayAdministerStore, withAction } from './rights.ts';
+import type { RemotePorts } from './operations/remotes.ts';
 
 interface CallParts extends Pick<SignedCall, 'credential' | 'currentCredential' | 'values' | 'nowMs'> {
-  readonly options: AdminOptions;
+  readonly options: AdminOptions & { readonly remotes: RemotePorts };
   readonly request: MinioAdminRequest;
   readonly action: string;
   readonly name: string;
@@ -19,7 +20,7 @@ interface CallParts extends Pick<SignedCall, 'credential' | 'currentCredential' 
 
 /** One call of MinIO's admin API, whose signature and body are verified. */
 export class MinioCall {
-  readonly options: AdminOptions;
+  readonly options: CallParts['options'];
   readonly request: MinioAdminRequest;
   readonly credential: Credential;
   readonly query: Query;

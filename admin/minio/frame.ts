@@ -31,7 +31,7 @@ import { SealedBodies } from './sealed_bodies.ts';
 const maxBodyBytes = 256 * 1024;
 const maxCalls = 64;
 
-export type MinioAdminOptions = MetricsOptions;
+export type MinioAdminOptions = MetricsOptions & MinioCall['options'];
 
 /** Signer and call of a request, set as they become known. The answer and the audit log use them. */
 interface Progress {

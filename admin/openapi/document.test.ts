@@ -3,13 +3,12 @@ import { expect, it } from 'vitest';
 import { features } from '../../server/features/list.ts';
 import { createAdminApp } from '../app.ts';
 import type { AdminOptions } from '../options.ts';
-import { siteRoutes } from '../sites/routes.ts';
 import { openApiDocument } from './document.ts';
 
 /** Stands for every option, so that the app has all optional routes, also those that are added later. */
 const everything: unknown = new Proxy(() => everything, {
   get: (_, name) => {
-    if (name === 'featureRoutes') return [...featureRoutes, () => siteRoutes(everything as never)];
+    if (name === 'featureRoutes') return featureRoutes;
     return name === Symbol.iterator ? () => [].values() : everything;
   },
   has: () => true,

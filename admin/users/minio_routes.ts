@@ -11,7 +11,8 @@ const generalWarnings = [
   'unlike in MinIO, listing the buckets needs s3:ListAllMyBuckets, and uploading an object with tags needs s3:PutObjectTagging',
 ];
 
-export function minioUserRoutes({ directory, accounts, signIn, hasMinioApi }: AdminOptions): Hono<AdminEnv> {
+export function minioUserRoutes(options: AdminOptions, hasMinioApi = false): Hono<AdminEnv> {
+  const { directory, accounts, signIn } = options;
   const router = new Router(minioUsers);
   if (directory === undefined) return router;
 

@@ -235,3 +235,8 @@ export function hostOf(roles: Roles, config: Config): string {
   const [only, ...others] = roles.nodes;
   return only !== undefined && others.length === 0 ? only.host : config.host;
 }
+
+/** Returns the names of the buckets that serve a directory. */
+export function servedBuckets({ buckets }: Config): string[] {
+  return buckets.flatMap(({ name, pathname }) => (pathname === undefined ? [] : [name]));
+}

@@ -3,19 +3,17 @@ import { DamageChecks, remainingDamage } from '../../backend/engine/content/dama
 import { maxListedDamage, type Damage } from '../../backend/engine/content/damage_list.ts';
 import { counted } from '../../base/text/counted.ts';
 import { sharedReading } from '../metrics/reading.ts';
-import { healthReading, type Feature, type FeatureGateway } from './feature.ts';
+import { healthReading, type Feature } from './feature.ts';
 
 type Reading = () => Promise<readonly Damage[] | undefined>;
 
-/** The warning and the names come from one reading, so that they agree. */
-const readings = new WeakMap<FeatureGateway<undefined>, Reading>();
-
 /** Tells `health` of the objects that reads have found damaged. */
-export const damage: Feature = {
-  warnings: (gateway) => {
+export const damage: Feature<undefined, Reading> = {
+  // The warning and the names come from one reading, so that they agree.
+  open: (gateway) => {
     const checks = new DamageChecks(gateway.engine);
     gateway.context.shutdown.add('the checks of damaged objects', () => checks.close());
-    const read = sharedReading(
+    return sharedReading(
       async () => {
         const list = await remainingDamage(gateway.engine);
         checks.startDue(list);
@@ -23,18 +21,17 @@ export const damage: Feature = {
       },
       { ...healthReading, keepMs: ({ length }) => (length === 0 ? 0 : 1000) },
     );
-    readings.set(gateway, read);
-    return async () => {
-      const list = await read();
-      if (list === undefined) return [unread('the list of damaged objects')];
-      const count = counted(new Set(list.map(nameOf)).size, 'object', 'objects');
-      const bound = list.length >= maxListedDamage ? 'at least ' : '';
-      const warning = `reads have failed on damaged or missing content of ${bound}${count}; check the disks`;
-      return list.length === 0 ? [] : [warning];
-    };
+  },
+  warnings: (gateway) => async () => {
+    const list = await gateway.part();
+    if (list === undefined) return [unread('the list of damaged objects')];
+    const count = counted(new Set(list.map(nameOf)).size, 'object', 'objects');
+    const bound = list.length >= maxListedDamage ? 'at least ' : '';
+    const warning = `reads have failed on damaged or missing content of ${bound}${count}; check the disks`;
+    return list.length === 0 ? [] : [warning];
   },
   suggestions: (gateway) => async () => {
-    const list = (await readings.get(gateway)?.()) ?? [];
+    const list = (await gateway.part()) ?? [];
     return [...new Map(list.map((one) => [nameOf(one), one]))].map(([name, { versionId = 'null' }]) => ({
       problem: `${name} is damaged`,
       remedy: `if its download still fails when all disks are back and repair has ended, upload it again from a copy or delete it; in a versioned bucket, delete its version ${versionId}`,

@@ -1,4 +1,3 @@
-/** Applies the file in `[apply]` of the config when a gateway starts. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { applyDeclaration } from '../../control/apply/apply.ts';
 import { planBuckets } from '../../control/apply/buckets.ts';
@@ -20,6 +19,9 @@ import type { S3App } from '../../s3/app.ts';
 import { UsageError } from '../errors.ts';
 import type { ProcessContext } from '../process/context.ts';
 import { patientForegroundClock } from '../../base/time/patient_clock.ts';
+import { applyRoutes } from '../../admin/apply/routes.ts';
+import type { Feature } from './feature.ts';
+import { storedLimits } from './rate_limits.ts';
 
 /** The start waits this long for the first attempt, so that `s3d ready` usually means that all is there. */
 const firstAttemptMs = 10_000;
@@ -41,11 +43,23 @@ interface Parts {
   readonly s3: S3App;
   readonly directory: Directory;
   readonly state: GlobalState;
-  readonly signIn?: () => SignInFacts;
+  readonly signIn?: (() => SignInFacts) | undefined;
   readonly rateLimits?: StoredRateLimits | undefined;
   /** Health of the store, without the declaration. */
   readonly view: Pick<ClusterView, 'obstacles'>;
 }
+
+/** Applies the declarations of administrators, and the file in `[apply]` of the config when a gateway starts. */
+export const declaredState: Feature<undefined, DeclaredState> = {
+  open: ({ context }) => new DeclaredState(context),
+  ownHealth: ({ part }) => part,
+  prepare: async ({ s3, signIn }, gateway) => {
+    const { directory } = gateway.identities;
+    await gateway.part.start({ ...gateway, s3, directory, signIn, rateLimits: storedLimits(gateway) });
+    return [];
+  },
+  routes: (admin, gateway) => applyRoutes(admin, storedLimits(gateway)),
+};
 
 export class DeclaredState {
   readonly #context: Context;

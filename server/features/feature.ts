@@ -11,37 +11,39 @@ import type { ChangeObserver } from '../../backend/object_changes.ts';
 import type { RemoteUses } from '../../backend/remotes/remote.ts';
 import type { StoredRemotes } from '../../backend/remotes/stored_remotes.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
-import type { Directory } from '../../iam/store/directory.ts';
 import type { ProcessContext } from '../process/context.ts';
 import type { JobBoard } from '../process/job_board.ts';
+import type { S3Mounts } from '../process/threads/offers.ts';
+import type { Identities } from './identities.ts';
 
 /**
  * Hooks by which a feature extends a gateway. `check`, `observer` and `worker` are called in each thread that has an
  * engine. The other hooks are called only in the main thread.
  */
-export interface Feature<Worker extends EngineWorker | undefined = undefined> {
+export interface Feature<Worker extends EngineWorker | undefined = undefined, Part = unknown> {
   /** Runs before the engine opens. Throws a UsageError if the config can't be used. */
   check?(context: ProcessContext): void;
   /** Creates the observer, which adds rows to each change of an object. */
   observer?(ports: EnginePorts, thread: FeatureThread): ChangeObserver;
   /** Creates the background worker. Only the main thread starts it and lists its job. */
   worker?(engine: EngineContext, thread: FeatureThread): Worker & EngineWorker;
-  metrics?(gateway: FeatureGateway<Worker>): void;
+  /** Creates the part that the hooks below share. */
+  open?(gateway: FeatureGateway<Worker>): Part;
+  metrics?(gateway: FeatureGateway<Worker, Part>): void;
   /** Returns the function that reads the warnings for `/health`. Anybody can call that route, so they must be cheap and name no bucket. */
-  warnings?(gateway: FeatureGateway<Worker>): () => Promise<Problem[]>;
+  warnings?(gateway: FeatureGateway<Worker, Part>): () => Promise<Problem[]>;
+  /** Returns the problems of this process alone, which `/health` shows last. With an obstacle, the process isn't ready. */
+  ownHealth?(gateway: FeatureGateway<Worker, Part>): { obstacles(): string[]; warnings(): string[] };
   /** Returns the function that reads what `health` suggests to administrators. Suggestions don't change its verdict. */
-  suggestions?(gateway: FeatureGateway<Worker>): () => Promise<readonly Suggestion[]>;
+  suggestions?(gateway: FeatureGateway<Worker, Part>): () => Promise<readonly Suggestion[]>;
   /** Runs before the admin listener opens. Returns what the routes of other subjects need from this feature. */
-  start?(
-    gateway: FeatureGateway<Worker>,
-  ): Pick<AdminOptions, 'history' | 'eventTargets' | 'rateLimits' | 'remotes'>;
+  start?(gateway: FeatureGateway<Worker, Part>): Pick<AdminOptions, 'history' | 'eventTargets'>;
   /** Runs before the S3 port opens, in a process that serves clients. Returns lines for the start's output. */
-  prepare?(
-    admin: Pick<AdminOptions, 's3'> & { readonly directory: Directory },
-    gateway: FeatureGateway<Worker>,
-  ): Promise<readonly string[]>;
+  prepare?(admin: AdminOptions, gateway: FeatureGateway<Worker, Part>): Promise<readonly string[]>;
   /** Returns routes that only administrators can call. */
-  routes?(admin: AdminOptions, gateway: FeatureGateway<Worker>): Hono<AdminEnv>;
+  routes?(admin: AdminOptions, gateway: FeatureGateway<Worker, Part>): Hono<AdminEnv>;
+  /** Returns APIs for the S3 port. They check their callers themselves. */
+  mounts?(admin: AdminOptions, gateway: FeatureGateway<Worker, Part>): Partial<S3Mounts>;
   /** Finds what keeps a remote from being removed. */
   readonly remoteUses?: RemoteUses;
 }
@@ -63,13 +65,17 @@ export interface OpenBackend {
   readonly state: GlobalState;
   readonly view: ClusterView;
   readonly usages: AdminOptions['usages'];
+  readonly identities: Identities;
+  readonly clientTrust: AdminOptions['clientTrust'];
   /** Yields a backup of the metadata. Absent for the filesystem backend. */
   readonly backupSource?: ((signal: AbortSignal) => AsyncIterable<Uint8Array>) | undefined;
 }
 
-export interface FeatureGateway<Worker> extends FeatureThread, OpenBackend {
+export interface FeatureGateway<Worker, Part = unknown> extends FeatureThread, OpenBackend {
   /** The feature's own worker. */
   readonly worker: Worker;
+  /** The result of the feature's own `open`. */
+  readonly part: Part;
   readonly remotes: StoredRemotes<DiskSource>;
   /** The `remoteUses` of all features. */
   readonly remoteUses: readonly RemoteUses[];

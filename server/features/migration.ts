@@ -40,7 +40,8 @@ export const migration: Feature<MigrationWorker> = {
     const read = sharedReading(() => disksViewOf(gateway), { waitMs: 1000 });
     return async () => (await read())?.steps ?? [];
   },
-  prepare: (admin, gateway) => moveInAtStart(gateway, { ...admin, ...portsOf(gateway) }),
+  prepare: ({ s3 }, gateway) =>
+    moveInAtStart(gateway, { s3, directory: gateway.identities.directory, ...portsOf(gateway) }),
   routes: (admin, gateway) =>
     migrationRoutes(admin, {
       ...portsOf(gateway),

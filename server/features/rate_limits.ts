@@ -4,7 +4,6 @@ import type { Feature, OpenBackend } from './feature.ts';
 
 /** Lets administrators set the rates of tenants. The S3 API of each thread holds them to these. */
 export const rateLimits: Feature = {
-  start: (gateway) => ({ rateLimits: storedLimits(gateway) }),
   routes: (admin, gateway) =>
     rateLimitRoutes({
       ...admin,
@@ -16,6 +15,6 @@ export const rateLimits: Feature = {
     }),
 };
 
-function storedLimits({ state, engine }: OpenBackend): StoredRateLimits {
+export function storedLimits({ state, engine }: OpenBackend): StoredRateLimits {
   return new StoredRateLimits(state, engine.requireFormat);
 }

@@ -16,16 +16,11 @@ import { diskSourceOf } from './minio_disks.ts';
 
 /** Lets administrators add, change and remove other S3 stores. */
 export const remotes: Feature = {
-  start: (gateway) => ({ remotes: { control: controlOf(gateway), engine: gateway.engine } }),
-  routes: (_admin, gateway) => remoteRoutes(controlOf(gateway)),
+  routes: (_admin, gateway) => remoteRoutes(remoteControl(gateway)),
 };
 
-function controlOf({
-  context,
-  engine,
-  remotes: stored,
-  remoteUses,
-}: FeatureGateway<undefined>): RemoteControl {
+export function remoteControl(gateway: FeatureGateway<undefined>): RemoteControl {
+  const { context, engine, remotes: stored, remoteUses } = gateway;
   const ofBackups: RemoteUses = async (_state, name) =>
     name === context.config.backup?.remote ? ['[backup] in the config'] : [];
   return new RemoteControl({

@@ -8,8 +8,17 @@ import type { StoredRemotes } from '../../backend/remotes/stored_remotes.ts';
 import type { Feature, FeatureThread, OpenBackend } from './feature.ts';
 import { features } from './list.ts';
 import { openRemotes } from './remotes.ts';
+import type { S3Mounts } from '../process/threads/offers.ts';
 
-type Preparation = (admin: Parameters<NonNullable<Feature['prepare']>>[0]) => Promise<readonly string[]>;
+/** The hooks of all features, joined in the order of the list. */
+interface StartedFeatures {
+  readonly warnings: readonly (() => Promise<Problem[]>)[];
+  readonly suggestions: readonly (() => Promise<readonly Suggestion[]>)[];
+  readonly ownHealth: readonly ReturnType<NonNullable<Feature['ownHealth']>>[];
+  readonly admin: Pick<AdminOptions, 'featureRoutes' | 'history' | 'eventTargets'>;
+  mounts(admin: AdminOptions): S3Mounts;
+  prepare(admin: AdminOptions): Promise<string[]>;
+}
 
 /** Connects all features with the engine of a thread, and in the main thread with the admin listener. */
 export class ThreadFeatures {
@@ -43,41 +52,40 @@ export class ThreadFeatures {
     };
   }
 
-  /** Registers the metrics and starts the features. Returns their warnings, and their options for the admin listener. */
-  start(backend: OpenBackend): {
-    readonly warnings: readonly (() => Promise<Problem[]>)[];
-    readonly suggestions: readonly (() => Promise<readonly Suggestion[]>)[];
-    readonly preparations: readonly Preparation[];
-    readonly admin: Pick<
-      AdminOptions,
-      'featureRoutes' | 'history' | 'eventTargets' | 'rateLimits' | 'remotes'
-    >;
-  } {
+  /** Registers the metrics and starts the features. */
+  start(backend: OpenBackend): StartedFeatures {
     const remotes = this.#remotes;
     assert(remotes !== undefined, 'the engine is not open yet');
     const remoteUses = features.flatMap((feature) => feature.remoteUses ?? []);
-    const warnings = [];
-    const suggestions = [];
-    const featureRoutes = [];
-    const preparations: Preparation[] = [];
+    const shared = { ...this.#thread, ...backend, remotes, remoteUses, part: undefined };
     const offers = {};
-    for (const feature of features) {
-      const gateway = {
-        ...this.#thread,
-        ...backend,
-        remotes,
-        remoteUses,
-        worker: this.#workers.get(feature),
-      };
+    const started = features.map((feature) => {
+      const unopened = { ...shared, worker: this.#workers.get(feature) };
+      const gateway = { ...unopened, part: feature.open?.(unopened) };
       feature.metrics?.(gateway);
       Object.assign(offers, feature.start?.(gateway));
-      if (feature.warnings !== undefined) warnings.push(feature.warnings(gateway));
-      if (feature.suggestions !== undefined) suggestions.push(feature.suggestions(gateway));
-      const prepare = feature.prepare?.bind(feature);
-      if (prepare !== undefined) preparations.push((admin) => prepare(admin, gateway));
+      return { feature, gateway, warnings: feature.warnings?.(gateway) };
+    });
+    const featureRoutes = started.flatMap(({ feature, gateway }) => {
       const routes = feature.routes?.bind(feature);
-      if (routes !== undefined) featureRoutes.push((admin: AdminOptions) => routes(admin, gateway));
-    }
-    return { warnings, suggestions, preparations, admin: { ...offers, featureRoutes } };
+      return routes === undefined ? [] : (admin: AdminOptions) => routes(admin, gateway);
+    });
+    return {
+      warnings: started.flatMap(({ warnings }) => warnings ?? []),
+      suggestions: started.flatMap(({ feature, gateway }) => feature.suggestions?.(gateway) ?? []),
+      ownHealth: started.flatMap(({ feature, gateway }) => feature.ownHealth?.(gateway) ?? []),
+      admin: { ...offers, featureRoutes },
+      mounts: (admin) =>
+        Object.assign(
+          {},
+          ...started.map(({ feature, gateway }) => feature.mounts?.(admin, gateway)),
+        ) as S3Mounts,
+      prepare: async (admin) => {
+        const lines = [];
+        for (const { feature, gateway } of started)
+          lines.push(...((await feature.prepare?.(admin, gateway)) ?? []));
+        return lines;
+      },
+    };
   }
 }

@@ -1,4 +1,3 @@
-import assert from 'node:assert';
 import { getCACertificates } from 'node:tls';
 import type { Registry } from 'prom-client';
 import { PolicySurvey } from '../../admin/access/policy_survey.ts';
@@ -10,9 +9,7 @@ import type { ClusterMaintenance } from '../../admin/maintenance/ports.ts';
 import type { AdminOptions, JoinEndpoint } from '../../admin/options.ts';
 import type { RecoveryKeyControl } from '../../admin/recovery_key/ports.ts';
 import { serveAdmin } from '../../admin/server.ts';
-import type { MinioAdminApi } from '../../auth/minio_admin_api.ts';
 import type { SignInFacts } from '../../auth/policy/warnings.ts';
-import type { SiteApi } from '../../auth/site_calls.ts';
 import type { Engine } from '../../backend/engine/engine.ts';
 import { resetTagIndex } from '../../backend/engine/objects/tag_backfill.ts';
 import { readUsages } from '../../backend/state/read_usage.ts';
@@ -22,7 +19,7 @@ import type { S3App } from '../../s3/app.ts';
 import { LockService } from '../../s3db/locks/lock_service.ts';
 import { listenAny } from '../../transport/listen_any.ts';
 import { expiryMetric, expiryWarnings } from '../certificates/expiry.ts';
-import { adminAddress, adminUsesTls, hostOf } from '../config/roles.ts';
+import { adminAddress, adminUsesTls, hostOf, servedBuckets } from '../config/roles.ts';
 import type { OpenBackend } from '../features/feature.ts';
 import { idlePolicyLines, signInFacts } from '../features/policy_warnings.ts';
 import type { ThreadFeatures } from '../features/thread_features.ts';
@@ -36,7 +33,6 @@ import { openListeners, s3Listener } from '../process/listener_failure.ts';
 import { StopNotice } from '../process/stop_notice.ts';
 import type { GatewayHost } from '../process/threads/gateway_threads.ts';
 import { readVersion } from '../version.ts';
-import { DeclaredState } from '../features/declared_state.ts';
 import type { JobBoard } from '../process/job_board.ts';
 import { metricsReaders } from './metrics_token.ts';
 import { providerChecks, ruleWarnings } from './provider_checks.ts';
@@ -45,7 +41,6 @@ import { openPublicCertificates } from './public_certificates.ts';
 import { openQueryApi } from './query_api.ts';
 import { openUsers } from './runtime_users.ts';
 import { drainMs, openS3App, serveClients } from './s3_listener.ts';
-import { openSites } from '../features/sites.ts';
 import { connectionControl } from './stored_connections.ts';
 import type { StoredSettings } from './stored_settings.ts';
 import type { PortSharer } from '../../base/threads/connection_spread.ts';
@@ -60,7 +55,7 @@ const maxUsageRows = 100_000;
  */
 export async function startGateway(
   context: ProcessContext,
-  served: Omit<OpenBackend, 'usages'> & {
+  served: Omit<OpenBackend, 'usages' | 'identities' | 'clientTrust'> & {
     readonly backend: Engine;
     readonly features: ThreadFeatures;
     readonly registry: Registry;
@@ -76,7 +71,6 @@ export async function startGateway(
   const { config, roles, identity, shutdown, logger, clock, onReload, threads } = context;
   const { backend, engine, state, registry, control, join, jobs } = served;
   const notice = new StopNotice();
-  const declared = new DeclaredState(context);
   // The admin listener opens first, and must not invite clients to a closed port.
   let starting = context.flags.shardsOnly ? [] : ['this process is starting: its S3 port is not open yet'];
   const ofStore = {
@@ -93,7 +87,11 @@ export async function startGateway(
         await Promise.all([ofStore.suggestions?.() ?? [], ...features.suggestions.map((read) => read())])
       ).flat(),
     obstacles: () =>
-      notice.obstacles(async () => [...starting, ...(await ofStore.obstacles()), ...declared.obstacles()]),
+      notice.obstacles(async () => [
+        ...starting,
+        ...(await ofStore.obstacles()),
+        ...features.ownHealth.flatMap((own) => own.obstacles()),
+      ]),
     warnings: async () => [
       ...(
         await Promise.all([
@@ -102,12 +100,11 @@ export async function startGateway(
           // During the start, `[apply]` may still make what the rules name.
           starting.length === 0 ? checkRules() : [],
           ...features.warnings.map((read) => read()),
-          sites.warnings(),
         ])
       ).flat(),
       ...expiryWarnings(identity.used(), clock()),
       ...jobs.warnings(),
-      ...declared.warnings(),
+      ...features.ownHealth.flatMap((own) => own.warnings()),
     ],
   };
   expiryMetric(registry, identity.used);
@@ -135,57 +132,32 @@ export async function startGateway(
   const metrics = s3Metrics(registry);
   const health = healthOf(view);
   const queryApi = openQueryApi(context, { identities, backend });
-  let minioApi: Promise<MinioAdminApi> | undefined;
-  const minioAdmin: MinioAdminApi = async (request) => {
-    minioApi ??= import('../../admin/minio/frame.ts').then(({ minioAdminApi }) =>
-      minioAdminApi({ ...adminOptions, credentials, clock, host }),
-    );
-    return (await minioApi)(request);
-  };
-  const siteApi: SiteApi = (call) => sites.answer(call);
-  const app = openS3App(context, {
+  const app: S3App = openS3App(context, {
     backend,
     state,
     credentials,
     queryApi,
-    minioAdmin,
-    siteApi,
+    mounts: () => mounts,
     metrics,
     health,
     jobs,
   });
   jobs.include(() => context.threads?.figures.flatMap((thread) => thread.jobs) ?? []);
   const usages: OpenBackend['usages'] = () => readUsages(engine.state, { maxRows: maxUsageRows });
-  const features = served.features.start({
-    engine,
-    state,
-    view: ofStore,
-    usages,
-    backupSource: served.backupSource,
-  });
   const trustOf: AdminOptions['clientTrust'] =
     config.tls && certificate !== undefined
       ? (name) =>
           clientTrust(config, { host: name, own: { cert: certificate.cert, caFile: context.flags.tlsCa } })
       : undefined;
-  const { remotes, featureRoutes = [] } = features.admin;
-  assert(remotes !== undefined, 'a feature has the remotes');
-  const servedBuckets = config.buckets.flatMap(({ name, pathname }) =>
-    pathname === undefined ? [] : [name],
-  );
-  const sites = openSites(context, {
-    served: servedBuckets,
-    engine,
-    state,
-    identities,
-    jobs,
-    remotes: remotes.control,
+  const features = served.features.start({
+    ...{ engine, state, usages, identities },
+    view: ofStore,
     clientTrust: trustOf,
+    backupSource: served.backupSource,
   });
   let s3App: S3App | undefined;
   const adminOptions = {
     ...features.admin,
-    featureRoutes: [...featureRoutes, sites.routes],
     view,
     control,
     join,
@@ -197,7 +169,6 @@ export async function startGateway(
     access: { configured: config.auth.map(toCredential), clock },
     signIn,
     policySurvey,
-    hasMinioApi: config.minio.api,
     clientTrust: trustOf,
     configuredBuckets: config.buckets,
     website: config.website,
@@ -205,7 +176,7 @@ export async function startGateway(
     maintenance: {
       version: readVersion,
       inspector: backend.inspector,
-      servedBuckets: served.cluster === undefined ? servedBuckets : [],
+      servedBuckets: served.cluster === undefined ? servedBuckets(config) : [],
       cluster: served.cluster,
     },
     jobs,
@@ -263,6 +234,7 @@ export async function startGateway(
     certificateFor,
     proxy: config.proxy,
   };
+  const mounts = features.mounts(adminOptions);
   const s3 = s3Listener(config);
   const setBy =
     config.admin.port === undefined
@@ -301,17 +273,7 @@ export async function startGateway(
     return { url: adminUrl, lines: [`admin ${adminUrl}`] };
   }
 
-  const prepared: string[] = [];
-  for (const prepare of features.preparations) prepared.push(...(await prepare({ s3: app, directory })));
-  await sites.start();
-  await declared.start({
-    s3: app,
-    directory,
-    state,
-    signIn,
-    view: ofStore,
-    rateLimits: features.admin.rateLimits,
-  });
+  const prepared = await features.prepare(adminOptions);
   // PostgreSQL may have connections only for the main thread.
   const gatewayThreads = threads?.gateways === 1 ? undefined : threads;
   if (threads !== undefined && (config.tls || config.backend === 'distributed')) {
@@ -334,8 +296,7 @@ export async function startGateway(
     shareStorage: served.shareStorage,
     verifyPassword: (login) => identities.providers.verifyPassword(login),
     checkGuess: identities.checkGuess,
-    minioAdmin,
-    siteApi,
+    mounts,
   }) ?? listen());
   clients.server = server;
   s3App = app;

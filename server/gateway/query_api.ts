@@ -8,13 +8,13 @@ import { assumeRoleWithLdapIdentity } from '../../iam/sts/ldap_identity.ts';
 import { assumeRoleWithWebIdentity } from '../../iam/sts/web_identity.ts';
 import { accessExplainer } from '../../s3/access/explain.ts';
 import type { ProcessContext } from '../process/context.ts';
-import type { openUsers } from './runtime_users.ts';
+import type { Identities } from '../features/identities.ts';
 
 /** Creates the IAM and STS APIs of a thread. */
 export function openQueryApi(
   context: ProcessContext,
   gateway: {
-    readonly identities: ReturnType<typeof openUsers>;
+    readonly identities: Identities;
     readonly backend: Backend;
     /** Default: the providers of `identities`. */
     readonly ldap?: Pick<Providers, 'verifyPassword'>;

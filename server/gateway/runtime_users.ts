@@ -5,11 +5,10 @@ import { SiteKeys } from '../../iam/credentials/site_keys.ts';
 import { TokenSealer } from '../../iam/credentials/tokens.ts';
 import { UserCredentials } from '../../iam/credentials/user_credentials.ts';
 import { refreshLastingKeys } from '../../iam/login/lasting_keys.ts';
-import { guessChecker, type CheckGuess } from '../../iam/login/password_guesses.ts';
+import { guessChecker } from '../../iam/login/password_guesses.ts';
 import { Passwords } from '../../iam/login/passwords.ts';
 import type { Providers } from '../../iam/providers/providers.ts';
 import type { EntityChange } from '../../iam/store/audit.ts';
-import type { Directory } from '../../iam/store/directory.ts';
 import { changeWarnings } from '../../iam/store/documents.ts';
 import type { ExternalIdentity } from '../../iam/store/entities.ts';
 import { fitsIntoToken, storeContext } from '../../iam/store/login_contexts.ts';
@@ -22,28 +21,13 @@ import { signInFacts } from '../features/policy_warnings.ts';
 import type { ProcessContext } from '../process/context.ts';
 import { openCredentials } from '../process/credentials.ts';
 import { openProviders } from './providers.ts';
+import type { Identities } from '../features/identities.ts';
 
 /** For one transaction, which can be an import of thousands of policies. */
 const maxLoggedWarnings = 20;
 
 /** Opens the users and access keys of the config, and those in the database, which can be changed at run time. */
-export function openUsers(
-  context: ProcessContext,
-  state: GlobalState,
-): {
-  readonly directory: Directory;
-  readonly users: UserStore;
-  readonly credentials: UserCredentials;
-  readonly sessions: Sessions;
-  readonly providers: Providers;
-  readonly sealer: SecretSealer;
-  readonly siteKeys: SiteKeys;
-  /** The one queue of this thread for hashing passwords. */
-  readonly passwords: Passwords;
-  /** Counts wrong secrets for `checkGuess`, and for the admin listener with its console. */
-  readonly loginThrottle: LoginThrottle;
-  readonly checkGuess: CheckGuess;
-} {
+export function openUsers(context: ProcessContext, state: GlobalState): Identities {
   const { config, settings, identity, clock, threads, mainThread, logger } = context;
   const sealer = new SecretSealer({ clusterSecret: identity.secret, randomBytes });
   const changes = (threads ?? mainThread)?.identityChanges ?? new Int32Array(1);

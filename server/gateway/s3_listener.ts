@@ -1,8 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import type { ServedRequest } from '../../base/async/admission.ts';
-import type { MinioAdminApi } from '../../auth/minio_admin_api.ts';
 import type { QueryApi } from '../../auth/query_api.ts';
-import type { SiteApi } from '../../auth/site_calls.ts';
 import type { Engine } from '../../backend/engine/engine.ts';
 import { RateLimiter } from '../../backend/rate_limits/rate_limiter.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
@@ -25,6 +23,7 @@ import { openListeners, s3Listener } from '../process/listener_failure.ts';
 import type { JobBoard } from '../process/job_board.ts';
 import { notificationTypes } from '../features/events.ts';
 import { openTransferMemory } from './transfer_memory.ts';
+import type { S3Mounts } from '../process/threads/offers.ts';
 
 /** Maximum time for running requests to finish when the process stops. */
 export const drainMs = 20_000;
@@ -40,8 +39,8 @@ export function openS3App(
     readonly state: GlobalState;
     readonly credentials: UserCredentials;
     readonly queryApi: QueryApi;
-    readonly minioAdmin: MinioAdminApi;
-    readonly siteApi: SiteApi;
+    /** Called for each request, because the features that answer need this app first. */
+    readonly mounts: () => S3Mounts;
     readonly metrics: S3Metrics;
     readonly health: Health;
     readonly jobs: Pick<JobBoard, 'add'>;
@@ -101,8 +100,8 @@ export function openS3App(
       hosts: config.admin.hosts,
     },
     queryApi: gateway.queryApi,
-    siteApi: gateway.siteApi,
-    minioAdmin: config.minio.api ? gateway.minioAdmin : undefined,
+    siteApi: (call) => gateway.mounts().siteApi(call),
+    minioAdmin: config.minio.api ? (request) => gateway.mounts().minioAdmin(request) : undefined,
     changes: config.minio.api ? backend.changes : undefined,
     accessLog,
     rateLimiter,

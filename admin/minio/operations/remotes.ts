@@ -3,13 +3,13 @@ import type { EngineContext } from '../../../backend/engine/context.ts';
 import { RemoteError } from '../../../backend/remotes/remote.ts';
 import { ControlRefusedError } from '../../../control/refused_error.ts';
 import { validBody } from '../../http/validation.ts';
-import type { AdminOptions } from '../../options.ts';
 import { remotes as api, type Remote, type RemoteFields } from '../../remotes/api.ts';
 import { checkedEndpoint } from '../../../control/remotes/checks.ts';
 import { probeRemote } from '../../../control/remotes/probe.ts';
 import { badRequest, unsupported } from './refusals.ts';
+import type { RemoteControl } from '../../../control/remotes/remote_control.ts';
 
-export type RemotePorts = NonNullable<AdminOptions['remotes']>;
+export type RemotePorts = { readonly control: RemoteControl; readonly engine: EngineContext };
 
 /** Remotes with this prefix were made for one target or tier, and are removed with it. */
 export const ownPrefix = 'mc-';

@@ -149,6 +149,6 @@ async function bucketOf(call: MinioCall): Promise<Bucket> {
 }
 
 function portsOf({ options: { remotes, tiers } }: MinioCall): TierPorts {
-  assert(remotes !== undefined && tiers !== undefined, 'every gateway has remotes and tiers');
+  assert(tiers !== undefined, 'every gateway has tiers');
   return { ...remotes, tiers };
 }

@@ -8,6 +8,7 @@ import { freePortBlock } from '../../../base/testing/free_ports.ts';
 import { exportZip } from '../../../iam/minio/testing/export_zip.ts';
 import { memoryDirectory } from '../../../iam/testing/memory_directory.ts';
 import { runInProcess } from '../testing/run_in_process.ts';
+import { minioUserRoutes } from '../../../admin/users/minio_routes.ts';
 
 const main = {
   accessKeyId: 'AKMAIN',
@@ -26,6 +27,7 @@ test("user import takes MinIO's zip, and prints what it leaves out", async () =>
   const server = await serveAdmin({
     ...{ host: '127.0.0.1', port, directory, region, mayReadMetrics: () => false },
     view: {},
+    featureRoutes: [minioUserRoutes],
     authenticate: administrators({ credentials, region, clock: Date.now }),
     logger: { debug: ignore, info: ignore, warn: ignore, error: ignore },
   } as unknown as Parameters<typeof serveAdmin>[0]);

@@ -16,7 +16,14 @@ import type { S3Server } from '../../../s3/server.ts';
 import { readVersion } from '../../version.ts';
 import type { ThreadContext } from '../thread_context.ts';
 import { Demand, type Load, type LoadMeter } from './demand.ts';
-import type { GatewayFigures, GatewayHostOffer, GatewayOffer, Secrets, SharedByThreads } from './offers.ts';
+import type {
+  GatewayFigures,
+  GatewayHostOffer,
+  GatewayOffer,
+  S3Mounts,
+  Secrets,
+  SharedByThreads,
+} from './offers.ts';
 import { stopAll, Thread } from './thread.ts';
 
 const checkEveryMs = 1000;
@@ -24,10 +31,8 @@ const retry = { firstMs: 10_000, maxMs: 3_600_000 };
 const noLoad: Load = { busy: 0, running: 0, requests: 0 };
 
 /** Parts of the main thread that the gateway threads need. */
-export interface GatewayHost extends Pick<
-  GatewayHostOffer,
-  'verifyPassword' | 'checkGuess' | 'minioAdmin' | 'siteApi'
-> {
+export interface GatewayHost extends Pick<GatewayHostOffer, 'verifyPassword' | 'checkGuess'> {
+  readonly mounts: S3Mounts;
   readonly metrics: S3Metrics;
   readonly health: Health;
   /** Gives a new thread its connections to the storage of this process. */
@@ -167,8 +172,7 @@ export class GatewayThreads {
       health,
       verifyPassword,
       checkGuess,
-      minioAdmin: this.#options.minioAdmin,
-      siteApi: this.#options.siteApi,
+      ...this.#options.mounts,
       pass: this.#pass,
     };
     const thread = new Thread<GatewayOffer>(

@@ -122,8 +122,14 @@ export interface GatewayFigures {
   readonly jobs: readonly JobStatus[];
 }
 
+/** APIs that features mount on the S3 port. They run only on the main thread. */
+export interface S3Mounts {
+  readonly minioAdmin: MinioAdminApi;
+  readonly siteApi: SiteApi;
+}
+
 /** Offer of the main thread to a gateway thread. */
-export interface GatewayHostOffer {
+export interface GatewayHostOffer extends S3Mounts {
   /** Counts the requests since the last report, for the metrics and the history. */
   report(
     figures: GatewayFigures & {
@@ -136,8 +142,5 @@ export interface GatewayHostOffer {
   /** The main thread counts wrong passwords for all, so that more threads don't allow more guesses. */
   verifyPassword: Providers['verifyPassword'];
   checkGuess: CheckGuess;
-  /** The operations of administrators exist only on the main thread. */
-  minioAdmin: MinioAdminApi;
-  siteApi: SiteApi;
   pass(socket: Socket, to: number): void;
 }

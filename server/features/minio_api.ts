@@ -1,0 +1,23 @@
+import { minioUserRoutes } from '../../admin/users/minio_routes.ts';
+import type { MinioAdminApi } from '../../auth/minio_admin_api.ts';
+import { hostOf } from '../config/roles.ts';
+import type { Feature } from './feature.ts';
+import { remoteControl } from './remotes.ts';
+
+/** Imports MinIO's users, and answers its admin API, which is loaded for the first call. */
+export const minioApi: Feature = {
+  routes: (admin, { context }) => minioUserRoutes(admin, context.config.minio.api),
+  mounts: (admin, gateway) => {
+    const { config, roles, clock } = gateway.context;
+    const { credentials, loginThrottle } = gateway.identities;
+    const remotes = { control: remoteControl(gateway), engine: gateway.engine };
+    const options = { ...admin, credentials, loginThrottle, clock, remotes, host: hostOf(roles, config) };
+    let api: Promise<MinioAdminApi> | undefined;
+    return {
+      minioAdmin: async (request) => {
+        api ??= import('../../admin/minio/frame.ts').then(({ minioAdminApi }) => minioAdminApi(options));
+        return (await api)(request);
+      },
+    };
+  },
+};
