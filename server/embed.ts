@@ -85,16 +85,17 @@ export async function openFilesystemBackend(options: FilesystemBackendOptions): 
  */
 export async function openDistributedBackend(options: EmbedOptions): Promise<EmbeddedBackend> {
   checkEmbedOptions(options);
-  const {
-    loadConfig,
-    Settings,
-    refuseExampleKeys,
-    OwnDisks,
-    openIdentity,
-    createRegistry,
-    startDatabases,
-    openDistributed,
-  } = await loadClusterParts();
+  // The modules that only a cluster needs (QUIC, certificates, HTTP clients) take ten times as long to load as the
+  // filesystem backend, so they are loaded only here.
+  const { loadConfig } = await import('./config/load.ts');
+  const { Settings } = await import('./config/settings.ts');
+  const { refuseExampleKeys } = await import('./process/credentials.ts');
+  const { OwnDisks } = await import('./disks/own_disks.ts');
+  const { openIdentity } = await import('./certificates/cluster_identity.ts');
+  const { createRegistry } = await import('./metrics/registry.ts');
+  const { startDatabases } = await import('./database/databases.ts');
+  // The check for unused exports recognizes a dynamic import only in this form.
+  const openDistributed = await import('./backends/distributed.ts').then((parts) => parts.openDistributed);
   const node = options.node === undefined ? [] : ['-node', String(options.node)];
   const flags = parseFlags(['-backend', 'distributed', '-config', options.configFile, ...node], {});
   const config = withEmbeddedDatabase(
@@ -156,32 +157,6 @@ function closingAll(engine: Engine, close: () => Promise<boolean>): Engine {
       return typeof value === 'function' ? (value.bind(target) as unknown) : value;
     },
   });
-}
-
-/**
- * Loads the modules that only a cluster needs (QUIC, certificates, HTTP clients). This takes ten times as long as
- * loading the filesystem backend, so it happens only when a cluster is opened.
- */
-async function loadClusterParts() {
-  const { loadConfig } = await import('./config/load.ts');
-  const { Settings } = await import('./config/settings.ts');
-  const { refuseExampleKeys } = await import('./process/credentials.ts');
-  const { OwnDisks } = await import('./disks/own_disks.ts');
-  const { openIdentity } = await import('./certificates/cluster_identity.ts');
-  const { createRegistry } = await import('./metrics/registry.ts');
-  const { startDatabases } = await import('./database/databases.ts');
-  // The check for unused exports recognizes a dynamic import only in this form.
-  const openDistributed = await import('./backends/distributed.ts').then((parts) => parts.openDistributed);
-  return {
-    loadConfig,
-    Settings,
-    refuseExampleKeys,
-    OwnDisks,
-    openIdentity,
-    createRegistry,
-    startDatabases,
-    openDistributed,
-  };
 }
 
 async function openDefaultLogger(): Promise<Logger> {

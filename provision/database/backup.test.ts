@@ -3,8 +3,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { BackupDamagedError, encodeBackup, type BackupRow } from '../../s3db/state/backup_file.ts';
+import { decodeBatch } from '../../s3db/wire/command.ts';
 import { UsageError } from '../../server/errors.ts';
-import { backUp, publishFile, readBackup } from './backup.ts';
+import { backUp, publishFile, readBackup, restore } from './backup.ts';
 
 type Source = Parameters<typeof backUp>[0];
 
@@ -97,5 +98,38 @@ describe('publishFile, where the file system has no hard links', () => {
     await writeFile(file, 'of somebody else');
     await expect(publishFile(join(directory, 'partial'), file, noLinks)).rejects.toThrow('is there already');
     expect(await readFile(file, 'utf8')).toBe('of somebody else');
+  });
+});
+
+describe('the parts of a restore', () => {
+  const reporter = { note: () => undefined, warn: () => undefined, progress: () => undefined };
+
+  /** Returns a database that has `taken` parts already, and passes the rows of each further one to `onPart`. */
+  function target(taken: number, onPart: (rows: number) => void): Parameters<typeof restore>[0] {
+    return {
+      askLeader: async ({ path, body }) => {
+        if (path.includes('/part/')) onPart(decodeBatch(body!).operations.length);
+        return { parts: taken };
+      },
+    };
+  }
+
+  test.each([0, 2])('are the same if the database has %i of them already', async (taken) => {
+    await backUp(database(9000), file);
+    const sizes: number[] = [];
+    await restore(
+      target(taken, (rows) => sizes.push(rows)),
+      file,
+      reporter,
+    );
+    expect(sizes).toEqual([4080, 4080, 840].slice(taken));
+  });
+
+  test('end with the error of one that is refused', async () => {
+    await backUp(database(9000), file);
+    const refusing = target(0, () => {
+      throw new Error('refused');
+    });
+    await expect(restore(refusing, file, reporter)).rejects.toThrow(/^refused$/);
   });
 });

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { link, open, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import type { Operation } from '../../s3db/database.ts';
+import type { Operation, ScanPage, ScanRequest } from '../../s3db/database.ts';
 import { backupRows, recordBackup } from '../../backend/state/backup_rows.ts';
 import { decodeBackup, putOf, type BackupEnd, type BackupHead } from '../../s3db/state/backup_file.ts';
 import { encodeBatch } from '../../s3db/wire/command.ts';
@@ -12,12 +12,7 @@ import type { UsedKey } from '../../backend/content/encryption/key_register.ts';
 import { UsageError } from '../../server/errors.ts';
 import type { Reporter } from '../reporter.ts';
 import { keysInUse } from './backup_keys.ts';
-import {
-  DatabaseRefusedError,
-  post,
-  type DatabaseAdmin,
-  type RowRange,
-} from '../../server/database/database_admin.ts';
+import { DatabaseRefusedError, post, type DatabaseAdmin } from '../../server/database/database_admin.ts';
 import { isThere } from '../../base/files/is_there.ts';
 import { hasCode } from '../../base/system_errors.ts';
 
@@ -100,7 +95,7 @@ function nameIsTaken(file: string): UsageError {
  * is kept until there is a newer backup.
  */
 export async function recordOf(
-  database: { scan(range: RowRange): ReturnType<DatabaseAdmin['scan']> },
+  database: { scan(request: ScanRequest): Promise<Pick<ScanPage, 'items'>> },
   { logTime, created, index }: BackupHead,
 ): Promise<readonly Operation[]> {
   const { items } = await database.scan({ table: 'state', prefix: backupRows.key, limit: 100 });
@@ -110,7 +105,7 @@ export async function recordOf(
 
 /** Restores a backup into an empty database. Another call continues an interrupted restore. */
 export async function restore(
-  database: DatabaseAdmin,
+  database: Pick<DatabaseAdmin, 'askLeader'>,
   file: string,
   reporter: Reporter,
 ): Promise<CheckedBackup> {

@@ -7,7 +7,7 @@ import {
   type Call,
   type EndpointOptions,
 } from '../../s3db/client/client_endpoint.ts';
-import { essential, type Operation } from '../../s3db/database.ts';
+import { essential, type Operation, type ScanPage, type ScanRequest } from '../../s3db/database.ts';
 import type { StatusInfo } from '../../s3db/server/database_service.ts';
 import { formatAddress } from '../../base/http/address.ts';
 import { readPemFile, TextEncodingError } from '../../base/files/text_file.ts';
@@ -32,12 +32,6 @@ interface Address {
   readonly id: number;
   readonly host: string;
   readonly port: number;
-}
-
-export interface RowRange {
-  readonly table: string;
-  readonly prefix: Uint8Array;
-  readonly limit: number;
 }
 
 const callMs = 30_000;
@@ -163,9 +157,9 @@ export class DatabaseAdmin {
 
   /** Returns the first rows with a prefix. Fails like `askLeader`. */
   async scan(
-    { table, prefix, limit }: RowRange,
+    { table, prefix, limit }: Pick<ScanRequest, 'table' | 'prefix' | 'limit'>,
     limitMs?: number,
-  ): Promise<{ readonly items: readonly { readonly key: Uint8Array; readonly value: Uint8Array }[] }> {
+  ): Promise<Pick<ScanPage, 'items'>> {
     const path = `/v1/scan/${table}?prefix=${Buffer.from(prefix).toString('hex')}&limit=${limit}`;
     const page = await this.askLeader({ method: 'GET', path, headers: {} }, limitMs);
     const items = (page['items'] as readonly { key: string; value: string }[]).map(({ key, value }) => ({
