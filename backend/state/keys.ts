@@ -227,6 +227,11 @@ export const stateKeys = [
 type PatternOf<Subject> = Subject extends { readonly keys: infer Keys } ? keyof Keys : never;
 type StartOf<Pattern> = Pattern extends `${infer Start}{${string}` ? Start : Pattern;
 
+/** A declared key that names a bucket, up to its first part that varies. */
+export type BucketKeyStart = StartOf<
+  Extract<PatternOf<(typeof stateKeys)[number]>, `${string}{bucket${string}`>
+>;
+
 /** A declared key, up to its first part that varies. */
 export type KeyStart = StartOf<PatternOf<(typeof stateKeys)[number]>>;
 

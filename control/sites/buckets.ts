@@ -15,28 +15,19 @@ import { BackendError } from '../../backend/errors.ts';
 import { updateProgress } from '../../backend/replication/status.ts';
 import { isPaired, replicationOf } from '../../backend/replication_configuration.ts';
 import { scanPages } from '../../backend/state/state_rows.ts';
-import { publicAccessSwitches } from '../../s3/access/bucket_access.ts';
 import { settingTable } from '../../s3/settings/table.ts';
 import { essential } from '../../s3db/database.ts';
 import { asValues, isAbsent, type Conflict, type Values } from './entries.ts';
-import { inBoth, narrowerPolicy } from '../../auth/policy/narrower.ts';
 import type { Arrival, Existing, Refusal, Subject } from './subject.ts';
 
 type Changes = Partial<Record<BucketSetting, string | undefined>>;
 type Listed = Pick<Bucket, 'name' | 'owner' | 'settings' | 'createdMs'>;
 
-/** The pair sets the first three at each site, and the others describe work of one site. */
-const ownSettings: readonly string[] = ['site', 'versioning', 'replication', 'migration', 'watch'];
-/** The settings that decide who reaches objects, and how long they stay. */
-const guardedSettings = [
-  'policy',
-  'acl',
-  'public-access-block',
-  'ownership',
-  'encryption',
-  'object-lock',
-  'lifecycle',
-] as const;
+/** By the names of facts. The owner has none, and neither has a setting of a later release. */
+const decisions = new Map(Object.entries(settingTable).map(([name, { pair }]) => [name, pair]));
+const protections = [...decisions]
+  .flatMap(([fact, pair]) => ('stricter' in pair ? [{ fact, ...pair }] : []))
+  .sort((a, b) => a.rank - b.rank);
 const authorize = (): void => undefined;
 
 export interface SettingOfBucket {
@@ -114,18 +105,9 @@ export class Buckets implements Subject {
     // Only an empty bucket can be deleted, so its deletion says nothing against what the other site has set.
     if (living !== undefined) return living[fact];
     const [old, recent] = [earlier, later] as (string | undefined)[];
-    if (fact === 'policy') return narrowerPolicy(old, recent);
-    if (fact === 'ownership' && old === 'BucketOwnerEnforced') return old;
-    if (fact === 'public-access-block') {
-      const on = publicAccessSwitches.filter((name) => `${old} ${recent}`.split(' ').includes(name));
-      return on.length === 0 ? recent : on.join(' ');
-    }
-    if (fact === 'encryption' || fact === 'object-lock') return later ?? earlier;
-    if (old === undefined || recent === undefined) return undefined;
-    if (fact !== 'acl' && fact !== 'lifecycle') return recent;
-    // A grant or an expiry that either site has removed must not go on.
-    const kept = inBoth(JSON.parse(old) as unknown[], JSON.parse(recent) as unknown[]);
-    return kept.length === 0 ? undefined : JSON.stringify(kept);
+    const protection = protections.find((one) => one.fact === fact);
+    if (protection !== undefined) return protection.stricter(old, recent);
+    return old === undefined ? undefined : recent;
   }
 
   async apply(arrivals: readonly Arrival[]): Promise<Map<string, Refusal>> {
@@ -185,7 +167,7 @@ export class Buckets implements Subject {
     const { name, before, after, recreated } = arrival;
     if (recreated === undefined || !('owner' in after) || !(await this.#hasVersions(bucketOf(name))))
       return this.#apply(arrival);
-    const stricter = guardedSettings.flatMap((fact): [string, unknown][] => {
+    const stricter = protections.flatMap(({ fact }): [string, unknown][] => {
       const [earlier, later] = [before[fact], recreated[fact]];
       const value = earlier === later ? later : this.resolve({ fact, earlier, later }, undefined);
       return value === after[fact] ? [] : [[fact, value]];
@@ -257,14 +239,18 @@ export class Buckets implements Subject {
   }
 
   #check(setting: BucketSetting, { text, owner }: { text: unknown; owner: Owner }): void {
-    if (!Object.hasOwn(settingTable, setting) || ownSettings.includes(setting))
+    if (!decisions.has(setting) || staysAtSite(setting))
       throw new BackendError('NotImplemented', "This release doesn't know it. Upgrade this site.");
     if (typeof text === 'string') this.#options.checkSetting({ name: setting, text, owner });
   }
 }
 
+function staysAtSite(setting: BucketSetting): boolean {
+  return 'skipped' in (decisions.get(setting) ?? {});
+}
+
 export function factsOf({ owner, settings }: Listed): Values {
-  const shared = [...settings].filter(([name]) => !ownSettings.includes(name));
+  const shared = [...settings].filter(([name]) => !staysAtSite(name));
   return { owner: owner.id, ...Object.fromEntries(shared) };
 }
 

@@ -9,6 +9,7 @@ import { accessControlPolicy, readAskedAcl } from '../request/access_control_pol
 import { bucketRequest } from '../request/bucket_request.ts';
 import { documentNamed } from '../xml/documents.ts';
 import { readXml } from '../xml/read.ts';
+import { itemsOfBoth } from './decisions.ts';
 import type { MigrationSource, ServedSetting, SettingOperation } from './setting.ts';
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetBucketAcl.html */
@@ -57,6 +58,7 @@ export const bucketAcl: ServedSetting = {
   },
   migration: { protects: false, adapt: reportGrants },
   export: { leftOut: 'bucket ACL', inUse: /<Grant>[^]*<Grant>|<URI>/ },
+  pair: { protects: true, rank: 2, stricter: itemsOfBoth },
 };
 
 function reportGrants(text: string, { note }: MigrationSource): undefined {

@@ -32,6 +32,7 @@ export const cors = documentSetting({
   apply: { key: 'cors' },
   migration: { protects: false, adapt: carriedRules },
   export: { leftOut: 'CORS rules', inUse: /<CORSRule>/ },
+  pair: { protects: false },
 });
 
 async function carriedRules(text: string, source: MigrationSource): Promise<string | undefined> {

@@ -1,4 +1,5 @@
-/** Decisions about `apply` and migration that several settings share. */
+/** Decisions about `apply`, migration and paired sites that several settings share. */
+import { inBoth } from '../../auth/policy/narrower.ts';
 import { isTable, type Table } from '../../base/text/declaration_problems.ts';
 import { readXml } from '../xml/read.ts';
 import { partsOf } from './parts.ts';
@@ -36,4 +37,11 @@ export function onlyReported(root: string): Migrated {
       return undefined;
     },
   };
+}
+
+/** Merges concurrent changes of a JSON list. A grant or an expiry that either site has removed must not go on. */
+export function itemsOfBoth(earlier: string | undefined, later: string | undefined): string | undefined {
+  if (earlier === undefined || later === undefined) return undefined;
+  const kept = inBoth(JSON.parse(earlier) as unknown[], JSON.parse(later) as unknown[]);
+  return kept.length === 0 ? undefined : JSON.stringify(kept);
 }

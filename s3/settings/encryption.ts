@@ -44,6 +44,7 @@ export const encryption = documentSetting({
   apply: { key: 'encryption', merging: { kept: keptPlaces, replacing: { [replaceHeader]: 'true' } } },
   migration: { protects: true },
   export: { leftOut: 'default encryption', inUse: /<SSEAlgorithm>|>SSE-C</ },
+  pair: { protects: true, rank: 5, stricter: (earlier, later) => later ?? earlier },
 });
 
 /** A client that sets only the default must not lift a block, and one that sets only a block must not end encryption. */

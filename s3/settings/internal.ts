@@ -7,5 +7,5 @@ export const watch = internal('watch', 'for as long as a client watches the chan
 
 function internal(name: LocalSetting['name'], when: string): LocalSetting {
   const decision = { skipped: `Only the store sets it, ${when}.` };
-  return { name, apply: decision, migration: decision, export: decision };
+  return { name, apply: decision, migration: decision, export: decision, pair: decision };
 }

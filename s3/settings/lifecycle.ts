@@ -6,7 +6,7 @@ import { isMinioClient } from '../request/minio_client.ts';
 import { tags, type Elements } from '../xml/documents.ts';
 import { readXml } from '../xml/read.ts';
 import { parent } from '../xml/write.ts';
-import { withIds } from './decisions.ts';
+import { itemsOfBoth, withIds } from './decisions.ts';
 import { documentSetting } from './operations.ts';
 import { acceptedParts, partsOf, xmlOf, type XmlPart } from './parts.ts';
 import type { MigrationSource } from './setting.ts';
@@ -62,6 +62,7 @@ export const lifecycle = documentSetting({
   apply: { key: 'lifecycle', prepare: withIds('ID') },
   migration: { protects: false, adapt: carriedRules },
   export: { leftOut: 'lifecycle rules', inUse: /<Rule>/ },
+  pair: { protects: true, rank: 7, stricter: itemsOfBoth },
 });
 
 const transitions = ['Transition', 'NoncurrentVersionTransition'];

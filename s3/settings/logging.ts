@@ -53,6 +53,7 @@ export const logging = documentSetting({
   apply: { key: 'logging' },
   migration: onlyReported('BucketLoggingStatus'),
   export: { leftOut: 'access logging', inUse: /<TargetBucket>/ },
+  pair: { protects: false },
 });
 
 /**

@@ -54,6 +54,7 @@ export const notification = documentSetting({
   apply: { key: 'events', prepare: withIds('Id') },
   migration: onlyReported('NotificationConfiguration'),
   export: { leftOut: 'notifications', inUse: /<Event>/ },
+  pair: { protects: false },
 });
 
 /**

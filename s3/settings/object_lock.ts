@@ -41,6 +41,7 @@ export const objectLock = documentSetting({
   apply: { key: 'object_lock' },
   migration: { protects: true },
   export: { leftOut: 'default retention', inUse: /<DefaultRetention>/ },
+  pair: { protects: true, rank: 6, stricter: (earlier, later) => later ?? earlier },
 });
 
 /**

@@ -50,7 +50,7 @@ interface ReplacedSetting<Body> {
 interface DocumentSetting
   extends
     ReplacedSetting<XmlElement>,
-    Pick<ServedSetting, 'subresource' | 'logName' | 'controlsAccess' | 'migration' | 'export'> {
+    Pick<ServedSetting, 'subresource' | 'logName' | 'controlsAccess' | 'migration' | 'export' | 'pair'> {
   readonly document: XmlDocument;
   readonly get: NameAndAction;
   /** Undefined if S3 has no operation that deletes the setting. */

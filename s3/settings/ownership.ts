@@ -29,6 +29,12 @@ export const ownership = documentSetting({
     adapt: (text) => (text.includes('<ObjectOwnership><') ? undefined : text),
   },
   export: { leftOut: 'ownership controls', inUse: /BucketOwner/ },
+  pair: {
+    protects: true,
+    rank: 4,
+    stricter: (earlier, later) =>
+      earlier === undefined || earlier === 'BucketOwnerEnforced' ? earlier : later,
+  },
 });
 
 /**

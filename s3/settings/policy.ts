@@ -1,5 +1,6 @@
 import { PolicyError } from '../../auth/errors.ts';
 import { findMisedited, shownPolicy } from '../../auth/policy/anonymous_only.ts';
+import { narrowerPolicy } from '../../auth/policy/narrower.ts';
 import { isPublicPolicy } from '../../auth/policy/public_policy.ts';
 import { documentWarnings } from '../../auth/policy/warnings.ts';
 import { isPublicAcl } from '../access/acl.ts';
@@ -76,6 +77,7 @@ export const policy: ServedSetting = {
   },
   migration: { protects: true, adapt: (text, source) => source.translatePolicy(text) },
   export: { leftOut: 'bucket policy', inUse: /Statement/ },
+  pair: { protects: true, rank: 1, stricter: narrowerPolicy },
 };
 
 /**

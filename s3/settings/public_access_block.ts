@@ -30,6 +30,7 @@ export const publicAccessBlock = documentSetting({
   apply: { key: 'public_access_block' },
   migration: { protects: true },
   export: { leftOut: 'public access block', inUse: />true</ },
+  pair: { protects: true, rank: 3, stricter: switchesOfEither },
 });
 
 /** Converts the document to the text that is stored in the bucket's settings: the names of the switches that are on. */
@@ -49,4 +50,9 @@ function readSwitch(document: XmlElement, name: string): boolean {
   if (value === undefined || value === 'false') return false;
   if (value === 'true') return true;
   throw malformedXml(`${name} must be true or false`);
+}
+
+function switchesOfEither(earlier: string | undefined, later: string | undefined): string | undefined {
+  const on = publicAccessSwitches.filter((name) => `${earlier} ${later}`.split(' ').includes(name));
+  return on.length === 0 ? later : on.join(' ');
 }

@@ -22,6 +22,7 @@ export const quota: LocalSetting = {
     },
   },
   export: { leftOut: 'any quota' },
+  pair: { protects: false },
 };
 
 /** Quotas are the operator's matter, so S3 has no operation and no action for them. */

@@ -66,6 +66,7 @@ export const replication = documentSetting({
   apply: { key: 'replication', prepare: withIds('ID') },
   migration: onlyReported('ReplicationConfiguration'),
   export: { leftOut: 'replication rules', inUse: /<Rule>/ },
+  pair: { skipped: 'The pair gives each site a rule that leads to the other one.' },
 });
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketReplication.html */

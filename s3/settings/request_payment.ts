@@ -20,6 +20,7 @@ export const requestPayment = documentSetting({
   apply: neverStored,
   migration: { protects: false },
   export: neverStored,
+  pair: { protects: false },
 });
 
 /**

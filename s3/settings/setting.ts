@@ -4,7 +4,7 @@ import type { Table } from '../../base/text/declaration_problems.ts';
 import type { Operation } from '../operation.ts';
 import type { XmlDocument } from '../xml/documents.ts';
 
-/** Decision that `apply`, migration or export does nothing with a setting, with the reason. */
+/** Decision that `apply`, migration, export or a paired site does nothing with a setting, with the reason. */
 export interface Skipped {
   readonly skipped: string;
 }
@@ -45,6 +45,7 @@ export interface ServedSetting {
   readonly migration: Migrated | Skipped;
   /** An archive holds no settings. It names one as left out if the bucket's document matches `inUse`. */
   readonly export: { readonly leftOut: string; readonly inUse: RegExp } | Skipped;
+  readonly pair: Shared | Skipped;
 }
 
 /** A setting for which S3 has no operation. */
@@ -57,6 +58,7 @@ export interface LocalSetting {
     | Skipped;
   /** Export can't read the setting, so every archive names it as left out. */
   readonly export: { readonly leftOut: string } | Skipped;
+  readonly pair: Shared | Skipped;
 }
 
 /** A bucket in the file of `s3d admin apply`, after its schema has checked it. The values of other keys are tables. */
@@ -101,6 +103,18 @@ export interface Migrated {
     text: string,
     source: MigrationSource,
   ) => string | undefined | Promise<string | undefined>;
+}
+
+/** A setting that a paired site gets too. Of two concurrent changes the later one wins, or a removal, unless it protects. */
+export type Shared = { readonly protects: false } | Protective;
+
+/** A shared setting that decides who reaches objects, or how long they stay. */
+interface Protective {
+  readonly protects: true;
+  /** Position in the text of a conflict, which the sites exchange. A new setting takes the next number. */
+  readonly rank: number;
+  /** Merges two concurrent changes, where undefined is a removal. All releases must come to the same result. */
+  readonly stricter: (earlier: string | undefined, later: string | undefined) => string | undefined;
 }
 
 /** The bucket in another store from which a setting is migrated. */

@@ -26,6 +26,7 @@ export const tagging = documentSetting({
   },
   migration: { protects: false, adapt: carriedTags },
   export: { leftOut: 'bucket tags', inUse: /<Tag>/ },
+  pair: { protects: false },
 });
 
 async function carriedTags(text: string, source: MigrationSource): Promise<string> {

@@ -110,6 +110,7 @@ export const versioning: ServedSetting = {
     },
   },
   export: { leftOut: 'suspension of versioning', inUse: /Suspended/ },
+  pair: { skipped: 'The pair turns it on at each site.' },
 };
 
 const withoutEffect = { skipped: 'MFA delete is off with or without it.' };
@@ -123,6 +124,7 @@ export const noMfaDelete: LocalSetting = {
   apply: withoutEffect,
   migration: withoutEffect,
   export: withoutEffect,
+  pair: { protects: false },
 };
 
 function versioningXml(status: string | undefined, mfaDelete?: string): string {

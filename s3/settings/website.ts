@@ -38,6 +38,7 @@ export const website = documentSetting({
   apply: { key: 'website' },
   migration: { protects: false, adapt: carriedWebsite },
   export: { leftOut: 'website', inUse: /<IndexDocument>|<RedirectAllRequestsTo>/ },
+  pair: { protects: false },
 });
 
 async function carriedWebsite(text: string, source: MigrationSource): Promise<string> {
