@@ -8,3 +8,7 @@ export class ControlRefusedError extends Error {
     this.code = code;
   }
 }
+
+export function invalid(message: string): ControlRefusedError {
+  return new ControlRefusedError('InvalidArgument', message);
+}

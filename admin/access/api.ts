@@ -88,3 +88,5 @@ export const access = {
     }),
   },
 } satisfies Routes;
+
+export type Draft = NonNullable<Json<(typeof access)['POST /access/explain']['body']>['draft']>;

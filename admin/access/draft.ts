@@ -2,12 +2,7 @@ import type { Credential } from '../../auth/credentials.ts';
 import { PolicyError } from '../../auth/errors.ts';
 import { checkDocument, type Simulation } from '../../auth/policy/access.ts';
 import { invalidParameter } from '../http/validation.ts';
-
-interface Draft {
-  readonly kind: 'identity' | 'bucket';
-  readonly document: string;
-  readonly replaces?: string | undefined;
-}
+import type { Draft } from './api.ts';
 
 /** Returns the parts of a simulation as they would be if the draft were stored. */
 export function withDraft(

@@ -5,6 +5,7 @@ import { mayBeGrantedAnywhere } from '../../auth/policy/reach.ts';
 import type { Backend, Bucket, Owner } from '../../backend/backend.ts';
 import { BackendError } from '../../backend/errors.ts';
 import { given } from '../../base/given.ts';
+import { eachBucket } from '../../control/each_bucket.ts';
 import { SecretSealer } from '../../iam/store/sealed_secret.ts';
 import { Router } from '../http/router.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
@@ -64,15 +65,9 @@ export async function* allBuckets(
   backend: Backend,
   { owner, after }: { readonly owner: Owner; readonly after: string | undefined },
 ): AsyncGenerator<Bucket> {
-  let startAfter = after;
-  do {
-    const page = await backend.listBuckets({
-      ...{ owner, ofAllOwners: true, withSettings: true, maxBuckets: bucketsPerListing },
-      ...given({ startAfter }),
-    });
-    for (const { settings, ...info } of page.buckets) if (settings !== undefined) yield { ...info, settings };
-    startAfter = page.next;
-  } while (startAfter !== undefined);
+  const request = { owner, ofAllOwners: true, withSettings: true, maxBuckets: bucketsPerListing };
+  const buckets = eachBucket(backend, { ...request, ...given({ startAfter: after }) });
+  for await (const { settings, ...info } of buckets) if (settings !== undefined) yield { ...info, settings };
 }
 
 /** Returns a function that reads the counters of all buckets. */

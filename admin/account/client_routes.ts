@@ -2,7 +2,7 @@ import type { Hono } from 'hono';
 import type { Limit, NamedPolicy } from '../../auth/credentials.ts';
 import { PolicyError } from '../../auth/errors.ts';
 import { prefixPolicy } from '../../auth/policy/prefix_policy.ts';
-import { ControlRefusedError } from '../../control/refused_error.ts';
+import { invalid } from '../../control/refused_error.ts';
 import { Router } from '../http/router.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
 import { clients as api, type HeldPolicy, type OwnRights } from './client_api.ts';
@@ -13,7 +13,7 @@ export function clientRoutes({ clientTrust }: AdminOptions): Hono<AdminEnv> {
     try {
       return { document: prefixPolicy(query) };
     } catch (error) {
-      throw error instanceof PolicyError ? new ControlRefusedError('InvalidArgument', error.message) : error;
+      throw error instanceof PolicyError ? invalid(error.message) : error;
     }
   });
   router.serve('GET /account/trust', async ({ query }) => {

@@ -159,10 +159,8 @@ export type StoredAmount = Json<typeof storedAmount>;
 const bucketUsage = named('BucketUsage', { bucket: text, bytes: z.int(), versions: z.int() });
 
 const bucketDetails = named('BucketDetails', {
-  name: text,
-  created: time,
+  ...bucket.shape,
   owner: text,
-  owner_name: text,
   region: text,
   public: z.boolean().describe('Whether the config makes it public.'),
   versioning: text.nullable(),

@@ -1,5 +1,5 @@
 import type { ContentLayout } from '../../backend/distributed/locator.ts';
-import type { Health, MetadataArchive, Suggestion } from './api.ts';
+import type { FailedDisk, Health, MetadataArchive, Repair, ShardNode, Suggestion } from './api.ts';
 import type { MayFail, ProtectionView } from './protection.ts';
 import type { MovingView, RingView, SetView } from './ring_view.ts';
 import type { Problem } from './verdict.ts';
@@ -91,28 +91,15 @@ export interface DirectoryView {
   readonly needsSeeds?: boolean | undefined;
 }
 
-/** Directory of a shard node or database replica that is out of service because of its disk. */
-export interface FailedDiskView {
-  readonly role: 'node' | 'db';
-  /** ID of the node or replica. */
-  readonly id: number;
-  readonly host: string;
-  readonly path: string;
-  /** `opening`: the disk works, but its directory is still being read, for example to rebuild an index. */
-  readonly state: 'missing' | 'read-only' | 'hanging' | 'failing' | 'opening';
-  /** Error message, or the result of the failed probe. */
-  readonly reason: string;
-}
+/**
+ * Directory of a shard node or database replica that is out of service because of its disk. In the state `opening`, the
+ * disk works, but the directory is still being read. `reason` is an error message, or the result of the failed probe.
+ */
+export type FailedDiskView = FailedDisk;
 
-export interface NodeView {
-  readonly id: number;
+export interface NodeView extends Pick<ShardNode, 'id' | 'host' | 'port' | 'weight' | 'zone' | 'rack'> {
   /** Whether the node answers. A node that was removed for good is not expected to. */
   readonly state: 'up' | 'suspect' | 'down' | 'removed';
-  readonly host: string;
-  readonly port: number;
-  readonly weight: number;
-  readonly zone?: string | undefined;
-  readonly rack?: string | undefined;
   /** Erasure set of the node. Absent on the free ring. */
   readonly set?: number | undefined;
   /**
@@ -189,11 +176,7 @@ export interface AuditView {
   /**
    * Nodes with so many orphans that the operator must approve their deletion. For the filesystem backend, `node` is 0.
    */
-  readonly awaitingApproval: readonly {
-    readonly node: number;
-    readonly orphans: number;
-    readonly shards: number;
-  }[];
+  readonly awaitingApproval: Repair['audit']['asking'];
 }
 
 export const nothingToMove: RebalanceView = {

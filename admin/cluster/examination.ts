@@ -1,3 +1,4 @@
+import { messageOf } from '../../base/text/error_causes.ts';
 import { sleep } from '../../base/time/clock.ts';
 import { withTimeout } from '../../base/async/waiting.ts';
 import type { FindingList, Health, NodeList } from './api.ts';
@@ -35,7 +36,7 @@ export async function examine(view: ClusterView): Promise<Examination> {
       if (value === undefined) unknown.add(unread(what).unknown);
       return value;
     } catch (error) {
-      unknown.add(`${what} could not be read: ${error instanceof Error ? error.message : String(error)}`);
+      unknown.add(`${what} could not be read: ${messageOf(error)}`);
       return undefined;
     }
   };

@@ -282,18 +282,10 @@ function diskFindings({ disks = [], nodes = [], replication = [] }: Health): Fin
       }
       if (!full && freeBytes >= lowDiskBytes) return [];
       const problem = `the disk of '${name}' is ${full ? 'full' : 'nearly full'}: ${readableBytes(freeBytes)} are free`;
-      if (freeBytes >= 0.95 * sizeBytes)
-        return [{ severity: 'warning', problem, remedy: tooSmall, commands: [] }];
-      if (name.startsWith('db '))
-        return [{ severity: 'warning', problem, remedy: databaseSpace, commands: [dbStatus] }];
-      return [
-        {
-          severity: 'warning',
-          problem,
-          remedy: contentSpace,
-          commands: nodes.length > 0 ? [nodeStatus] : [],
-        },
-      ];
+      const found = { severity: 'warning', problem } as const;
+      if (freeBytes >= 0.95 * sizeBytes) return [{ ...found, remedy: tooSmall, commands: [] }];
+      if (name.startsWith('db ')) return [{ ...found, remedy: databaseSpace, commands: [dbStatus] }];
+      return [{ ...found, remedy: contentSpace, commands: nodes.length > 0 ? [nodeStatus] : [] }];
     });
 }
 

@@ -1,5 +1,5 @@
 import type { Hono } from 'hono';
-import { Router } from '../http/router.ts';
+import { accepted, Router } from '../http/router.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
 import { cluster } from './api.ts';
 import { describeDisks } from './capacity.ts';
@@ -50,9 +50,4 @@ export function nodeRoutes({ view, control, maintenance }: AdminOptions): Hono<A
   router.serve('POST /sets/{id}/activate', ({ path }) => accepted(control.changeSet(path.id, 'activate')));
   router.serve('DELETE /sets/{id}', ({ path }) => accepted(control.changeSet(path.id, 'remove')));
   return router;
-}
-
-async function accepted(change: Promise<void>): Promise<{ readonly status: 'accepted' }> {
-  await change;
-  return { status: 'accepted' };
 }

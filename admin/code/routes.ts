@@ -1,6 +1,6 @@
 import type { Hono } from 'hono';
-import { ControlRefusedError } from '../../control/refused_error.ts';
-import { Router } from '../http/router.ts';
+import { ControlRefusedError, invalid } from '../../control/refused_error.ts';
+import { accepted, Router } from '../http/router.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
 import { code } from './api.ts';
 import type { CodeControl } from './code_control.ts';
@@ -19,13 +19,9 @@ export function codeRoutes({ control }: AdminOptions): Hono<AdminEnv> {
   router.serve('PUT /code', async ({ body }, c) => {
     const { data, parity, less_protection: allowsLosses = false, dry_run: isDryRun = false } = body;
     c.set('subject', { data, parity, allowsLosses, isDryRun });
-    if (data + parity > 256)
-      throw new ControlRefusedError('InvalidArgument', 'expected data + parity of at most 256');
+    if (data + parity > 256) throw invalid('expected data + parity of at most 256');
     return { losses: await codes().set({ code: { data, parity }, allowsLosses, isDryRun }) };
   });
-  router.serve('POST /code/recode', async () => {
-    await codes().recode();
-    return { status: 'accepted' } as const;
-  });
+  router.serve('POST /code/recode', () => accepted(codes().recode()));
   return router;
 }

@@ -1,5 +1,5 @@
 import type { Hono } from 'hono';
-import { Router } from '../http/router.ts';
+import { done, Router } from '../http/router.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
 import { connections as api } from './api.ts';
 
@@ -12,9 +12,6 @@ export function connectionRoutes({ connections }: AdminOptions): Hono<AdminEnv> 
     const warnings = await connections.set(path, body, { isStrict: query.strict });
     return { status: 'done', warnings } as const;
   });
-  router.serve('DELETE /connections/{kind}/{name}', async ({ path }) => {
-    await connections.remove(path);
-    return { status: 'done' } as const;
-  });
+  router.serve('DELETE /connections/{kind}/{name}', ({ path }) => done(connections.remove(path)));
   return router;
 }

@@ -4,6 +4,7 @@ import { auditedAs } from '../../auth/policy/identity.ts';
 import { signedRequest } from '../../auth/request.ts';
 import type { LoginThrottle } from '../../base/http/login_throttle.ts';
 import { requestClient } from '../../base/http/request_client.ts';
+import { isoTime } from '../../base/time/iso_time.ts';
 import { OwnAccess } from '../../iam/login/own_access.ts';
 import { requestValues } from '../../iam/query/protocol.ts';
 import { auditAction, clientOf } from '../http/login.ts';
@@ -120,8 +121,4 @@ export function ownRoutes(options: RouteOptions, throttle: LoginThrottle): Hono<
     });
   });
   return app;
-}
-
-function isoTime(timeMs: number | undefined): string | undefined {
-  return timeMs === undefined ? undefined : new Date(timeMs).toISOString();
 }

@@ -1,6 +1,7 @@
 /** A login at an OIDC provider, between its start and the browser's return. The page keeps it, so any gateway can finish it. */
 import type { PendingLogin } from '../../iam/providers/code_flow.ts';
 import { SealedSecretError } from '../../iam/store/sealed_secret.ts';
+import { isOwnOrigin } from '../http/csrf_guard.ts';
 import type { ProviderLogin } from './api.ts';
 import { ConsoleError, type RouteOptions } from './requests.ts';
 
@@ -16,8 +17,7 @@ export async function beginFlow(
   { providers, sealer, clock, ownHosts }: FlowOptions,
 ): Promise<ProviderLogin> {
   const { protocol, host } = new URL(origin);
-  // A URL leaves out a port that is the default of the protocol.
-  if (!ownHosts.some((own) => URL.parse(`${protocol}//${own}`)?.host === host)) {
+  if (!isOwnOrigin(origin, ownHosts)) {
     throw new ConsoleError(
       'InvalidArgument',
       `to sign in with a provider at this address, add "${host}" to hosts in [admin]`,

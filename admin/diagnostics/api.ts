@@ -44,7 +44,7 @@ export interface StreamEnd {
   readonly message: string;
 }
 
-const requestGroup = named('RequestGroup', {
+export const requestGroup = named('RequestGroup', {
   name: text.nullable().describe('Null for the requests beyond 1000 groups.'),
   requests: z.int(),
   errors: z.int(),

@@ -2,6 +2,7 @@
 import type { IncomingMessage } from 'node:http';
 import { readLines } from '../../base/bytes/read_lines.ts';
 import { httpSender, type HttpRequest } from '../../base/http/http_sender.ts';
+import { messageOf } from '../../base/text/error_causes.ts';
 import { ageOf } from '../history/store_jobs.ts';
 import { claimsSession, sessionHeaders } from '../http/session_proof.ts';
 import { invalidParameter } from '../http/validation.ts';
@@ -98,7 +99,7 @@ export function followPeers(peers: readonly Peer[], signal: AbortSignal): () => 
   };
   for (const peer of peers) {
     void follow(peer)
-      .catch((error: unknown) => (error instanceof Error ? error.message : String(error)))
+      .catch(messageOf)
       .then((message) => queue.lines.push({ type: 'unreachable', gateway: peer.name, message }));
   }
   return () => {

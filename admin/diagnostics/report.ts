@@ -1,3 +1,4 @@
+import { messageOf } from '../../base/text/error_causes.ts';
 import { problemText } from '../cluster/verdict.ts';
 import { withTimeout } from '../../base/async/waiting.ts';
 import { describeNode, describeRepair } from '../cluster/descriptions.ts';
@@ -59,6 +60,6 @@ async function orReason<T>(read: () => Promise<T>): Promise<T | { readonly unkno
   try {
     return await withTimeout(read(), { ms: partMs, late: () => ({ unknown: `no answer in ${partMs} ms` }) });
   } catch (error) {
-    return { unknown: error instanceof Error ? error.message : String(error) };
+    return { unknown: messageOf(error) };
   }
 }

@@ -1,17 +1,11 @@
-import { addHistogram, countLatency, type LatencyHistogram } from '../../base/latency_histogram.ts';
+import type { z } from 'zod';
+import { addHistogram, countLatency } from '../../base/latency_histogram.ts';
 import { hasFailed, type RequestRecord } from '../../s3/watch/request_record.ts';
+import type { requestGroup } from './api.ts';
 import type { Grouping } from './terms.ts';
 
 /** Totals of the finished requests that have the same operation, bucket and so on. */
-export interface RequestGroup {
-  /** Null for all requests that found no room for a group of their own. */
-  readonly name: string | null;
-  requests: number;
-  errors: number;
-  received_bytes: number;
-  sent_bytes: number;
-  readonly latency_ms: LatencyHistogram;
-}
+export type RequestGroup = z.output<typeof requestGroup>;
 
 /** Clients choose buckets and keys, so their number needs a limit. */
 const maxGroups = 1000;

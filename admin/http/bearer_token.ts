@@ -1,4 +1,4 @@
-import { createHash, timingSafeEqual } from 'node:crypto';
+import { equalInConstantTime, sha256Hex } from '../../auth/signature.ts';
 
 /**
  * Returns a function that checks an `Authorization: Bearer TOKEN` header. If no token is configured, it refuses every
@@ -6,13 +6,9 @@ import { createHash, timingSafeEqual } from 'node:crypto';
  */
 export function bearerToken(token: string | undefined): (authorization: string | undefined) => boolean {
   if (token === undefined) return () => false;
-  const wanted = digest(token);
+  const wanted = sha256Hex(token);
   return (authorization) => {
     const [, given] = /^Bearer +(\S+) *$/i.exec(authorization ?? '') ?? [];
-    return given !== undefined && timingSafeEqual(digest(given), wanted);
+    return given !== undefined && equalInConstantTime(sha256Hex(given), wanted);
   };
-}
-
-function digest(text: string): Buffer {
-  return createHash('sha256').update(text, 'utf8').digest();
 }

@@ -30,12 +30,9 @@ export function fromOwnPages(hosts: readonly string[] = []): MiddlewareHandler {
 }
 
 /** An origin is `null` for sandboxed pages and files, which are never ours. */
-function isOwnOrigin(origin: string, hosts: readonly string[]): boolean {
+export function isOwnOrigin(origin: string, hosts: readonly string[]): boolean {
   if (!URL.canParse(origin)) return false;
   const { protocol, host } = new URL(origin);
   // The URL leaves out a port that is the default of the protocol.
-  return hosts.some((own) => {
-    const url = `${protocol}//${own}`;
-    return URL.canParse(url) && new URL(url).host === host;
-  });
+  return hosts.some((own) => URL.parse(`${protocol}//${own}`)?.host === host);
 }

@@ -3,7 +3,7 @@ import { decodePayload } from '../../auth/payload.ts';
 import { readableBytes } from '../../base/text/byte_sizes.ts';
 import { decodeText, TextEncodingError } from '../../base/files/text_file.ts';
 import { repeatedName } from '../../base/text/repeated_name.ts';
-import { ControlRefusedError } from '../../control/refused_error.ts';
+import { ControlRefusedError, invalid } from '../../control/refused_error.ts';
 import type { AdminEnv } from '../options.ts';
 
 const maxJsonBytes = 64 * 1024;
@@ -29,14 +29,11 @@ export async function readJson(c: Context<AdminEnv>, maxBytes = maxJsonBytes): P
   try {
     body = JSON.parse(text);
   } catch {
-    throw new ControlRefusedError('InvalidArgument', 'the request body is not valid JSON');
+    throw invalid('the request body is not valid JSON');
   }
   const repeated = repeatedName(text);
   if (repeated !== undefined) {
-    throw new ControlRefusedError(
-      'InvalidArgument',
-      `the request body has the field '${repeated.slice(0, 64)}' twice in one object`,
-    );
+    throw invalid(`the request body has the field '${repeated.slice(0, 64)}' twice in one object`);
   }
   return body;
 }
@@ -46,9 +43,7 @@ function textOf(bytes: Buffer): string {
   try {
     return decodeText(bytes, 'the request body');
   } catch (error) {
-    throw error instanceof TextEncodingError
-      ? new ControlRefusedError('InvalidArgument', error.message)
-      : error;
+    throw error instanceof TextEncodingError ? invalid(error.message) : error;
   }
 }
 

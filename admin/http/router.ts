@@ -57,3 +57,15 @@ export class Router<Api extends Routes> extends Hono<AdminEnv> {
     });
   }
 }
+
+/** Waits for a change, and returns the answer that it is complete. */
+export async function done(change: Promise<void>): Promise<{ readonly status: 'done' }> {
+  await change;
+  return { status: 'done' };
+}
+
+/** Waits for an order, and returns the answer that its work goes on in the background. */
+export async function accepted(change: Promise<void>): Promise<{ readonly status: 'accepted' }> {
+  await change;
+  return { status: 'accepted' };
+}

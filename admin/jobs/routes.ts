@@ -1,6 +1,6 @@
 import type { Hono } from 'hono';
 import { given } from '../../base/given.ts';
-import { Router } from '../http/router.ts';
+import { accepted, Router } from '../http/router.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
 import { jobs as api, type DescribedJob } from './api.ts';
 import type { ListedJob } from './ports.ts';
@@ -11,10 +11,7 @@ export function jobRoutes({ jobs }: AdminOptions): Hono<AdminEnv> {
 
   router.serve('GET /jobs', async () => ({ jobs: (await jobs.list()).map(describeJob) }));
   for (const order of ['pause', 'resume', 'run'] as const) {
-    router.serve(`POST /jobs/{name}/${order}`, async ({ path }) => {
-      await jobs.order(path.name, order);
-      return { status: 'accepted' } as const;
-    });
+    router.serve(`POST /jobs/{name}/${order}`, ({ path }) => accepted(jobs.order(path.name, order)));
   }
   return router;
 }

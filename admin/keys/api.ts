@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { isExampleKey } from '../../auth/example_keys.ts';
-import { fromPathParameter, importableKeyId, importableSecret } from '../../iam/store/path_names.ts';
+import { keyId, keySecret } from '../../control/schema.ts';
+import { fromPathParameter } from '../../iam/store/path_names.ts';
 import { named, outcome, text, time, type Json, type Routes } from '../http/route.ts';
 import { users } from '../users/api.ts';
 
@@ -17,16 +18,11 @@ export const termsEdit = z.strictObject({
 /** An ID and a secret that somebody has chosen. */
 export const chosenKey = z
   .strictObject({
-    access_key_id: text
-      .regex(importableKeyId, 'expected 3 to 128 letters, digits and _.@+-')
-      .refine(
-        (id) => !id.startsWith('S3TEMP'),
-        'IDs that begin with S3TEMP are kept for temporary credentials',
-      ),
-    secret_access_key: text.regex(
-      importableSecret,
-      'expected 8 to 256 characters, and no control characters',
+    access_key_id: keyId.refine(
+      (id) => !id.startsWith('S3TEMP'),
+      'IDs that begin with S3TEMP are kept for temporary credentials',
     ),
+    secret_access_key: keySecret,
   })
   .refine(
     (key) => !isExampleKey({ accessKeyId: key.access_key_id, secretAccessKey: key.secret_access_key }),

@@ -1,5 +1,6 @@
 import type { Hono } from 'hono';
 import { BackendError } from '../../backend/errors.ts';
+import { isoTime } from '../../base/time/iso_time.ts';
 import type { ClusterView } from '../cluster/cluster_view.ts';
 import { describeRebalance, describeRepair } from '../cluster/descriptions.ts';
 import { knownProtection } from '../cluster/known_repair.ts';
@@ -32,7 +33,7 @@ export function backgroundRoutes(view: ClusterView, maintenance: Maintenance): H
     return {
       active: left !== undefined || hasRepairs,
       comparison_left: left ?? null,
-      last_comparison: timeText(finishedMs),
+      last_comparison: isoTime(finishedMs) ?? null,
       repair: describeRepair(repair),
       protection,
     };
@@ -90,16 +91,12 @@ function describeScrub({
     nodes: nodes.map((node) => ({
       id: node.id,
       state: node.state,
-      started: timeText(node.startedAtMs),
-      finished: timeText(node.finishedAtMs),
+      started: isoTime(node.startedAtMs) ?? null,
+      finished: isoTime(node.finishedAtMs) ?? null,
       checked_bytes: node.checkedBytes ?? null,
       total_bytes: node.totalBytes ?? null,
       damaged_ranges: node.damagedRanges ?? null,
       damaged_shards: node.damagedShards ?? null,
     })),
   };
-}
-
-function timeText(ms: number | undefined): string | null {
-  return ms === undefined ? null : new Date(ms).toISOString();
 }

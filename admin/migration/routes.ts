@@ -5,7 +5,7 @@ import type { MigrationStatus } from '../../backend/migration/control.ts';
 import { refuseState } from '../../backend/migration/start_plan.ts';
 import { mapConcurrently } from '../../base/async/concurrently.ts';
 import { requestClient } from '../../base/http/request_client.ts';
-import { ControlRefusedError } from '../../control/refused_error.ts';
+import { invalid } from '../../control/refused_error.ts';
 import { requireGrants } from '../http/key_rights.ts';
 import { Router } from '../http/router.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
@@ -25,10 +25,7 @@ export function migrationRoutes(
   const findAccount = async (id: string): Promise<Owner> => {
     const account = await accounts?.byId(id);
     if (account !== undefined) return { id, displayName: account.displayName };
-    throw new ControlRefusedError(
-      'InvalidArgument',
-      `no user has the account '${id}'; add or import its users first`,
-    );
+    throw invalid(`no user has the account '${id}'; add or import its users first`);
   };
 
   router.serve('POST /migrations', async ({ body }, c) => {
@@ -50,8 +47,7 @@ export function migrationRoutes(
   }));
   router.serve('POST /migrations/free', async ({ body }, c) => {
     c.set('subject', body);
-    if (ports.freeing === undefined)
-      throw new ControlRefusedError('InvalidArgument', 'this gateway has no [minio] disks in its config');
+    if (ports.freeing === undefined) throw invalid('this gateway has no [minio] disks in its config');
     const progress = await ports.freeing.advance(body.bucket ?? undefined);
     return { done: progress === undefined, progress: progress ?? null };
   });
@@ -105,10 +101,7 @@ export function migrationRoutes(
       refuseState(`MinIO has run on its disks since bucket ${bucket} was verified. Verify it again.`);
     if (status?.lifecycle !== undefined) {
       if (body.lifecycle === undefined)
-        throw new ControlRefusedError(
-          'InvalidArgument',
-          "lifecycle: the source has rules, so choose 'start' or 'drop'",
-        );
+        throw invalid("lifecycle: the source has rules, so choose 'start' or 'drop'");
       if (startsLifecycle) requireGrants(c, ['s3:PutLifecycleConfiguration']);
     }
     return describe(

@@ -5,8 +5,9 @@ import { repeatedName } from '../../base/text/repeated_name.ts';
 import { IamAccess } from '../../iam/api/access.ts';
 import type { SignedCall } from '../../iam/query/actions.ts';
 import { Query } from '../../s3/http/query.ts';
-import { HttpError } from '../http/errors.ts';
+import type { HttpError } from '../http/errors.ts';
 import type { AdminOptions } from '../options.ts';
+import { badRequest, unsupported } from './refusals.ts';
 import { isDeniedByName, accessDenied, mayAdministerStore, withAction } from './rights.ts';
 import type { RemotePorts } from './operations/remotes.ts';
 
@@ -85,11 +86,7 @@ export class MinioCall {
    */
   iam(action = this.#parts.action): IamAccess {
     const { directory } = this.options;
-    if (directory === undefined)
-      throw new HttpError('This store has no users but those of its config', {
-        code: 'NotImplemented',
-        status: 501,
-      });
+    if (directory === undefined) throw unsupported('This store has no users but those of its config');
     const asked = { ...this.#parts, action };
     if (isDeniedByName(asked)) throw accessDenied(action);
     return new IamAccess({ ...asked, client: this.request.client, values: withAction(asked) }, directory);
@@ -97,5 +94,5 @@ export class MinioCall {
 }
 
 export function invalidArgument(message: string): HttpError {
-  return new HttpError(message, { code: 'XMinioAdminInvalidArgument', status: 400 });
+  return badRequest('XMinioAdminInvalidArgument', message);
 }

@@ -1,5 +1,5 @@
 import type { Hono } from 'hono';
-import { Router } from '../http/router.ts';
+import { done, Router } from '../http/router.ts';
 import type { AdminEnv } from '../options.ts';
 import { remotes as api } from './api.ts';
 import type { RemoteControl } from '../../control/remotes/remote_control.ts';
@@ -20,9 +20,6 @@ export function remoteRoutes(remotes: RemoteControl): Hono<AdminEnv> {
     return test;
   });
   router.serve('POST /remotes/{name}/test', ({ path, query }) => remotes.test(path.name, query.bucket));
-  router.serve('DELETE /remotes/{name}', async ({ path }) => {
-    await remotes.remove(path.name);
-    return { status: 'done' } as const;
-  });
+  router.serve('DELETE /remotes/{name}', ({ path }) => done(remotes.remove(path.name)));
   return router;
 }

@@ -1,6 +1,7 @@
 import type { Hono } from 'hono';
 import type { ComparisonStatus, ReplicationControl, RouteStatus } from '../../backend/replication/control.ts';
-import { Router } from '../http/router.ts';
+import { isoTime } from '../../base/time/iso_time.ts';
+import { done, Router } from '../http/router.ts';
 import type { AdminEnv } from '../options.ts';
 import { replication as api, type ReplicationRoute } from './api.ts';
 
@@ -10,10 +11,7 @@ export function replicationRoutes(replication: ReplicationControl): Hono<AdminEn
   router.serve('GET /replication', async ({ query }) => ({
     routes: (await replication.status(query.bucket)).map(routeJson),
   }));
-  router.serve('POST /replication/{bucket}/retry', async ({ path }) => {
-    await replication.retry(path.bucket);
-    return { status: 'done' } as const;
-  });
+  router.serve('POST /replication/{bucket}/retry', ({ path }) => done(replication.retry(path.bucket)));
   router.serve(
     'POST /replication/{bucket}/compare',
     async ({ path, body: { mend = false, force, cursor, sample_share: sampleShare } }, c) => {
@@ -53,8 +51,8 @@ function routeJson(status: RouteStatus): ReplicationRoute {
     is_unconfirmed: status.isUnconfirmed,
     failures: status.failures.map(({ key, versionId, error }) => ({ key, version_id: versionId, error })),
     last_error: status.lastError?.message ?? null,
-    last_error_at: timeJson(status.lastError?.atMs),
-    last_success_at: timeJson(status.lastSuccessMs),
+    last_error_at: isoTime(status.lastError?.atMs) ?? null,
+    last_success_at: isoTime(status.lastSuccessMs) ?? null,
     ...(status.comparison && { comparison: comparisonJson(status.comparison) }),
   };
 }
@@ -69,8 +67,8 @@ function comparisonJson(status: ComparisonStatus): NonNullable<ReplicationRoute[
       last === undefined
         ? null
         : {
-            began_at: new Date(last.beganMs).toISOString(),
-            ended_at: new Date(last.endedMs).toISOString(),
+            began_at: isoTime(last.beganMs),
+            ended_at: isoTime(last.endedMs),
             compared: last.compared,
             sampled: last.sampled,
             differences: last.differences,
@@ -82,10 +80,6 @@ function comparisonJson(status: ComparisonStatus): NonNullable<ReplicationRoute[
     is_overdue: status.isOverdue,
     is_failing: status.isFailing,
     last_error: status.lastError?.message ?? null,
-    last_error_at: timeJson(status.lastError?.atMs),
+    last_error_at: isoTime(status.lastError?.atMs) ?? null,
   };
-}
-
-function timeJson(atMs: number | undefined): string | null {
-  return atMs === undefined ? null : new Date(atMs).toISOString();
 }

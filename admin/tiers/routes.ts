@@ -1,6 +1,6 @@
 import type { Hono } from 'hono';
 import type { TierStatus } from '../../backend/engine/tiers/tiers.ts';
-import { Router } from '../http/router.ts';
+import { accepted, done, Router } from '../http/router.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
 import { tiers as api, transitionClasses, type DescribedTier } from './api.ts';
 
@@ -13,29 +13,18 @@ export function tierRoutes({ tiers }: AdminOptions): Hono<AdminEnv> {
     c.set('subject', body);
     return describeTier(await tiers.add({ ...body, prefix: body.prefix ?? '' }));
   });
-  router.serve('DELETE /tiers/{name}', async ({ path }) => {
-    await tiers.remove(path.name);
-    return { status: 'done' } as const;
-  });
-  router.serve('POST /tiers/{name}/take-over', async ({ path }) => {
-    await tiers.takeOver(path.name);
-    return { status: 'done' } as const;
-  });
-  router.serve('POST /tiers/{name}/check', async ({ path }) => {
-    await tiers.check(path.name);
-    return { status: 'accepted' } as const;
-  });
+  router.serve('DELETE /tiers/{name}', ({ path }) => done(tiers.remove(path.name)));
+  router.serve('POST /tiers/{name}/take-over', ({ path }) => done(tiers.takeOver(path.name)));
+  router.serve('POST /tiers/{name}/check', ({ path }) => accepted(tiers.check(path.name)));
   for (const method of ['PUT', 'DELETE'] as const) {
-    router.serve(`${method} /tiers/{name}/aliases/{alias}`, async ({ path }) => {
-      await tiers.setAlias(path.name, path.alias, method === 'PUT');
-      return { status: 'done' } as const;
-    });
+    router.serve(`${method} /tiers/{name}/aliases/{alias}`, ({ path }) =>
+      done(tiers.setAlias(path.name, path.alias, method === 'PUT')),
+    );
   }
   for (const order of ['recall', 'resume'] as const) {
-    router.serve(`POST /tiers/{name}/${order}`, async ({ path }) => {
-      await tiers.setRecalled(path.name, order === 'recall');
-      return { status: 'accepted' } as const;
-    });
+    router.serve(`POST /tiers/{name}/${order}`, ({ path }) =>
+      accepted(tiers.setRecalled(path.name, order === 'recall')),
+    );
   }
   return router;
 }

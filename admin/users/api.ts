@@ -1,7 +1,8 @@
 import { z } from 'zod';
 import { isKeyAction, unknownAction } from '../../auth/actions.ts';
 import { isExampleKey } from '../../auth/example_keys.ts';
-import { fromPathParameter, importableKeyId, importableSecret } from '../../iam/store/path_names.ts';
+import { accountId, keyId, keySecret } from '../../control/schema.ts';
+import { fromPathParameter } from '../../iam/store/path_names.ts';
 import { named, outcome, text, type Json, type Routes } from '../http/route.ts';
 import { importLimits } from './import_limits.ts';
 
@@ -51,7 +52,7 @@ const terms = {
 };
 const identity = {
   name: text.regex(/^[\w.@+=,-]{1,64}$/, 'expected 1 to 64 letters, digits and _.@+=,-'),
-  account_id: text.regex(/^[^:/*?\s]{1,128}$/, 'expected text without blanks and :/*?'),
+  account_id: accountId,
 };
 
 const tags = z.array(named('IdentityTag', { key: text, value: text })).optional();
@@ -100,10 +101,8 @@ export type UserList = Json<typeof userList>;
 
 const portableKey = z
   .strictObject({
-    access_key_id: text.regex(importableKeyId, 'expected 3 to 128 letters, digits and _.@+-'),
-    secret_access_key: text
-      .regex(importableSecret, 'expected 8 to 256 characters, and no control characters')
-      .optional(),
+    access_key_id: keyId,
+    secret_access_key: keySecret.optional(),
     disabled: z.boolean().optional(),
     created: time.optional(),
     expires: time.nullish(),

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { accountId } from '../../control/schema.ts';
 import { named, text, type Routes } from '../http/route.ts';
 
 const maxZipBytes = 4 * 1024 * 1024;
@@ -15,10 +16,7 @@ export const minioUsers = {
       zip: text
         .max(4 * Math.ceil(maxZipBytes / 3))
         .describe("The file of 'mc admin cluster iam export' in base64, up to 4 MiB."),
-      account_id: text
-        .regex(/^[^:/*?\s]{1,128}$/, 'expected text without blanks and :/*?')
-        .optional()
-        .describe('Default: the account of the caller.'),
+      account_id: accountId.optional().describe('Default: the account of the caller.'),
       root_user: text
         .max(128)
         .optional()

@@ -13,7 +13,7 @@ import {
   type AccountMember,
 } from '../../iam/users/user_warnings.ts';
 import { adminActor } from '../http/actor.ts';
-import { Router } from '../http/router.ts';
+import { done, Router } from '../http/router.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
 import { users as api, type NewKeyAnswer, type UserImport } from './api.ts';
 import { describeExport, describeKey, describeUser, importedOthers, importedUser } from './user_json.ts';
@@ -87,12 +87,14 @@ export function userRoutes({ users, signIn }: AdminOptions): Hono<AdminEnv> {
       ...(others.length > 0 && { other_policies: others }),
     };
   });
-  router.serve('POST /users/{name}/disable', ({ path }, c) =>
-    done(by(c, 'user disable').setUserDisabled(path.name, true)),
-  );
-  router.serve('POST /users/{name}/enable', ({ path }, c) =>
-    done(by(c, 'user enable').setUserDisabled(path.name, false)),
-  );
+  for (const verb of ['disable', 'enable'] as const) {
+    router.serve(`POST /users/{name}/${verb}`, ({ path }, c) =>
+      done(by(c, `user ${verb}`).setUserDisabled(path.name, verb === 'disable')),
+    );
+    router.serve(`POST /keys/{id}/${verb}`, ({ path }, c) =>
+      done(by(c, `key ${verb}`).setDisabled(path.id, verb === 'disable')),
+    );
+  }
   router.serve('POST /users/{name}/admin', ({ path, body: { admin } }, c) => {
     c.set('subject', { admin });
     return done(by(c, 'user admin').setAdmin(path.name, admin));
@@ -127,19 +129,8 @@ export function userRoutes({ users, signIn }: AdminOptions): Hono<AdminEnv> {
     refuseLimits(body);
     return answerKey(c, await by(c, 'key rotate').rotateKey(path.id));
   });
-  router.serve('POST /keys/{id}/disable', ({ path }, c) =>
-    done(by(c, 'key disable').setDisabled(path.id, true)),
-  );
-  router.serve('POST /keys/{id}/enable', ({ path }, c) =>
-    done(by(c, 'key enable').setDisabled(path.id, false)),
-  );
   router.serve('DELETE /keys/{id}', ({ path }, c) => done(by(c, 'key remove').removeKey(path.id)));
   return router;
-}
-
-async function done(change: Promise<void>): Promise<{ readonly status: 'done' }> {
-  await change;
-  return { status: 'done' };
 }
 
 function answerKey(c: Context<AdminEnv>, key: NewKey, warnings: readonly string[] = []): NewKeyAnswer {

@@ -2,6 +2,7 @@
  * The table of all condition keys. Validation, evaluation, warnings and docs/reference/condition-keys.md come from it.
  * https://docs.aws.amazon.com/service-authorization/latest/reference/
  */
+import { isoTime } from '../../base/time/iso_time.ts';
 import { knownActions, knownObjectActions, listingActions } from '../actions.ts';
 import type { Credential } from '../credentials.ts';
 import { awsActions } from './aws_actions.ts';
@@ -517,10 +518,6 @@ export function whyNoValue(
 function decides(kind: PolicyKind, action: string): boolean {
   if (kind === 'bucket') return knownActions.has(action) && action !== 's3:createbucket';
   return kind === 'trust' ? action.startsWith('sts:') : action !== 'sts:assumerolewithwebidentity';
-}
-
-function isoTime(timeMs: number | undefined): string | undefined {
-  return timeMs === undefined ? undefined : new Date(timeMs).toISOString();
 }
 
 /** As in AWS, all sessions of a role have the ARN of the role here. */

@@ -1,11 +1,9 @@
 /** Merges concurrent changes of policies and lists. The result allows no more than either change does. */
 import { isDeepStrictEqual } from 'node:util';
-
-type Statement = Readonly<Record<string, unknown>>;
+import { statementsOf, type StatementJson as Statement } from './anonymous_only.ts';
 
 interface PolicyDocument {
   readonly Version?: string;
-  readonly Statement: Statement | readonly Statement[];
 }
 
 const never = { DateLessThan: { 'aws:CurrentTime': '1970-01-01T00:00:00Z' } };
@@ -21,7 +19,9 @@ export function inBoth<T>(earlier: readonly T[], later: readonly T[]): T[] {
 export function narrowerPolicy(earlier: string, later: string): string;
 export function narrowerPolicy(earlier: string | undefined, later: string | undefined): string | undefined;
 export function narrowerPolicy(earlier: string | undefined, later: string | undefined): string | undefined {
-  const [old = [], recent = []] = [earlier, later].map(statementsOf);
+  const [old = [], recent = []] = [earlier, later].map((text) =>
+    text === undefined ? [] : statementsOf(text),
+  );
   const isDeny = ({ Effect }: Statement): boolean => Effect === 'Deny';
   const isIn = (statements: readonly Statement[], statement: Statement): boolean =>
     statements.some((other) => isDeepStrictEqual({ ...other, Sid: '' }, { ...statement, Sid: '' }));
@@ -42,8 +42,4 @@ export function narrowerPolicy(earlier: string | undefined, later: string | unde
     ...version,
     Statement,
   });
-}
-
-function statementsOf(text: string | undefined): Statement[] {
-  return text === undefined ? [] : [(JSON.parse(text) as PolicyDocument).Statement].flat();
 }

@@ -2,6 +2,7 @@ import type { SignInFacts } from '../../auth/policy/warnings.ts';
 import { BackendError } from '../../backend/errors.ts';
 import type { StoredRateLimits } from '../../backend/rate_limits/rows.ts';
 import type { Logger } from '../../base/logger.ts';
+import { messageOf } from '../../base/text/error_causes.ts';
 import type { Actor, Directory } from '../../iam/store/directory.ts';
 import { isRefusal } from '../../s3/errors.ts';
 import type { Applied, Change } from './shapes.ts';
@@ -55,22 +56,17 @@ export async function applyDeclaration(declaration: Declaration, options: ApplyO
 
   const plan = await planBuckets(caller, { buckets, prune, configured });
   const rates = await planRateLimits(declaration, { accountId, prune, rateLimits });
+  const steps = [...plan.steps, ...rates.steps];
   let outcome = await identities(true);
   const done = new Set<Omit<Change, 'done'>>();
   let place = '';
   let failure: Applied['failure'];
   try {
-    for (const step of isDryRun ? [] : plan.steps) {
+    for (const step of isDryRun ? [] : steps) {
       place = step.change.place;
       await options.beforeStep();
-      await makeStep(caller, step);
+      await ('request' in step ? makeStep(caller, step) : rateLimits?.set(step.limit));
       done.add(step.change);
-    }
-    for (const { change, limit } of isDryRun ? [] : rates.steps) {
-      place = change.place;
-      await options.beforeStep();
-      await rateLimits?.set(limit);
-      done.add(change);
     }
     if (!isDryRun && outcome.changes.length > 0) {
       place = 'policies, groups, roles and users';
@@ -80,16 +76,9 @@ export async function applyDeclaration(declaration: Declaration, options: ApplyO
     }
   } catch (error) {
     options.logger.warn({ err: error, place }, 'a step of a declaration failed');
-    failure = {
-      place,
-      message: isRefusal(error)
-        ? describeRefusal(error)
-        : error instanceof Error
-          ? error.message
-          : String(error),
-    };
+    failure = { place, message: isRefusal(error) ? describeRefusal(error) : messageOf(error) };
   }
-  const changes = [...[...plan.steps, ...rates.steps].map(({ change }) => change), ...outcome.changes];
+  const changes = [...steps.map(({ change }) => change), ...outcome.changes];
   return {
     account_id: accountId,
     dry_run: isDryRun,

@@ -13,6 +13,7 @@ import { settingsInOrder } from '../../s3/settings/table.ts';
 import { placeOf } from '../../s3/xml/aws_json.ts';
 import type { XmlDocument } from '../../s3/xml/documents.ts';
 import { ElementError } from '../../s3/xml/read.ts';
+import { eachBucket } from '../each_bucket.ts';
 import type { Change, Leftover } from './shapes.ts';
 import type { Declaration } from './declaration.ts';
 import { difference, isSameDocument } from './difference.ts';
@@ -122,7 +123,10 @@ class BucketPlan {
         if (setting.key === 'logging') await this.#setting(name, bucket, setting);
     }
     if (this.#options.isOffline !== true) {
-      for await (const name of this.#ownBuckets()) {
+      for await (const { name } of eachBucket(this.#store, {
+        owner: signedOwner(this.#call),
+        maxBuckets: 1000,
+      })) {
         if (!declared.has(name))
           await this.#checking(below('buckets', name), () => this.#leftover(name, targets));
       }
@@ -205,16 +209,6 @@ class BucketPlan {
     if (versions.length > 0) return 'it has objects';
     const { uploads } = await this.#store.listMultipartUploads({ ...request, maxUploads: 1 });
     return uploads.length > 0 ? 'it has uploads in progress' : undefined;
-  }
-
-  async *#ownBuckets(): AsyncGenerator<string> {
-    const owner = signedOwner(this.#call);
-    let startAfter: string | undefined;
-    do {
-      const page = await this.#store.listBuckets({ owner, maxBuckets: 1000, ...given({ startAfter }) });
-      yield* page.buckets.map(({ name }) => name);
-      startAfter = page.next;
-    } while (startAfter !== undefined);
   }
 
   #require(bucket: string, action: string): Promise<Bucket> {

@@ -10,7 +10,6 @@ import { parseBytes } from '../../base/text/byte_sizes.ts';
 import { whereJsonFails } from '../../base/text/json_mistake.ts';
 import { expectedIfMissing } from '../../base/text/missing_field.ts';
 import { pastedCharacter } from '../../base/text/pasted_characters.ts';
-import { importableKeyId, importableSecret } from '../../iam/store/path_names.ts';
 import { settingsInOrder } from '../../s3/settings/table.ts';
 import {
   below,
@@ -20,7 +19,7 @@ import {
   type Problem,
   type Table,
 } from '../../base/text/declaration_problems.ts';
-import { byteRate, oneOf, requestRate, text } from '../schema.ts';
+import { accountId, byteRate, keyId, keySecret, oneOf, requestRate, text } from '../schema.ts';
 
 const maxEntries = { buckets: 200, identities: 5000 } as const;
 
@@ -169,13 +168,11 @@ const holder = {
 };
 
 const key = table({
-  access_key_id: text.regex(importableKeyId, 'expected 3 to 128 letters, digits and _.@+-'),
-  secret_access_key: text
-    .regex(importableSecret, 'expected 8 to 256 characters, and no control characters')
-    .superRefine((secret, context) => {
-      const pasted = pastedCharacter(secret);
-      if (pasted !== undefined) context.addIssue({ code: 'custom', message: `the secret has ${pasted}` });
-    }),
+  access_key_id: keyId,
+  secret_access_key: keySecret.superRefine((secret, context) => {
+    const pasted = pastedCharacter(secret);
+    if (pasted !== undefined) context.addIssue({ code: 'custom', message: `the secret has ${pasted}` });
+  }),
   disabled: z.boolean().optional(),
   expires: z
     .union(
@@ -232,7 +229,7 @@ const bucketName = text.refine(
 );
 
 const schema = table({
-  account_id: text.regex(/^[^:/*?\s]{1,128}$/, 'expected text without blanks and :/*?').optional(),
+  account_id: accountId.optional(),
   buckets: byName(bucketName, bucket, maxEntries.buckets),
   policies: byName(name(128), managedPolicy),
   groups: byName(name(128), group),

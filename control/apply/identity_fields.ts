@@ -1,3 +1,4 @@
+import { isoTime } from '../../base/time/iso_time.ts';
 import type { AccessKey, Entities } from '../../iam/store/entities.ts';
 import { defaultDocument } from '../../iam/store/policy_versions.ts';
 import type { Table } from '../../base/text/declaration_problems.ts';
@@ -44,7 +45,7 @@ function keyFields(
   return {
     secret_access_key: isReplaced ? '(another secret)' : '(secret)',
     disabled: disabled || undefined,
-    expires: terms.expiresMs === undefined ? undefined : new Date(terms.expiresMs).toISOString(),
+    expires: isoTime(terms.expiresMs),
     description: terms.description,
     policy: parsed(terms.policy),
   };

@@ -7,17 +7,13 @@ import type { Call, Services, TranslatedRequest } from '../../s3/exchange.ts';
 import { WebClientBody } from '../../s3/http/client_body.ts';
 import { RequestHeaders } from '../../s3/http/headers.ts';
 import { emptyReply } from '../../s3/http/reply.ts';
-import type { Operation } from '../../s3/operation.ts';
+import type { SettingRequest } from '../../s3/settings/setting.ts';
 
 const url = 'http://admin.invalid/';
 
-export interface BucketCall {
-  readonly method: string;
-  readonly operation: Operation;
+export interface BucketCall extends SettingRequest {
   readonly bucket: string;
   readonly subresource?: string;
-  readonly body?: string;
-  readonly headers?: Readonly<Record<string, string>>;
 }
 
 export interface S3Caller {

@@ -1,5 +1,5 @@
 import { X509Certificate } from 'node:crypto';
-import { ControlRefusedError } from '../refused_error.ts';
+import { invalid } from '../refused_error.ts';
 
 /** Returns the origin of an endpoint. No message quotes the text, which may contain a password. */
 export function checkedEndpoint(text: string): string {
@@ -20,8 +20,4 @@ export function checkedAuthorities(pem: string): string {
   } catch (error) {
     throw invalid(`a certificate of the CA is damaged: ${String(error)}`);
   }
-}
-
-export function invalid(message: string): ControlRefusedError {
-  return new ControlRefusedError('InvalidArgument', message);
 }

@@ -4,9 +4,9 @@ import { noSuchRemote, type Remotes, type RemoteUses } from '../../backend/remot
 import { remoteRows, sharerRows, type RemoteRow } from '../../backend/remotes/remote_rows.ts';
 import { maxRemotes, type StoredRemotes } from '../../backend/remotes/stored_remotes.ts';
 import { given } from '../../base/given.ts';
-import { ControlRefusedError } from '../refused_error.ts';
+import { ControlRefusedError, invalid } from '../refused_error.ts';
 import type { Remote, RemoteFields, RemoteTest } from './shapes.ts';
-import { checkedAuthorities, checkedEndpoint, invalid } from './checks.ts';
+import { checkedAuthorities, checkedEndpoint } from './checks.ts';
 import { probeRemote } from './probe.ts';
 import { tryBatch, unchanged } from '../../backend/state/state_rows.ts';
 

@@ -7,6 +7,7 @@ import { remoteRows, sharerRows } from '../../backend/remotes/remote_rows.ts';
 import { stateKey } from '../../backend/state/keys.ts';
 import { tryBatch } from '../../backend/state/state_rows.ts';
 import { Job } from '../../base/async/job.ts';
+import { messageOf } from '../../base/text/error_causes.ts';
 import { essential } from '../../s3db/database.ts';
 import { asValues } from './entries.ts';
 import { OvertakenError } from './ledger.ts';
@@ -100,7 +101,7 @@ export class Exchange {
       this.job.did(1);
     } catch (error) {
       if (signal.aborted || error instanceof OvertakenError) return;
-      const message = error instanceof Error ? error.message : String(error);
+      const message = messageOf(error);
       if (error instanceof RemoteError && run.progress.error === undefined)
         logger.warn({ reason: message }, "the other site can't be reached; changes wait until it can");
       await note({ error: message });

@@ -3,7 +3,7 @@ import type { GlobalState } from '../../backend/state/global_state.ts';
 import { arnOf } from '../../iam/store/arns.ts';
 import { isSameName } from '../../iam/store/checks.ts';
 import type { Directory, DirectoryChange, DirectoryView } from '../../iam/store/directory.ts';
-import { hasOwnDeny } from '../../iam/store/documents.ts';
+import { changeMark, hasOwnDeny } from '../../iam/store/documents.ts';
 import {
   entitySchemas,
   nameOf,
@@ -12,10 +12,9 @@ import {
   type Kind,
   type User,
 } from '../../iam/store/entities.ts';
-import { rowKeys } from '../../iam/store/entity_rows.ts';
 import type { SecretSealer } from '../../iam/store/sealed_secret.ts';
 import { UserRefusedError } from '../../iam/store/user_refusals.ts';
-import type { Conflict, Values } from './entries.ts';
+import type { Values } from './entries.ts';
 import {
   entryName,
   factsOf,
@@ -44,6 +43,8 @@ const steps = [
 /** The users, keys, groups, roles, policies and providers of all accounts. */
 export class Identities implements Subject {
   readonly name = 'identities';
+  readonly resolve = resolveIdentity;
+  readonly describe = describe;
   readonly #directory: Directory;
   readonly #state: GlobalState;
   readonly #sealer: SecretSealer;
@@ -54,18 +55,13 @@ export class Identities implements Subject {
     this.#sealer = options.sealer;
   }
 
-  async mark(): Promise<string> {
-    const mark = await this.#state.get('users', Buffer.from(rowKeys.lastChange));
-    return Buffer.from(mark ?? []).toString('hex');
+  mark(): Promise<string> {
+    return changeMark(this.#state);
   }
 
   async read(): Promise<Map<string, Existing | undefined>> {
     const found = await readAll(this.#directory, this.#sealer);
     return new Map([...found].map(([name, { values }]) => [name, values && { values }]));
-  }
-
-  resolve(conflict: Conflict): unknown {
-    return resolveIdentity(conflict);
   }
 
   /** All changes are one transaction, so that a Deny that moves from a group to its members never lapses. */
@@ -75,10 +71,6 @@ export class Identities implements Subject {
       return new Applying({ change, found, sealer: this.#sealer }).all(arrivals);
     };
     return this.#directory.change(actor, work, { isLarge: true, mayHaveParts: true });
-  }
-
-  describe(name: string, values: Values): string {
-    return describe(name, values);
   }
 }
 

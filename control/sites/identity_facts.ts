@@ -1,18 +1,12 @@
 /** Splits users, groups, roles and policies into facts, puts them together again, and decides their conflicts. */
 import { hash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
-import type { Entities, KeyTerms, Kind, ManagedPolicy, User } from '../../iam/store/entities.ts';
+import type { AccessKey, Entities, Kind, ManagedPolicy, User } from '../../iam/store/entities.ts';
 import { asValues, type Conflict, type Values } from './entries.ts';
 import { inBoth, narrowerPolicy } from '../../auth/policy/narrower.ts';
 
 /** A key with its plain secret, because each site encrypts secrets with a key of its own. */
-export interface SharedKey {
-  readonly accessKeyId: string;
-  readonly secret: string;
-  readonly disabled: boolean;
-  readonly createdMs: number;
-  readonly terms?: KeyTerms | undefined;
-}
+export type SharedKey = Omit<AccessKey, 'sealedSecret'> & { readonly secret: string };
 
 type Fields = Readonly<Record<string, unknown>>;
 type Versions = Pick<ManagedPolicy, 'lastVersion' | 'defaultVersion' | 'versions'>;

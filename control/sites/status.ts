@@ -4,6 +4,7 @@ import type { EngineContext } from '../../backend/engine/context.ts';
 import { RemoteError } from '../../backend/remotes/remote.ts';
 import { remoteRows } from '../../backend/remotes/remote_rows.ts';
 import { readableDuration } from '../../base/text/durations.ts';
+import { isoTime } from '../../base/time/iso_time.ts';
 import type { SitePair, SiteState } from './shapes.ts';
 import { agreeOn, hasCaughtUp, isQueueComplete, type OwnSite } from './own_site.ts';
 import { readProgress } from './progress.ts';
@@ -34,19 +35,19 @@ export async function readPairStatus(site: OwnSite, signal: AbortSignal): Promis
     has_caught_up: own !== undefined && other !== undefined && hasCaughtUp(own, other),
     compared: own?.queue?.compared ?? null,
     problems: own?.problems ?? [],
-    conflicts: own?.conflicts.map(({ atMs, what }) => ({ at: timeOf(atMs), what })) ?? [],
+    conflicts: own?.conflicts.map(({ atMs, what }) => ({ at: isoTime(atMs), what })) ?? [],
   });
   return {
     name: pair.remote,
     endpoint: (await remoteRows.at(pair.remote).read(state))?.endpoint ?? '',
-    paired_at: timeOf(pair.pairedMs),
+    paired_at: isoTime(pair.pairedMs),
     is_ending: pair.isEnding === true,
     delete_versions: pair.deleteVersions,
     read_through: pair.readThrough,
     compare_interval_seconds: (pair.comparison?.intervalMs ?? 0) / 1000,
     compare_sample: pair.comparison?.sampleShare ?? 0,
     error: meeting instanceof RemoteError ? meeting.message : (progress.error ?? null),
-    last_exchange_at: progress.exchangedMs === undefined ? null : timeOf(progress.exchangedMs),
+    last_exchange_at: isoTime(progress.exchangedMs) ?? null,
     identities_equal: theirs === undefined ? null : agreeOn('identities', ours, theirs),
     settings_equal: theirs === undefined ? null : agreeOn('buckets', ours, theirs),
     left_out: site.buckets.served,
@@ -71,7 +72,7 @@ function lackOf(said: { atMs: number; queue: Queue } | undefined, isComplete: bo
   const { versions, bytes, failed, oldestAgeMs } = said.queue;
   const oldest = Math.floor(oldestAgeMs / 1000);
   return {
-    at: timeOf(said.atMs),
+    at: isoTime(said.atMs),
     versions,
     bytes,
     failed,
@@ -97,8 +98,4 @@ export async function pairWarnings({ state, clock }: EngineContext): Promise<str
         ? [`users or settings have differed from the paired site's for ${readableDuration(unequal / 1000)}`]
         : []),
   ].map((warning) => `${warning}; see 's3d admin site status'`);
-}
-
-function timeOf(atMs: number): string {
-  return new Date(atMs).toISOString();
 }

@@ -3,8 +3,8 @@ import type { Credential } from '../../../auth/credentials.ts';
 import { ownKeysPolicyName } from '../../../iam/minio/own_keys.ts';
 import { allBuckets, amountReader } from '../../account/bucket_routes.ts';
 import { CallerRights } from '../../account/caller_rights.ts';
-import { HttpError } from '../../http/errors.ts';
 import type { MinioCall } from '../call.ts';
+import { unsupported } from '../refusals.ts';
 import type { MinioRoute } from '../route.ts';
 import { timeOf, unlessEmpty } from './entities.ts';
 import { joinedPolicy } from './key_terms.ts';
@@ -16,10 +16,7 @@ export const accountRoutes: readonly MinioRoute[] = [
 /** Tells callers their policy, and the buckets of their account in which they may list or write anything. */
 async function accountInfo({ options, request, credential, query }: MinioCall): Promise<object> {
   if (query.get('prefix-usage') === 'true')
-    throw new HttpError("This is s3d. For the usage of prefixes, use 's3d admin bucket du'", {
-      code: 'NotImplemented',
-      status: 501,
-    });
+    throw unsupported("This is s3d. For the usage of prefixes, use 's3d admin bucket du'");
   const owner = { id: credential.accountId, displayName: credential.displayName };
   const headers = new Map(request.headers);
   const asker = {

@@ -7,8 +7,9 @@ import type { DirectoryChange } from '../../../iam/store/directory.ts';
 import { nameOf, type Group } from '../../../iam/store/entities.ts';
 import { withVersion } from '../../../iam/store/policy_versions.ts';
 import { invalidArgument, type MinioCall } from '../call.ts';
+import { badRequest } from '../refusals.ts';
 import type { MinioRoute } from '../route.ts';
-import { noSuch, policyNames, refusal, Scope, timeOf, unlessEmpty } from './entities.ts';
+import { inTransaction, noSuch, policyNames, Scope, timeOf, unlessEmpty } from './entities.ts';
 import { refuseConfigKey } from './key_owners.ts';
 import { findPolicy, policyArnOf } from './policies.ts';
 
@@ -66,7 +67,7 @@ async function associate(call: MinioCall, verb: 'attach' | 'detach'): Promise<ob
     policies,
   });
   if (changed.length === 0)
-    throw refusal(
+    throw badRequest(
       'XMinioAdminPolicyChangeAlreadyApplied',
       'The specified policy change is already in effect',
     );
@@ -90,10 +91,8 @@ async function setPolicies(call: MinioCall): Promise<void> {
 
 /** Returns those of the named policies that it has attached or detached. */
 async function edit(call: MinioCall, { kind, name, verb, policies }: Edit): Promise<string[]> {
-  const iam = call.iam();
   const word = kind === 'user' ? 'User' : 'Group';
-  const result = await iam.change(async (change) => {
-    const scope = new Scope(iam, change);
+  const result = await inTransaction(call, async ({ scope, change, iam }) => {
     const entity = await scope.find({ kind, name });
     const held = entity?.attachedPolicies ?? [];
     const arns = new Map<string, string>();

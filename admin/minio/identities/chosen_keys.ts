@@ -4,20 +4,21 @@ import { isPossibleKeyId } from '../../../iam/store/key_pair.ts';
 import type { NewKey } from '../../../iam/store/key_pair.ts';
 import { importableKeyId, importableSecret } from '../../../iam/store/path_names.ts';
 import type { MinioCall } from '../call.ts';
-import { refusal, type Scope } from './entities.ts';
+import { badRequest } from '../refusals.ts';
+import type { Scope } from './entities.ts';
 
 export function checkPair({ options }: MinioCall, pair: NewKey): void {
   if (!importableKeyId.test(pair.accessKeyId))
-    throw refusal('XMinioAdminInvalidAccessKey', 'An access key has 3 to 128 letters, digits and _.@+-');
+    throw badRequest('XMinioAdminInvalidAccessKey', 'An access key has 3 to 128 letters, digits and _.@+-');
   if (!importableSecret.test(pair.secretAccessKey))
-    throw refusal(
+    throw badRequest(
       'XMinioAdminInvalidSecretKey',
       'A secret key has 8 to 256 characters, and no control characters',
     );
   // Such a store is open to everybody anyway, as those for development are.
   const isOpen = options.access?.configured.some((key) => key.admin && isExampleKey(key)) === true;
   if (isExampleKey(pair) && !isOpen)
-    throw refusal(
+    throw badRequest(
       'XMinioAdminInvalidSecretKey',
       'This secret key is well known, or is the access key. Put another (openssl rand -hex 20) into this command and into the applications that use it. ' +
         'Only a store for tests takes it: one whose root password is well known too, which s3d server accepts with S3D_ALLOW_WELL_KNOWN_PASSWORD=on',
@@ -38,5 +39,5 @@ export async function requireFreeId(
 }
 
 export function takenId(): Error {
-  return refusal('XMinioInvalidIAMCredentials', 'This access key is taken; choose another');
+  return badRequest('XMinioInvalidIAMCredentials', 'This access key is taken; choose another');
 }

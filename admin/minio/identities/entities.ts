@@ -2,10 +2,11 @@
 import type { IamAccess } from '../../../iam/api/access.ts';
 import type { Facts } from '../../../iam/api/condition_keys.ts';
 import { arnOf } from '../../../iam/store/arns.ts';
-import type { DirectoryView } from '../../../iam/store/directory.ts';
+import type { DirectoryChange, DirectoryView } from '../../../iam/store/directory.ts';
 import type { Entities, Group } from '../../../iam/store/entities.ts';
-import { HttpError } from '../../http/errors.ts';
+import type { HttpError } from '../../http/errors.ts';
 import { invalidArgument, type MinioCall } from '../call.ts';
+import { notFound } from '../refusals.ts';
 
 type Kind = 'user' | 'group' | 'policy';
 
@@ -24,11 +25,7 @@ const missing = {
 
 export function noSuch(kind: keyof typeof missing): HttpError {
   const [code, message] = missing[kind];
-  return new HttpError(message, { code, status: 404 });
-}
-
-export function refusal(code: string, message: string): HttpError {
-  return new HttpError(message, { code, status: 400 });
+  return notFound(code, message);
 }
 
 /** The entities of the caller's account, in a transaction or as they are now. */
@@ -71,6 +68,15 @@ export class Scope {
     this.iam.authorize('*', { action: 'GetAccountAuthorizationDetails' });
     return this.view.list(kind, { accountId: this.iam.accountId });
   }
+}
+
+/** Changes the entities of the caller's account in one transaction. */
+export function inTransaction<T>(
+  call: MinioCall,
+  work: (parts: { scope: Scope; change: DirectoryChange; iam: IamAccess }) => Promise<T>,
+): Promise<T> {
+  const iam = call.iam();
+  return iam.change((change) => work({ scope: new Scope(iam, change), change, iam }));
 }
 
 /** Returns the names of the policies that are attached to a user or a group. */

@@ -3,13 +3,14 @@ import { refuseProtectedUser } from '../../../iam/api/escalation.ts';
 import type { DirectoryChange } from '../../../iam/store/directory.ts';
 import { nameOf, type Group } from '../../../iam/store/entities.ts';
 import type { MinioCall } from '../call.ts';
+import { badRequest } from '../refusals.ts';
 import type { MinioRoute } from '../route.ts';
 import {
   actionsToEmpty,
   asksToDisable,
+  inTransaction,
   noSuch,
   policyNames,
-  refusal,
   Scope,
   statusOf,
   timeOf,
@@ -47,9 +48,7 @@ export const groupRoutes: readonly MinioRoute[] = [
 /** Adding makes the group if it is missing. Removing nobody deletes it. */
 async function updateMembers(call: MinioCall): Promise<void> {
   const { group: name, members, isRemove } = call.json(membersEdit);
-  const iam = call.iam();
-  await iam.change(async (change) => {
-    const scope = new Scope(iam, change);
+  await inTransaction(call, async ({ scope, change, iam }) => {
     const named = { kind: 'group', name } as const;
     if (isRemove && (members ?? []).length === 0) return deleteGroup(scope, { change, name });
     if (!isRemove && (await scope.find(named)) === undefined) {
@@ -78,7 +77,10 @@ async function deleteGroup(
   const group = await scope.get({ kind: 'group', name }, ['DeleteGroup']);
   scope.authorize({ kind: 'group', name, entity: group }, actionsToEmpty('Group', group));
   if ((await membersOf(scope, group)).length > 0)
-    throw refusal('XMinioAdminGroupNotEmpty', 'The specified group is not empty; remove its members first');
+    throw badRequest(
+      'XMinioAdminGroupNotEmpty',
+      'The specified group is not empty; remove its members first',
+    );
   await change.delete(nameOf('group', group));
 }
 
@@ -105,11 +107,10 @@ function listGroups(call: MinioCall): Promise<string[]> {
 
 async function setStatus(call: MinioCall): Promise<void> {
   const [name, disabled] = [call.parameter('group'), asksToDisable(call)];
-  const iam = call.iam();
-  await iam.change(async (change) => {
+  await inTransaction(call, async ({ scope, change }) => {
     // Disabling is like an inline policy that denies everything.
     const actions = ['UpdateGroup', disabled ? 'PutGroupPolicy' : 'DeleteGroupPolicy'];
-    const group = await new Scope(iam, change).get({ kind: 'group', name }, actions);
+    const group = await scope.get({ kind: 'group', name }, actions);
     await change.update(nameOf('group', group), () => ({ disabled: disabled || undefined }));
   });
   call.subject = { group: name };

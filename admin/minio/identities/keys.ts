@@ -11,7 +11,7 @@ import { invalidArgument, type MinioCall } from '../call.ts';
 import type { MinioRoute } from '../route.ts';
 import { effectivePolicy } from './account.ts';
 import { checkPair, requireFreeId, takenId } from './chosen_keys.ts';
-import { noSuch, Scope, timeOf, unlessEmpty } from './entities.ts';
+import { inTransaction, noSuch, Scope, timeOf, unlessEmpty } from './entities.ts';
 import { configKeys, createHolder, findOwner, refuseOthersThanHolder } from './key_owners.ts';
 import { descriptionOf, expiryField, joinedPolicy, keyPolicyOf, labelOf, nameField } from './key_terms.ts';
 
@@ -89,9 +89,7 @@ export const keyRoutes: readonly MinioRoute[] = [
 async function addKey(call: MinioCall): Promise<object> {
   const asked = call.json(newKey);
   const description = descriptionOf({ name: asked.name, description: asked.description || asked.comment });
-  const iam = call.iam();
-  const made = await iam.change(async (change) => {
-    const scope = new Scope(iam, change);
+  const made = await inTransaction(call, async ({ scope, change, iam }) => {
     const owner = await findOwner(call, { scope, name: asked.targetUser ?? '', action: 'CreateAccessKey' });
     const user = owner.user ?? (await createHolder(call, { scope, change, name: owner.name }));
     refuseProtectedUser(iam.credential, { user, action: 'CreateAccessKey' });
@@ -122,9 +120,7 @@ async function addKey(call: MinioCall): Promise<object> {
 
 async function updateKey(call: MinioCall): Promise<void> {
   const { newSecretKey, newStatus, newName, newDescription, newPolicy, newExpiration } = call.json(keyEdit);
-  const iam = call.iam();
-  call.subject = await iam.change(async (change) => {
-    const scope = new Scope(iam, change);
+  call.subject = await inTransaction(call, async ({ scope, change, iam }) => {
     const { user, key } = await findKey(call, { scope, action: 'UpdateAccessKey' });
     const { accessKeyId } = key;
     const terms = { expiresMs: newExpiration, policy: keyPolicyOf(call, newPolicy) };
@@ -153,9 +149,8 @@ async function updateKey(call: MinioCall): Promise<void> {
 }
 
 async function deleteKey(call: MinioCall): Promise<void> {
-  const iam = call.iam();
-  call.subject = await iam.change(async (change) => {
-    const { user, key } = await findKey(call, { scope: new Scope(iam, change), action: 'DeleteAccessKey' });
+  call.subject = await inTransaction(call, async ({ scope, change, iam }) => {
+    const { user, key } = await findKey(call, { scope, action: 'DeleteAccessKey' });
     refuseProtectedUser(iam.credential, { user, action: 'DeleteAccessKey' });
     refuseOthersThanHolder(iam, user);
     const refusal = ownDeletionRefusal(iam.credential, { user, key });

@@ -9,8 +9,9 @@ import { defaultDocument, withVersion } from '../../../iam/store/policy_versions
 import { UserRefusedError } from '../../../iam/store/user_refusals.ts';
 import { z } from 'zod';
 import type { MinioCall } from '../call.ts';
+import { badRequest } from '../refusals.ts';
 import type { MinioRoute } from '../route.ts';
-import { noSuch, refusal, Scope, timeOf } from './entities.ts';
+import { inTransaction, noSuch, Scope, timeOf } from './entities.ts';
 
 export const policyRoutes: readonly MinioRoute[] = [
   {
@@ -50,7 +51,7 @@ export const policyRoutes: readonly MinioRoute[] = [
  */
 export function documentFor(call: MinioCall, json: unknown): string {
   const malformed = (reason: string): Error =>
-    refusal('XMinioMalformedIAMPolicy', `The policy is refused: ${reason}`);
+    badRequest('XMinioMalformedIAMPolicy', `The policy is refused: ${reason}`);
   const { document, notes, failure } = keepPolicy(json, { problemOf });
   if (failure !== undefined) throw malformed(failure);
   const action = unknownAction(json);
@@ -68,10 +69,8 @@ export function documentFor(call: MinioCall, json: unknown): string {
 async function putPolicy(call: MinioCall): Promise<void> {
   const name = call.parameter('name');
   const json = call.json(z.looseObject({ Version: z.literal('2012-10-17') }));
-  const iam = call.iam();
   let document: string | undefined;
-  await iam.change(async (change) => {
-    const scope = new Scope(iam, change);
+  await inTransaction(call, async ({ scope, change, iam }) => {
     const entity = await scope.find({ kind: 'policy', name });
     // Otherwise the right to make policies would be enough to choose what `readonly` will mean.
     const isReplaced = entity !== undefined || builtInPolicies.has(name);
@@ -115,18 +114,16 @@ async function listPolicies(call: MinioCall): Promise<object> {
 
 async function removePolicy(call: MinioCall): Promise<void> {
   const name = call.parameter('name');
-  const iam = call.iam();
-  await iam.change(async (change) => {
-    const scope = new Scope(iam, change);
+  await inTransaction(call, async ({ scope, change }) => {
     const entity = await scope.find({ kind: 'policy', name });
     scope.authorize({ kind: 'policy', name, entity }, ['DeletePolicy']);
     if (entity === undefined && builtInPolicies.has(name))
-      throw refusal('XMinioAdminInvalidArgument', "A built-in policy can't be removed");
+      throw badRequest('XMinioAdminInvalidArgument', "A built-in policy can't be removed");
     // As in MinIO, removing a missing policy succeeds.
     if (entity === undefined) return;
     await change.delete(nameOf('policy', entity)).catch((error: unknown) => {
       const isInUse = error instanceof UserRefusedError && error.code === 'DeleteConflict';
-      throw isInUse ? refusal('XMinioIAMPolicyInUse', `The ${error.message}`) : error;
+      throw isInUse ? badRequest('XMinioIAMPolicyInUse', `The ${error.message}`) : error;
     });
   });
   call.subject = { policy: name };

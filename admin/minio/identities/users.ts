@@ -12,6 +12,7 @@ import { checkPair, requireFreeId } from './chosen_keys.ts';
 import {
   actionsToEmpty,
   asksToDisable,
+  inTransaction,
   policyNames,
   Scope,
   statusOf,
@@ -69,9 +70,7 @@ async function addUser(call: MinioCall): Promise<void> {
   const { secretKey, status } = call.json(newUser);
   const disabled = status === 'disabled';
   const pair = { accessKeyId: name, secretAccessKey: secretKey };
-  const iam = call.iam();
-  await iam.change(async (change) => {
-    const scope = new Scope(iam, change);
+  await inTransaction(call, async ({ scope, change, iam }) => {
     const user = await scope.find({ kind: 'user', name });
     const named = { kind: 'user', name, entity: user } as const;
     scope.authorize(
@@ -148,9 +147,7 @@ function describe(user: User): object {
 
 async function setStatus(call: MinioCall): Promise<void> {
   const [name, disabled] = [call.parameter('accessKey'), asksToDisable(call)];
-  const iam = call.iam();
-  await iam.change(async (change) => {
-    const scope = new Scope(iam, change);
+  await inTransaction(call, async ({ scope, change, iam }) => {
     const user = await scope.get({ kind: 'user', name }, switching);
     // A person of a provider is disabled through the user that holds its keys, which needs `s3d admin`.
     refuseProtectedUser(iam.credential, { user, action: 'UpdateUser' });
@@ -163,9 +160,7 @@ async function setStatus(call: MinioCall): Promise<void> {
 
 async function removeUser(call: MinioCall): Promise<void> {
   const name = call.parameter('accessKey');
-  const iam = call.iam();
-  await iam.change(async (change) => {
-    const scope = new Scope(iam, change);
+  await inTransaction(call, async ({ scope, change, iam }) => {
     const user = await scope.get({ kind: 'user', name }, ['DeleteUser', 'DeleteAccessKey']);
     scope.authorize({ kind: 'user', name, entity: user }, actionsToEmpty('User', user));
     for (const group of user.groups) await scope.get({ kind: 'group', name: group }, ['RemoveUserFromGroup']);

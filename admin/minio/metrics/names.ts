@@ -338,21 +338,15 @@ const requests = [
     },
     answers(400, 599),
   ),
-  ofRequests(
-    {
-      v2: 'minio_s3_requests_4xx_errors_total',
-      v3: 'minio_api_requests_4xx_errors_total',
-      help: 'Requests answered with status 4xx',
-    },
-    answers(400),
-  ),
-  ofRequests(
-    {
-      v2: 'minio_s3_requests_5xx_errors_total',
-      v3: 'minio_api_requests_5xx_errors_total',
-      help: 'Requests answered with status 5xx',
-    },
-    answers(500),
+  ...[4, 5].map((digit) =>
+    ofRequests(
+      {
+        v2: `minio_s3_requests_${digit}xx_errors_total`,
+        v3: `minio_api_requests_${digit}xx_errors_total`,
+        help: `Requests answered with status ${digit}xx`,
+      },
+      answers(100 * digit),
+    ),
   ),
   ofRequests(
     {

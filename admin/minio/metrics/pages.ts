@@ -1,8 +1,8 @@
 import type { MinioAdminAnswer, MinioAdminRequest } from '../../../auth/minio_admin_api.ts';
 import { formatAddress } from '../../../base/http/address.ts';
-import { HttpError } from '../../http/errors.ts';
 import type { AdminOptions } from '../../options.ts';
 import type { LoginOptions } from '../login.ts';
+import { unsupported } from '../refusals.ts';
 import { readOwn, readStore, type StoreFigures } from './figures.ts';
 import { minioMetrics, type Generation, type MinioMetric, type Page, type Sample } from './names.ts';
 import { requireMetricsToken } from './token.ts';
@@ -95,10 +95,7 @@ function select(rawPath: string): Selection {
   const group = /^metrics\/v3\/(.+)$/.exec(path)?.[1]?.replace(/[/-]/g, '_');
   const metrics = group === undefined ? [] : named('v3', `minio_${group}_`);
   if (metrics.length > 0) return { generation: 'v3', metrics, own: undefined };
-  throw new HttpError("This is s3d, which doesn't have these metrics of MinIO. Use /minio/metrics/v3", {
-    code: 'NotImplemented',
-    status: 501,
-  });
+  throw unsupported("This is s3d, which doesn't have these metrics of MinIO. Use /minio/metrics/v3");
 }
 
 /** Returns a metric in Prometheus's text format. Samples with the same labels are added up. */

@@ -1,6 +1,7 @@
 /** The store as MinIO's drives: one for each shard node, or one for the content of the filesystem backend. */
 import { diskNameOf } from '../../cluster/capacity.ts';
 import type { Examination } from '../../cluster/examination.ts';
+import { holdsShards } from '../../cluster/failed_disks.ts';
 
 export interface Drive {
   readonly host: string;
@@ -37,7 +38,7 @@ function nodeDrives({
   if (nodes.length === 0)
     return places.map(({ host, path }) => ({ host, path, state: 'unknown', ...unmeasured }));
   return nodes
-    .filter(({ membership }) => membership !== 'removed' && membership !== 'drained')
+    .filter(holdsShards)
     .map(({ id, host, state, used_bytes: usedBytes, free_bytes: freeBytes }) => {
       const place = places.find((one) => one.id === id);
       const drive = { host, path: place?.path ?? diskNameOf({ role: 'node', id }), ...unmeasured };

@@ -2,7 +2,7 @@ import { z } from 'zod';
 import type { Bucket } from '../../../backend/backend.ts';
 import { changeQuota, describeLimits } from '../../buckets/quota_routes.ts';
 import type { AdminOptions } from '../../options.ts';
-import { unsupported } from './refusals.ts';
+import { unsupported } from '../refusals.ts';
 
 const amount = z.int().min(0).default(0);
 

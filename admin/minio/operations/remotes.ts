@@ -6,7 +6,7 @@ import { validBody } from '../../http/validation.ts';
 import { remotes as api, type Remote, type RemoteFields } from '../../remotes/api.ts';
 import { checkedEndpoint } from '../../../control/remotes/checks.ts';
 import { probeRemote } from '../../../control/remotes/probe.ts';
-import { badRequest, unsupported } from './refusals.ts';
+import { badRequest, unsupported } from '../refusals.ts';
 import type { RemoteControl } from '../../../control/remotes/remote_control.ts';
 
 export type RemotePorts = { readonly control: RemoteControl; readonly engine: EngineContext };

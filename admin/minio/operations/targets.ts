@@ -7,9 +7,9 @@ import { openDestination } from '../../../backend/replication/destination.ts';
 import { replicationOf, type Route } from '../../../backend/replication_configuration.ts';
 import { given } from '../../../base/given.ts';
 import { readTargetArn, targetArn, targetRemotePrefix } from '../../../s3/replication/minio_form.ts';
-import { HttpError } from '../../http/errors.ts';
+import type { HttpError } from '../../http/errors.ts';
 import type { RemoteFields } from '../../remotes/api.ts';
-import { atRemote, badRequest, unsupported } from './refusals.ts';
+import { atRemote, badRequest, notFound, unsupported } from '../refusals.ts';
 import { checkedFields, fits, namedByHand, releaseRemote, storeRemote, type RemotePorts } from './remotes.ts';
 
 /** s3d looks at each destination once a minute, which is also mc's default. */
@@ -183,8 +183,5 @@ function targetsOf(source: Bucket): Route[] {
 }
 
 function noSuchTarget(): HttpError {
-  return new HttpError('the bucket has no such remote target', {
-    code: 'XMinioAdminRemoteTargetNotFoundError',
-    status: 404,
-  });
+  return notFound('XMinioAdminRemoteTargetNotFoundError', 'the bucket has no such remote target');
 }

@@ -8,7 +8,7 @@ import { BackendError } from '../../../backend/errors.ts';
 import { RemoteError } from '../../../backend/remotes/remote.ts';
 import { given } from '../../../base/given.ts';
 import { HttpError } from '../../http/errors.ts';
-import { atRemote, badRequest, unsupported } from './refusals.ts';
+import { atRemote, badRequest, notFound, unsupported } from '../refusals.ts';
 import {
   checkedFields,
   namedByHand,
@@ -164,7 +164,7 @@ async function tryTier(engine: EngineContext, tier: TierRow): Promise<void> {
 async function findTier({ engine }: TierPorts, name: string): Promise<TierRow> {
   const tier = (await readTiers(engine.state)).find((one) => one.name === name);
   if (tier !== undefined) return tier;
-  throw new HttpError('there is no such tier', { code: 'XMinioAdminTierNotFound', status: 404 });
+  throw notFound('XMinioAdminTierNotFound', 'there is no such tier');
 }
 
 /** Both types are the same to s3d. The remote's name keeps which one was asked for. */

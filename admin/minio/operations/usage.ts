@@ -1,3 +1,4 @@
+import { eachBucket } from '../../../control/each_bucket.ts';
 import type { AdminOptions } from '../../options.ts';
 
 const bucketsPerPage = 10_000;
@@ -29,12 +30,7 @@ export async function dataUsage(
   const known = new Map((await usages()).map((usage) => [usage.bucket, usage]));
   const names: string[] = [];
   const request = { owner: { id: '', displayName: '' }, ofAllOwners: true, maxBuckets: bucketsPerPage };
-  for (let from = {}; ;) {
-    const { buckets, next } = await backend.listBuckets({ ...request, ...from });
-    names.push(...buckets.filter(({ owner }) => reaches(owner.id)).map(({ name }) => name));
-    if (next === undefined) break;
-    from = { startAfter: next };
-  }
+  for await (const { owner, name } of eachBucket(backend, request)) if (reaches(owner.id)) names.push(name);
   // The usage of a served directory is unknown, which isn't the same as empty.
   const counted = names
     .filter((name) => maintenance?.servedBuckets.includes(name) !== true)

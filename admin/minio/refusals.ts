@@ -1,5 +1,5 @@
-import { RemoteError } from '../../../backend/remotes/remote.ts';
-import { HttpError } from '../../http/errors.ts';
+import { RemoteError } from '../../backend/remotes/remote.ts';
+import { HttpError } from '../http/errors.ts';
 
 export function unsupported(message: string): HttpError {
   return new HttpError(message, { code: 'NotImplemented', status: 501 });
@@ -16,4 +16,8 @@ export async function atRemote<T>(code: string, work: () => Promise<T>): Promise
   } catch (error) {
     throw error instanceof RemoteError ? badRequest(code, error.message) : error;
   }
+}
+
+export function notFound(code: string, message: string): HttpError {
+  return new HttpError(message, { code, status: 404 });
 }
