@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { checkDocument } from '../../auth/policy/access.ts';
 import { accessPolicies } from '../../s3/access/condition_keys.ts';
-import { policyFindings } from '../../admin/account/policy_findings.ts';
-import { parseDeclaration } from './declaration.ts';
+import { policyFindings } from '../account/policy_findings.ts';
+import { parseDeclaration } from '../../control/apply/declaration.ts';
 
 describe.each([
   ['{\n"Statement": [“a”]}', 'column 15: this is a typographic quote'],
