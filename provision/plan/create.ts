@@ -1,6 +1,8 @@
-/** Makes the files of `s3d init`. Each function makes all of them or none. */
+/** Makes the files and marks of a new store. */
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
+import { isThere } from '../../base/files/is_there.ts';
+import { identityFile } from '../../s3db/replica/replica_identity.ts';
 import { certificateDirectory, makeIdentity } from '../../server/certificates/cluster_identity.ts';
 import type { Config } from '../../server/config/config.ts';
 import { loadConfig } from '../../server/config/load.ts';
@@ -17,11 +19,11 @@ import { draftOf, needsFile, renewRecoveryFile } from '../../server/recovery_fil
 import { copyBundle } from './bundle.ts';
 import { clusterTexts, machineText, metricsTokenFile } from './config_text.ts';
 import { allOrNothing, type Creator } from './created_paths.ts';
-import type { MachinePlan } from './machine_plan.ts';
-import type { Plan } from './plan.ts';
+import type { MachineChoice } from './machine_plan.ts';
+import type { NewCluster } from './plan.ts';
 import { startScript } from './start_script.ts';
 
-export interface Machine extends MachinePlan {
+export interface Machine extends MachineChoice {
   readonly file: string;
   readonly basePath: string;
   readonly host: string;
@@ -45,15 +47,8 @@ export function writeMachine(machine: Machine, staging?: Staging): Promise<strin
     await create.folder(certificateDirectory(config));
     create.adopt(config.cluster.secret_file);
     const identity = await makeIdentity(config);
-    const { clusterId } = identity;
-    for (const node of config.nodes) {
-      await create.folder(node.path);
-      await markNode(node, { config, clusterId });
-    }
-    for (const db of config.db) {
-      await create.folder(db.path);
-      await markReplica(db, { mayFound: true });
-    }
+    for (const { path } of [...config.nodes, ...config.db]) await create.folder(path);
+    await markMembers(config, { config, clusterId: identity.clusterId });
     const { recoveryKey, recipients } = await createRecoveryKey(create, { config, identity });
     const roles = { gateway: true, nodes: config.nodes, dbs: config.db, isWholeStore: true };
     const draft = await draftOf({ config, configText, roles, flags: {}, identity }, recipients);
@@ -80,7 +75,7 @@ export interface Places {
 }
 
 /** Returns the recovery key. Each host writes its recovery files when it starts. */
-export function writeCluster(plan: Plan, { file, basePath, out }: Places): Promise<string> {
+export function writeCluster(plan: NewCluster, { file, basePath, out }: Places): Promise<string> {
   const texts = clusterTexts(plan);
   return allOrNothing(async (create) => {
     await create.folder(basePath);
@@ -111,4 +106,15 @@ async function createRecoveryKey(
   const made = await makeRecipients(identity, { admins: hasArgon2() ? config.auth : [], madeMs: Date.now() });
   await create.file(recipientsFile(config), { text: recipientsText(made.recipients, identity), mode: 0o600 });
   return made;
+}
+
+/** Marks the folders of a new store. It can be repeated after a crash. */
+export async function markMembers(
+  { nodes, db }: Pick<Config, 'nodes' | 'db'>,
+  { mayFound = true, ...store }: Parameters<typeof markNode>[1] & { readonly mayFound?: boolean },
+): Promise<void> {
+  for (const node of nodes) await markNode(node, store);
+  for (const replica of db) {
+    if (!(await isThere(join(replica.path, identityFile)))) await markReplica(replica, { mayFound });
+  }
 }

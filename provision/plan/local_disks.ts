@@ -1,10 +1,11 @@
 import { accessSync, constants, existsSync, readdirSync, realpathSync, statSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { identityFile } from '../../s3db/replica/replica_identity.ts';
-import { STAMP_FILE } from '../../shards/store/stamp.ts';
 import { unexpandedPath } from '../../server/config/unexpanded_paths.ts';
 import { UsageError } from '../../server/errors.ts';
+import { STAMP_FILE } from '../../shards/store/stamp.ts';
 import { checkDistinct, isDevicePath, isInside, parseList, refusal } from './lists.ts';
+import { foldersOnDisk } from './store_plan.ts';
 
 /** Folder of this machine that stands for a disk. */
 export interface LocalDisk {
@@ -15,9 +16,6 @@ export interface LocalDisk {
   /** ID of its file system. */
   readonly device: number;
 }
-
-/** Folders that a store has on a disk. */
-export const foldersOnDisk = { node: 'shards', db: 'db' } as const;
 
 /** Names that show a store: of this layout, or of a node or replica whose directory is the disk itself. */
 const signsOfStore = [...Object.values(foldersOnDisk), STAMP_FILE, identityFile];

@@ -5,7 +5,7 @@ import { codeText, parseShards, type Code } from './plan.ts';
 import { defaultCode } from './protection.ts';
 
 /** Everything that is chosen for a store on the disks of one machine. */
-export interface MachinePlan {
+export interface MachineChoice {
   /** Disks with a shard node. */
   readonly disks: readonly LocalDisk[];
   /** Disks with a database replica. They may have a shard node too. */
@@ -66,7 +66,7 @@ export function parseDbDisks(text: string, disks: readonly LocalDisk[]): LocalDi
   return dbDisks;
 }
 
-export function allDisks({ disks, dbDisks }: Pick<MachinePlan, 'disks' | 'dbDisks'>): LocalDisk[] {
+export function allDisks({ disks, dbDisks }: Pick<MachineChoice, 'disks' | 'dbDisks'>): LocalDisk[] {
   return [...new Set([...disks, ...dbDisks])];
 }
 
@@ -78,7 +78,7 @@ interface MachineTolerance {
   readonly disks: number;
 }
 
-export function machineTolerance({ disks, dbDisks, code }: MachinePlan): MachineTolerance {
+export function machineTolerance({ disks, dbDisks, code }: MachineChoice): MachineTolerance {
   const disksForReads = Math.min(code.parity, Math.floor((dbDisks.length - 1) / 2));
   return {
     disksForReads,
@@ -90,7 +90,7 @@ export function machineTolerance({ disks, dbDisks, code }: MachinePlan): Machine
 }
 
 /** Returns sentences that say what happens when disks fail. */
-export function failureLines(plan: MachinePlan): string[] {
+export function failureLines(plan: MachineChoice): string[] {
   const { code, dbDisks } = plan;
   if (code.parity === 0)
     return ['Each object is on one disk only: if that disk is lost, all objects are lost.'];
@@ -108,7 +108,7 @@ export function failureLines(plan: MachinePlan): string[] {
   ];
 }
 
-function stopLines(plan: MachinePlan): string[] {
+function stopLines(plan: MachineChoice): string[] {
   const { disksForReads, disksForWrites, disks } = machineTolerance(plan);
   if (disks === 0)
     return [`The only database is on ${plan.dbDisks[0]?.path}: if that disk fails, the store stops.`];

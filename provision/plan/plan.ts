@@ -23,11 +23,15 @@ export interface Hardware {
   readonly racks?: ReadonlyMap<string, string>;
 }
 
-/** Everything that is chosen for a new cluster. */
-export interface Plan extends Hardware {
+/** What is chosen for a cluster, by `s3d init` or `s3d server`. */
+export interface ClusterChoice extends Hardware {
   readonly code: Code;
   /** Number of database voters. `databasePlaces` says where they run. */
   readonly voters: number;
+}
+
+/** Everything that `s3d init` chooses for a cluster. */
+export interface NewCluster extends ClusterChoice {
   /** Port for S3. */
   readonly port: number;
   /** Wildcard address on which all gateways listen. Undefined if each listens on the address of its host. */

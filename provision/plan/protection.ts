@@ -15,12 +15,10 @@ import {
   nodeCount,
   nodesPerHost,
   parseShards,
+  type ClusterChoice,
   type Code,
   type Hardware,
-  type Plan,
 } from './plan.ts';
-
-type Layout = Hardware & Pick<Plan, 'code' | 'voters'>;
 
 /** Numbers of domains of one level that may fail, whichever they are. */
 interface Tolerance {
@@ -76,7 +74,7 @@ function survivableLevels(hardware: Hardware): DomainLevel[] {
   return levelsOf(hardware).filter((level) => databaseTolerance(hardware, { voters: 3, level }) > 0);
 }
 
-export function toleranceOf(layout: Layout, level: DomainLevel): Tolerance {
+export function toleranceOf(layout: ClusterChoice, level: DomainLevel): Tolerance {
   const { code, voters } = layout;
   const ofShards = domainsOf(layout, code).allowed[level] ?? 0;
   const reads = Math.min(ofShards, databaseTolerance(layout, { voters, level }));
@@ -93,7 +91,7 @@ export function databaseTolerance(
 }
 
 /** Returns the level of which a domain is too large to be filled like the others, given disks of one size. */
-export function unevenLevel(layout: Layout): DomainLevel | undefined {
+export function unevenLevel(layout: ClusterChoice): DomainLevel | undefined {
   const { code } = layout;
   const { limits } = domainsOf(layout, code);
   const nodes = nodesOf(layout);

@@ -11,7 +11,7 @@ import { messageOf } from '../../base/text/error_causes.ts';
 import { inTime } from '../../server/disks/state_copies.ts';
 import { UsageError } from '../../server/errors.ts';
 import { isInside } from '../plan/lists.ts';
-import { foldersOnDisk } from '../plan/local_disks.ts';
+import { foldersOnDisk } from '../plan/store_plan.ts';
 import { notWritable, type Disk } from './survey.ts';
 
 /**

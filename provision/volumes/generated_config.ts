@@ -5,14 +5,14 @@ import { join } from 'node:path';
 import { stringify } from 'smol-toml';
 import { given } from '../../base/given.ts';
 import { UsageError } from '../../server/errors.ts';
-import { accountId, mergeTables, type Tables } from '../plan/config_text.ts';
+import { adminTable, commonTables, mergeTables, storeTables, type Tables } from '../plan/config_tables.ts';
 import type { Code } from '../plan/plan.ts';
 import { certificateCopies, copyNames, mainCertificateKeys } from './certs_dir.ts';
 import { declarationText, withFolders } from './default_buckets.ts';
+import type { PreparedStore } from './prepared_store.ts';
 import { runNames } from './running.ts';
-import { secretFileName, type Secrets } from './secrets.ts';
+import { databaseKey, secretFileName } from './secrets.ts';
 import type { VolumeSettings } from './settings.ts';
-import type { Disk } from './survey.ts';
 
 /** MinIO's widest code. */
 const maxShards = 16;
@@ -35,21 +35,10 @@ export function chooseCode(
   );
 }
 
-interface Store {
-  /** Path of the run folder. */
-  readonly run: string;
-  readonly secrets: Secrets;
-  readonly disks: readonly Disk[];
-  /** Whether files of MinIO on the disks move in. */
-  readonly besideMinio: boolean;
-  /** The keys that say where the data is. They replace those from the settings. */
-  readonly layout: Tables;
-}
-
-/** Returns all files of the run folder by their names. The config is the last one. */
+/** Returns all files of the run folder `run` by their names. The config is the last one. */
 export function runFiles(
   settings: VolumeSettings,
-  { run, secrets, disks, layout, besideMinio }: Store,
+  { run, secrets, disks, plan, hostKeys = {}, besideMinio }: PreparedStore & { readonly run: string },
 ): Record<string, string> {
   const { address, region, domain, masterKey, certificates } = settings;
   const ofMinio = disks.filter(({ hasMinio }) => besideMinio && hasMinio);
@@ -86,7 +75,7 @@ export function runFiles(
     tls: pairs.length > 0 && { certificates: pairs, ...mainCertificateKeys(copies, run) },
     admin: { ...adminAddress(settings), plain_http: true },
     cluster: { secret_file: join(run, secretFileName), certs_dir: join(run, 'certs') },
-    objects: { inline: '4KiB' },
+    ...commonTables,
     minio: {
       api: true,
       cors_origins: settings.corsOrigins,
@@ -97,16 +86,16 @@ export function runFiles(
     ...(masterKey && {
       encryption: { key_file: join(run, 'encryption.keys'), at_rest: masterKey.encryptsAll },
     }),
-    auth: [
-      {
-        access_key_id: secrets.root.user,
-        secret_access_key: secrets.root.password,
-        account_id: accountId,
-        name: 'main',
-        admin: true,
-      },
-    ],
+    auth: [adminTable({ access_key_id: secrets.root.user, secret_access_key: secrets.root.password })],
   };
+  const layout =
+    plan === undefined
+      ? { backend: 'filesystem', base_path: disks[0]?.folder }
+      : {
+          backend: 'distributed',
+          disks: { copy_state: true },
+          ...storeTables(plan, databaseKey(secrets.files)),
+        };
   const title = `# s3d server on port ${address.port}. Each start writes this file again.`;
   return {
     ...secrets.files,
@@ -120,7 +109,7 @@ export function runFiles(
         keys: [{ id: masterKey.id, key: masterKey.key }],
       }),
     }),
-    [runNames.config]: `${title}\n${stringify(mergeTables(tables, layout, settings.extra))}`,
+    [runNames.config]: `${title}\n${stringify(mergeTables(tables, layout, hostKeys, settings.extra))}`,
   };
 }
 

@@ -12,7 +12,7 @@ import {
   writeStateCopy,
 } from '../../server/disks/state_copies.ts';
 import type { ProcessContext } from '../../server/process/context.ts';
-import { foldersOnDisk } from '../plan/local_disks.ts';
+import { foldersOnDisk } from '../plan/store_plan.ts';
 import { certificateCopies, type ClientCertificates } from './certs_dir.ts';
 import type { PreparedStore } from './prepared_store.ts';
 import { renewCertificates } from './renewal.ts';

@@ -1,7 +1,8 @@
 import type { DirectoryLock } from '../../base/files/file_system.ts';
 import type { Config } from '../../server/config/config.ts';
 import { UsageError } from '../../server/errors.ts';
-import type { Tables } from '../plan/config_text.ts';
+import type { Tables } from '../plan/config_tables.ts';
+import type { StorePlan } from '../plan/store_plan.ts';
 import type { Secrets } from './secrets.ts';
 import { saveStoreFiles, type PlacedDisk } from './store.ts';
 
@@ -18,8 +19,10 @@ export interface PreparedStore {
   readonly besideMinio: boolean;
   /** The locks of `claimDisks`. */
   readonly lock: DirectoryLock;
-  /** The keys of the config that say where the data is. */
-  readonly layout: Tables;
+  /** Undefined for one folder, which gets the filesystem backend. */
+  readonly plan: StorePlan | undefined;
+  /** Keys of the config for a host of a cluster. They replace those from the settings. */
+  readonly hostKeys?: Tables;
   /** Flags of the server that choose its roles. */
   readonly flags: readonly string[];
   /** Lines for the log of the start. */

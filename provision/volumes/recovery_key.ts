@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { inTime } from '../../server/disks/state_copies.ts';
 import { UsageError } from '../../server/errors.ts';
 import { openRecoveryFiles, readRecoveryFile } from '../../server/recovery_file/sealed_file.ts';
-import { foldersOnDisk } from '../plan/local_disks.ts';
+import { foldersOnDisk } from '../plan/store_plan.ts';
 import { authorityFiles, secretFileName } from './secrets.ts';
 import type { SecretFiles } from './store_file.ts';
 import type { Disk } from './survey.ts';

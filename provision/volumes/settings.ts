@@ -1,4 +1,4 @@
-import type { Tables } from '../plan/config_text.ts';
+import type { Tables } from '../plan/config_tables.ts';
 import type { ClientCertificates } from './certs_dir.ts';
 import type { DefaultBucket } from './default_buckets.ts';
 import type { Volumes } from './volumes.ts';

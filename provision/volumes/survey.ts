@@ -12,7 +12,7 @@ import { inTime } from '../../server/disks/state_copies.ts';
 import { UsageError } from '../../server/errors.ts';
 import { readStamp, STAMP_FILE } from '../../shards/store/stamp.ts';
 import { checkDistinct } from '../plan/lists.ts';
-import { foldersOnDisk } from '../plan/local_disks.ts';
+import { foldersOnDisk } from '../plan/store_plan.ts';
 import { readStoreFile, storeFileName, type StoreFile } from './store_file.ts';
 import { ownFolder } from './volumes.ts';
 

@@ -1,7 +1,7 @@
 /** The file of `S3D_EXTRA_CONFIG`, which has the keys of the config that no flag or variable sets. */
 import { parse, TomlError } from 'smol-toml';
 import { isTable } from '../../../base/text/declaration_problems.ts';
-import type { Tables } from '../../../provision/plan/config_text.ts';
+import type { Tables } from '../../../provision/plan/config_tables.ts';
 import { readText, type Given } from '../../../provision/volumes/given.ts';
 import { UsageError } from '../../../server/errors.ts';
 

@@ -4,7 +4,7 @@ import { unescape } from 'node:querystring';
 import { given } from '../../../base/given.ts';
 import { urlHost } from '../../../base/http/address.ts';
 import { isTable } from '../../../base/text/declaration_problems.ts';
-import type { Tables } from '../../../provision/plan/config_text.ts';
+import type { Tables } from '../../../provision/plan/config_tables.ts';
 import { destinationSchema } from '../../../server/config/notifications.ts';
 import { isOff, type Variables } from './variables.ts';
 

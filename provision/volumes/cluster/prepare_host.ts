@@ -7,9 +7,9 @@ import { inTime } from '../../../server/disks/state_copies.ts';
 import { exitCodes, UsageError } from '../../../server/errors.ts';
 import { argon2Needed, hasArgon2 } from '../../../server/recovery_file/slots.ts';
 import { LINEAGE_FILE } from '../../../shards/lineage_file.ts';
-import { foldersOnDisk } from '../../plan/local_disks.ts';
-import { codeText, nodeCount } from '../../plan/plan.ts';
-import { markMembers } from '../machine.ts';
+import { markMembers } from '../../plan/create.ts';
+import { codeText, nodeCount, type ClusterChoice } from '../../plan/plan.ts';
+import { foldersOnDisk } from '../../plan/store_plan.ts';
 import type { PreparedStore } from '../prepared_store.ts';
 import { clusterFileName, makeSecretFiles, openSecrets, sealFor } from '../secrets.ts';
 import type { RootKey, VolumeSettings } from '../settings.ts';
@@ -18,7 +18,7 @@ import { parseSecretFiles, type SecretFiles } from '../store_file.ts';
 import { surveyDisks, type Disk } from '../survey.ts';
 import type { HostVolume } from '../volumes.ts';
 import { answerHosts, askHost, memberOf, type Standing } from './exchange.ts';
-import { describePlan, layoutOf, planCluster, positionsOf, type ClusterPlan } from './layout.ts';
+import { chooseCluster, describeCluster, layoutOf, positionsOf } from './layout.ts';
 import { hostsOfLine, lineText, portsOf, type Host } from './line.ts';
 import { meet } from './meeting.ts';
 import { findOwnHost, type OwnHost } from './own_host.ts';
@@ -35,7 +35,7 @@ interface Start extends Patience {
   readonly settings: VolumeSettings;
   readonly root: RootKey;
   readonly hosts: readonly Host[];
-  readonly plan: ClusterPlan;
+  readonly choice: ClusterChoice;
   readonly own: OwnHost;
   readonly mayJoin: boolean;
 }
@@ -56,7 +56,7 @@ export async function prepareHost(
 ): Promise<PreparedStore> {
   const { address, passwords, certificates } = settings;
   const hosts = hostsOfLine(volumes, address.port);
-  const plan = planCluster(hosts, settings);
+  const choice = chooseCluster(hosts, settings);
   const { root } = passwords;
   if (root === undefined)
     throw new UsageError(
@@ -73,8 +73,8 @@ export async function prepareHost(
   try {
     const own = await findOwnHost(hosts, { address: { ...address, host: address.host ?? '' }, limitMs, say });
     refuseMinioDisks(await surveyDisks(own.disks));
-    const claimed = await openDisks(own.disks, nodeCount(plan));
-    return await joinCluster(claimed, { settings, root, hosts, plan, own, mayJoin, limitMs, say }).catch(
+    const claimed = await openDisks(own.disks, nodeCount(choice));
+    return await joinCluster(claimed, { settings, root, hosts, choice, own, mayJoin, limitMs, say }).catch(
       async (error: unknown) => {
         await claimed.lock.release();
         throw error;
@@ -89,7 +89,7 @@ async function joinCluster(
   { disks: found, files, isFounding, lock }: Awaited<ReturnType<typeof openDisks>>,
   start: Start,
 ): Promise<PreparedStore> {
-  const { settings, root, hosts, plan, own, say } = start;
+  const { settings, root, hosts, choice, own, say } = start;
   if (isFounding && !start.mayJoin)
     throw new UsageError(
       `${own.host} has no disk of the cluster; name it with -without on the other hosts, and start it afterwards`,
@@ -97,14 +97,14 @@ async function joinCluster(
   const line = lineText(hosts);
   const sealed = files.length === 0 ? undefined : await openSecrets(files, settings.passwords);
   if (sealed !== undefined) requireLine(sealed.files, line);
-  const disks = placeDisks(found, positionsOf(plan, own.host));
+  const disks = placeDisks(found, positionsOf(choice, own.host));
   const terms = {
     'list of URLs': line,
     region: settings.region ?? '',
-    'standard storage class': codeText(plan.code),
+    'standard storage class': codeText(choice.code),
     'encryption key': settings.masterKey?.key ?? '',
   };
-  const member = await memberOf({ host: own.host, hosts: plan.hosts, terms, ...root });
+  const member = await memberOf({ host: own.host, hosts: choice.hosts, terms, ...root });
   // Secrets are offered only once they are on the disks: after a crash, the first host must not make others.
   let offered = sealed && JSON.stringify(sealed.files);
   let isStoring = false;
@@ -113,9 +113,9 @@ async function joinCluster(
   await answerHosts(member, { bind: own.bind, port: portsOf(own).exchange, standing, say });
 
   const ask = (name: string): ReturnType<typeof askHost> =>
-    askHost(member, { host: name, port: portsOf(hosts[plan.hosts.indexOf(name)] ?? own).exchange });
+    askHost(member, { host: name, port: portsOf(hosts[choice.hosts.indexOf(name)] ?? own).exchange });
   const met = isFounding
-    ? await meet({ ...start, own: await standing(), self: own.host, hosts: plan.hosts, ask })
+    ? await meet({ ...start, own: await standing(), self: own.host, hosts: choice.hosts, ask })
     : { secrets: offered, isNew: false };
   isStoring = isFounding;
   const secrets =
@@ -130,14 +130,14 @@ async function joinCluster(
   return {
     secrets,
     disks,
-    count: nodeCount(plan),
+    count: nodeCount(choice),
     isFounding,
     besideMinio: false,
     lock,
-    layout: layoutOf(plan, { ...start, disks, secrets }),
+    ...layoutOf(choice, { ...start, disks }),
     flags: [`--node-host=${own.host}`],
     lines: [
-      `this is ${own.host}, one of ${describePlan(plan)}`,
+      `this is ${own.host}, one of ${describeCluster(choice)}`,
       ...(met.isNew ? [`made a new cluster with the ID ${secrets.clusterId}`] : []),
       ...(rejoins
         ? [

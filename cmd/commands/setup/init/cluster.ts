@@ -13,7 +13,7 @@ import {
   parseDisks,
   parseVoters,
   usablePercent,
-  type Plan,
+  type NewCluster,
 } from '../../../../provision/plan/plan.ts';
 import {
   databaseTolerance,
@@ -58,7 +58,7 @@ export async function initCluster(call: Call, given: Given): Promise<void> {
   report(call, { plan, places }, await writeCluster(plan, places));
 }
 
-async function choosePlan(call: Call, { hosts, flags, questions }: Given): Promise<Plan> {
+async function choosePlan(call: Call, { hosts, flags, questions }: Given): Promise<NewCluster> {
   const listen = checkListen(flags.host);
   const zones = parseDomains(call.list('zone'), { level: 'zone', hosts });
   const racks = parseDomains(call.list('rack'), { level: 'rack', hosts });
@@ -88,7 +88,7 @@ async function choosePlan(call: Call, { hosts, flags, questions }: Given): Promi
 
 function report(
   call: Call,
-  { plan, places }: { readonly plan: Plan; readonly places: Places },
+  { plan, places }: { readonly plan: NewCluster; readonly places: Places },
   recoveryKey: string,
 ): void {
   const { hosts, code, voters, port } = plan;
@@ -154,7 +154,7 @@ function report(
 }
 
 /** Returns the sentence that says how many hosts, racks or zones may fail. */
-function toleranceLine(plan: Plan, level: DomainLevel): string {
+function toleranceLine(plan: NewCluster, level: DomainLevel): string {
   const { reads, writes } = toleranceOf(plan, level);
   if (reads === 0) {
     return databaseTolerance(plan, { voters: plan.voters, level }) === 0
@@ -170,7 +170,7 @@ function toleranceLine(plan: Plan, level: DomainLevel): string {
 
 /** Returns the shell commands that lead from here to a first object. They work in the working directory. */
 function nextCommands(
-  { hosts }: Plan,
+  { hosts }: NewCluster,
   { file, out }: Places,
 ): Record<'copy' | 'start' | 'env' | 'try', string> {
   const each = `for h in ${hosts.join(' ')}; do`;
