@@ -5,7 +5,8 @@ import type { NodeConfig } from '../../server/config/roles.ts';
 import { isOnSystemDisk } from '../../server/disks/marks.ts';
 import { openStampedStore } from '../../server/shard_host/shard_nodes.ts';
 import { describeSetSize, type Stamp } from '../../shards/errors.ts';
-import { readStamp, replaceStamp } from '../../shards/store/stamp.ts';
+import { replaceStamp } from '../../shards/store/stamp.ts';
+import { readNode } from './survey.ts';
 
 /** Marks an empty directory as belonging to a shard node, so that no other node can use it. */
 export async function formatNode(
@@ -31,12 +32,11 @@ export async function formatNode(
 
 /** Changes the placement of the node's own directory if it has no shards, for example after a start with a wrong config. */
 async function reformatIfUnused(directory: string, stamp: Stamp): Promise<void> {
-  const fileSystem = new NodeFileSystem();
-  const found = await readStamp(fileSystem, directory);
+  const found = await readNode(directory);
   if (found === undefined || found.setSize === stamp.setSize) return;
   const store = await openStampedStore(directory, { ...stamp, setSize: found.setSize });
   try {
-    if ((await store.usage()).shards === 0) await replaceStamp(fileSystem, { directory, stamp });
+    if ((await store.usage()).shards === 0) await replaceStamp(new NodeFileSystem(), { directory, stamp });
   } finally {
     await store.close();
   }

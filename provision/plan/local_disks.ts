@@ -1,31 +1,18 @@
-import { accessSync, constants, existsSync, readdirSync, realpathSync, statSync } from 'node:fs';
-import { basename, dirname, join, resolve } from 'node:path';
-import { identityFile } from '../../s3db/replica/replica_identity.ts';
+import { accessSync, constants, statSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { unlessMissing } from '../../base/system_errors.ts';
 import { unexpandedPath } from '../../server/config/unexpanded_paths.ts';
 import { UsageError } from '../../server/errors.ts';
-import { STAMP_FILE } from '../../shards/store/stamp.ts';
 import { checkDistinct, isDevicePath, isInside, parseList, refusal } from './lists.ts';
-import { foldersOnDisk } from './store_plan.ts';
-
-/** Folder of this machine that stands for a disk. */
-export interface LocalDisk {
-  /** Absolute path as it was given. Its links are kept, so that they can be pointed at another disk later. */
-  readonly path: string;
-  /** Path without links. */
-  readonly realPath: string;
-  /** ID of its file system. */
-  readonly device: number;
-}
-
-/** Names that show a store: of this layout, or of a node or replica whose directory is the disk itself. */
-const signsOfStore = [...Object.values(foldersOnDisk), STAMP_FILE, identityFile];
+import { locate, nameOfStore, surveyFolder, type LocalDisk } from './survey.ts';
 
 /**
  * Parses a list of mount points of this machine.
  * @throws UsageError for a disk that doesn't exist, is given twice or holds a store
  */
-export function parseLocalDisks(text: string, flag: string): LocalDisk[] {
-  const disks = parseList(text, flag).map((item) => inspectDisk(item, flag));
+export async function parseLocalDisks(text: string, flag: string): Promise<LocalDisk[]> {
+  const disks: LocalDisk[] = [];
+  for (const item of parseList(text, flag)) disks.push(await inspectDisk(item, flag));
   checkDistinct(
     disks.map(({ realPath }) => realPath),
     flag,
@@ -33,26 +20,27 @@ export function parseLocalDisks(text: string, flag: string): LocalDisk[] {
   return disks;
 }
 
-function inspectDisk(text: string, flag: string): LocalDisk {
+async function inspectDisk(text: string, flag: string): Promise<LocalDisk> {
   const problem = /\p{Cc}/u.test(text) ? 'a path has a control character' : unexpandedPath(text, '.');
   if (problem !== undefined) throw refusal(`${flag}: ${problem}`);
   const path = resolve(text);
   const advice = 'give the folder at which a disk is mounted';
   if (isDevicePath(path)) throw refusal(`${flag}: '${text}' can't hold shards; ${advice}`);
   try {
-    const stats = statSync(path, { throwIfNoEntry: false });
-    if (stats === undefined)
+    if (statSync(path, { throwIfNoEntry: false })?.isDirectory() === false)
+      throw new UsageError(`${flag}: ${path} is no folder; ${advice}`);
+    const disk = await unlessMissing(surveyFolder(path), 'ENOTDIR');
+    if (disk === undefined)
       throw new UsageError(
         `${flag}: ${path} doesn't exist; mount a disk there, or make the folder for a trial`,
       );
-    if (!stats.isDirectory()) throw new UsageError(`${flag}: ${path} is no folder; ${advice}`);
-    const sign = readdirSync(path).find((name) => signsOfStore.includes(name));
+    const sign = nameOfStore(disk);
     if (sign !== undefined)
       throw new UsageError(
         `${flag}: ${path} holds a store already (${join(path, sign)}) and is left as it is; if its config is lost, 's3d recover' brings it back`,
       );
     accessSync(path, constants.W_OK);
-    return { path, realPath: realpathSync(path), device: stats.dev };
+    return disk;
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (error instanceof UsageError || code === undefined) throw error;
@@ -95,11 +83,4 @@ export function deviceWarnings(disks: readonly LocalDisk[], essentials: readonly
       ? []
       : `${together.join(', ')} are on one file system and would be lost together`;
   });
-}
-
-/** Returns where a path is, or will be once it is made. */
-export function locate(path: string): Pick<LocalDisk, 'realPath' | 'device'> {
-  if (existsSync(path)) return { realPath: realpathSync(path), device: statSync(path).dev };
-  const parent = locate(dirname(path));
-  return { ...parent, realPath: join(parent.realPath, basename(path)) };
 }

@@ -1,8 +1,9 @@
 import { counted } from '../../base/text/counted.ts';
 import { checkDistinct, refusal } from './lists.ts';
-import { parseLocalDisks, type LocalDisk } from './local_disks.ts';
+import { parseLocalDisks } from './local_disks.ts';
 import { codeText, parseShards, type Code } from './plan.ts';
 import { defaultCode } from './protection.ts';
+import type { LocalDisk } from './survey.ts';
 
 /** Everything that is chosen for a store on the disks of one machine. */
 export interface MachineChoice {
@@ -52,9 +53,9 @@ export function defaultDbDisks(disks: readonly LocalDisk[], databases: string | 
  * Parses the value of `-db-disks`.
  * @throws UsageError
  */
-export function parseDbDisks(text: string, disks: readonly LocalDisk[]): LocalDisk[] {
+export async function parseDbDisks(text: string, disks: readonly LocalDisk[]): Promise<LocalDisk[]> {
   // A disk that both lists name gets one spelling, because `s3d disk replace` finds its directories by their paths.
-  const dbDisks = parseLocalDisks(text, '-db-disks').map(
+  const dbDisks = (await parseLocalDisks(text, '-db-disks')).map(
     (disk) => disks.find(({ realPath }) => realPath === disk.realPath) ?? disk,
   );
   if (dbDisks.length > maxReplicas)

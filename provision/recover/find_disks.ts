@@ -1,15 +1,12 @@
-import { readdir, readFile, realpath } from 'node:fs/promises';
+import { readdir, realpath } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { withTimeout } from '../../base/async/waiting.ts';
-import { NodeFileSystem } from '../../base/files/node_file_system.ts';
 import { unlessMissing } from '../../base/system_errors.ts';
 import { messageOf } from '../../base/text/error_causes.ts';
-import { jsonFields } from '../../base/text/json_fields.ts';
-import { identityFile, loadIdentity } from '../../s3db/replica/replica_identity.ts';
 import type { DataDirectory } from '../../server/disks/directories.ts';
 import { noMark, probe } from '../../server/disks/probe.ts';
 import type { Stamp } from '../../shards/errors.ts';
-import { readStamp } from '../../shards/store/stamp.ts';
+import { readNode, readReplica } from '../plan/survey.ts';
 
 export interface FoundNode {
   /** Path without links. */
@@ -81,15 +78,12 @@ async function search({ path, includes }: Place): Promise<FoundDisks> {
 
 async function inspect(folder: string): Promise<FoundDisks> {
   if (await hasMark('node', folder)) {
-    const stamp = await readStamp(new NodeFileSystem(), folder);
+    const stamp = await readNode(folder);
     if (stamp !== undefined) return { ...nothing, nodes: [{ path: await realpath(folder), stamp }] };
   }
   if (!(await hasMark('db', folder))) return nothing;
   const path = await realpath(folder);
-  const [line = ''] = (await readFile(join(path, identityFile), 'utf8')).split('\n');
-  const { slot } = jsonFields(Buffer.from(line)) ?? {};
-  if (typeof slot !== 'number') throw new Error(`${identityFile} is damaged`);
-  const { cluster, joinsOnly } = await loadIdentity(path, slot, { mint: false });
+  const { slot, cluster, joinsOnly } = await readReplica(path);
   const isSetAside = basename(path).includes(asideInfix);
   return {
     ...nothing,

@@ -1,4 +1,4 @@
-import { existsSync, realpathSync, statSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { entryOf, type DiskEntry } from '../../server/config/disks_file.ts';
 import type { DbConfig } from '../../server/config/roles.ts';
@@ -7,6 +7,7 @@ import { isInside } from '../plan/lists.ts';
 import { asideInfix } from './find_disks.ts';
 import { ownMembers, type Host } from './host.ts';
 import type { ReplicaSurvey } from './survey_replicas.ts';
+import { locate } from '../plan/survey.ts';
 
 /** Where the shard nodes and replicas of a host will be. */
 export interface Layout {
@@ -183,6 +184,5 @@ function hasFailed({ found }: Site, path: string): boolean {
 
 /** Returns a path without links, as far as it exists. A disk that has failed isn't asked, because it may hang. */
 function real(host: Site, path: string): string {
-  if (hasFailed(host, path)) return path;
-  return existsSync(path) ? realpathSync(path) : join(real(host, dirname(path)), basename(path));
+  return hasFailed(host, path) ? path : locate(path).realPath;
 }

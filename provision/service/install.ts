@@ -9,7 +9,7 @@ import { directoriesOf, diskFolder } from '../../server/disks/directories.ts';
 import { giveDisk, giveFile, giveTree, type Owner } from '../../server/disks/owners.ts';
 import { UsageError } from '../../server/errors.ts';
 import { writeMachine, type Machine } from '../plan/create.ts';
-import type { LocalDisk } from '../plan/local_disks.ts';
+import type { LocalDisk } from '../plan/survey.ts';
 import { allowDisks, requireVisible } from './sandbox.ts';
 import { runProgram, unit, userPasses } from './unit.ts';
 import { unfinishedConfig } from './unused.ts';

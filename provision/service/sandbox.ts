@@ -8,7 +8,7 @@ import { readIfPresent } from '../../server/certificates/files.ts';
 import type { Config } from '../../server/config/config.ts';
 import { UsageError } from '../../server/errors.ts';
 import { isInside } from '../plan/lists.ts';
-import { locate } from '../plan/local_disks.ts';
+import { locate } from '../plan/survey.ts';
 import { hasSystemd, runProgram, unit } from './unit.ts';
 
 const dropIn = `/etc/systemd/system/${unit.name}.d/disks.conf`;

@@ -1,18 +1,16 @@
 /** `s3d init -service` replaces only what no store has ever used: the package's config, and the files of an unfinished run. */
 import { existsSync } from 'node:fs';
-import { readdir, rm } from 'node:fs/promises';
+import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { parse } from 'smol-toml';
-import { unlessMissing } from '../../base/system_errors.ts';
-import { identityFile } from '../../s3db/replica/replica_identity.ts';
 import { readIfPresent } from '../../server/certificates/files.ts';
 import { loadConfig } from '../../server/config/load.ts';
 import { directoriesOf } from '../../server/disks/directories.ts';
 import { UsageError } from '../../server/errors.ts';
 import { recoveryFileName } from '../../server/recovery_file/sealed_file.ts';
-import { STAMP_FILES } from '../../shards/store/stamp.ts';
 import { singleHostText } from '../plan/config_text.ts';
+import { markFiles, surveyFolder } from '../plan/survey.ts';
 import { unit, unitProperty } from './unit.ts';
 
 /** The new config has this name until all else is in place, so it also lists what an unfinished run has made. */
@@ -21,7 +19,7 @@ export const unfinishedConfig = `${unit.config}.unfinished`;
 /** What `init` writes. A store that is started adds other files to each folder. */
 const initialNames = {
   basePath: ['cluster.secret', 'certs', 'recovery.json'],
-  disk: [...STAMP_FILES, identityFile, recoveryFileName].flatMap((name) => [name, `${name}.tmp`]),
+  disk: [...markFiles, recoveryFileName].flatMap((name) => [name, `${name}.tmp`]),
 };
 
 /**
@@ -72,7 +70,7 @@ function withoutKeys(text: string): unknown {
  * @throws UsageError if one of them isn't expected
  */
 async function onlyThese(folder: string, isExpected: (name: string) => boolean): Promise<string[]> {
-  const names = ((await unlessMissing(readdir(folder))) ?? []).filter((name) => name !== 'lost+found');
+  const names = (await surveyFolder(folder))?.names ?? [];
   const other = names.find((name) => !isExpected(name));
   if (other !== undefined) throw inUse(`${join(folder, other)} exists`);
   return names.map((name) => join(folder, name));

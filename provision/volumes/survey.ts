@@ -1,24 +1,23 @@
-/** Looks at the folders of `s3d server`. Nothing here writes. */
-import { access, constants, opendir, readdir, realpath, stat } from 'node:fs/promises';
+/** Tells what the surveyed folders are to `s3d server`. Nothing here writes. */
+import { access, constants, opendir, readdir, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { isBucketName } from '../../backend/engine/buckets/bucket_names.ts';
-import { NodeFileSystem } from '../../base/files/node_file_system.ts';
 import { hasCode, unlessMissing } from '../../base/system_errors.ts';
 import { messageOf } from '../../base/text/error_causes.ts';
-import { identityFile } from '../../s3db/replica/replica_identity.ts';
 import { shellQuote } from '../../server/config/command_line.ts';
-import { defaultConfigFile } from '../../server/config/flags.ts';
 import { inTime } from '../../server/disks/state_copies.ts';
 import { UsageError } from '../../server/errors.ts';
-import { readStamp, STAMP_FILE } from '../../shards/store/stamp.ts';
 import { checkDistinct } from '../plan/lists.ts';
 import { foldersOnDisk } from '../plan/store_plan.ts';
+import { configNames, fileOfStore, readNode, surveyFolder } from '../plan/survey.ts';
 import { readStoreFile, storeFileName, type StoreFile } from './store_file.ts';
 import { ownFolder } from './volumes.ts';
 
 /** One DIR of the command line. */
 export interface Disk {
   readonly path: string;
+  /** Path without links, if the folder can be read. */
+  readonly realPath: string;
   /** Its folder `.s3d.sys`. */
   readonly folder: string;
   /** `empty`: it has nothing of s3d, or doesn't exist. `failed`: what it has is unknown. */
@@ -41,74 +40,55 @@ const beforeStoreFile = ['lock', 'tmp', `${storeFileName}.tmp`];
 
 const maxBucketFolders = 100;
 
-/** Files that show a store of `s3d init`. On MinIO's disks, objects of such names are folders. */
-const configNames = [defaultConfigFile, 'cluster.toml'];
-const otherSigns = [
-  ...['cluster.secret', 'data/cluster.secret', 'state/CURRENT', STAMP_FILE, identityFile],
-  ...[join(foldersOnDisk.node, STAMP_FILE), join(foldersOnDisk.db, identityFile)],
-];
-
 /**
  * Surveys the folders at once. One that fails or hangs is returned as such.
  * @throws UsageError if one holds a store of another kind, can't be written by this user, or is of another store than the rest
  */
 export async function surveyDisks(paths: readonly string[]): Promise<Disk[]> {
-  const found = await Promise.all(
-    paths.map(async (path) => {
-      const blank = {
-        path,
-        folder: join(path, ownFolder),
-        hasMinio: false,
-        hasOtherFiles: false,
-        bucketFolders: [],
-      };
-      try {
-        return await inTime(path, inspect({ ...blank, state: 'empty' }));
-      } catch (error) {
-        if (error instanceof UsageError) throw error;
-        if (hasCode(error, 'EACCES', 'EPERM')) throw await notWritable(path);
-        return {
-          realPath: path,
-          disk: { ...blank, state: 'failed', reason: messageOf(error) } satisfies Disk,
-        };
-      }
-    }),
-  );
+  const disks = await Promise.all(paths.map(surveyDisk));
   checkDistinct(
-    found.map(({ realPath }) => realPath),
+    disks.map(({ realPath }) => realPath),
     'server',
   );
-  const disks = found.map(({ disk }): Disk => disk);
   requireOneStore(disks);
   return disks;
 }
 
-async function inspect(blank: Disk): Promise<{ readonly disk: Disk; readonly realPath: string }> {
+async function surveyDisk(path: string): Promise<Disk> {
+  const folder = join(path, ownFolder);
+  const blank = { path, realPath: path, folder, hasMinio: false, hasOtherFiles: false, bucketFolders: [] };
+  try {
+    return await inTime(path, inspect({ ...blank, state: 'empty' }));
+  } catch (error) {
+    if (error instanceof UsageError) throw error;
+    if (hasCode(error, 'EACCES', 'EPERM')) throw await notWritable(path);
+    return { ...blank, state: 'failed', reason: messageOf(error) };
+  }
+}
+
+async function inspect(blank: Disk): Promise<Disk> {
   const { path, folder } = blank;
-  const names = await unlessMissing(readdir(path));
-  if (names === undefined) return { disk: blank, realPath: path };
+  const listing = await surveyFolder(path);
+  if (listing === undefined) return blank;
+  const { names, realPath } = listing;
   const own = (await unlessMissing(readdir(folder))) ?? [];
   const hasMinio = names.includes('.minio.sys');
-  const others = hasMinio ? [] : names.filter((name) => !name.startsWith('.') && name !== 'lost+found');
+  const others = hasMinio ? [] : names.filter((name) => !name.startsWith('.'));
   const bucketFolders = await emptyFolders(path, others.filter(isBucketName).slice(0, maxBucketFolders));
-  const found = { ...blank, hasMinio, hasOtherFiles: others.length > bucketFolders.length, bucketFolders };
-  const realPath = await realpath(path);
+  const hasOtherFiles = others.length > bucketFolders.length;
+  const found = { ...blank, realPath, hasMinio, hasOtherFiles, bucketFolders };
   if (own.every((name) => beforeStoreFile.includes(name))) {
     await refuseOtherLayout(path);
-    return { disk: found, realPath };
+    return found;
   }
   await access(folder, constants.W_OK);
   const read = await readStoreFile(folder);
   const file = read === 'damaged' ? undefined : read;
-  const shards = join(folder, foldersOnDisk.node);
-  const stamp = file === undefined ? await readStamp(new NodeFileSystem(), shards) : undefined;
+  const stamp = file === undefined ? await readNode(join(folder, foldersOnDisk.node)) : undefined;
   const member = file ?? (stamp && { clusterId: stamp.clusterId, position: stamp.nodeId });
   // MinIO's empty buckets look the same if its system folder is gone. They come only by a migration.
   const isOfMinio = file?.besideMinio === true;
-  return {
-    disk: { ...found, state: 'used', file, member, ...(isOfMinio && { bucketFolders: [] }) },
-    realPath,
-  };
+  return { ...found, state: 'used', file, member, ...(isOfMinio && { bucketFolders: [] }) };
 }
 
 async function emptyFolders(path: string, names: readonly string[]): Promise<string[]> {
@@ -125,19 +105,14 @@ async function emptyFolders(path: string, names: readonly string[]): Promise<str
 }
 
 async function refuseOtherLayout(path: string): Promise<void> {
-  for (const name of [...configNames, ...otherSigns]) {
-    const sign = join(path, name);
-    const stats = await stat(sign).catch((error: unknown) => {
-      if (!hasCode(error, 'ENOENT', 'ENOTDIR')) throw error;
-    });
-    if (stats?.isFile() !== true) continue;
-    const start = configNames.includes(name)
-      ? `start it in that folder with: s3d -config ${shellQuote(name)} (in a container: leave out the command)`
-      : "start it with its config, as 's3d -config FILE'; if that is lost, 's3d recover' brings it back";
-    throw new UsageError(
-      `${path} holds a store that 's3d init' made (${sign}), and is left as it is; ${start}`,
-    );
-  }
+  const name = await fileOfStore(path);
+  if (name === undefined) return;
+  const start = configNames.includes(name)
+    ? `start it in that folder with: s3d -config ${shellQuote(name)} (in a container: leave out the command)`
+    : "start it with its config, as 's3d -config FILE'; if that is lost, 's3d recover' brings it back";
+  throw new UsageError(
+    `${path} holds a store that 's3d init' made (${join(path, name)}), and is left as it is; ${start}`,
+  );
 }
 
 function requireOneStore(disks: readonly Disk[]): void {

@@ -1,17 +1,18 @@
 import { resolve } from 'node:path';
-import type { Call } from '../../cli/call.ts';
+import { singleHostText } from '../../../provision/plan/config_text.ts';
+import { allOrNothing, requireAbsent } from '../../../provision/plan/created_paths.ts';
+import { parseLocalDisks } from '../../../provision/plan/local_disks.ts';
+import { parseHosts } from '../../../provision/plan/plan.ts';
+import type { LocalDisk } from '../../../provision/plan/survey.ts';
 import { configFlag, inText, s3dCommand, s3dCommandAnywhere } from '../../../server/config/command_line.ts';
 import { readEnvironment } from '../../../server/config/environment.ts';
 import { parseFlags, type Flags } from '../../../server/config/flags.ts';
 import { loadConfig } from '../../../server/config/load.ts';
-import { initCluster } from './init/cluster.ts';
-import { singleHostText } from '../../../provision/plan/config_text.ts';
-import { allOrNothing, requireAbsent } from '../../../provision/plan/created_paths.ts';
-import { parseLocalDisks, type LocalDisk } from '../../../provision/plan/local_disks.ts';
-import { initMachine } from './init/machine.ts';
-import { parseHosts } from '../../../provision/plan/plan.ts';
-import { askAddress, askBasePath, askPort, Questions } from './init/questions.ts';
+import type { Call } from '../../cli/call.ts';
 import { serverFlagsOf } from '../server_flags.ts';
+import { initCluster } from './init/cluster.ts';
+import { initMachine } from './init/machine.ts';
+import { askAddress, askBasePath, askPort, Questions } from './init/questions.ts';
 import { initService } from './init/service.ts';
 
 /** Flags that have a meaning only for several hosts. */

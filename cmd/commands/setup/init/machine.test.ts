@@ -4,17 +4,18 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { NodeFileSystem } from '../../../../base/files/node_file_system.ts';
+import { deviceWarnings } from '../../../../provision/plan/local_disks.ts';
+import { defaultDbDisks, machineCode, machineTolerance } from '../../../../provision/plan/machine_plan.ts';
+import { codeText, usablePercent } from '../../../../provision/plan/plan.ts';
+import type { LocalDisk } from '../../../../provision/plan/survey.ts';
 import { loadIdentity } from '../../../../s3db/replica/replica_identity.ts';
-import { readStamp } from '../../../../shards/store/stamp.ts';
 import { openIdentity } from '../../../../server/certificates/cluster_identity.ts';
 import { loadClusterSecret } from '../../../../server/certificates/cluster_secret.ts';
-import { runInProcess } from '../../testing/run_in_process.ts';
 import { parseFlags } from '../../../../server/config/flags.ts';
 import { loadConfig } from '../../../../server/config/load.ts';
 import { openRecoveryFiles, readRecoveryFile } from '../../../../server/recovery_file/sealed_file.ts';
-import { deviceWarnings, type LocalDisk } from '../../../../provision/plan/local_disks.ts';
-import { defaultDbDisks, machineCode, machineTolerance } from '../../../../provision/plan/machine_plan.ts';
-import { codeText, usablePercent } from '../../../../provision/plan/plan.ts';
+import { readStamp } from '../../../../shards/store/stamp.ts';
+import { runInProcess } from '../../testing/run_in_process.ts';
 
 let folder: string;
 beforeEach(async () => {

@@ -3,7 +3,7 @@ import { join, resolve } from 'node:path';
 import { counted } from '../../../../base/text/counted.ts';
 import { writeMachine, type Machine } from '../../../../provision/plan/create.ts';
 import { requireEmpty } from '../../../../provision/plan/created_paths.ts';
-import { deviceWarnings, requireOffDisks, type LocalDisk } from '../../../../provision/plan/local_disks.ts';
+import { deviceWarnings, requireOffDisks } from '../../../../provision/plan/local_disks.ts';
 import {
   allDisks,
   defaultDbDisks,
@@ -14,6 +14,7 @@ import {
   parseMachineCode,
 } from '../../../../provision/plan/machine_plan.ts';
 import { codeText, usablePercent } from '../../../../provision/plan/plan.ts';
+import type { LocalDisk } from '../../../../provision/plan/survey.ts';
 import { certificateDirectory } from '../../../../server/certificates/cluster_identity.ts';
 import { configFlag, s3dCommand, s3dCommandAnywhere } from '../../../../server/config/command_line.ts';
 import { defaultConfigFile, type Flags } from '../../../../server/config/flags.ts';
@@ -40,7 +41,7 @@ export async function chooseMachine(call: Call, { disks, file, flags, questions 
     throw call.mistake('give either -db-disks or -databases');
   const named = call.text('db-disks');
   const dbDisks =
-    named === undefined ? defaultDbDisks(disks, call.text('databases')) : parseDbDisks(named, disks);
+    named === undefined ? defaultDbDisks(disks, call.text('databases')) : await parseDbDisks(named, disks);
   const all = allDisks({ disks, dbDisks });
   // A single disk can't be lost anyway, so it may hold everything.
   const expendable = all.length === 1 ? [] : all;

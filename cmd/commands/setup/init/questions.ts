@@ -1,10 +1,10 @@
 import { resolve } from 'node:path';
 import { createInterface, type Interface } from 'node:readline';
-import type { Call } from '../../../cli/call.ts';
 import { isHost } from '../../../../server/config/consistency.ts';
 import { parseFlags, type Flags } from '../../../../server/config/flags.ts';
 import { unexpandedPath } from '../../../../server/config/unexpanded_paths.ts';
 import { UsageError } from '../../../../server/errors.ts';
+import type { Call } from '../../../cli/call.ts';
 
 interface Question<T> {
   /** Value of the flag or variable. If there is one, nothing is asked. */
@@ -13,7 +13,7 @@ interface Question<T> {
   /** The answer for an empty line, and where nobody can be asked. */
   readonly default: string;
   /** @throws UsageError for a wrong answer */
-  readonly parse: (answer: string) => T;
+  readonly parse: (answer: string) => T | Promise<T>;
 }
 
 const maxAttempts = 5;
@@ -38,7 +38,7 @@ export class Questions {
         `${text}${question.default === '' ? '' : ` [${question.default}]`}: `,
       );
       try {
-        return parse(answer === '' ? question.default : answer);
+        return await parse(answer === '' ? question.default : answer);
       } catch (error) {
         if (!(error instanceof UsageError) || attempt === maxAttempts) throw error;
         this.#call.output.report(`  ${error.message.replace(/^-[a-z-]+: /, '')}`);

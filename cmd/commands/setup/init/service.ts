@@ -66,7 +66,7 @@ async function makeStore(
   { flags, questions, named, owner }: Given & { readonly named: string; readonly owner: Owner },
 ): Promise<void> {
   await clearUnused();
-  const disks = parseLocalDisks(named, '-disks');
+  const disks = await parseLocalDisks(named, '-disks');
   // The other disks are known only after the questions, which nobody should answer in vain.
   for (const disk of disks) await requireUsable(disk);
   const machine = await chooseMachine(call, {
