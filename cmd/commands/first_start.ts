@@ -3,9 +3,10 @@ import { givenValue } from '../../server/config/arguments.ts';
 import { s3dCommand } from '../../server/config/command_line.ts';
 import { UsageError } from '../../server/errors.ts';
 import type { Flags } from '../../server/config/flags.ts';
+import type { Environment } from '../cli/call.ts';
 
 /** Returns whether the command line or the environment names a config file. */
-function isConfigNamed(argv: readonly string[], env: Readonly<Record<string, string | undefined>>): boolean {
+function isConfigNamed(argv: readonly string[], env: Environment): boolean {
   return givenValue(argv, { flag: 'config', variable: 'CONFIG' }, env) !== undefined;
 }
 
@@ -13,11 +14,7 @@ function isConfigNamed(argv: readonly string[], env: Readonly<Record<string, str
  * Checks that there is a config. If s3d is started in a folder without one, the error says how to begin.
  * @throws UsageError if no config file was named and the default one doesn't exist
  */
-export function requireConfig(
-  flags: Flags,
-  argv: readonly string[],
-  env: Readonly<Record<string, string | undefined>>,
-): void {
+export function requireConfig(flags: Flags, argv: readonly string[], env: Environment): void {
   if (isConfigNamed(argv, env) || existsSync(flags.configFile)) return;
   const backend = flags.backend === 'distributed' ? ['-backend', 'distributed'] : [];
   // `s3d init -backend distributed` writes this file.

@@ -1,7 +1,8 @@
+import { codeText, type CodeShape } from '../../backend/distributed/erasure/codec.ts';
 import { counted } from '../../base/text/counted.ts';
 import { checkDistinct, refusal } from './lists.ts';
 import { parseLocalDisks } from './local_disks.ts';
-import { codeText, parseShards, type Code } from './plan.ts';
+import { parseShards } from './plan.ts';
 import { defaultCode } from './protection.ts';
 import type { LocalDisk } from './survey.ts';
 
@@ -11,7 +12,7 @@ export interface MachineChoice {
   readonly disks: readonly LocalDisk[];
   /** Disks with a database replica. They may have a shard node too. */
   readonly dbDisks: readonly LocalDisk[];
-  readonly code: Code;
+  readonly code: CodeShape;
 }
 
 const maxReplicas = 5;
@@ -19,7 +20,7 @@ const maxReplicas = 5;
 export const defaultReplicas = 3;
 
 /** Returns the code for a number of disks. From three disks on, it is that of as many hosts with one disk each. */
-export function machineCode(disks: readonly Pick<LocalDisk, 'path'>[]): Code {
+export function machineCode(disks: readonly Pick<LocalDisk, 'path'>[]): CodeShape {
   if (disks.length < 3) return { data: 1, parity: disks.length - 1 };
   return defaultCode({ hosts: disks.map(({ path }) => path), disks: [] });
 }
@@ -28,7 +29,7 @@ export function machineCode(disks: readonly Pick<LocalDisk, 'path'>[]): Code {
  * Parses the value of `-code`.
  * @throws UsageError also for a code that has too many shards, or that loses objects with one of several disks
  */
-export function parseMachineCode(text: string, disks: readonly LocalDisk[]): Code {
+export function parseMachineCode(text: string, disks: readonly LocalDisk[]): CodeShape {
   const advice = `${codeText(machineCode(disks))} fits`;
   const code = parseShards(text, { nodes: disks.length, advice });
   if (code.parity === 0 && disks.length > 1)

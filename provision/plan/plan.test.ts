@@ -1,10 +1,11 @@
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
+import { codeText } from '../../backend/distributed/erasure/codec.ts';
 import { FailureDomains, type NodePlace } from '../../backend/distributed/placement/failure_domains.ts';
 import { Ring } from '../../backend/distributed/placement/placement.ts';
 import { databasePlaces, placesOf } from './places.ts';
-import { codeText, parseHosts, type Hardware } from './plan.ts';
+import { parseHosts, type Hardware } from './plan.ts';
 import { defaultCode, defaultVoters, parseCode, toleranceOf } from './protection.ts';
 
 function defaultPlan(hostCount: number, diskCount: number) {

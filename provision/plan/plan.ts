@@ -1,17 +1,11 @@
 import { isIP } from 'node:net';
 import { posix } from 'node:path';
-import { codeText, parseCodeText, usablePercent } from '../../backend/distributed/erasure/codec.ts';
+import { parseCodeText, type CodeShape } from '../../backend/distributed/erasure/codec.ts';
 import { hostFiles, isAuthorityName } from '../../server/certificates/hosts.ts';
 import { isHost } from '../../server/config/consistency.ts';
 import { isLoopback } from '../../server/config/roles.ts';
 import { unexpandedPath } from '../../server/config/unexpanded_paths.ts';
 import { checkDistinct, isDevicePath, maxNodes, parseList, refusal } from './lists.ts';
-
-/** Numbers of data and parity shards of an object. */
-export interface Code {
-  readonly data: number;
-  readonly parity: number;
-}
 
 /** Machines of a new cluster. */
 export interface Hardware {
@@ -25,7 +19,7 @@ export interface Hardware {
 
 /** What is chosen for a cluster, by `s3d init` or `s3d server`. */
 export interface ClusterChoice extends Hardware {
-  readonly code: Code;
+  readonly code: CodeShape;
   /** Number of database voters. `databasePlaces` says where they run. */
   readonly voters: number;
 }
@@ -108,7 +102,7 @@ export function parseDisks(text: string, hosts: readonly string[]): string[] {
 export function parseShards(
   text: string,
   { nodes, advice }: { readonly nodes: number; readonly advice: string },
-): Code {
+): CodeShape {
   const code = parseCodeText(text);
   if (code === undefined)
     throw refusal(`-code: expected DATA+PARITY such as 4+2, with at most ${maxShards} shards, got '${text}'`);
@@ -119,8 +113,6 @@ export function parseShards(
     );
   return code;
 }
-
-export { codeText, usablePercent };
 
 /**
  * Parses the value of `-databases`.

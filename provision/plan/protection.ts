@@ -1,4 +1,5 @@
 /** Failure tolerance of a new cluster, and the choice of its erasure code and database hosts. */
+import { codeText, type CodeShape } from '../../backend/distributed/erasure/codec.ts';
 import { usualCodes } from '../../backend/distributed/erasure/usual_codes.ts';
 import {
   domainLevels,
@@ -10,15 +11,7 @@ import {
 import { counted } from '../../base/text/counted.ts';
 import { refusal } from './lists.ts';
 import { databasePlaces, placesOf } from './places.ts';
-import {
-  codeText,
-  nodeCount,
-  nodesPerHost,
-  parseShards,
-  type ClusterChoice,
-  type Code,
-  type Hardware,
-} from './plan.ts';
+import { nodeCount, nodesPerHost, parseShards, type ClusterChoice, type Hardware } from './plan.ts';
 
 /** Numbers of domains of one level that may fail, whichever they are. */
 interface Tolerance {
@@ -30,10 +23,10 @@ interface Tolerance {
  * Returns a code with which reads and writes survive the loss of a host, and that of a zone or rack if the databases do.
  * Without zones and racks, reads survive two hosts out of five or more.
  */
-export function defaultCode(hardware: Hardware): Code {
+export function defaultCode(hardware: Hardware): CodeShape {
   const usual = usualCodes({ hosts: hardware.hosts.length, nodes: nodeCount(hardware) });
   const levels = survivableLevels(hardware);
-  const fits = (code: Code): boolean =>
+  const fits = (code: CodeShape): boolean =>
     levels.every((level) => toleranceOf({ ...hardware, code, voters: 3 }, level).writes > 0);
   return usual.find(fits) ?? { data: 1, parity: 2 };
 }
@@ -42,7 +35,7 @@ export function defaultCode(hardware: Hardware): Code {
  * Parses the value of `-code`.
  * @throws UsageError also for a code that has too many shards, or that loses objects with one host, rack or zone
  */
-export function parseCode(text: string, hardware: Hardware): Code {
+export function parseCode(text: string, hardware: Hardware): CodeShape {
   const advice = `${codeText(defaultCode(hardware))} fits`;
   const code = parseShards(text, { nodes: nodeCount(hardware), advice });
   const { limits } = domainsOf(hardware, code);
@@ -115,7 +108,7 @@ function sizesOf(members: readonly NodePlace[], level: DomainLevel): number[] {
   return Array.from(domains.values(), ({ length }) => length).sort((a, b) => b - a);
 }
 
-function domainsOf(hardware: Hardware, code: Code): FailureDomains {
+function domainsOf(hardware: Hardware, code: CodeShape): FailureDomains {
   return new FailureDomains(
     nodesOf(hardware).map((place, id) => ({ ...place, id })),
     code,

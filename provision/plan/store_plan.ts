@@ -1,9 +1,10 @@
 import { join } from 'node:path';
+import type { CodeShape } from '../../backend/distributed/erasure/codec.ts';
 import { given } from '../../base/given.ts';
 import { movePort, movePorts } from '../../server/config/port_shift.ts';
 import type { NodeConfig } from '../../server/config/roles.ts';
 import { databasePlaces, placesOf } from './places.ts';
-import { clusterPorts, type ClusterChoice, type Code } from './plan.ts';
+import { clusterPorts, type ClusterChoice } from './plan.ts';
 
 /** A shard node or a database replica. */
 export type Member = Pick<
@@ -13,7 +14,7 @@ export type Member = Pick<
 
 /** The erasure code of a store, and the disks and ports of its members. The keys are the config's, so a config is a plan too. */
 export interface StorePlan {
-  readonly rs: Code;
+  readonly rs: CodeShape;
   readonly nodes: readonly Member[];
   readonly db: readonly (Member & { readonly raft_port: number })[];
 }
@@ -32,7 +33,7 @@ const loopback = '127.0.0.1';
 /** Plans a store on the disks of one machine, given the store's folder on each disk and the port for clients. */
 export function planMachine(
   folders: Readonly<Record<'nodes' | 'db', readonly string[]>>,
-  { code, port }: { readonly code: Code; readonly port: number },
+  { code, port }: { readonly code: CodeShape; readonly port: number },
 ): StorePlan {
   const nodes = folders.nodes.map((folder, at) => ({
     host: loopback,
@@ -99,4 +100,12 @@ export function planCluster(choice: ClusterChoice, layoutOf: (host: string) => H
 
 function numbered<T>(members: readonly T[], first: number): (T & { readonly id: number })[] {
   return members.map((member, at) => ({ id: first + at, ...member }));
+}
+
+/** Returns the shard nodes or replicas that belong to a host. Without a name, it has all of them. */
+export function ownMembers<T extends { readonly host: string }>(
+  members: readonly T[],
+  name: string | undefined,
+): T[] {
+  return members.filter(({ host }) => name === undefined || host === name);
 }

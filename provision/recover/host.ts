@@ -3,7 +3,6 @@ import { basename, dirname, resolve } from 'node:path';
 import { DirectoryLockedError } from '../../base/level/lock_holder.ts';
 import { hasCode, isNoDescriptor, isNoSpace, unlessMissing } from '../../base/system_errors.ts';
 import { messageOf } from '../../base/text/error_causes.ts';
-import type { Config } from '../../server/config/config.ts';
 import { hasSeeds } from '../../server/config/discovery.ts';
 import { withEmbeddedDatabase } from '../../server/config/embedded_database.ts';
 import { parseFlags } from '../../server/config/flags.ts';
@@ -17,6 +16,7 @@ import { isInside } from '../plan/lists.ts';
 import { asideInfix, findDisks, joinFound, type FoundDisks, type Place } from './find_disks.ts';
 import { readHostFiles, readRecoveryFiles, survivingConfig, type HostFiles } from './host_files.ts';
 import { OptionError, type RecoverOptions } from './options.ts';
+import { ownMembers, type StorePlan } from '../plan/store_plan.ts';
 
 /** Shard node of this host or of another one. A recovery only reads from it. */
 export interface SurvivingNode {
@@ -72,14 +72,6 @@ export async function openHost(options: RecoverOptions): Promise<Host> {
   return { ...files, config, name, ...(await openNodes(options, found)) };
 }
 
-/** Returns the shard nodes or replicas that belong to the host. */
-export function ownMembers<T extends { readonly host: string }>(
-  members: readonly T[],
-  name: string | undefined,
-): T[] {
-  return members.filter(({ host }) => name === undefined || host === name);
-}
-
 /** @throws UsageError if the error doesn't mean that a directory is lost, so that going on without it would be wrong */
 export function refuseUnlessLost(error: unknown): void {
   if (error instanceof DirectoryLockedError)
@@ -91,7 +83,7 @@ export function refuseUnlessLost(error: unknown): void {
     });
 }
 
-function placesOf(config: Config, name: string | undefined): Place[] {
+function placesOf(config: StorePlan, name: string | undefined): Place[] {
   const beside = (path: string, own: string): Place => ({
     path: dirname(path),
     includes: (folder) => folder === own || folder.startsWith(own + asideInfix),

@@ -5,7 +5,8 @@ import type { DbConfig } from '../../server/config/roles.ts';
 import { diskFolder } from '../../server/disks/directories.ts';
 import { isInside } from '../plan/lists.ts';
 import { asideInfix } from './find_disks.ts';
-import { ownMembers, type Host } from './host.ts';
+import { ownMembers, type Member } from '../plan/store_plan.ts';
+import type { Host } from './host.ts';
 import type { ReplicaSurvey } from './survey_replicas.ts';
 import { locate } from '../plan/survey.ts';
 
@@ -145,11 +146,7 @@ function hasDisk(host: Site, path: string): boolean {
  */
 function placeMissing(
   host: Site,
-  of: {
-    readonly members: readonly { readonly id: number; readonly path: string }[];
-    readonly present: Paths;
-    readonly spare?: readonly string[];
-  },
+  of: { readonly members: readonly Member[]; readonly present: Paths; readonly spare?: readonly string[] },
 ): Paths {
   const taken = new Set(of.present.values());
   const missing = of.members.filter(({ id }) => !of.present.has(id));

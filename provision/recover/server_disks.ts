@@ -6,15 +6,14 @@ import { loadConfig } from '../../server/config/load.ts';
 import { inTime } from '../../server/disks/state_copies.ts';
 import { UsageError } from '../../server/errors.ts';
 import type { Reporter } from '../reporter.ts';
-import { prepareHost } from '../volumes/cluster/prepare_host.ts';
 import { runFiles } from '../volumes/generated_config.ts';
-import { prepareMachine } from '../volumes/machine.ts';
 import { renewCertificates } from '../volumes/renewal.ts';
 import { RunFolder } from '../volumes/run_folder.ts';
 import { runNames } from '../volumes/running.ts';
-import type { ServerSettings } from '../../cmd/commands/server/settings.ts';
 import { stateFiles } from '../volumes/state_files.ts';
 import { ownFolder } from '../volumes/volumes.ts';
+import type { VolumeSettings } from '../volumes/settings.ts';
+import { prepareStore } from '../volumes/start.ts';
 
 /** Returns whether any of these absolute paths is a disk of an `s3d server`. */
 export async function hasServerDisk(paths: readonly string[]): Promise<boolean> {
@@ -23,8 +22,8 @@ export async function hasServerDisk(paths: readonly string[]): Promise<boolean> 
 }
 
 interface ServerDisks {
-  readonly settings: ServerSettings;
-  readonly volumes: ServerSettings['volumes'];
+  readonly settings: VolumeSettings;
+  readonly volumes: VolumeSettings['volumes'];
   readonly env: NodeJS.ProcessEnv;
   readonly reporter: Reporter;
 }
@@ -34,30 +33,22 @@ export async function withServerConfig<T>(
   { settings, volumes, env, reporter }: ServerDisks,
   recover: (configFile: string) => Promise<T>,
 ): Promise<T> {
-  const isCluster = volumes.kind === 'hosts';
-  const { secrets, disks, count, layout, lock, isFounding, besideMinio } = await (isCluster
-    ? prepareHost(settings, { volumes: volumes.disks, say: reporter.note, mayJoin: false })
-    : prepareMachine(settings, volumes.paths));
+  const store = await prepareStore({ ...settings, volumes }, { say: reporter.note, mayJoin: false });
+  const { disks, count, lock, isFounding } = store;
   try {
     if (isFounding) throw new UsageError("this store has never served; 's3d server' finishes making it");
     if (count === 1)
       throw new UsageError(
         `a store in one folder has no second copy to recover from; restore ${ownFolder} from a snapshot`,
       );
-    const folder = RunFolder.create(env, {
-      clusterId: secrets.clusterId,
-      paths: disks.map(({ path }) => path),
-    });
+    const folder = RunFolder.create(env, store);
     const removeSecrets = (): void => removeAllButReports(folder);
     process.once('exit', removeSecrets);
     try {
-      folder.write({
-        ...(await stateFiles(disks)),
-        ...runFiles(settings, { run: folder.path, secrets, disks, layout, besideMinio }),
-      });
+      folder.write({ ...(await stateFiles(disks)), ...runFiles(settings, store, folder.path) });
       const configFile = join(folder.path, runNames.config);
       // The hosts of a cluster need their certificates to meet.
-      if (isCluster) await renewCertificates(await loadConfig(configFile), Date.now());
+      if (volumes.kind === 'hosts') await renewCertificates(await loadConfig(configFile), Date.now());
       return await recover(configFile);
     } finally {
       process.off('exit', removeSecrets);

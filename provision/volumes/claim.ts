@@ -1,6 +1,5 @@
 /** Keeps a second `s3d server` away from the disks, also while their files are being written. */
-import { mkdir, rm } from 'node:fs/promises';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import type { DirectoryLock } from '../../base/files/file_system.ts';
 import { isThere } from '../../base/files/is_there.ts';
 import { NodeFileSystem } from '../../base/files/node_file_system.ts';
@@ -10,7 +9,6 @@ import { hasCode, isNoSpace } from '../../base/system_errors.ts';
 import { messageOf } from '../../base/text/error_causes.ts';
 import { inTime } from '../../server/disks/state_copies.ts';
 import { UsageError } from '../../server/errors.ts';
-import { isInside } from '../plan/lists.ts';
 import { foldersOnDisk } from '../plan/store_plan.ts';
 import { notWritable, type Disk } from './survey.ts';
 
@@ -65,31 +63,4 @@ async function explained(error: unknown, path: string): Promise<UsageError> {
   return new UsageError(`${path} is in use by ${holder}, and nothing was changed; stop that one first`, {
     kind: 'unavailable',
   });
-}
-
-/** If `TMPDIR` leads into one of the folders, as in the image, moves it below the own folder. Call it with the disks claimed. */
-export async function confineTempFolder({
-  disks,
-  isFounding,
-}: {
-  readonly disks: readonly Disk[];
-  readonly isFounding: boolean;
-}): Promise<void> {
-  const temp = process.env['TMPDIR'];
-  if (temp === undefined || !disks.some(({ path }) => isInside(resolve(temp), path))) return;
-  for (const { folder } of disks.filter(({ state }) => isFounding || state === 'used')) {
-    const own = join(folder, 'tmp');
-    try {
-      await inTime(
-        folder,
-        rm(own, { recursive: true, force: true }).then(() => mkdir(own, { mode: 0o700 })),
-      );
-      process.env['TMPDIR'] = own;
-      return;
-    } catch (error) {
-      // A full disk must still start. What would be put there is optional.
-      process.env['TMPDIR'] = folder;
-      if (isNoSpace(error)) return;
-    }
-  }
 }

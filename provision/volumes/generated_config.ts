@@ -3,10 +3,10 @@ import { existsSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import { stringify } from 'smol-toml';
+import type { CodeShape } from '../../backend/distributed/erasure/codec.ts';
 import { given } from '../../base/given.ts';
 import { UsageError } from '../../server/errors.ts';
 import { adminTable, commonTables, mergeTables, storeTables, type Tables } from '../plan/config_tables.ts';
-import type { Code } from '../plan/plan.ts';
 import { certificateCopies, copyNames, mainCertificateKeys } from './certs_dir.ts';
 import { declarationText, withFolders } from './default_buckets.ts';
 import type { PreparedStore } from './prepared_store.ts';
@@ -23,8 +23,8 @@ const maxShards = 16;
  */
 export function chooseCode(
   { parity }: VolumeSettings,
-  { disks, usual }: { readonly disks: number; readonly usual: Code },
-): Code {
+  { disks, usual }: { readonly disks: number; readonly usual: CodeShape },
+): CodeShape {
   if (parity === undefined) return usual;
   const width = Math.min(disks, maxShards);
   const [least, most] = [Math.min(1, disks - 1), Math.floor(width / 2)];
@@ -38,7 +38,8 @@ export function chooseCode(
 /** Returns all files of the run folder `run` by their names. The config is the last one. */
 export function runFiles(
   settings: VolumeSettings,
-  { run, secrets, disks, plan, hostKeys = {}, besideMinio }: PreparedStore & { readonly run: string },
+  { secrets, disks, plan, hostKeys = {}, besideMinio }: PreparedStore,
+  run: string,
 ): Record<string, string> {
   const { address, region, domain, masterKey, certificates } = settings;
   const ofMinio = disks.filter(({ hasMinio }) => besideMinio && hasMinio);

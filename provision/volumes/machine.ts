@@ -1,10 +1,11 @@
 /** Prepares a store whose disks are all on this machine. */
+import { codeText, usablePercent } from '../../backend/distributed/erasure/codec.ts';
 import { counted } from '../../base/text/counted.ts';
 import { UsageError } from '../../server/errors.ts';
 import { markMembers } from '../plan/create.ts';
 import { defaultReplicas, machineCode } from '../plan/machine_plan.ts';
-import { codeText, usablePercent } from '../plan/plan.ts';
 import { planMachine } from '../plan/store_plan.ts';
+import type { Reporter } from '../reporter.ts';
 import { chooseCode } from './generated_config.ts';
 import { checkMinioDisks } from './minio_check.ts';
 import type { PreparedStore } from './prepared_store.ts';
@@ -16,13 +17,13 @@ import { openDisks, placeDisks } from './store.ts';
 /** @throws UsageError */
 export async function prepareMachine(
   settings: VolumeSettings,
-  paths: readonly string[],
+  { paths, say }: { readonly paths: readonly string[]; readonly say: Reporter['note'] },
 ): Promise<PreparedStore> {
   const code = chooseCode(settings, {
     disks: paths.length,
     usual: machineCode(paths.map((path) => ({ path }))),
   });
-  await checkMinioDisks(settings, { paths, code });
+  await checkMinioDisks(settings, { paths, code }, say);
   const { disks: found, files, isFounding, besideMinio, lock } = await openDisks(paths);
   try {
     const secrets =

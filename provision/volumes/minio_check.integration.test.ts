@@ -7,10 +7,14 @@ import { readSettings } from '../../cmd/commands/server/settings.ts';
 test('no store is made in two mount points whose disks may come back', async () => {
   const paths = formatDisks(4);
   const check = (env = {}): Promise<void> =>
-    checkMinioDisks(readSettings({ args: paths, env, text: () => undefined }), {
-      paths,
-      code: { data: 2, parity: 2 },
-    });
+    checkMinioDisks(
+      readSettings({ args: paths, env, text: () => undefined }),
+      {
+        paths,
+        code: { data: 2, parity: 2 },
+      },
+      () => undefined,
+    );
   const unmount = (path = ''): Promise<void> => rm(path, { recursive: true }).then(() => mkdir(path));
   await unmount(paths[0]);
   await check();
@@ -22,10 +26,14 @@ test('no store is made in two mount points whose disks may come back', async () 
 test('no store is made on a line that leaves out a disk', async () => {
   const paths = formatDisks(4).slice(0, 3);
   const check = (env = {}): Promise<void> =>
-    checkMinioDisks(readSettings({ args: paths, env, text: () => undefined }), {
-      paths,
-      code: { data: 1, parity: 2 },
-    });
+    checkMinioDisks(
+      readSettings({ args: paths, env, text: () => undefined }),
+      {
+        paths,
+        code: { data: 1, parity: 2 },
+      },
+      () => undefined,
+    );
   await expect(check()).rejects.toThrow('MinIO has 4 disks, but the line names only 3');
   await check({ S3D_ACCEPT_MISSING_DISKS: 'on' });
 });

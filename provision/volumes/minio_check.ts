@@ -1,4 +1,5 @@
 /** Checks MinIO's disks before a new store is made beside them. Nothing here writes to them. */
+import type { CodeShape } from '../../backend/distributed/erasure/codec.ts';
 import { runningMinio } from '../../backend/migration/disks/activity.ts';
 import { neededBytes, roomBytes } from '../../backend/migration/disks/room.ts';
 import { MinioDisksError, unreadableReasons } from '../../backend/minio_disks/errors.ts';
@@ -10,7 +11,7 @@ import { counted } from '../../base/text/counted.ts';
 import { messageOf } from '../../base/text/error_causes.ts';
 import { visibleText } from '../../base/text/visible_text.ts';
 import { UsageError } from '../../server/errors.ts';
-import type { Code } from '../plan/plan.ts';
+import type { Reporter } from '../reporter.ts';
 import type { VolumeSettings } from './settings.ts';
 import { surveyDisks } from './survey.ts';
 
@@ -22,7 +23,8 @@ const progressMs = 10_000;
  */
 export async function checkMinioDisks(
   { masterKey, accepts }: VolumeSettings,
-  { paths, code }: { readonly paths: readonly string[]; readonly code: Code },
+  { paths, code }: { readonly paths: readonly string[]; readonly code: CodeShape },
+  say: Reporter['note'],
 ): Promise<void> {
   const found = await surveyDisks(paths);
   if (!found.some(({ hasMinio }) => hasMinio) || found.some(({ file }) => file?.isFounded === true)) return;
@@ -48,7 +50,7 @@ export async function checkMinioDisks(
         'if the folders are new disks, set S3D_ACCEPT_MISSING_DISKS=on',
       );
     for (const line of disks.unused) say(`warning: ${line}, so it counts as a missing disk`);
-    const { buckets, unreadable } = await surveyAloud(disks);
+    const { buckets, unreadable } = await surveyAloud(disks, say);
     const sum = (field: 'versions' | 'bytes'): number => buckets.reduce((all, one) => all + one[field], 0);
     say(
       `MinIO has ${counted(buckets.length, 'bucket')} with ${counted(sum('versions'), 'version')} and ${readableBytes(sum('bytes'))}`,
@@ -62,10 +64,9 @@ export async function checkMinioDisks(
       );
     for (const line of losses) say(`warning: not moved in: ${line}`);
     const overhead = paths.length === 1 ? 1 : (code.data + code.parity) / code.data;
-    checkRoom(buckets, {
-      fittingBytes: await roomBytes({ folders: paths, overhead }),
-      isAccepted: accepts.noRoom,
-    });
+    const fittingBytes = await roomBytes({ folders: paths, overhead });
+    const warning = checkRoom(buckets, { fittingBytes, isAccepted: accepts.noRoom });
+    if (warning !== undefined) say(`warning: ${warning}`);
   } catch (error) {
     if (!(error instanceof MinioDisksError || error instanceof RemoteError)) throw error;
     const kind = error instanceof RemoteError && error.isTransient ? 'unavailable' : 'config';
@@ -73,7 +74,7 @@ export async function checkMinioDisks(
   }
 }
 
-async function surveyAloud(disks: MinioDisks): ReturnType<MinioDisks['survey']> {
+async function surveyAloud(disks: MinioDisks, say: Reporter['note']): ReturnType<MinioDisks['survey']> {
   let current: BucketSurvey | undefined;
   const timer = setInterval(() => {
     if (current !== undefined)
@@ -109,31 +110,25 @@ async function lostUsers(disks: MinioDisks): Promise<string[]> {
   }
 }
 
+/** Returns a warning if not all buckets fit. */
 function checkRoom(
   buckets: readonly BucketSurvey[],
   { fittingBytes, isAccepted }: { readonly fittingBytes: number; readonly isAccepted: boolean },
-): void {
+): string | undefined {
   const needs = buckets.map(neededBytes).filter((bytes) => bytes > 0);
   const allBytes = needs.reduce((sum, bytes) => sum + bytes, 0);
-  if (allBytes <= fittingBytes) return;
+  if (allBytes <= fittingBytes) return undefined;
   const problem = `the copies need ${readableBytes(allBytes)}, but the disks have room for ${readableBytes(fittingBytes)}`;
   if (needs.some((bytes) => bytes <= fittingBytes))
-    say(
-      `warning: ${problem}; all buckets are served, and each is copied when 's3d admin migrate free' has made room for it`,
-    );
-  else if (isAccepted)
-    say(`warning: ${problem}; all buckets are served, but none is copied until you add space`);
-  else
-    throw refusal(
-      `${problem}, which is too little for any bucket`,
-      "add space, or set S3D_ACCEPT_NO_ROOM=on to serve the objects from MinIO's files meanwhile",
-    );
+    return `${problem}; all buckets are served, and each is copied when 's3d admin migrate free' has made room for it`;
+  if (isAccepted) return `${problem}; all buckets are served, but none is copied until you add space`;
+
+  throw refusal(
+    `${problem}, which is too little for any bucket`,
+    "add space, or set S3D_ACCEPT_NO_ROOM=on to serve the objects from MinIO's files meanwhile",
+  );
 }
 
 function refusal(...lines: readonly string[]): UsageError {
   return new UsageError([...lines.map(visibleText), 'nothing was changed'].join('\n'));
-}
-
-function say(line: string): void {
-  process.stdout.write(`${visibleText(line)}\n`);
 }

@@ -5,6 +5,7 @@ import { messageOf } from '../../base/text/error_causes.ts';
 import type { Environment } from '../../server/config/environment.ts';
 import { UsageError } from '../../server/errors.ts';
 import { isInside } from '../plan/lists.ts';
+import type { PreparedStore } from './prepared_store.ts';
 import { isPrivateFolder, runFolders, runPrefix, runRoots } from './running.ts';
 
 /** Types of tmpfs and ramfs in `statfs`. */
@@ -22,13 +23,11 @@ export class RunFolder {
    * Makes the folder, and removes those that killed processes of this store have left. Call it with the disks claimed.
    * @throws UsageError if there is no place for it
    */
-  static create(
-    env: Environment,
-    { clusterId, paths }: { readonly clusterId: string; readonly paths: readonly string[] },
-  ): RunFolder {
+  static create(env: Environment, { secrets, disks }: PreparedStore): RunFolder {
+    const paths = disks.map(({ path }) => path);
     // A copy of the store at other paths may be running.
     const id = createHash('sha256')
-      .update(JSON.stringify([clusterId, paths.toSorted()]))
+      .update(JSON.stringify([secrets.clusterId, paths.toSorted()]))
       .digest('hex');
     const prefix = `${runPrefix}${id.slice(0, 12)}-`;
     for (const old of runFolders(env).filter((path) => basename(path).startsWith(prefix)))

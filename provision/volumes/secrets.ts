@@ -5,6 +5,7 @@ import { createAuthority } from '../../server/certificates/authority.ts';
 import { formatSecret, parseSecret } from '../../server/certificates/cluster_secret.ts';
 import { UsageError } from '../../server/errors.ts';
 import { parseRecoveryKey } from '../../server/recovery_file/recovery_key.ts';
+import type { AccessKey } from '../plan/config_tables.ts';
 import type { Passwords, RootKey } from './settings.ts';
 import { openSeal, sealSecrets, type Seal, type SecretFiles, type StoreFile } from './store_file.ts';
 
@@ -88,7 +89,7 @@ export async function openSecrets(
 }
 
 /** Returns the access key of the metadata database. It follows from the cluster secret, so all hosts have the same. */
-export function databaseKey(files: SecretFiles): { access_key_id: string; secret_access_key: string } {
+export function databaseKey(files: SecretFiles): AccessKey {
   const hmac = createHmac('sha256', clusterSecretOf(files).secret).update('s3d server database key');
   return { access_key_id: 'database', secret_access_key: hmac.digest('base64') };
 }

@@ -1,8 +1,8 @@
 /** Decides which store the disks of this machine hold, and writes their store files. */
 import { isDeepStrictEqual } from 'node:util';
 import type { DirectoryLock } from '../../base/files/file_system.ts';
-import { messageOf } from '../../base/text/error_causes.ts';
 import { counted } from '../../base/text/counted.ts';
+import { messageOf } from '../../base/text/error_causes.ts';
 import { inTime } from '../../server/disks/state_copies.ts';
 import { UsageError } from '../../server/errors.ts';
 import { claimDisks } from './claim.ts';
@@ -102,20 +102,18 @@ export function placeDisks(
     .sort((a, b) => a.position - b.position);
 }
 
+/** What all store files of a store have in common. */
+interface Recorded {
+  readonly secrets: Secrets;
+  readonly count: number;
+  readonly isFounded: boolean;
+  readonly besideMinio?: boolean;
+}
+
 /** Returns what the store file of a disk should have. */
 export function storeFileOf(
   { position }: Pick<PlacedDisk, 'position'>,
-  {
-    secrets,
-    count,
-    isFounded,
-    besideMinio = false,
-  }: {
-    readonly secrets: Secrets;
-    readonly count: number;
-    readonly isFounded: boolean;
-    readonly besideMinio?: boolean;
-  },
+  { secrets, count, isFounded, besideMinio = false }: Recorded,
 ): StoreFile {
   return {
     version: 1,
@@ -132,10 +130,7 @@ export function storeFileOf(
  * Writes the store file to these disks, unless they have it.
  * @returns a line for each disk that hasn't taken it
  */
-export async function saveStoreFiles(
-  disks: readonly PlacedDisk[],
-  store: Parameters<typeof storeFileOf>[1],
-): Promise<string[]> {
+export async function saveStoreFiles(disks: readonly PlacedDisk[], store: Recorded): Promise<string[]> {
   const problems = await Promise.all(
     disks.map(async (disk) => {
       const file = storeFileOf(disk, store);

@@ -9,7 +9,8 @@ import { defaultConfigFile } from '../../../server/config/flags.ts';
 import { diskFolder, mountPointOf, nameOf } from '../../../server/disks/directories.ts';
 import type { Call } from '../../cli/call.ts';
 import { isInside } from '../../../provision/plan/lists.ts';
-import { ownMembers, type Host } from '../../../provision/recover/host.ts';
+import { ownMembers } from '../../../provision/plan/store_plan.ts';
+import type { Host } from '../../../provision/recover/host.ts';
 import type { Layout } from '../../../provision/recover/layout.ts';
 
 export function givenBasePath(call: Call): string | undefined {

@@ -1,13 +1,12 @@
 import { join } from 'node:path';
 import { visibleText } from '../../../base/text/visible_text.ts';
-import { confineTempFolder } from '../../../provision/volumes/claim.ts';
 import { runFiles } from '../../../provision/volumes/generated_config.ts';
 import { Keeper } from '../../../provision/volumes/keeper.ts';
-import { prepareMachine } from '../../../provision/volumes/machine.ts';
-import { writeDisks, type PreparedStore } from '../../../provision/volumes/prepared_store.ts';
+import type { PreparedStore } from '../../../provision/volumes/prepared_store.ts';
 import { renewCertificates } from '../../../provision/volumes/renewal.ts';
 import { RunFolder } from '../../../provision/volumes/run_folder.ts';
 import { processMark, runNames } from '../../../provision/volumes/running.ts';
+import { confineTempFolder, prepareStore, writeDisks } from '../../../provision/volumes/start.ts';
 import { stateFiles } from '../../../provision/volumes/state_files.ts';
 import { shellQuote } from '../../../server/config/command_line.ts';
 import { parseFlags } from '../../../server/config/flags.ts';
@@ -26,7 +25,7 @@ export async function server(call: Call): Promise<number> {
   try {
     const settings = readSettings(call);
     for (const notice of settings.notices) say(`warning: ${notice}`);
-    const store = await prepare(settings);
+    const store = await prepareStore(settings, { say });
     try {
       return await run(call, { settings, store });
     } finally {
@@ -39,31 +38,20 @@ export async function server(call: Call): Promise<number> {
   }
 }
 
-async function prepare(settings: ServerSettings): Promise<PreparedStore> {
-  const { volumes } = settings;
-  if (volumes.kind === 'folders') return prepareMachine(settings, volumes.paths);
-  const { prepareHost } = await import('../../../provision/volumes/cluster/prepare_host.ts');
-  return prepareHost(settings, { volumes: volumes.disks, say });
-}
-
 interface Start {
   readonly settings: ServerSettings;
   readonly store: PreparedStore;
 }
 
 async function run({ env }: Call, { settings, store }: Start): Promise<number> {
-  const { secrets, disks } = store;
-  const folder = RunFolder.create(env, {
-    clusterId: secrets.clusterId,
-    paths: disks.map(({ path }) => path),
-  });
+  const folder = RunFolder.create(env, store);
   // A second signal ends the process without unwinding.
   process.once('exit', () => folder.remove());
   const files = {
-    ...runFiles(settings, { ...store, run: folder.path }),
+    ...runFiles(settings, store, folder.path),
     [runNames.process]: processMark(process.pid) ?? '',
   };
-  folder.write({ ...(await stateFiles(disks)), ...files });
+  folder.write({ ...(await stateFiles(store.disks)), ...files });
   const configFile = join(folder.path, runNames.config);
   const flags = parseFlags([`--config=${configFile}`, ...store.flags], { S3D_LOG_LEVEL: settings.logLevel });
   // A mistake in the settings shows here, before the disks are changed.

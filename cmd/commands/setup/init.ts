@@ -12,7 +12,7 @@ import type { Call } from '../../cli/call.ts';
 import { serverFlagsOf } from '../server_flags.ts';
 import { initCluster } from './init/cluster.ts';
 import { initMachine } from './init/machine.ts';
-import { askAddress, askBasePath, askPort, Questions } from './init/questions.ts';
+import { askAddress, askBasePath, askPort, Questions, type Given } from './init/questions.ts';
 import { initService } from './init/service.ts';
 
 /** Flags that have a meaning only for several hosts. */
@@ -46,11 +46,6 @@ export async function init(call: Call): Promise<void> {
   } finally {
     questions.close();
   }
-}
-
-interface Given {
-  readonly flags: Flags;
-  readonly questions: Questions;
 }
 
 /** Returns the hosts of a cluster, or undefined for a store on this machine. */

@@ -11,7 +11,8 @@ import { ListenError } from '../../../transport/listen_any.ts';
 import { dialPeer } from '../../../transport/peer.ts';
 import { listenTransport } from '../../../transport/server.ts';
 import type { Handlers, Peer, TransportServer } from '../../../transport/transport.ts';
-import { ownMembers, type Host } from '../host.ts';
+import { ownMembers } from '../../plan/store_plan.ts';
+import type { Host } from '../host.ts';
 import type { Endpoint } from './host_links.ts';
 
 export type ClusterHost = Host & { readonly name: string };

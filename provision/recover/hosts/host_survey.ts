@@ -3,7 +3,7 @@ import type { DbAddress } from '../../../s3db/cluster/db_address.ts';
 import type { ReplicaList } from '../../../s3db/cluster/replica_list.ts';
 import { addressOf } from '../../../server/database/discovery.ts';
 import { UsageError } from '../../../server/errors.ts';
-import { ownMembers } from '../host.ts';
+import { ownMembers } from '../../plan/store_plan.ts';
 import { planLayout } from '../layout.ts';
 import type { RecoverOptions } from '../options.ts';
 import { readReplaced } from '../replaced.ts';

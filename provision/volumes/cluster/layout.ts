@@ -1,8 +1,9 @@
 /** The layout of `s3d init -hosts`, below the own folder of each disk. */
 import { join } from 'node:path';
+import { codeText, usablePercent } from '../../../backend/distributed/erasure/codec.ts';
 import { counted } from '../../../base/text/counted.ts';
 import { UsageError } from '../../../server/errors.ts';
-import { codeText, nodeCount, usablePercent, type ClusterChoice } from '../../plan/plan.ts';
+import { nodeCount, type ClusterChoice } from '../../plan/plan.ts';
 import { defaultCode, defaultVoters, toleranceOf } from '../../plan/protection.ts';
 import { foldersOnDisk, planCluster } from '../../plan/store_plan.ts';
 import { chooseCode } from '../generated_config.ts';

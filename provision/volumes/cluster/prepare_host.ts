@@ -1,6 +1,7 @@
 /** Prepares this machine as one host of a cluster. */
 import { join } from 'node:path';
 import { z } from 'zod';
+import { codeText } from '../../../backend/distributed/erasure/codec.ts';
 import { isThere } from '../../../base/files/is_there.ts';
 import { isOnSystemDisk } from '../../../server/disks/marks.ts';
 import { inTime } from '../../../server/disks/state_copies.ts';
@@ -8,12 +9,12 @@ import { exitCodes, UsageError } from '../../../server/errors.ts';
 import { argon2Needed, hasArgon2 } from '../../../server/recovery_file/slots.ts';
 import { LINEAGE_FILE } from '../../../shards/lineage_file.ts';
 import { markMembers } from '../../plan/create.ts';
-import { codeText, nodeCount, type ClusterChoice } from '../../plan/plan.ts';
-import { foldersOnDisk } from '../../plan/store_plan.ts';
+import { nodeCount, type ClusterChoice } from '../../plan/plan.ts';
+import { foldersOnDisk, ownMembers } from '../../plan/store_plan.ts';
 import type { PreparedStore } from '../prepared_store.ts';
 import { clusterFileName, makeSecretFiles, openSecrets, sealFor } from '../secrets.ts';
 import type { RootKey, VolumeSettings } from '../settings.ts';
-import { openDisks, placeDisks } from '../store.ts';
+import { openDisks, placeDisks, type ClaimedDisks } from '../store.ts';
 import { parseSecretFiles, type SecretFiles } from '../store_file.ts';
 import { surveyDisks, type Disk } from '../survey.ts';
 import type { HostVolume } from '../volumes.ts';
@@ -40,19 +41,12 @@ interface Start extends Patience {
   readonly mayJoin: boolean;
 }
 
-interface Options {
-  readonly volumes: readonly HostVolume[];
-  readonly say: Patience['say'];
-  /** False refuses a host that isn't a member yet. */
-  readonly mayJoin?: boolean;
-}
-
 const limitMs = 10 * 60_000;
 
 /** @throws UsageError */
 export async function prepareHost(
   settings: VolumeSettings,
-  { volumes, say, mayJoin = true }: Options,
+  { volumes, say, mayJoin }: Pick<Start, 'say' | 'mayJoin'> & { readonly volumes: readonly HostVolume[] },
 ): Promise<PreparedStore> {
   const { address, passwords, certificates } = settings;
   const hosts = hostsOfLine(volumes, address.port);
@@ -86,7 +80,7 @@ export async function prepareHost(
 }
 
 async function joinCluster(
-  { disks: found, files, isFounding, lock }: Awaited<ReturnType<typeof openDisks>>,
+  { disks: found, files, isFounding, lock }: ClaimedDisks,
   start: Start,
 ): Promise<PreparedStore> {
   const { settings, root, hosts, choice, own, say } = start;
@@ -148,8 +142,7 @@ async function joinCluster(
     mark: async (config) => {
       offered = JSON.stringify(secrets.files);
       isStoring = false;
-      const isOwn = ({ host }: { readonly host: string }): boolean => host === own.host;
-      const members = { nodes: config.nodes.filter(isOwn), db: config.db.filter(isOwn) };
+      const members = { nodes: ownMembers(config.nodes, own.host), db: ownMembers(config.db, own.host) };
       await markMembers(members, { config, clusterId: secrets.clusterId, mayFound: met.isNew });
     },
   };

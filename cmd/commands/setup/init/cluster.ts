@@ -1,4 +1,5 @@
 import { join, relative, resolve } from 'node:path';
+import { codeText, usablePercent } from '../../../../backend/distributed/erasure/codec.ts';
 import type { DomainLevel } from '../../../../backend/distributed/placement/failure_domains.ts';
 import { counted } from '../../../../base/text/counted.ts';
 import { writeCluster, type Places } from '../../../../provision/plan/create.ts';
@@ -8,11 +9,9 @@ import {
   checkListen,
   checkPort,
   clusterPorts,
-  codeText,
   nodesPerHost,
   parseDisks,
   parseVoters,
-  usablePercent,
   type NewCluster,
 } from '../../../../provision/plan/plan.ts';
 import {
@@ -26,24 +25,21 @@ import {
 } from '../../../../provision/plan/protection.ts';
 import { certificateDirectory } from '../../../../server/certificates/cluster_identity.ts';
 import { s3dCommand, shellQuote } from '../../../../server/config/command_line.ts';
-import type { Flags } from '../../../../server/config/flags.ts';
 import type { Call } from '../../../cli/call.ts';
 import { recoveryKeyLines } from '../../recovery_key/key_lines.ts';
-import { askPort, type Questions } from './questions.ts';
+import { askPort, type Given } from './questions.ts';
 
-interface Given {
+interface GivenCluster extends Given {
   readonly hosts: readonly string[];
   /** Absolute path of the config. */
   readonly file: string;
-  readonly flags: Flags;
-  readonly questions: Questions;
 }
 
 /** Name of a host's folder in the printed commands. It isn't `s3d`, which may be a checkout in the same home folder. */
 const folderOnHost = 's3d-host';
 
 /** Runs `s3d init -hosts`, which makes all files for a cluster of several hosts. */
-export async function initCluster(call: Call, given: Given): Promise<void> {
+export async function initCluster(call: Call, given: GivenCluster): Promise<void> {
   const places = {
     file: given.file,
     basePath: resolve(given.flags.basePath ?? 'data'),
@@ -58,7 +54,7 @@ export async function initCluster(call: Call, given: Given): Promise<void> {
   report(call, { plan, places }, await writeCluster(plan, places));
 }
 
-async function choosePlan(call: Call, { hosts, flags, questions }: Given): Promise<NewCluster> {
+async function choosePlan(call: Call, { hosts, flags, questions }: GivenCluster): Promise<NewCluster> {
   const listen = checkListen(flags.host);
   const zones = parseDomains(call.list('zone'), { level: 'zone', hosts });
   const racks = parseDomains(call.list('rack'), { level: 'rack', hosts });

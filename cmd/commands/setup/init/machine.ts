@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { codeText, usablePercent } from '../../../../backend/distributed/erasure/codec.ts';
 import { counted } from '../../../../base/text/counted.ts';
 import { writeMachine, type Machine } from '../../../../provision/plan/create.ts';
 import { requireEmpty } from '../../../../provision/plan/created_paths.ts';
@@ -13,30 +14,30 @@ import {
   parseDbDisks,
   parseMachineCode,
 } from '../../../../provision/plan/machine_plan.ts';
-import { codeText, usablePercent } from '../../../../provision/plan/plan.ts';
 import type { LocalDisk } from '../../../../provision/plan/survey.ts';
 import { certificateDirectory } from '../../../../server/certificates/cluster_identity.ts';
 import { configFlag, s3dCommand, s3dCommandAnywhere } from '../../../../server/config/command_line.ts';
-import { defaultConfigFile, type Flags } from '../../../../server/config/flags.ts';
+import { defaultConfigFile } from '../../../../server/config/flags.ts';
 import type { Call } from '../../../cli/call.ts';
 import { recoveryKeyLines } from '../../recovery_key/key_lines.ts';
-import { askAddress, askBasePath, askPort, type Questions } from './questions.ts';
+import { askAddress, askBasePath, askPort, type Given } from './questions.ts';
 
-interface Given {
+interface GivenMachine extends Given {
   readonly disks: readonly LocalDisk[];
   /** Absolute path of the config. */
   readonly file: string;
-  readonly flags: Flags;
-  readonly questions: Questions;
 }
 
 /** Runs `s3d init -disks` without `-hosts`, which makes a store on the disks of this machine. */
-export async function initMachine(call: Call, given: Given): Promise<void> {
+export async function initMachine(call: Call, given: GivenMachine): Promise<void> {
   const machine = await chooseMachine(call, given);
   reportMachine(call, machine, { recoveryKey: await writeMachine(machine) });
 }
 
-export async function chooseMachine(call: Call, { disks, file, flags, questions }: Given): Promise<Machine> {
+export async function chooseMachine(
+  call: Call,
+  { disks, file, flags, questions }: GivenMachine,
+): Promise<Machine> {
   if (call.has('db-disks') && call.has('databases'))
     throw call.mistake('give either -db-disks or -databases');
   const named = call.text('db-disks');

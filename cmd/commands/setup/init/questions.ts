@@ -113,3 +113,9 @@ export function askBasePath(
     },
   });
 }
+
+/** Where `s3d init` gets its settings. */
+export interface Given {
+  readonly flags: Flags;
+  readonly questions: Questions;
+}

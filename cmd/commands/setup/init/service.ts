@@ -10,24 +10,18 @@ import { requireUnit, unit, unitOwner, unitProperty } from '../../../../provisio
 import { clearUnused } from '../../../../provision/service/unused.ts';
 import { certificateDirectory } from '../../../../server/certificates/cluster_identity.ts';
 import type { Config } from '../../../../server/config/config.ts';
-import type { Flags } from '../../../../server/config/flags.ts';
 import { loadConfig } from '../../../../server/config/load.ts';
 import type { Owner } from '../../../../server/disks/owners.ts';
 import { UsageError } from '../../../../server/errors.ts';
 import type { Call } from '../../../cli/call.ts';
 import { AdminClient } from '../../client/admin_client.ts';
 import { chooseMachine, reportMachine } from './machine.ts';
-import type { Questions } from './questions.ts';
+import type { Given } from './questions.ts';
 
 const foreignFlags = ['hosts', 'zone', 'rack', 'out', 'backend', 'config', 'base-path'];
 const choiceFlags = ['db-disks', 'code', 'databases', 'host', 'port'];
 const lockFolder = '/run/s3d-init';
 const readyMs = 180_000;
-
-interface Given {
-  readonly flags: Flags;
-  readonly questions: Questions;
-}
 
 /** Runs `s3d init -service`, which makes a store on this machine's disks for the unit, and starts it. */
 export async function initService(call: Call, given: Given): Promise<void> {
