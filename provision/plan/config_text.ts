@@ -11,8 +11,8 @@ import {
   type AccessKey,
   type Tables,
 } from './config_tables.ts';
-import type { MachineChoice } from './machine_plan.ts';
-import { clusterPorts, type NewCluster } from './plan.ts';
+import type { MachineChoice } from './machine_choice.ts';
+import { clusterPorts, type NewCluster } from './cluster_choice.ts';
 import { planCluster, planMachine, planOneFolder, type StorePlan } from './store_plan.ts';
 
 export const metricsTokenFile = 'metrics.token';

@@ -19,8 +19,8 @@ import { draftOf, needsFile, renewRecoveryFile } from '../../server/recovery_fil
 import { copyBundle } from './bundle.ts';
 import { clusterTexts, machineText, metricsTokenFile } from './config_text.ts';
 import { allOrNothing, type Creator } from './created_paths.ts';
-import type { MachineChoice } from './machine_plan.ts';
-import type { NewCluster } from './plan.ts';
+import type { MachineChoice } from './machine_choice.ts';
+import type { NewCluster } from './cluster_choice.ts';
 import { startScript } from './start_script.ts';
 
 export interface Machine extends MachineChoice {

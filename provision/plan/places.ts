@@ -1,7 +1,7 @@
 import { domainOf, type NodePlace } from '../../backend/distributed/placement/failure_domains.ts';
 import { domainNameProblem } from '../../server/config/domain_rules.ts';
 import { parseList, refusal } from './lists.ts';
-import { parseHost, type Hardware } from './plan.ts';
+import { parseHost, type Hardware } from './cluster_choice.ts';
 
 /**
  * Parses the values of `-zone` or `-rack`, each `NAME=HOST,HOST`.

@@ -11,7 +11,7 @@ import {
 import { counted } from '../../base/text/counted.ts';
 import { refusal } from './lists.ts';
 import { databasePlaces, placesOf } from './places.ts';
-import { nodeCount, nodesPerHost, parseShards, type ClusterChoice, type Hardware } from './plan.ts';
+import { nodeCount, nodesPerHost, parseShards, type ClusterChoice, type Hardware } from './cluster_choice.ts';
 
 /** Numbers of domains of one level that may fail, whichever they are. */
 interface Tolerance {

@@ -4,7 +4,7 @@ import { given } from '../../base/given.ts';
 import { movePort, movePorts } from '../../server/config/port_shift.ts';
 import type { NodeConfig } from '../../server/config/roles.ts';
 import { databasePlaces, placesOf } from './places.ts';
-import { clusterPorts, type ClusterChoice } from './plan.ts';
+import { clusterPorts, type ClusterChoice } from './cluster_choice.ts';
 
 /** A shard node or a database replica. */
 export type Member = Pick<

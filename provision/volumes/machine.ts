@@ -3,7 +3,7 @@ import { codeText, usablePercent } from '../../backend/distributed/erasure/codec
 import { counted } from '../../base/text/counted.ts';
 import { UsageError } from '../../server/errors.ts';
 import { markMembers } from '../plan/create.ts';
-import { defaultReplicas, machineCode } from '../plan/machine_plan.ts';
+import { defaultReplicas, machineCode } from '../plan/machine_choice.ts';
 import { planMachine } from '../plan/store_plan.ts';
 import type { Reporter } from '../reporter.ts';
 import { chooseCode } from './generated_config.ts';

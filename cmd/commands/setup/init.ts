@@ -2,7 +2,7 @@ import { resolve } from 'node:path';
 import { singleHostText } from '../../../provision/plan/config_text.ts';
 import { allOrNothing, requireAbsent } from '../../../provision/plan/created_paths.ts';
 import { parseLocalDisks } from '../../../provision/plan/local_disks.ts';
-import { parseHosts } from '../../../provision/plan/plan.ts';
+import { parseHosts } from '../../../provision/plan/cluster_choice.ts';
 import type { LocalDisk } from '../../../provision/plan/survey.ts';
 import { configFlag, inText, s3dCommand, s3dCommandAnywhere } from '../../../server/config/command_line.ts';
 import { readEnvironment } from '../../../server/config/environment.ts';

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { codeText, usablePercent } from '../../../backend/distributed/erasure/codec.ts';
 import { counted } from '../../../base/text/counted.ts';
 import { UsageError } from '../../../server/errors.ts';
-import { nodeCount, type ClusterChoice } from '../../plan/plan.ts';
+import { nodeCount, type ClusterChoice } from '../../plan/cluster_choice.ts';
 import { defaultCode, defaultVoters, toleranceOf } from '../../plan/protection.ts';
 import { foldersOnDisk, planCluster } from '../../plan/store_plan.ts';
 import { chooseCode } from '../generated_config.ts';

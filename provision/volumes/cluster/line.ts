@@ -2,7 +2,7 @@ import { formatAddress, isLoopback, type HostPort } from '../../../base/http/add
 import { counted } from '../../../base/text/counted.ts';
 import { movePort } from '../../../server/config/port_shift.ts';
 import { checkDistinct, refusal } from '../../plan/lists.ts';
-import { clusterPorts, parseHost } from '../../plan/plan.ts';
+import { clusterPorts, parseHost } from '../../plan/cluster_choice.ts';
 import type { HostVolume } from '../volumes.ts';
 
 /** A host of the cluster, with its port for clients and the absolute paths of its disks. */

@@ -9,7 +9,7 @@ import { exitCodes, UsageError } from '../../../server/errors.ts';
 import { argon2Needed, hasArgon2 } from '../../../server/recovery_file/slots.ts';
 import { LINEAGE_FILE } from '../../../shards/lineage_file.ts';
 import { markMembers } from '../../plan/create.ts';
-import { nodeCount, type ClusterChoice } from '../../plan/plan.ts';
+import { nodeCount, type ClusterChoice } from '../../plan/cluster_choice.ts';
 import { foldersOnDisk, ownMembers } from '../../plan/store_plan.ts';
 import type { PreparedStore } from '../prepared_store.ts';
 import { clusterFileName, makeSecretFiles, openSecrets, sealFor } from '../secrets.ts';

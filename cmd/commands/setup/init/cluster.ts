@@ -13,7 +13,7 @@ import {
   parseDisks,
   parseVoters,
   type NewCluster,
-} from '../../../../provision/plan/plan.ts';
+} from '../../../../provision/plan/cluster_choice.ts';
 import {
   databaseTolerance,
   defaultCode,

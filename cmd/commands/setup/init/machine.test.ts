@@ -6,7 +6,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { codeText, usablePercent } from '../../../../backend/distributed/erasure/codec.ts';
 import { NodeFileSystem } from '../../../../base/files/node_file_system.ts';
 import { deviceWarnings } from '../../../../provision/plan/local_disks.ts';
-import { defaultDbDisks, machineCode, machineTolerance } from '../../../../provision/plan/machine_plan.ts';
+import { defaultDbDisks, machineCode, machineTolerance } from '../../../../provision/plan/machine_choice.ts';
 import type { LocalDisk } from '../../../../provision/plan/survey.ts';
 import { loadIdentity } from '../../../../s3db/replica/replica_identity.ts';
 import { openIdentity } from '../../../../server/certificates/cluster_identity.ts';

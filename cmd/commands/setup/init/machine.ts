@@ -13,7 +13,7 @@ import {
   machineTolerance,
   parseDbDisks,
   parseMachineCode,
-} from '../../../../provision/plan/machine_plan.ts';
+} from '../../../../provision/plan/machine_choice.ts';
 import type { LocalDisk } from '../../../../provision/plan/survey.ts';
 import { certificateDirectory } from '../../../../server/certificates/cluster_identity.ts';
 import { configFlag, s3dCommand, s3dCommandAnywhere } from '../../../../server/config/command_line.ts';

@@ -4,7 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { NodeFileSystem } from '../../../../base/files/node_file_system.ts';
 import { parseList } from '../../../../provision/plan/lists.ts';
 import { parseLocalDisks } from '../../../../provision/plan/local_disks.ts';
-import { allDisks } from '../../../../provision/plan/machine_plan.ts';
+import { allDisks } from '../../../../provision/plan/machine_choice.ts';
 import { hasStoreOn, installStore, requireUsable, startUnit } from '../../../../provision/service/install.ts';
 import { requireUnit, unit, unitOwner, unitProperty } from '../../../../provision/service/unit.ts';
 import { clearUnused } from '../../../../provision/service/unused.ts';

@@ -2,7 +2,7 @@ import { codeText, type CodeShape } from '../../backend/distributed/erasure/code
 import { counted } from '../../base/text/counted.ts';
 import { checkDistinct, refusal } from './lists.ts';
 import { parseLocalDisks } from './local_disks.ts';
-import { parseShards } from './plan.ts';
+import { parseShards } from './cluster_choice.ts';
 import { defaultCode } from './protection.ts';
 import type { LocalDisk } from './survey.ts';
 

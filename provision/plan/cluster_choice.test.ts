@@ -5,7 +5,7 @@ import { codeText } from '../../backend/distributed/erasure/codec.ts';
 import { FailureDomains, type NodePlace } from '../../backend/distributed/placement/failure_domains.ts';
 import { Ring } from '../../backend/distributed/placement/placement.ts';
 import { databasePlaces, placesOf } from './places.ts';
-import { parseHosts, type Hardware } from './plan.ts';
+import { parseHosts, type Hardware } from './cluster_choice.ts';
 import { defaultCode, defaultVoters, parseCode, toleranceOf } from './protection.ts';
 
 function defaultPlan(hostCount: number, diskCount: number) {
