@@ -15,6 +15,8 @@ const common = {
   ],
   env: { S3D_POISON_MEMORY: '1' },
   pool: 'forks',
+  // A worker holds all sources in its heap. V8 would otherwise collect all of it after every 64 MiB of buffers.
+  execArgv: ['--external-memory-accounted-in-global-limit'],
   // These only end what hangs. They are long, so that no test fails because the machine is busy.
   testTimeout: 120_000,
   hookTimeout: 120_000,

@@ -1,6 +1,5 @@
-/** Keeps the files of a short run's unit tests in memory. They sync many small files, which takes an eighth of their CPU time. */
+/** Keeps the files of unit tests in memory. They sync many small files, which takes an eighth of their CPU time. */
 import { existsSync, mkdtempSync, rmSync, statfsSync } from 'node:fs';
-import { isShortRun } from '../../base/testing/short_run.ts';
 
 const ramDisk = '/dev/shm';
 /** Containers often have only 64 MiB there. */
@@ -8,7 +7,7 @@ const neededBytes = 4 * 1024 ** 3;
 
 /** Returns the function that removes the files. */
 export default function useRamDisk(): (() => void) | undefined {
-  if (!isShortRun || !existsSync(ramDisk) || process.env['TMPDIR'] !== undefined) return undefined;
+  if (!existsSync(ramDisk) || process.env['TMPDIR'] !== undefined) return undefined;
   const { bavail, bsize } = statfsSync(ramDisk);
   if (bavail * bsize < neededBytes) return undefined;
   const folder = mkdtempSync(`${ramDisk}/s3d-tests-`);

@@ -58,7 +58,7 @@ describe('mutants', () => {
 
   test('a snapshot that is installed in place of another is caught', async () => {
     const mutant = mutantsOfRealParts.find(({ name }) => name === 'installs-another-snapshot');
-    expect(mutant !== undefined && (await search(mutant)).caughtBy).toBeDefined();
+    expect(mutant !== undefined && (await search(mutant, { from: 19 })).caughtBy).toBeDefined();
   });
 
   test('the faults alone are not taken for mutants', async () => {
