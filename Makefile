@@ -60,17 +60,17 @@ cluster: $(WASM) ## eight processes on this machine from cluster.toml (or CLUSTE
 	node tests/harness/run.ts $(CLUSTER_CONFIG)
 
 ##@ Check a change
-.PHONY: test integration e2e check check-wasm check-source docs-check clients fingerprint
+.PHONY: test integration e2e check check-wasm check-source docs-check clients
 TEST_OPTIONS := $(addprefix S3D_TEST_SEED=,$(SEED)) S3D_TEST_SHORT=$(SHORT)
 
 test: $(WASM) ## unit, contract and simulator tests, without processes or sockets; SEED=n gives the property tests other inputs
 	$(TEST_OPTIONS) vitest run --project 'unit*'
 
-integration: $(WASM) ## tests with sockets, processes and real timeouts; it skips a few until 'make clients' has run
-	PATH="$(CURDIR)/artifacts/clients/venv/bin:$$PATH" $(TEST_OPTIONS) vitest run --project 'integration*'
+integration: $(WASM) ## tests with sockets, processes and real timeouts; it skips a few until 'make clients' has run. ONLY=PATH selects
+	PATH="$(CURDIR)/artifacts/clients/venv/bin:$$PATH" $(TEST_OPTIONS) vitest run --project 'integration*' $(ONLY)
 
-e2e: $(WASM) ## real processes and real clients (aws-cli, boto3, AWS SDK, rclone); SHORT=1 runs most console tests on one backend
-	$(TEST_OPTIONS) vitest run --config tests/e2e/vitest.config.ts
+e2e: $(WASM) ## real processes and real clients (aws-cli, boto3, AWS SDK, rclone); SLICE=NAME or ONLY=PATH selects, SHORT=1 runs some on one backend
+	$(TEST_OPTIONS) S3D_TEST_SLICE=$(SLICE) vitest run --config tests/e2e/vitest.config.ts $(ONLY)
 
 check: check-wasm check-source ## types, lint, format, import boundaries, dead code, compiled WebAssembly, licences
 
@@ -95,9 +95,6 @@ docs-check: $(INSTALLED) ## the README's commands and examples as printed, in a 
 
 clients: $(INSTALLED) ## install the programs that tests and campaigns use, from PyPI, Debian and conda-forge (needs root)
 	node tests/e2e/install_clients.ts
-
-fingerprint: $(INSTALLED)
-	@node tests/runner/long_checks.ts $(ONLY)
 
 ##@ Simulate faults
 .PHONY: sim sim-many sim-driver sim-stored sim-mutants sim-scale mobility crash-points crash-mutants

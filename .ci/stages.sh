@@ -1,109 +1,163 @@
 # Runs the stages that .ci/run declares, each as soon as it may, with its output in artifacts/ci/NAME.log.
 # Needs bash and Linux.
+usage='usage: .ci/run [-k] [--new-seeds] [--full | --slice NAME...] [--list]
+  --slice NAME  runs only this slice, or the gate for "gate"; it may be repeated
+  --full        runs the gate and all slices
+  --new-seeds   draws new seeds instead of those of the commit
+  --list        prints the slice, name and command of each stage that would run
+  -k            goes on after a failure'
 logs=artifacts/ci
-names=()
-declare -A after commands results started groups running
+other_targets=''
+declared=() slices=() chosen=() names=()
+declare -A slice_of after commands seconds_left niceness results started groups running
 
-# Sets keep_going, full and seed. A commit always gets the same seed, so that it passes or fails the same way each time.
+# A commit always gets the same slice and seed, so that it passes or fails the same way each time.
 read_options() {
-  local option commit
-  keep_going= full=
-  for option; do
-    case $option in
+  keep_going='' full='' new_seeds='' lists=''
+  while [ $# -gt 0 ]; do
+    case $1 in
       -k) keep_going=1 ;;
       --full) full=1 ;;
-      *) echo "usage: .ci/run [-k] [--full]" >&2 && exit 64 ;;
+      --new-seeds) new_seeds=1 ;;
+      --list) lists=1 ;;
+      --slice) [ $# -gt 1 ] || refuse "$usage"; chosen+=("$2"); shift ;;
+      -h | --help) echo "$usage" && exit ;;
+      *) refuse "$usage" ;;
     esac
+    shift
   done
-  if [ -z "$full" ] && commit=$(git rev-parse --verify --quiet HEAD); then
-    seed=$((16#${commit:0:7} + 1))
-  else
-    seed=$((RANDOM * 8192 + RANDOM % 8192 + 1))
-  fi
+  local commit
+  commit=$(git rev-parse --verify --quiet HEAD) || refuse 'the tests need a Git checkout with a commit'
+  commit_number=$((16#${commit:0:7}))
+  seed=$((commit_number + 1))
+  [ -z "$new_seeds" ] || seed=$((RANDOM * 8192 + RANDOM % 8192 + 1))
 }
 
-# stage NAME 'EARLIER STAGES' 'COMMAND'
+refuse() {
+  echo "$1" >&2
+  exit 64
+}
+
+# stage SLICE NAME MINUTES 'EARLIER STAGES' 'COMMAND'. The earlier stages are patterns, and count only if they run.
+# The stages of "setup" always run.
 stage() {
-  names+=("$1")
-  after[$1]=$2
-  commands[$1]=$(printf '%q ' attempt "$3")
+  local pattern patterns earlier is_known
+  ! is_in "$2" "${declared[@]}" || refuse "the stage $2 is declared twice"
+  is_in "$1" setup gate "${slices[@]}" || slices+=("$1")
+  declared+=("$2")
+  slice_of[$2]=$1 seconds_left[$2]=$(($3 * 60)) commands[$2]=$5 niceness[$2]=0 after[$2]=''
+  read -ra patterns <<< "$4"
+  for pattern in "${patterns[@]}"; do
+    is_known=''
+    for earlier in "${declared[@]}"; do
+      # shellcheck disable=SC2053
+      [[ $earlier == $pattern ]] || continue
+      is_known=1
+      [ "$earlier" = "$2" ] || after[$2]+=" $earlier"
+    done
+    [ -n "$is_known" ] || refuse "the stage $2 waits for $pattern, which is no earlier stage"
+  done
 }
 
-# long NAME 'EARLIER STAGES' 'COMMAND' ['SHORTER COMMAND'] declares a check of tests/runner/long_checks.ts.
-long() {
-  stage "$1" "$2" "$3"
-  commands[$1]=$(printf '%q ' if_changed "$1" "$3" "${4:-}")
+# Declares a stage with the lowest priority. Its time counts only while no stage of normal priority runs.
+background() {
+  stage "$@"
+  niceness[$2]=19
 }
 
-attempt() {
-  echo "+ $1"
-  eval "$1" || { echo "To repeat this failure: $1" && return 1; }
+# is_in WORD WORD...
+is_in() {
+  local word
+  for word in "${@:2}"; do [ "$word" != "$1" ] || return 0; done
+  return 1
 }
 
-# Prints the fingerprint of a check's files, and its command without the seed.
-inputs_of() {
-  make --silent fingerprint ONLY="$1" && echo "${2// SEED=$seed/}"
-}
-
-# Runs the long command, unless .ci/passed/NAME says that it has passed with the same inputs. Inputs that can't be
-# determined count as changed.
-if_changed() {
-  local record=.ci/passed/$1 now
-  now=$(inputs_of "$1" "$2") || now=
-  if [ -z "$full" ] && [ -n "$now" ] && [ -f "$record" ] && [ "$now" = "$(< "$record")" ]; then
-    echo "The inputs are those with which this has passed: $2"
-    [ -z "$3" ] || attempt "$3"
-  else
-    rm -f "$record"
-    attempt "$2" || return
-    # A file that was edited meanwhile may not have been checked.
-    if [ -n "$now" ] && [ "$now" = "$(inputs_of "$1" "$2")" ]; then
-      mkdir -p .ci/passed && echo "$now" > "$record"
-    fi
-  fi
+choose_stages() {
+  local name
+  for name in "${chosen[@]}"; do
+    is_in "$name" gate "${slices[@]}" || refuse "there is no slice '$name'; choose from: gate ${slices[*]}"
+  done
+  [ -z "$full" ] || chosen=(gate "${slices[@]}")
+  [ ${#chosen[@]} -gt 0 ] || chosen=(gate "${slices[commit_number % ${#slices[@]}]}")
+  for name in "${declared[@]}"; do
+    if is_in "${slice_of[$name]}" setup "${chosen[@]}"; then names+=("$name"); fi
+  done
 }
 
 # Exits with 1 if a stage fails. With -k, a failure holds back the others only if it is the first stage.
 run_stages() {
-  local name pid status failed=
+  local name failed=''
+  choose_stages
+  if [ -n "$lists" ]; then
+    for name in "${names[@]}"; do printf '%-10s %-17s %s\n' "${slice_of[$name]}" "$name" "${commands[$name]}"; done
+    return
+  fi
   rm -rf $logs
   mkdir -p $logs
+  subject=$(checkout_state)
+  say "$subject, seed $seed: ${chosen[*]}"
   trap report EXIT
   trap 'exit 1' INT TERM HUP
   start_ready
   while [ ${#running[@]} -gt 0 ]; do
-    # `wait -n` can miss a job that ended before it was called.
-    until pid=$(ended_stage); do sleep 1; done
-    status=0
-    wait "$pid" || status=$?
-    name=${running[$pid]}
-    unset "running[$pid]"
-    end_processes "$name"
-    if [ $status = 0 ]; then results[$name]=passed; else results[$name]=FAILED failed=1; fi
-    say "$name: ${results[$name]}"
-    if [ $status = 0 ]; then
-      cat "$logs/$name.log"
-    elif [ -z "$keep_going" ] || [ "$name" = "${names[0]}" ]; then
-      break
+    wait_for_stage
+    end_processes "$ended"
+    unset "running[${groups[$ended]}]"
+    say "$ended: ${results[$ended]}"
+    if [ "${results[$ended]}" = passed ]; then
+      cat "$logs/$ended.log"
+    else
+      failed=1
+      [ -n "$keep_going" ] && [ "$ended" != "${names[0]}" ] || break
     fi
     start_ready
   done
-  # A stage that waits for an unknown one has never started.
-  [ -z "$failed" ] && [ ${#results[@]} = ${#names[@]} ] || exit 1
+  [ -z "$failed" ] || exit 1
 }
 
-ended_stage() {
+checkout_state() {
+  local changes
+  changes=$(git status --porcelain)
+  echo "$(git rev-parse --short=8 HEAD)${changes:+ with uncommitted changes}"
+}
+
+# Waits until a stage has ended or missed its deadline. Sets `ended` to its name, and its result.
+wait_for_stage() {
   local pid
-  for pid in "${!running[@]}"; do kill -0 "$pid" 2> /dev/null || { echo "$pid" && return; }; done
-  return 1
+  # It polls, because `wait -n` can miss a job that ended before it was called.
+  while true; do
+    for pid in "${!running[@]}"; do
+      ended=${running[$pid]}
+      if ! kill -0 "$pid" 2> /dev/null; then
+        if wait "$pid"; then results[$ended]=passed; else results[$ended]=FAILED; fi
+        return
+      elif [ "${seconds_left[$ended]}" -le 0 ]; then
+        results[$ended]=TIMEOUT
+        return
+      fi
+    done
+    count_time
+  done
+}
+
+# Sleeps for a moment, and charges that to the running stages with the highest priority.
+count_time() {
+  local name lowest=19 before=$SECONDS
+  sleep 0.25
+  for name in "${running[@]}"; do [ "${niceness[$name]}" != 0 ] || lowest=0; done
+  for name in "${running[@]}"; do
+    [ "${niceness[$name]}" != $lowest ] || seconds_left[$name]=$((${seconds_left[$name]} - (SECONDS - before)))
+  done
 }
 
 start_ready() {
   local name earlier
   for name in "${names[@]}"; do
     [ -z "${started[$name]:-}" ] || continue
-    for earlier in ${after[$name]}; do [ -n "${results[$earlier]:-}" ] || continue 2; done
-    say "$name: started"
+    for earlier in ${after[$name]}; do
+      if is_in "$earlier" "${names[@]}" && [ -z "${results[$earlier]:-}" ]; then continue 2; fi
+    done
+    say "$name: started: ${commands[$name]}"
     started[$name]=$SECONDS
     # Job control gives the stage a process group of its own.
     set -m
@@ -112,7 +166,7 @@ start_ready() {
       # The shell outlives the command when the stage is stopped, so that its times are written.
       trap : TERM
       export S3D_CI_STAGE=$$/$name TIMEFORMAT='%0R %0U %0S'
-      { time eval "${commands[$name]}" &> "$logs/$name.log"; } 2> "$logs/$name.time"
+      { time nice -n "${niceness[$name]}" bash -o pipefail -ec "${commands[$name]}" &> "$logs/$name.log"; } 2> "$logs/$name.time"
     ) < /dev/null &
     set +m
     groups[$name]=$!
@@ -137,7 +191,7 @@ end_processes() {
   done
 }
 
-# Stops the stages that still run, and prints the logs of those that failed and the table of all.
+# Stops the stages that still run. Prints the logs of those that failed, the table of all, and the verdict.
 report() {
   local name wall user system total=0 row='%-18s %-8s %7s %7s %7s\n'
   trap '' INT TERM HUP
@@ -145,17 +199,18 @@ report() {
     end_processes "$name"
     results[$name]=stopped
     say "$name: stopped; the end of its log:"
-    tail -n 20 "$logs/$name.log"
+    tail -n 20 "$logs/$name.log" || true
   done
   for name in "${names[@]}"; do
-    [ "${results[$name]:-}" = FAILED ] || continue
-    say "$name: FAILED"
-    cat "$logs/$name.log"
+    has_failed "$name" || continue
+    say "$name: ${results[$name]}"
+    cat "$logs/$name.log" || true
+    echo "To repeat this failure: ${commands[$name]}"
   done
   printf "\n$row" stage result start wall CPU
   for name in "${names[@]}"; do
-    if [ -s "$logs/$name.time" ]; then
-      read -r wall user system < "$logs/$name.time"
+    # The shell may have written "Terminated" before the times.
+    if read -r wall user system < <(grep -sxE '[0-9 ]+' "$logs/$name.time"); then
       total=$((total + user + system))
       printf "$row" "$name" "${results[$name]:-stopped}" $(minutes "${started[$name]}" "$wall" $((user + system)))
     else
@@ -163,7 +218,30 @@ report() {
     fi
   done
   printf "$row" total '' '' $(minutes $SECONDS $total)
-  [ -z "$(git status --porcelain .ci/passed 2> /dev/null)" ] || echo 'Commit .ci/passed/, and later runs will be shorter.'
+  verdict
+}
+
+has_failed() {
+  is_in "${results[$1]:-}" FAILED TIMEOUT
+}
+
+# Prints one line with what has passed, failed and not run. A slice has passed only if all its stages and the setup have.
+verdict() {
+  local slice name skipped passed='' failed='' unfinished='' left_out=''
+  for name in "${names[@]}"; do
+    if has_failed "$name"; then failed+=" $name"; elif [ "${results[$name]:-}" != passed ]; then unfinished+=" $name"; fi
+  done
+  for slice in gate "${slices[@]}"; do
+    is_in "$slice" "${chosen[@]}" || { left_out+=" $slice" && continue; }
+    for name in $failed $unfinished; do ! is_in "${slice_of[$name]}" setup "$slice" || continue 2; done
+    passed+=" $slice"
+  done
+  [ "$subject" = "$(checkout_state)" ] || subject+=', changed during the run'
+  # tests/runner/skipped_tests.ts writes these lists.
+  skipped=$(awk '!/^  / { listed = /^skipped tests:$/; next } listed { n++ } END { print n }' $logs/*.log)
+  local not_run="${unfinished:+; stages$unfinished}${left_out:+; slices$left_out}"
+  not_run+="${skipped:+; skipped tests ($skipped, listed above)}${other_targets:+; make $other_targets}"
+  echo "$subject:${failed:+ FAILED:$failed.} Passed:${passed:- nothing}.${not_run:+ Not run:${not_run#;}.}"
 }
 
 say() {

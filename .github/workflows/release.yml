@@ -8,6 +8,13 @@ on:
 permissions: {}
 
 jobs:
+  tests:
+    uses: ./.github/workflows/slices.yml
+    permissions:
+      contents: read
+    with:
+      upgrade: true
+
   # This job runs the code of dependencies, so it can only read the repository.
   build:
     runs-on: ubuntu-24.04
@@ -33,12 +40,9 @@ jobs:
             exit 1
           fi
       - uses: azure/setup-helm@v4
-      - name: Run the checks and the tests
-        run: |
-          git config --global --add safe.directory "$GITHUB_WORKSPACE"
-          make check test
       - name: Build the release, and test its files
         run: |
+          git config --global --add safe.directory "$GITHUB_WORKSPACE"
           DEBFULLNAME=$(git log -1 --format=%an) DEBEMAIL=$(git log -1 --format=%ae) make release-check
       - uses: actions/upload-artifact@v4
         with:
@@ -47,7 +51,7 @@ jobs:
           if-no-files-found: error
 
   publish:
-    needs: build
+    needs: [tests, build]
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     permissions:

@@ -2,13 +2,14 @@ import { cp, mkdtemp, readdir, readFile, rm, truncate, writeFile } from 'node:fs
 import { tmpdir } from 'node:os';
 import * as path from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { isShortRun } from '../../base/testing/short_run.ts';
 import { verifyStore } from './inspect.ts';
 import type { ShardKey } from '../shard_storage.ts';
 import { ShardStore } from './shard_store.ts';
 import { Random } from '../../base/files/testing/simulated_disk.ts';
 
 /** Number of random runs. Increase it for a longer test. */
-const RUNS = Number(process.env['WAL_DAMAGE_RUNS'] ?? 60);
+const RUNS = Number(process.env['WAL_DAMAGE_RUNS'] ?? (isShortRun ? 15 : 60));
 const STAMP = { clusterId: 'c1', nodeId: 3 };
 const SHARDS = 80;
 

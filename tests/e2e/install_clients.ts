@@ -48,7 +48,7 @@ if (import.meta.main) {
   await installClients();
   await unpackSlapd();
   await installDebian([
-    ...['build-essential', 'debhelper', 'systemd', 'curl', 'iproute2', 'procps', 'prometheus'],
+    ...['build-essential', 'debhelper', 'systemd', 'curl', 'iproute2', 'procps', 'prometheus', 'shellcheck'],
     ...['nginx-light', 'haproxy', 'caddy', 'pgbouncer', 'patroni', 'python3-etcd', 'etcd-server'],
   ]);
   await installNewerRestic();
@@ -58,5 +58,6 @@ if (import.meta.main) {
   await installConda('weed', 'seaweedfs');
   await installConda('helm', 'kubernetes-helm');
   await installConda('vault');
-  for (const program of ['docker-compose', 'garage', 'mdbook', 'traefik']) await installConda(program);
+  for (const program of ['actionlint', 'docker-compose', 'garage', 'mdbook', 'traefik'])
+    await installConda(program);
 }

@@ -1,13 +1,9 @@
-import { join } from 'node:path';
 import { defineConfig } from 'vitest/config';
-import { isShortRun } from '../../base/testing/short_run.ts';
 import { FailedTests } from '../runner/failed_tests.ts';
 import { FileTimes } from '../runner/file_times.ts';
-import { fingerprint } from '../runner/fingerprint.ts';
-import { PassedFiles } from '../runner/passed_files.ts';
 import { SkippedTests } from '../runner/skipped_tests.ts';
 import { filesOf, root } from '../runner/tiers.ts';
-import { inputsOfTest } from './subjects.ts';
+import { filesOfSlice } from './slices.ts';
 
 /**
  * These kill or stall processes under load and expect the others to answer in time, so no browser or build runs beside
@@ -34,28 +30,13 @@ const common = {
   hookTimeout: 240_000,
   expect: { poll: { timeout: 60_000 } },
 };
-const all = filesOf('e2e');
-const passed = new PassedFiles(join(root, '.ci/passed/e2e'), async (file) => {
-  const inputs = inputsOfTest(file);
-  return inputs && fingerprint(inputs, root);
-});
-// Other runs may choose backends or single tests, so only those of `.ci/run` use the record.
-const isRecorded = process.env['S3D_TEST_RECORD'] === '1';
-const unchanged = isRecorded ? await passed.unchanged(all) : [];
-const leftOut = isShortRun ? unchanged : [];
-for (const file of leftOut) process.stdout.write(`has passed with the same inputs: ${file}\n`);
-const files = all.filter((file) => !leftOut.includes(file));
+const slice = process.env['S3D_TEST_SLICE'] ?? '';
+const files = slice === '' ? filesOf('e2e') : filesOfSlice(slice);
 
 /** Runs real processes and clients. Each file starts its own cluster. */
 export default defineConfig({
   test: {
-    reporters: [
-      'default',
-      new FileTimes(),
-      new SkippedTests([]),
-      new FailedTests(),
-      ...(isRecorded ? [passed] : []),
-    ],
+    reporters: ['default', new FileTimes(), new SkippedTests([]), new FailedTests()],
     globalSetup: ['tests/e2e/install_clients.ts', 'tests/runner/bundle_setup.ts'],
     projects: [
       {

@@ -3,7 +3,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { installConda, installDebian } from '../../programs.ts';
+import { installDebian } from '../../programs.ts';
 import { run } from '../namespaces.ts';
 
 test('dockerfile-utils finds nothing in the Dockerfile', async () => {
@@ -15,11 +15,6 @@ test('ShellCheck finds nothing in the scripts', async () => {
   await installDebian(['shellcheck']);
   const scripts = globSync(['packaging/**/*.sh', 'packaging/deb/debian/{postinst,prerm,postrm}']);
   expect(await run(['shellcheck', ...scripts])).toBe('');
-});
-
-test('actionlint finds nothing in the workflows and their scripts', async () => {
-  await installDebian(['shellcheck']);
-  expect(await run([await installConda('actionlint'), ...globSync('.github/workflows/*')])).toBe('');
 });
 
 test('lintian has no error and no warning for the package', async () => {

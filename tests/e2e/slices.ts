@@ -1,0 +1,84 @@
+/** Divides the end-to-end tests among the gate and the slices of `.ci/run`. */
+import { filesOf } from '../runner/tiers.ts';
+
+/** Names of test files without `.test.ts`. A name that ends with a slash stands for all tests in that folder. */
+export const slices: Readonly<Record<string, readonly string[]>> = {
+  // These try each promise of docs/internals/testing.md, and both backends with real clients.
+  gate: ['failures', 'row_cache', 'audit', 'disks', 'clients', 'filesystem'],
+  clients: [
+    'apply',
+    'bad_input',
+    'clients/',
+    'content',
+    'export',
+    'iam',
+    'locks',
+    'policy_warnings',
+    'python_sdk',
+    'rate_limits',
+    'service_keys',
+    'settings',
+    'stopping',
+    'temporary',
+    'tools',
+  ],
+  cluster: [
+    'bind',
+    'datagrams',
+    'discovery',
+    'erasure_sets',
+    'first_cluster',
+    'maintenance',
+    'membership',
+    'recode',
+    'three_machines',
+    'webtransport',
+    'wrong_clock',
+  ],
+  console: ['console/'],
+  minio: [
+    'migrate',
+    'migrate_with_mc',
+    'minio_api/',
+    'minio_disk_reader',
+    'minio_move_in',
+    'minio_watch/',
+    'server_disks',
+  ],
+  packaging: ['install', 'packaging/', 'recipes', 'site'],
+  postgres: ['postgres/'],
+  recovery: [
+    'archive',
+    'archive_hold',
+    'disk_changes',
+    'full_disks',
+    'recover',
+    'recover_hosts',
+    'recovery',
+    'replica_moves',
+    'server_cluster',
+  ],
+  services: ['brokers/', 'monitoring/', 'proxies', 'redis_cache', 'vault/'],
+  sites: [
+    'paired_reads',
+    'remotes_and_full_disk',
+    'replication',
+    'replication_keys',
+    'sites',
+    'stand_ins',
+    'tiers',
+  ],
+};
+
+/** @throws Error if there is no such slice, or if one of its names matches no file */
+export function filesOfSlice(slice: string): string[] {
+  const names = slices[slice];
+  if (names === undefined) throw new Error(`'${slice}' is none of ${Object.keys(slices).join(', ')}`);
+  const all = filesOf('e2e');
+  return names.flatMap((name) => {
+    const start = `tests/e2e/${name}${name.endsWith('/') ? '' : '.test.ts'}`;
+    const files = all.filter((file) => file.startsWith(start));
+    if (files.length === 0) throw new Error(`the slice ${slice} names ${start}, where there is no test`);
+    return files;
+  });
+}
