@@ -276,6 +276,8 @@ describe('auto', () => {
 
   it('prefers HTTP/2 without native socket options, and still uses HTTP/3 where TCP is blocked', async () => {
     vi.resetModules();
+    // The buffer pool of this process already has shared memory, which needs the real calls.
+    await import('../../base/bytes/buffer_pool.ts');
     vi.doMock('../../base/runtime/native.ts', () => ({ native: undefined }));
     const { autoDriver: driver } = await import('./auto.ts');
     (await import('../testing/head_start.ts')).useEndlessHeadStart();

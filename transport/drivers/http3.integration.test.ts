@@ -1,8 +1,9 @@
-import { EventEmitter } from 'node:events';
+import { createSocket } from 'node:dgram';
+import { EventEmitter, once } from 'node:events';
 import { connect as connectHttp2 } from 'node:http2';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Http3ClientSession, Http3SecureServer } from '@currentspace/http3';
-import { afterEach, describe, expect, it, vi } from 'vitest';
+import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { native } from '../../base/runtime/native.ts';
 import type { Driver } from '../driver.ts';
 import { until } from '../testing/bodies.ts';
@@ -12,6 +13,8 @@ import { Rig, authority, certificate, clusterId, echo, host } from '../testing/r
 import { autoDriver } from './auto.ts';
 import { http2Driver } from './http2.ts';
 import { http3Driver, loadHttp3 } from './http3.ts';
+import { fields } from './http3_fields.ts';
+import { freePortBlock } from '../../base/testing/free_ports.ts';
 
 transportContract('http3', { driver: () => http3Driver, secure: true });
 
@@ -26,6 +29,38 @@ transportContract('http2 to an http3 listener', { driver: () => http2ToHttp3, se
 describe('http3', () => {
   const rig = new Rig({ driver: () => autoDriver, secure: true });
   afterEach(() => rig.close());
+
+  it('finds the private fields of the library', async () => {
+    const asServer = vi.spyOn(fields, 'sendAsServer');
+    const asClient = vi.spyOn(fields, 'sendAsClient');
+    const handle = vi.spyOn(fields, 'handle');
+    const http2Stream = vi.spyOn(fields, 'http2Stream');
+    const stopMetrics = vi.spyOn(fields, 'stopMetrics');
+    onTestFinished(() => void vi.restoreAllMocks());
+    const { port } = await rig.serve({ echo });
+    await rig.dial(port, { driver: http2Driver }).call('echo', {}, { deadlineMs: 60_000 });
+    expect(http2Stream.mock.results[0]?.value).toHaveProperty('respond');
+    expect(stopMetrics.mock.calls[0]?.[0]).toHaveProperty('_metricsTimer', null);
+
+    const peer = rig.dial(port, { driver: http3Driver });
+    await peer.call('echo', {}, { deadlineMs: 60_000 });
+    expect(handle.mock.results.at(-1)?.value).toBeGreaterThanOrEqual(0);
+    for (const { mock } of [asServer, asClient]) {
+      expect(mock.calls[0]?.[0]).toHaveProperty('_blocked');
+      expect(mock.results.some(({ value }) => value > 0)).toBe(true);
+    }
+    const pushes = asClient.mock.calls.map(([stream]) => vi.spyOn(stream, 'push'));
+    await peer.call('echo', {}, { deadlineMs: 60_000 });
+    expect(pushes.some(({ mock }) => mock.calls.length > 0)).toBe(true);
+  });
+
+  it('names the cause if its UDP port is taken', async () => {
+    const port = await freePortBlock();
+    const other = createSocket('udp4').bind(port, host);
+    onTestFinished(() => void other.close());
+    await once(other, 'listening');
+    await expect(rig.serve({ echo }, { port })).rejects.toMatchObject({ code: 'EADDRINUSE' });
+  });
 
   it('answers 404 to a request that is no lane', async () => {
     const server = await rig.serve({ echo });
