@@ -1,8 +1,9 @@
-import { Counter, Gauge, type Registry } from 'prom-client';
+import type { Registry } from 'prom-client';
 import type { ContentStats } from '../../backend/engine/content/content_control.ts';
 import type { Engine, EngineOptions } from '../../backend/engine/engine.ts';
 import { given } from '../../base/given.ts';
 import type { Config } from '../config/config.ts';
+import { readCounter, readGauge } from '../metrics/instruments.ts';
 import { sharersOf, type ProcessContext } from '../process/context.ts';
 
 /** Returns the engine's options for the config's tables `[cache]`, `[compression]` and `[integrity]`. */
@@ -72,33 +73,19 @@ const counters = [
 
 /** Registers the metrics of the caches, and of the checks of content. */
 export function contentMetrics(registry: Registry, total: (name: keyof ContentStats) => number): void {
-  const registers = [registry];
-  for (const [field, name, help] of counters) {
-    new Counter({
-      name,
-      help,
-      registers,
-      collect() {
-        this.reset();
-        this.inc(total(field));
-      },
-    });
-  }
-  new Gauge({
+  for (const [field, name, help] of counters)
+    readCounter(registry, { name, help, read: () => [[{}, total(field)]] });
+  readGauge(registry, {
     name: 's3d_cache_bytes',
     help: 'Memory of the cached content',
-    registers,
-    collect() {
-      this.set(total('cachedBytes'));
-    },
+    read: () => [[{}, total('cachedBytes')]],
   });
-  new Gauge({
+  readGauge(registry, {
     name: 's3d_cache_hit_ratio',
     help: 'Share of the reads of cacheable content that memory or Redis has answered since the start',
-    registers,
-    collect() {
+    read: () => {
       const hits = total('memoryHits') + total('redisHits');
-      this.set(hits / Math.max(1, hits + total('misses')));
+      return [[{}, hits / Math.max(1, hits + total('misses'))]];
     },
   });
 }
