@@ -6,7 +6,7 @@ import { timeText } from '../../s3db/backup/archive/catalog.ts';
 import type { RestoreRequest } from '../../s3db/backup/archive/restore_plan.ts';
 import { isClusterId } from '../../s3db/replica/replica_identity.ts';
 import { UsageError } from '../../server/errors.ts';
-import { openStore } from '../../cmd/commands/database/archive/target.ts';
+import { openStore } from '../database/archive_target.ts';
 import { readBackup, type CheckedBackup } from '../database/backup.ts';
 import { choose, type FoundSource } from './choose.ts';
 import type { Host, SurvivingNode } from './host.ts';

@@ -7,7 +7,7 @@ import {
   type S3Client,
 } from '@aws-sdk/client-s3';
 import { afterEach, expect, test } from 'vitest';
-import { openStore } from '../../cmd/commands/database/archive/target.ts';
+import { openStore } from '../../provision/database/archive_target.ts';
 import { DatabaseAdmin } from '../../server/database/database_admin.ts';
 import { runInProcess } from '../../cmd/commands/testing/run_in_process.ts';
 import { quietMoment } from '../../s3db/testing/quiet_moment.ts';

@@ -12,7 +12,7 @@ import { DatabaseAdmin } from '../../../../server/database/database_admin.ts';
 import { s3dbConfig, withReplicas } from '../open.ts';
 import { isInOwnBucket } from './own_bucket.ts';
 import { readStoredValues, reportPosition } from './rows.ts';
-import { openFiles, openStore } from './target.ts';
+import { openFiles, openStore } from '../../../../provision/database/archive_target.ts';
 
 const hourMs = 3_600_000;
 const reportIntervalMs = 5000;

@@ -6,7 +6,7 @@ import type { RestoreRequest } from '../../../../s3db/backup/archive/restore_pla
 import type { Call } from '../../../cli/call.ts';
 import { backupJson } from '../backup_json.ts';
 import { databaseConfig, s3dbConfig, withReplicas } from '../open.ts';
-import { openFiles } from './target.ts';
+import { openFiles } from '../../../../provision/database/archive_target.ts';
 
 /** The zone is required: a guess could restore a state that is hours off. */
 const timeForm = /^\d{4}-\d\d-\d\dT\d\d:\d\d(?::\d\d(?:\.\d{1,9})?)?(?:Z|[+-]\d\d:\d\d)$/;

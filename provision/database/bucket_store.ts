@@ -4,11 +4,11 @@ import {
   type BucketAccess,
   type BucketAnswer,
   type BucketCall,
-} from '../../../../s3/client/bucket_client.ts';
-import { RequestError } from '../../../../s3/client/errors.ts';
-import { S3Error } from '../../../../s3/errors.ts';
-import { readXml, type XmlElement } from '../../../../s3/xml/read.ts';
-import { ArchiveUnavailableError, type ArchiveStore } from '../../../../s3db/backup/archive/archive_store.ts';
+} from '../../s3/client/bucket_client.ts';
+import { RequestError } from '../../s3/client/errors.ts';
+import { S3Error } from '../../s3/errors.ts';
+import { readXml, type XmlElement } from '../../s3/xml/read.ts';
+import { ArchiveUnavailableError, type ArchiveStore } from '../../s3db/backup/archive/archive_store.ts';
 
 const callMs = 60_000;
 const retryPausesMs = [200, 1000];

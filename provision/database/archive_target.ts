@@ -1,13 +1,13 @@
 import { resolve } from 'node:path';
-import { hasCode } from '../../../../base/system_errors.ts';
-import { readPemFile, TextEncodingError } from '../../../../base/files/text_file.ts';
-import { ArchiveFiles } from '../../../../s3db/backup/archive/archive_files.ts';
-import type { ArchiveStore } from '../../../../s3db/backup/archive/archive_store.ts';
-import { DirectoryStore } from '../../../../s3db/backup/archive/directory_store.ts';
-import { loadClusterSecret } from '../../../../server/certificates/cluster_secret.ts';
-import { isArchiveTarget, isUrl } from '../../../../server/config/archive.ts';
-import type { Config } from '../../../../server/config/config.ts';
-import { UsageError } from '../../../../server/errors.ts';
+import { hasCode } from '../../base/system_errors.ts';
+import { readPemFile, TextEncodingError } from '../../base/files/text_file.ts';
+import { ArchiveFiles } from '../../s3db/backup/archive/archive_files.ts';
+import type { ArchiveStore } from '../../s3db/backup/archive/archive_store.ts';
+import { DirectoryStore } from '../../s3db/backup/archive/directory_store.ts';
+import { loadClusterSecret } from '../../server/certificates/cluster_secret.ts';
+import { isArchiveTarget, isUrl } from '../../server/config/archive.ts';
+import type { Config } from '../../server/config/config.ts';
+import { UsageError } from '../../server/errors.ts';
 
 /**
  * Opens the archive that the arguments name, or else that of the config. Changes nothing.

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { createServer, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
-import { ArchiveUnavailableError } from '../../../../s3db/backup/archive/archive_store.ts';
+import { ArchiveUnavailableError } from '../../s3db/backup/archive/archive_store.ts';
 import { BucketStore } from './bucket_store.ts';
 
 /** Returns a store whose requests get these answers, one each. */
