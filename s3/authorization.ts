@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
+import { endStream } from '../base/async/owned_stream.ts';
 import type {
   Authorize,
   Bucket,
@@ -246,7 +247,7 @@ export async function readingObject<T extends object>(
       }
     });
     if (denied === undefined) return answer;
-    await endBody(answer);
+    if ('body' in answer) await endStream(answer.body as AsyncIterable<Uint8Array>);
   } catch (error) {
     const missing = isMissing(error);
     // A website tells visitors that a page is missing if they could have read it.
@@ -275,13 +276,6 @@ export async function copyingObject<T>(call: Call, copying: Promise<T>): Promise
 
 function isMissing(error: unknown): boolean {
   return error instanceof BackendError && (error.code === 'NoSuchKey' || error.code === 'NoSuchVersion');
-}
-
-/** Closes a body that won't be read. */
-async function endBody(answer: object): Promise<void> {
-  if (!('body' in answer)) return;
-  const body = answer.body as AsyncIterable<Uint8Array>;
-  await body[Symbol.asyncIterator]().return?.();
 }
 
 /**

@@ -17,6 +17,16 @@ export class S3Error extends Error {
   }
 }
 
+/** Returns the error for a header, parameter or field with an invalid value. */
+export function invalidArgument(name: string, value: string, message: string): S3Error {
+  return new S3Error('InvalidArgument', message, { ArgumentName: name, ArgumentValue: value });
+}
+
+/** Like `invalidArgument`, but doesn't repeat the value, which may be missing, or a secret such as an encryption key. */
+export function refusedArgument(name: string, message: string): S3Error {
+  return new S3Error('InvalidArgument', message, { ArgumentName: name });
+}
+
 /** Response to the client for one error code. */
 interface ErrorAnswer {
   readonly status: number;

@@ -1,5 +1,5 @@
 import { controlledBucket } from './control.ts';
-import { S3Error } from './errors.ts';
+import { refusedArgument, S3Error } from './errors.ts';
 import { decodePercent } from './http/percent.ts';
 
 export type ResourceLevel = 'service' | 'bucket' | 'object';
@@ -70,9 +70,7 @@ function resourceOf(bucket: string, rawKey: string): Resource {
  */
 export function checkKey(key: string): void {
   if (key.includes('\0')) {
-    throw new S3Error('InvalidArgument', 'Object keys must not contain a null character.', {
-      ArgumentName: 'key',
-    });
+    throw refusedArgument('key', 'Object keys must not contain a null character.');
   }
   const sizeBytes = key.length > maxKeyBytes ? Infinity : Buffer.byteLength(key);
   if (sizeBytes > maxKeyBytes) {

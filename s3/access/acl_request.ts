@@ -11,7 +11,7 @@ import {
   type Group,
   type Permission,
 } from './acl.ts';
-import { S3Error } from '../errors.ts';
+import { invalidArgument, S3Error } from '../errors.ts';
 import type { RequestHeaders } from '../http/headers.ts';
 import { readDocument } from '../xml/documents.ts';
 import type { XmlElement } from '../xml/read.ts';
@@ -71,7 +71,7 @@ export async function headerAcl(
 function readCanned(name: string): CannedAcl {
   if (name === 'aws-exec-read') throw new S3Error('NotImplemented', '', { Header: 'x-amz-acl' });
   if (isCannedAcl(name)) return name;
-  throw new S3Error('InvalidArgument', '', { ArgumentName: 'x-amz-acl', ArgumentValue: name });
+  throw invalidArgument('x-amz-acl', name, '');
 }
 
 async function headerGrantee(
@@ -89,10 +89,7 @@ async function headerGrantee(
     case 'emailaddress':
       return emailGrantee(value, from.accounts);
     default:
-      throw new S3Error('InvalidArgument', 'Argument format not recognized', {
-        ArgumentName: from.header,
-        ArgumentValue: text,
-      });
+      throw invalidArgument(from.header, text, 'Argument format not recognized');
   }
 }
 
@@ -146,10 +143,7 @@ async function xmlGrant(element: XmlElement, accounts: AccountDirectory): Promis
 async function accountGrantee(id: string, accounts: AccountDirectory): Promise<Grantee> {
   const account = await accounts.byId(id);
   if (account === undefined) {
-    throw new S3Error('InvalidArgument', 'Invalid id', {
-      ArgumentName: 'CanonicalUser/ID',
-      ArgumentValue: id,
-    });
+    throw invalidArgument('CanonicalUser/ID', id, 'Invalid id');
   }
   return { account: account.id };
 }
@@ -163,10 +157,7 @@ async function emailGrantee(email: string, accounts: AccountDirectory): Promise<
 function groupGrantee(uri: string): Grantee {
   const found = (Object.entries(groupUris) as [Group, string][]).find(([, known]) => known === uri);
   if (found === undefined) {
-    throw new S3Error('InvalidArgument', 'Invalid group uri', {
-      ArgumentName: 'Group/URI',
-      ArgumentValue: uri,
-    });
+    throw invalidArgument('Group/URI', uri, 'Invalid group uri');
   }
   return { group: found[0] };
 }

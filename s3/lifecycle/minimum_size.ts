@@ -1,7 +1,7 @@
+import { invalidArgument } from '../errors.ts';
 import type { Bucket, LifecycleRule } from '../../backend/backend.ts';
 import { minimumSizeOf } from '../../backend/lifecycle/rules.ts';
 import type { RequestHeaders } from '../http/headers.ts';
-import { invalidArgument } from '../request/parameters.ts';
 
 /** The header that says which transitions leave out small objects. */
 export const minimumSizeHeader = {

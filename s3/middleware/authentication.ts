@@ -1,7 +1,7 @@
 import { authenticate, authenticateCurrent, type AuthenticateOptions } from '../../auth/authenticate.ts';
 import type { Authenticated } from '../../auth/request.ts';
 import { given } from '../../base/given.ts';
-import { S3Error } from '../errors.ts';
+import { refusedArgument } from '../errors.ts';
 import type { Caller, Exchange, S3Env, Services } from '../exchange.ts';
 import type { Query } from '../http/query.ts';
 import { servedSettings } from '../settings/table.ts';
@@ -121,7 +121,7 @@ function hoistedHeaders(query: Query, version: 2 | undefined): Map<string, reado
       header.startsWith('x-amz-') || (version === 2 ? hoistedByOlder : hoistedConditions).has(header);
     if (!counts || notHoisted.test(header)) continue;
     if (!headerName.test(header)) {
-      throw new S3Error('InvalidArgument', 'This is not the name of a header.', { ArgumentName: name });
+      throw refusedArgument(name, 'This is not the name of a header.');
     }
     hoisted.set(header, [value]);
   }

@@ -8,8 +8,7 @@ import type {
   ReplicationRule,
   Route,
 } from '../../backend/replication_configuration.ts';
-import { S3Error } from '../errors.ts';
-import { invalidArgument } from '../request/parameters.ts';
+import { invalidArgument, S3Error } from '../errors.ts';
 import { readXml, type XmlElement } from '../xml/read.ts';
 import { element, parent, root } from '../xml/write.ts';
 import { readReplicationConfiguration } from './read_configuration.ts';

@@ -5,8 +5,7 @@ import type {
   RuleSpelling,
 } from '../../backend/replication_configuration.ts';
 import { given } from '../../base/given.ts';
-import { S3Error } from '../errors.ts';
-import { invalidArgument } from '../request/parameters.ts';
+import { invalidArgument, S3Error } from '../errors.ts';
 import { maxObjectTags, readTagSet } from '../request/tags.ts';
 import { malformedXml, type XmlElement } from '../xml/read.ts';
 

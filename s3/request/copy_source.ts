@@ -1,6 +1,6 @@
 import { given } from '../../base/given.ts';
 import type { Authorize, ObjectSource } from '../../backend/backend.ts';
-import { S3Error } from '../errors.ts';
+import { refusedArgument, S3Error } from '../errors.ts';
 import type { Call } from '../exchange.ts';
 import { splitCopySource } from '../access/copy_source_path.ts';
 import { authorizeSource } from '../authorization.ts';
@@ -48,5 +48,5 @@ function parseCopySource(text: string): { bucket: string; key: string; versionId
 }
 
 function invalid(message: string): S3Error {
-  return new S3Error('InvalidArgument', message, { ArgumentName: 'x-amz-copy-source' });
+  return refusedArgument('x-amz-copy-source', message);
 }

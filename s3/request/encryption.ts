@@ -3,10 +3,9 @@ import { repeatedName } from '../../base/text/repeated_name.ts';
 import { createHash, timingSafeEqual } from 'node:crypto';
 import type { Authorize, EncryptionRequest, ObjectEncryption } from '../../backend/backend.ts';
 import { authorize } from '../authorization.ts';
-import { S3Error } from '../errors.ts';
+import { invalidArgument, refusedArgument, S3Error } from '../errors.ts';
 import type { Call } from '../exchange.ts';
 import type { RequestHeaders } from '../http/headers.ts';
-import { invalidArgument } from './parameters.ts';
 
 const sse = 'x-amz-server-side-encryption';
 const kmsKeyId = `${sse}-aws-kms-key-id`;
@@ -170,25 +169,23 @@ function customerKey(headers: Headers, transport: Transport, prefix: string): Ui
     throw invalidArgument(names.algorithm, '', `${must} a valid encryption algorithm.`);
   }
   if (algorithm !== 'AES256') throw new S3Error('InvalidEncryptionAlgorithmError');
-  if (key === undefined) throw missing(names.key, `${must} an appropriate secret key.`);
+  if (key === undefined) throw refusedArgument(names.key, `${must} an appropriate secret key.`);
   const bytes = decodeBase64(key);
   if (bytes?.length !== customerKeyBytes) {
-    throw missing(names.key, 'The secret key was invalid for the specified algorithm.');
+    throw refusedArgument(names.key, 'The secret key was invalid for the specified algorithm.');
   }
   if (md5 === undefined) {
-    throw missing(names.md5, `${must} the client calculated MD5 of the secret key.`);
+    throw refusedArgument(names.md5, `${must} the client calculated MD5 of the secret key.`);
   }
   const digest = createHash('md5').update(bytes).digest();
   const claimed = decodeBase64(md5);
   if (claimed?.length !== digest.length || !timingSafeEqual(claimed, digest)) {
-    throw missing(names.md5, 'The calculated MD5 hash of the key did not match the hash that was provided.');
+    throw refusedArgument(
+      names.md5,
+      'The calculated MD5 hash of the key did not match the hash that was provided.',
+    );
   }
   return bytes;
-}
-
-/** Returns an error that doesn't repeat the header's value, because the value may be an encryption key. */
-function missing(name: string, message: string): S3Error {
-  return new S3Error('InvalidArgument', message, { ArgumentName: name });
 }
 
 function decodeBase64(text: string): Uint8Array | undefined {
@@ -231,9 +228,7 @@ function parseJson(bytes: Uint8Array): unknown {
 }
 
 function invalidContext(): S3Error {
-  return new S3Error('InvalidArgument', 'The header x-amz-server-side-encryption-context is invalid', {
-    ArgumentName: kmsContext,
-  });
+  return refusedArgument(kmsContext, 'The header x-amz-server-side-encryption-context is invalid');
 }
 
 function parseFlag(value: string): boolean {

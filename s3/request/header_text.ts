@@ -1,15 +1,13 @@
+import { strictUtf8 } from '../../base/text/strict_utf8.ts';
+
 /**
  * Decodes a header value. node:http returns one character per byte. Most clients that send other characters than ASCII
  * use UTF-8; a value that isn't valid UTF-8 is read as Latin-1.
  */
 export function decodeHeaderText(value: string): string {
   if (/^[\u0000-\u007f]*$/.test(value) || /[^\u0000-\u00ff]/.test(value)) return value;
-  try {
-    return new TextDecoder('utf-8', { fatal: true }).decode(Buffer.from(value, 'latin1'));
-  } catch {
-    // Not valid UTF-8, so it is Latin-1, which needs no conversion.
-    return value;
-  }
+  // If it isn't valid UTF-8, it is Latin-1, which needs no conversion.
+  return strictUtf8(Buffer.from(value, 'latin1')) ?? value;
 }
 
 /**
@@ -70,11 +68,7 @@ export function rfc2047Decode(value: string): string {
               'latin1',
             );
       if (charset.toLowerCase() === 'iso-8859-1') return bytes.toString('latin1');
-      try {
-        return new TextDecoder('utf-8', { fatal: true }).decode(bytes);
-      } catch {
-        // The content doesn't match the declared charset: the word stays as it was sent.
-        return word;
-      }
+      // If the content doesn't match the declared charset, the word stays as it was sent.
+      return strictUtf8(bytes) ?? word;
     });
 }

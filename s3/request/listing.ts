@@ -1,10 +1,10 @@
-import { S3Error } from '../errors.ts';
+import { invalidArgument, refusedArgument } from '../errors.ts';
 import type { Owner, ObjectSummary } from '../../backend/backend.ts';
 import type { Query } from '../http/query.ts';
 import { encodeForListing } from '../http/percent.ts';
 import { escapeXml } from '../../base/text/escape_xml.ts';
 import { element, isoTime, parent } from '../xml/write.ts';
-import { invalidArgument, optional } from './parameters.ts';
+import { optional } from './parameters.ts';
 
 /** How a listing encodes names. */
 export interface NameEncoding {
@@ -36,7 +36,7 @@ export function nameEncoding(query: Query): NameEncoding {
  * @throws S3Error InvalidArgument
  */
 export function refusePosition(query: Query, name: string, message: string): void {
-  if (query.has(name)) throw new S3Error('InvalidArgument', message, { ArgumentName: name });
+  if (query.has(name)) throw refusedArgument(name, message);
 }
 
 export function ownerElement(name: 'Owner' | 'Initiator', owner: Owner): string {
@@ -93,9 +93,7 @@ export function readContinuationToken(token: string): string {
   const bytes = Buffer.from(token, 'base64url');
   const text = bytes.toString('utf8');
   if (!text.startsWith(tokenVersion) || continuationToken(text.slice(1)) !== token) {
-    throw new S3Error('InvalidArgument', 'The continuation token provided is incorrect', {
-      ArgumentName: 'continuation-token',
-    });
+    throw refusedArgument('continuation-token', 'The continuation token provided is incorrect');
   }
   return text.slice(1);
 }

@@ -2,7 +2,7 @@ import { given } from '../../base/given.ts';
 import { checkFraming } from '../../auth/framing.ts';
 import { decodePayload } from '../../auth/payload.ts';
 import type { IncomingBody } from '../../backend/backend.ts';
-import { S3Error } from '../errors.ts';
+import { refusedArgument, S3Error } from '../errors.ts';
 import type { Call } from '../exchange.ts';
 import { checkedChecksum, checksumHeader, contentMd5, declaredChecksum } from './checksums.ts';
 
@@ -99,7 +99,7 @@ function declaredSize(call: Call): number {
   const text = call.headers.get(header);
   if (text === undefined) throw new S3Error('MissingContentLength');
   if (!/^\d{1,15}$/.test(text)) {
-    throw new S3Error('InvalidArgument', `${header} must be a number of bytes.`, { ArgumentName: header });
+    throw refusedArgument(header, `${header} must be a number of bytes.`);
   }
   return Number(text);
 }

@@ -1,9 +1,8 @@
 import { parseDate } from '../../base/time/parse_date.ts';
 import { given } from '../../base/given.ts';
 import type { ObjectLock, Retention } from '../../backend/backend.ts';
-import { S3Error } from '../errors.ts';
+import { invalidArgument, S3Error } from '../errors.ts';
 import type { RequestHeaders } from '../http/headers.ts';
-import { invalidArgument } from './parameters.ts';
 
 const modeHeader = 'x-amz-object-lock-mode';
 const untilHeader = 'x-amz-object-lock-retain-until-date';

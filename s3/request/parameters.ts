@@ -1,4 +1,4 @@
-import { S3Error } from '../errors.ts';
+import { invalidArgument } from '../errors.ts';
 import type { RequestHeaders } from '../http/headers.ts';
 import type { Query } from '../http/query.ts';
 
@@ -79,8 +79,4 @@ export function numberHeader(headers: RequestHeaders, name: string): number | un
 export function optional(query: Query, name: string): string | undefined {
   const text = query.get(name);
   return text === '' ? undefined : text;
-}
-
-export function invalidArgument(name: string, value: string, message: string): S3Error {
-  return new S3Error('InvalidArgument', message, { ArgumentName: name, ArgumentValue: value });
 }

@@ -1,6 +1,6 @@
 import { parseDate } from '../../base/time/parse_date.ts';
 import type { Preconditions } from '../../backend/backend.ts';
-import { S3Error } from '../errors.ts';
+import { refusedArgument, S3Error } from '../errors.ts';
 import { parseETags, type RequestHeaders } from '../http/headers.ts';
 
 /**
@@ -47,7 +47,7 @@ export function writePreconditions(headers: RequestHeaders): Preconditions | und
 function someETags(header: string, text: string): string[] {
   const tags = parseETags(text);
   if (tags.length > 0) return tags;
-  throw new S3Error('InvalidArgument', `The value of ${header} holds no ETag.`, { ArgumentName: header });
+  throw refusedArgument(header, `The value of ${header} holds no ETag.`);
 }
 
 function unsupported(header: string): S3Error {

@@ -11,10 +11,10 @@ import { BackendError } from '../../backend/errors.ts';
 import { LOCAL_READ_HEADER } from '../../backend/replication/protocol.ts';
 import { readsThrough } from '../../backend/replication_configuration.ts';
 import { controlsAccess, isPermitted, readingObject } from '../authorization.ts';
-import { S3Error } from '../errors.ts';
+import { invalidArgument, refusedArgument, S3Error } from '../errors.ts';
 import type { Call } from '../exchange.ts';
 import { readerKey, refusedToTheAuthorized } from './encryption.ts';
-import { invalidArgument, partNumber, versionId } from './parameters.ts';
+import { partNumber, versionId } from './parameters.ts';
 import { httpDate, readPreconditions } from './preconditions.ts';
 import { parseRange } from './range.ts';
 import { headerValue } from './header_text.ts';
@@ -182,9 +182,7 @@ export function responseOverrides(call: Call): Readonly<Record<string, string>> 
       );
     }
     if (/[\u0000\r\n]/.test(value)) {
-      throw new S3Error('InvalidArgument', 'Header values must not contain line breaks.', {
-        ArgumentName: parameter,
-      });
+      throw refusedArgument(parameter, 'Header values must not contain line breaks.');
     }
     if (value !== '') headers[header] = headerValue(value);
   }

@@ -1,8 +1,7 @@
 import type { ListObjectsRequest } from '../../backend/backend.ts';
 import { authorize, isPermitted } from '../authorization.ts';
-import { S3Error } from '../errors.ts';
+import { invalidArgument, S3Error } from '../errors.ts';
 import type { Call } from '../exchange.ts';
-import { invalidArgument } from './parameters.ts';
 import { taggingHeader } from './tags.ts';
 
 /** Extension header that limits a listing to the objects with one tag. It has the format of `x-amz-tagging`. */

@@ -1,5 +1,5 @@
 import type { Tags } from '../../backend/backend.ts';
-import { S3Error } from '../errors.ts';
+import { refusedArgument, S3Error } from '../errors.ts';
 import type { RequestHeaders } from '../http/headers.ts';
 import { decodeForm } from '../http/percent.ts';
 import type { XmlElement } from '../xml/read.ts';
@@ -57,10 +57,9 @@ function decoded(text: string, header: string): string {
     return decodeForm(text);
   } catch (error) {
     if (!(error instanceof S3Error)) throw error;
-    throw new S3Error(
-      'InvalidArgument',
+    throw refusedArgument(
+      header,
       `The header '${header}' shall be encoded as UTF-8 then URLEncoded URL query parameters without tag name duplicates.`,
-      { ArgumentName: header },
     );
   }
 }

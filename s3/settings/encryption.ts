@@ -4,8 +4,7 @@ import {
   parseBucketEncryption,
   type EncryptionSetting,
 } from '../../backend/content/encryption/bucket_encryption.ts';
-import { S3Error } from '../errors.ts';
-import { invalidArgument } from '../request/parameters.ts';
+import { invalidArgument, S3Error } from '../errors.ts';
 import { readDocument } from '../xml/documents.ts';
 import { malformedXml, type XmlElement } from '../xml/read.ts';
 import { element, parent, root } from '../xml/write.ts';

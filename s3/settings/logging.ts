@@ -2,7 +2,7 @@ import type { Bucket, Owner } from '../../backend/backend.ts';
 import { BackendError } from '../../backend/errors.ts';
 import { given } from '../../base/given.ts';
 import { mayDeliver } from '../access/log_delivery.ts';
-import { S3Error } from '../errors.ts';
+import { refusedArgument, S3Error } from '../errors.ts';
 import type { Call } from '../exchange.ts';
 import { grants } from '../xml/documents.ts';
 import type { XmlElement } from '../xml/read.ts';
@@ -124,7 +124,7 @@ function readLoggingStatus(document: XmlElement): LoggingTarget | undefined {
   const bucket = enabled.requiredText('TargetBucket');
   const prefix = enabled.requiredText('TargetPrefix');
   if (Buffer.byteLength(prefix) > maxPrefixBytes) {
-    throw new S3Error('InvalidArgument', 'The target prefix is too long.', { ArgumentName: 'TargetPrefix' });
+    throw refusedArgument('TargetPrefix', 'The target prefix is too long.');
   }
   const format = one(enabled, 'TargetObjectKeyFormat');
   if (format === undefined) return { bucket, prefix, isDefaultFormat: true };

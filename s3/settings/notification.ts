@@ -8,7 +8,7 @@ import {
   type NotificationKind,
   type NotificationRule,
 } from '../../backend/notifications/configuration.ts';
-import { S3Error } from '../errors.ts';
+import { invalidArgument, S3Error } from '../errors.ts';
 import type { Services } from '../exchange.ts';
 import type { Elements } from '../xml/documents.ts';
 import { malformedXml, type XmlElement } from '../xml/read.ts';
@@ -89,10 +89,10 @@ function readNotificationConfiguration(
 function checkDestination(arn: string, destinations: Services['notifications']): void {
   const destination = destinationOfArn(arn);
   if (destination !== undefined && destinations.get(destination.name) === destination.type) return;
-  throw new S3Error(
-    'InvalidArgument',
+  throw invalidArgument(
+    'Arn',
+    arn,
     'Unable to validate the following destination configurations: the ARN names no [[notifications]] of this store.',
-    { ArgumentName: 'Arn', ArgumentValue: arn },
   );
 }
 
@@ -107,10 +107,7 @@ function readRule(
   for (const event of events) {
     if (isKnownEvent(event)) continue;
     if (isForeignEvent(event)) throw new S3Error('NotImplemented', '', { Event: event });
-    throw new S3Error('InvalidArgument', `The event '${event}' is not supported for notifications`, {
-      ArgumentName: 'Event',
-      ArgumentValue: event,
-    });
+    throw invalidArgument('Event', event, `The event '${event}' is not supported for notifications`);
   }
   return {
     id,
@@ -132,10 +129,7 @@ function readFilter(child: XmlElement): Pick<NotificationRule, 'prefix' | 'suffi
     const name = rule.requiredText('Name').toLowerCase();
     const value = rule.text('Value') ?? '';
     if (name !== 'prefix' && name !== 'suffix') {
-      throw new S3Error('InvalidArgument', 'filter rule name must be either prefix or suffix', {
-        ArgumentName: 'FilterRule.Name',
-        ArgumentValue: name,
-      });
+      throw invalidArgument('FilterRule.Name', name, 'filter rule name must be either prefix or suffix');
     }
     if (found.has(name)) {
       throw new S3Error('InvalidArgument', `Cannot specify more than one ${name} rule in a filter.`);

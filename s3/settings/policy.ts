@@ -1,3 +1,4 @@
+import { strictUtf8 } from '../../base/text/strict_utf8.ts';
 import { PolicyError } from '../../auth/errors.ts';
 import { findMisedited, shownPolicy } from '../../auth/policy/anonymous_only.ts';
 import { narrowerPolicy } from '../../auth/policy/narrower.ts';
@@ -42,7 +43,8 @@ const putBucketPolicy = putSetting({
   maxBytes: maxBodyBytes,
   status: 204,
   read: (body, call) => {
-    const text = decodePolicyText(body);
+    const text = strictUtf8(body);
+    if (text === undefined) throw new S3Error('MalformedPolicy', 'Policies must be UTF-8.');
     const isPublic = isPublicPolicy(compile(call, text));
     refuseMisedited(text);
     const { logger, signIn } = call.services;
@@ -108,15 +110,6 @@ function refuseMisedited(text: string): void {
     "mc anonymous set can't edit a statement with a condition on aws:PrincipalType, and may leave the bucket open. " +
       'Edit the policy as JSON, without an empty Sid in these statements',
   );
-}
-
-function decodePolicyText(body: Uint8Array): string {
-  try {
-    return new TextDecoder('utf-8', { fatal: true }).decode(body);
-  } catch {
-    // The decoder throws only if the text isn't valid UTF-8.
-    throw new S3Error('MalformedPolicy', 'Policies must be UTF-8.');
-  }
 }
 
 function compile(call: Call, text: string): ReturnType<Call['services']['policies']['read']> {

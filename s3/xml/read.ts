@@ -1,4 +1,5 @@
 import { XMLParser, XMLValidator } from 'fast-xml-parser';
+import { strictUtf8 } from '../../base/text/strict_utf8.ts';
 import { S3Error } from '../errors.ts';
 
 /** A parsed element: its text, or its children by name. Repeated children are an array. */
@@ -45,8 +46,8 @@ export function readXml(
     otherRoot = rootName,
   }: { readonly maxTags?: number; readonly otherRoot?: string | undefined } = {},
 ): XmlElement {
-  const text = decodeUtf8(bytes);
-  if (/<!(?!--|\[CDATA\[)/.test(text)) throw new S3Error('MalformedXML');
+  const text = strictUtf8(bytes);
+  if (text === undefined || /<!(?!--|\[CDATA\[)/.test(text)) throw new S3Error('MalformedXML');
   const source = withoutCdata(text);
   if (hasMoreTags(source, maxTags)) throw malformedXml(`it has more than ${maxTags} tags`);
   const document = parse(source);
@@ -106,14 +107,6 @@ function hasMoreTags(source: string, maxTags: number): boolean {
     if (tags > maxTags) return true;
   }
   return false;
-}
-
-function decodeUtf8(bytes: Uint8Array): string {
-  try {
-    return new TextDecoder('utf-8', { fatal: true }).decode(bytes);
-  } catch {
-    throw new S3Error('MalformedXML');
-  }
 }
 
 function parse(source: string): Record<string, XmlNode | readonly XmlNode[]> {

@@ -1,9 +1,8 @@
 import type { WatchedChange } from '../../../backend/change_feed.ts';
 import { eventMatches, isForeignEvent, isKnownEvent } from '../../../backend/notifications/configuration.ts';
 import { minioEventName } from '../../../backend/notifications/minio_event.ts';
-import { S3Error } from '../../errors.ts';
+import { invalidArgument, S3Error } from '../../errors.ts';
 import type { Query } from '../../http/query.ts';
-import { invalidArgument } from '../../request/parameters.ts';
 
 /** What a client asks of a watch. */
 export interface AskedWatch {

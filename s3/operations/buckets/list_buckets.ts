@@ -1,9 +1,10 @@
+import { invalidArgument } from '../../errors.ts';
 import { given } from '../../../base/given.ts';
 import { requireGrant } from '../../authorization.ts';
 import { xmlReply } from '../../http/reply.ts';
 import type { Operation } from '../../operation.ts';
 import { continuationToken, ownerElement, readContinuationToken } from '../../request/listing.ts';
-import { invalidArgument, optional } from '../../request/parameters.ts';
+import { optional } from '../../request/parameters.ts';
 import { element, isoTime, parent, root } from '../../xml/write.ts';
 
 const maxBuckets = 10_000;

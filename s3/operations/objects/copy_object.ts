@@ -2,7 +2,7 @@ import { given } from '../../../base/given.ts';
 import type { Authorize, ObjectMetadata, ObjectSource, Tags } from '../../../backend/backend.ts';
 import { BackendError } from '../../../backend/errors.ts';
 import { authorize, authorizeSource, copyingObject, renewCaller, signedOwner } from '../../authorization.ts';
-import { S3Error } from '../../errors.ts';
+import { invalidArgument, S3Error } from '../../errors.ts';
 import type { Call } from '../../exchange.ts';
 import { expirationHeader, quoted } from '../../request/object_headers.ts';
 import { keepAliveXmlReply } from '../../keep_alive_reply.ts';
@@ -20,7 +20,6 @@ import { readMetadata, readRedirect } from '../../request/metadata.ts';
 import { originOf } from '../../request/origin.ts';
 import { lockHeaders } from '../../request/object_lock.ts';
 import { objectMarks } from '../../request/object_marks.ts';
-import { invalidArgument } from '../../request/parameters.ts';
 import { writePreconditions } from '../../request/preconditions.ts';
 import { element, isoTime, root } from '../../xml/write.ts';
 
@@ -150,8 +149,5 @@ function newMetadata(call: Call): ObjectMetadata | undefined {
 function checkDirective(call: Call, header: string): string | undefined {
   const directive = call.headers.get(header);
   if (directive === undefined || directive === 'COPY' || directive === 'REPLACE') return directive;
-  throw new S3Error('InvalidArgument', `Unknown ${header.replace('x-amz-', '').replace('-', ' ')}.`, {
-    ArgumentName: header,
-    ArgumentValue: directive,
-  });
+  throw invalidArgument(header, directive, `Unknown ${header.replace('x-amz-', '').replace('-', ' ')}.`);
 }

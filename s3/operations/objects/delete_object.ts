@@ -2,14 +2,14 @@ import { given } from '../../../base/given.ts';
 import type { DeleteObjectRequest } from '../../../backend/backend.ts';
 import { DELETIONS_HEADER } from '../../../backend/replication/protocol.ts';
 import { authorize, authorizeConditional } from '../../authorization.ts';
-import { S3Error } from '../../errors.ts';
+import { invalidArgument, S3Error } from '../../errors.ts';
 import type { Call } from '../../exchange.ts';
 import { emptyReply } from '../../http/reply.ts';
 import type { Operation } from '../../operation.ts';
 import { replicaRequest, replicatedDeletion } from '../../replication/replica_request.ts';
 import { bypass, checkingBypass } from './object_lock.ts';
 import { originOf } from '../../request/origin.ts';
-import { invalidArgument, numberHeader, versionId } from '../../request/parameters.ts';
+import { numberHeader, versionId } from '../../request/parameters.ts';
 import { httpDate, writePreconditions } from '../../request/preconditions.ts';
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_DeleteObject.html */

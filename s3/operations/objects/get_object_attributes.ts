@@ -1,6 +1,6 @@
 import { given } from '../../../base/given.ts';
 import type { ObjectHead } from '../../../backend/backend.ts';
-import { S3Error } from '../../errors.ts';
+import { refusedArgument } from '../../errors.ts';
 import type { Call } from '../../exchange.ts';
 import { xmlReply } from '../../http/reply.ts';
 import type { Operation } from '../../operation.ts';
@@ -25,9 +25,7 @@ export const getObjectAttributes: Operation = {
       (call.headers.get('x-amz-object-attributes') ?? '').split(',').map((name) => name.trim()),
     );
     if (asked.size === 0 || [...asked].some((name) => !attributes.has(name))) {
-      throw new S3Error('InvalidArgument', 'Invalid attribute name specified.', {
-        ArgumentName: 'x-amz-object-attributes',
-      });
+      throw refusedArgument('x-amz-object-attributes', 'Invalid attribute name specified.');
     }
     const page = partsPage(call);
     const object = await readObject(

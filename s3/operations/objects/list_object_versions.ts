@@ -1,3 +1,4 @@
+import { invalidArgument } from '../../errors.ts';
 import { given } from '../../../base/given.ts';
 import type { VersionSummary } from '../../../backend/backend.ts';
 import { authorize, controlsAccess } from '../../authorization.ts';
@@ -11,7 +12,7 @@ import {
   ownerElement,
   summaryElements,
 } from '../../request/listing.ts';
-import { invalidArgument, optional, pageSize } from '../../request/parameters.ts';
+import { optional, pageSize } from '../../request/parameters.ts';
 import { refuseTagFilter } from '../../request/tag_filter.ts';
 import { element, parent, root } from '../../xml/write.ts';
 

@@ -1,3 +1,4 @@
+import { invalidArgument } from '../../errors.ts';
 import { given } from '../../../base/given.ts';
 import type { ObjectPage } from '../../../backend/backend.ts';
 import { controlsAccess } from '../../authorization.ts';
@@ -12,7 +13,7 @@ import {
   readContinuationToken,
   refusePosition,
 } from '../../request/listing.ts';
-import { invalidArgument, optional, pageSize } from '../../request/parameters.ts';
+import { optional, pageSize } from '../../request/parameters.ts';
 import { listingAccess, tagFilterHeaders } from '../../request/tag_filter.ts';
 import { element, root } from '../../xml/write.ts';
 

@@ -2,7 +2,7 @@ import { given } from '../../../base/given.ts';
 import type { Authorize, Bucket, ObjectLock, Retention } from '../../../backend/backend.ts';
 import { lockConfigurationOf } from '../../../backend/object_lock_configuration.ts';
 import { authorize, readingObject, type AccessSubject } from '../../authorization.ts';
-import { S3Error } from '../../errors.ts';
+import { refusedArgument, S3Error } from '../../errors.ts';
 import type { Call } from '../../exchange.ts';
 import { emptyReply, xmlReply } from '../../http/reply.ts';
 import type { Operation } from '../../operation.ts';
@@ -96,9 +96,7 @@ export function checkingBypass(call: Call, check: Authorize): Authorize {
     check(bucket, object, upload);
     if (lockConfigurationOf(bucket) !== undefined) return;
     const header = 'x-amz-bypass-governance-retention';
-    throw new S3Error('InvalidArgument', `${header} is only applicable to Object Lock enabled buckets`, {
-      ArgumentName: header,
-    });
+    throw refusedArgument(header, `${header} is only applicable to Object Lock enabled buckets`);
   };
 }
 

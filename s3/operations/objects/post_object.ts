@@ -2,7 +2,7 @@ import { given } from '../../../base/given.ts';
 import { authenticateForm, type FormFields } from '../../../auth/form.ts';
 import { decodePayload } from '../../../auth/payload.ts';
 import { refuseBeforeBody } from '../../access/early_refusal.ts';
-import { S3Error } from '../../errors.ts';
+import { refusedArgument, S3Error } from '../../errors.ts';
 import type { Call, Caller } from '../../exchange.ts';
 import { quoted } from '../../request/object_headers.ts';
 import { RequestHeaders } from '../../http/headers.ts';
@@ -76,7 +76,7 @@ async function readFields(form: FormReader): Promise<Form> {
   for (;;) {
     const part = await form.next();
     if (part === undefined) {
-      throw invalid('file', 'POST requires exactly one file upload per request.');
+      throw refusedArgument('file', 'POST requires exactly one file upload per request.');
     }
     const name = part.name.toLowerCase();
     if (name === 'file') return { fields, file: part };
@@ -88,7 +88,7 @@ async function readFields(form: FormReader): Promise<Form> {
       pieces.push(Buffer.from(piece));
     }
     if (fields.size >= maxFields) throw tooManyFields();
-    if (fields.has(name)) throw invalid(name, `POST requires exactly one field '${name}'.`);
+    if (fields.has(name)) throw refusedArgument(name, `POST requires exactly one field '${name}'.`);
     fields.set(name, Buffer.concat(pieces).toString('utf8'));
   }
 }
@@ -105,7 +105,7 @@ async function upload(call: Call, form: Form): Promise<Reply> {
   const fields = withFilename(form);
   const key = fields.get('key');
   if (key === undefined || key === '') {
-    throw invalid(
+    throw refusedArgument(
       'key',
       "Bucket POST must contain a field named 'key'. If it is specified, please check the order of the fields.",
     );
@@ -162,9 +162,10 @@ function objectHeaders(request: RequestHeaders, fields: FormFields): RequestHead
       name.startsWith('x-amz-') &&
       !/^x-amz-(?:algorithm|credential|date|signature|security-token)$/.test(name);
     if (!amz && !headerFields.has(name)) continue;
-    if (!isHeaderName(name)) throw invalid(name, 'The name of this field must be the name of a header.');
+    if (!isHeaderName(name))
+      throw refusedArgument(name, 'The name of this field must be the name of a header.');
     if (/[\u0000-\u0008\u000a-\u001f\u007f]/.test(value)) {
-      throw invalid(name, 'Header values must not contain control characters.');
+      throw refusedArgument(name, 'Header values must not contain control characters.');
     }
     // Header values have one character per byte.
     headers.set(name, [Buffer.from(value, 'utf8').toString('latin1')]);
@@ -224,8 +225,4 @@ function answer(
 function redirection(text: string | undefined): string | undefined {
   if (text === undefined || !/^https?:\/\/[\x21-\x7e]+$/i.test(text) || text.includes('#')) return undefined;
   return URL.canParse(text) ? text : undefined;
-}
-
-function invalid(name: string, message: string): S3Error {
-  return new S3Error('InvalidArgument', message, { ArgumentName: name });
 }

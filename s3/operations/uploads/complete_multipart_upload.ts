@@ -4,7 +4,7 @@ import type { CompleteUploadRequest } from '../../../backend/backend.ts';
 import { decodeAcl } from '../../access/acl.ts';
 import { refuseBlockedAcl } from '../../access/ownership.ts';
 import { authorize, authorizeConditional, renewCaller, signedOwner } from '../../authorization.ts';
-import { S3Error } from '../../errors.ts';
+import { invalidArgument, S3Error } from '../../errors.ts';
 import type { Call } from '../../exchange.ts';
 import { expirationHeader, quoted } from '../../request/object_headers.ts';
 import { keepAliveXmlReply } from '../../keep_alive_reply.ts';
@@ -20,7 +20,7 @@ import {
 import { encryptionHeaders, refusedToTheAuthorized, requestKey } from '../../request/encryption.ts';
 import { originOf } from '../../request/origin.ts';
 import { objectLocation } from '../../request/object_location.ts';
-import { invalidArgument, maxPartNumber, numberHeader, uploadId } from '../../request/parameters.ts';
+import { maxPartNumber, numberHeader, uploadId } from '../../request/parameters.ts';
 import { parseETags } from '../../http/headers.ts';
 import { writePreconditions } from '../../request/preconditions.ts';
 import { readXmlBody } from '../../request/xml_body.ts';

@@ -1,3 +1,4 @@
+import { invalidArgument } from '../../errors.ts';
 import { given } from '../../../base/given.ts';
 import { authorize, isPermitted } from '../../authorization.ts';
 import { quoted } from '../../request/object_headers.ts';
@@ -6,7 +7,7 @@ import type { Operation } from '../../operation.ts';
 import { checksumElements } from '../../request/checksums.ts';
 import { refusedToTheAuthorized, requestKey } from '../../request/encryption.ts';
 import { nameEncoding, ownerElement } from '../../request/listing.ts';
-import { invalidArgument, optional, pageSize, uploadId } from '../../request/parameters.ts';
+import { optional, pageSize, uploadId } from '../../request/parameters.ts';
 import { element, isoTime, parent, root } from '../../xml/write.ts';
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_ListParts.html */

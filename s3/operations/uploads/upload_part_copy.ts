@@ -1,3 +1,4 @@
+import { invalidArgument } from '../../errors.ts';
 import { given } from '../../../base/given.ts';
 import type { UploadPartCopyRequest } from '../../../backend/backend.ts';
 import { authorize, renewCaller, signedOwner } from '../../authorization.ts';
@@ -8,7 +9,7 @@ import type { Operation } from '../../operation.ts';
 import { checksumElements } from '../../request/checksums.ts';
 import { copySource } from '../../request/copy_source.ts';
 import { encryptionHeaders, refusedToTheAuthorized, requestKey } from '../../request/encryption.ts';
-import { invalidArgument, partNumber, uploadId } from '../../request/parameters.ts';
+import { partNumber, uploadId } from '../../request/parameters.ts';
 import { parseRange } from '../../request/range.ts';
 import { element, isoTime, root } from '../../xml/write.ts';
 import { asCopyRefusal } from '../objects/copy_object.ts';
