@@ -1,5 +1,6 @@
 import type { Context } from 'hono';
 import { z } from 'zod';
+import type { ExternalPerson } from '../../iam/store/people.ts';
 import { currentCredentials, type Credential } from '../../auth/credentials.ts';
 import { equalInConstantTime, sha256Hex } from '../../auth/signature.ts';
 import type { LoginThrottle } from '../../base/http/login_throttle.ts';
@@ -7,7 +8,6 @@ import { TokenTooLargeError, type TokenSource } from '../../iam/credentials/toke
 import { guessChecker } from '../../iam/login/password_guesses.ts';
 import { isSamePassword } from '../../iam/login/passwords.ts';
 import { ProviderError } from '../../iam/providers/errors.ts';
-import type { SignedIn } from '../../iam/providers/mapping.ts';
 import { arnOf } from '../../iam/store/arns.ts';
 import { personId } from '../../iam/store/ended_sessions.ts';
 import { nameOf, type User } from '../../iam/store/entities.ts';
@@ -181,7 +181,7 @@ export class Logins {
     });
   }
 
-  async #byProvider(kind: 'oidc' | 'ldap', verify: () => Promise<SignedIn>): Promise<Login> {
+  async #byProvider(kind: 'oidc' | 'ldap', verify: () => Promise<ExternalPerson>): Promise<Login> {
     const person = await verify().catch((error: unknown) => {
       if (!(error instanceof ProviderError) || error.code === 'Unavailable') throw error;
       throw error.code === 'Throttled'

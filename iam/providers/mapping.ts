@@ -17,12 +17,6 @@ const maxLookups = 5000;
 /** Policies, and groups, that a person may have here. Gateways read them every few seconds. */
 const maxNames = 500;
 
-/** A person whom a provider has vouched for. */
-export interface SignedIn {
-  readonly accountId: string;
-  readonly identity: ExternalIdentity;
-}
-
 /** A person with the rights that the config gives, which may name policies and groups that don't exist. */
 export interface Mapped extends Omit<ExternalIdentity, keyof MappedRights> {
   readonly accountId: string;

@@ -2,7 +2,7 @@ import { makeRoom } from '../../base/make_room.ts';
 import type { RoleOrigin } from '../credentials/tokens.ts';
 import { arnOf } from '../store/arns.ts';
 import type { ExternalIdentity } from '../store/entities.ts';
-import { holderName } from '../store/people.ts';
+import { holderName, type ExternalPerson } from '../store/people.ts';
 import type { RuleName } from '../store/rule_names.ts';
 import { CodeFlow, type PendingLogin } from './code_flow.ts';
 import { ProviderError } from './errors.ts';
@@ -15,7 +15,6 @@ import {
   skippedPolicies,
   tokenContext,
   type Mapped,
-  type SignedIn,
 } from './mapping.ts';
 import type { LdapOptions, MappedRights, OidcOptions } from './options.ts';
 import { missingNames, namesInRules } from './rules.ts';
@@ -132,7 +131,7 @@ export class Providers {
   }
 
   /** @param query of the request with which the browser came back */
-  async finishLogin(pending: PendingLogin, query: URLSearchParams): Promise<SignedIn> {
+  async finishLogin(pending: PendingLogin, query: URLSearchParams): Promise<ExternalPerson> {
     const { flow, options } = this.#withFlow(pending.provider);
     const { token, ofUserinfo, ofAccessToken, unknown } = await flow.finish(pending, query);
     const mapped = mapToken(token, options);
@@ -146,7 +145,7 @@ export class Providers {
   }
 
   /** Verifies a token of a provider in the config, and maps it to rights. */
-  async verifyToken(text: string): Promise<SignedIn & { readonly token: VerifiedToken }> {
+  async verifyToken(text: string): Promise<ExternalPerson & { readonly token: VerifiedToken }> {
     const claimed = await peekToken(text);
     const found = chooseByAudience(this.#ofIssuer(claimed.issuer), claimed.audiences);
     if (found === undefined)
@@ -197,7 +196,7 @@ export class Providers {
   }
 
   /** Verifies a password with the LDAP server, and maps its owner to rights. Wrong passwords are throttled. */
-  async verifyPassword(login: PasswordLogin): Promise<SignedIn> {
+  async verifyPassword(login: PasswordLogin): Promise<ExternalPerson> {
     if (this.#ldap === undefined) throw new ProviderError('NoSuchProvider', 'the config has no [ldap] table');
     return this.#admit(await this.#ldap.verify(login));
   }
@@ -207,7 +206,7 @@ export class Providers {
     return (await this.#options.directory.find(name))?.external;
   }
 
-  async #admit(mapped: Mapped, gaps?: Gaps): Promise<SignedIn> {
+  async #admit(mapped: Mapped, gaps?: Gaps): Promise<ExternalPerson> {
     const { directory, logger, onSignIn, forToken } = this.#options;
     const { accountId, provider } = mapped;
     const identity = await identityOf(mapped, directory);

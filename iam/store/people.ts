@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto';
 import type { DirectoryView } from './directory.ts';
 import type { EntityName, ExternalIdentity } from './entities.ts';
 
+/** A person whom a provider has vouched for. */
 export interface ExternalPerson {
   readonly accountId: string;
   readonly identity: ExternalIdentity;

@@ -4,13 +4,12 @@ import { personOfRole } from '../credentials/ancestry.ts';
 import { rightsOfExternal } from '../credentials/rights.ts';
 import type { RoleOrigin, TokenContent } from '../credentials/tokens.ts';
 import { ProviderError } from '../providers/errors.ts';
-import type { SignedIn } from '../providers/mapping.ts';
 import type { Providers } from '../providers/providers.ts';
 import type { UnsignedCall } from '../query/actions.ts';
 import { LoginRefusedError, QueryError } from '../query/errors.ts';
 import type { Fields } from '../query/xml.ts';
 import type { DirectoryView } from '../store/directory.ts';
-import { holderName, isDisabled } from '../store/people.ts';
+import { holderName, isDisabled, type ExternalPerson } from '../store/people.ts';
 import { refuseDeniedDuration } from './duration.ts';
 import { assumedAnswer, durationOf, hourS, sessionLimitsOf, type StsServices } from './requests.ts';
 
@@ -53,7 +52,10 @@ export async function refuseLockedOut(
 }
 
 /** Issues a session with the rights that the config gives a person. It reads `DurationSeconds`, `Policy` and `PolicyArns`. */
-export async function personSession(call: UnsignedCall, request: SignedIn & StsServices): Promise<Fields> {
+export async function personSession(
+  call: UnsignedCall,
+  request: ExternalPerson & StsServices,
+): Promise<Fields> {
   const { accountId, identity, directory, sessions } = request;
   const rights = await directory.read((view) => rightsOfExternal(view, request));
   const credential = { ...rights, accessKeyId: '', secretAccessKey: '' };

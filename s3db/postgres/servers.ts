@@ -1,4 +1,4 @@
-import { formatAddress } from '../../base/http/address.ts';
+import { formatAddress, type HostPort } from '../../base/http/address.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Dialect } from './dialect.ts';
 import { ConnectionLostError, isPassing, messageOf, PostgresSetupError, sqlState } from './failures.ts';
@@ -6,7 +6,6 @@ import { claimDatabase, type Claim } from './schema.ts';
 import { readFacts, requireOwnProcess, type ServerFacts } from './server_facts.ts';
 import { Session, type Login } from './session.ts';
 import { choosePrimary, isBehind, isSameServer, UsedTimelines } from './timelines.ts';
-import type { PostgresHost } from './url.ts';
 
 export interface ServersOptions extends Login, Claim {
   readonly logger: Logger;
@@ -104,14 +103,14 @@ export class Servers {
    * Returns all hosts, the current one first. Only a connection that is new to the current host joins the open ones there
    * without asking the others, so that a silent host doesn't delay each connection after a failover.
    */
-  #hostsToAsk(before: Connected | undefined): readonly PostgresHost[] {
+  #hostsToAsk(before: Connected | undefined): readonly HostPort[] {
     const current = this.#current?.session.host;
     const isInUse = [...this.#sessions].some(({ isOpen }) => isOpen);
     if (current !== undefined && isInUse && before?.session.host !== current) return [current];
     return this.#options.url.hosts.toSorted((a, b) => Number(b === current) - Number(a === current));
   }
 
-  async #connect(hosts: readonly PostgresHost[]): Promise<Connected> {
+  async #connect(hosts: readonly HostPort[]): Promise<Connected> {
     this.#requireOpen();
     const { answers, failures } = await this.#ask(hosts);
     let taken: Connected | undefined;
@@ -137,7 +136,7 @@ export class Servers {
   }
 
   /** Opens a session with each host. The caller ends them. */
-  async #ask(hosts: readonly PostgresHost[]): Promise<{ answers: Connected[]; failures: unknown[] }> {
+  async #ask(hosts: readonly HostPort[]): Promise<{ answers: Connected[]; failures: unknown[] }> {
     const results = await Promise.all(
       hosts.map(async (host) => {
         let session: Session | undefined;
@@ -198,7 +197,7 @@ export class Servers {
     if (this.#isClosed) throw new PostgresSetupError('the connection was closed');
   }
 
-  #describe(host: PostgresHost, error: unknown): Error {
+  #describe(host: HostPort, error: unknown): Error {
     if (error instanceof ConnectionLostError) return error;
     const message = `${formatAddress(host)}: ${messageOf(error)}`;
     if (

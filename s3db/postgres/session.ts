@@ -1,10 +1,10 @@
 import { Socket } from 'node:net';
 import { checkServerIdentity, type ConnectionOptions } from 'node:tls';
 import pg from 'pg';
-import { formatAddress } from '../../base/http/address.ts';
+import { formatAddress, type HostPort } from '../../base/http/address.ts';
 import { readPemFile, readTextFile } from '../../base/files/text_file.ts';
 import { ConnectionLostError, messageOf, sqlState } from './failures.ts';
-import type { PostgresHost, PostgresUrl } from './url.ts';
+import type { PostgresUrl } from './url.ts';
 
 /** SQL with its parameters. A statement with a name is prepared once for each session. */
 export type Statement =
@@ -28,12 +28,12 @@ const asText = { getTypeParser: () => (text: string) => text };
 
 /** One connection to one server. It can't be used after it has ended. */
 export class Session {
-  readonly host: PostgresHost;
+  readonly host: HostPort;
   readonly #client: pg.Client;
   readonly #socket = new Socket();
   #lost: ConnectionLostError | undefined;
 
-  private constructor(host: PostgresHost, config: pg.ClientConfig) {
+  private constructor(host: HostPort, config: pg.ClientConfig) {
     this.host = host;
     this.#client = new pg.Client({ ...config, ...host, stream: () => this.#socket });
     this.#client.on('error', (error) => this.end(error));
@@ -44,7 +44,7 @@ export class Session {
   }
 
   /** @throws errors of the network, of TLS, of files and of the server */
-  static async open(host: PostgresHost, { url, passwordFile }: Login): Promise<Session> {
+  static async open(host: HostPort, { url, passwordFile }: Login): Promise<Session> {
     const password =
       passwordFile === undefined ? url.password : (await readTextFile(passwordFile)).replace(/\r?\n$/, '');
     const session = new Session(host, {
@@ -126,7 +126,7 @@ export class Session {
 }
 
 async function tlsOptions(
-  { host }: PostgresHost,
+  { host }: HostPort,
   { sslMode, files }: PostgresUrl,
 ): Promise<ConnectionOptions | false> {
   if (sslMode === 'disable') return false;

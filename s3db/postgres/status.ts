@@ -1,4 +1,4 @@
-import { formatAddress } from '../../base/http/address.ts';
+import { formatAddress, type HostPort } from '../../base/http/address.ts';
 import { mintRequestId } from '../request_id.ts';
 import { ConnectionLostError, messageOf, sqlState } from './failures.ts';
 import { PendingBatch } from './pending_batch.ts';
@@ -8,7 +8,6 @@ import type { Connected } from './servers.ts';
 import { Session, type Login } from './session.ts';
 import { SharedClock } from './shared_clock.ts';
 import { countStandbys } from './standbys.ts';
-import type { PostgresHost } from './url.ts';
 
 export type ServerStatus = { readonly address: string } & (
   | { readonly role: 'down'; readonly reason: string }
@@ -50,7 +49,7 @@ export function serverStatuses(login: Login, old = oldSnapshot): Promise<ServerS
 }
 
 async function statusOf(
-  host: PostgresHost,
+  host: HostPort,
   { login, old }: { readonly login: Login; readonly old: typeof oldSnapshot },
 ): Promise<ServerStatus> {
   const address = formatAddress(host);

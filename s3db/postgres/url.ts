@@ -1,16 +1,12 @@
+import type { HostPort } from '../../base/http/address.ts';
 import { PostgresSetupError } from './failures.ts';
 
 const sslModes = ['disable', 'require', 'verify-ca', 'verify-full'] as const;
 const parameters = ['sslmode', 'sslrootcert', 'sslcert', 'sslkey'];
 const form = 'postgres://USER@HOST:PORT,HOST:PORT/DATABASE?sslmode=verify-full';
 
-export interface PostgresHost {
-  readonly host: string;
-  readonly port: number;
-}
-
 export interface PostgresUrl {
-  readonly hosts: readonly PostgresHost[];
+  readonly hosts: readonly HostPort[];
   readonly user: string;
   readonly password: string | undefined;
   readonly database: string;
@@ -48,7 +44,7 @@ export function parsePostgresUrl(text: string): PostgresUrl {
   };
 }
 
-function parseHost(address: string, at: number): PostgresHost {
+function parseHost(address: string, at: number): HostPort {
   const [, name, ipv6, digits = '5432'] =
     /^(?:([\w.-]+)|\[([\da-f:.]+)\])(?::(\d{1,5}))?$/i.exec(address) ?? [];
   const host = name ?? ipv6;

@@ -1,5 +1,5 @@
 import { readWhole } from '../../base/bytes/read_whole.ts';
-import { maxGatheredRows } from '../gathered_reads.ts';
+import { maxGatheredRows, type RowName } from '../gathered_reads.ts';
 import { TransportError } from '../../transport/errors.ts';
 import { bodyOf } from '../../transport/bodies.ts';
 import type { Handler, Handlers } from '../../transport/transport.ts';
@@ -28,7 +28,6 @@ import {
   methodOfCluster,
   replyTo,
   type EncodedBatch,
-  type Get,
   type LaneReply,
 } from '../wire/lane_codec.ts';
 
@@ -46,7 +45,7 @@ export interface LaneService extends Pick<DatabaseService, 'scan' | 'leaderAddre
    * Returns the values in the order of `gets`, all read after one request for a read index.
    * @throws the same errors as `get`
    */
-  getMany(gets: readonly Get[], read: ReadRequest): Promise<readonly (Uint8Array | undefined)[]>;
+  getMany(gets: readonly RowName[], read: ReadRequest): Promise<readonly (Uint8Array | undefined)[]>;
   /** Like `write`, for a batch that is already encoded: `body` is the result of `encodeBatch`. */
   writeEncoded(
     batch: Batch,

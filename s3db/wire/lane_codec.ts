@@ -1,3 +1,4 @@
+import type { RowName } from '../gathered_reads.ts';
 import { ByteReader, ByteWriter, MalformedBytesError } from '../../base/bytes/byte_codec.ts';
 import type { ScanRequest } from '../database.ts';
 import { InvalidRequestError, StorageFullError, UnknownOutcomeError } from '../errors.ts';
@@ -36,18 +37,13 @@ export const inlineBytes = 60 * 1024;
 const maxGets = 1024;
 export const maxBatches = 1024;
 
-export interface Get {
-  readonly table: string;
-  readonly key: Uint8Array;
-}
-
 export interface EncodedBatch {
   readonly requestId: Uint8Array;
   readonly body: Uint8Array;
 }
 
 export function encodeGets(
-  gets: readonly Get[],
+  gets: readonly RowName[],
   read: { readonly stale: boolean; readonly timeoutMs: number },
 ): Uint8Array {
   const out = new ByteWriter(16 + gets.length * 128);
@@ -67,14 +63,14 @@ export function encodeGets(
  * @throws MalformedBytesError
  */
 export function decodeGets(bytes: Uint8Array): {
-  readonly gets: readonly Get[];
+  readonly gets: readonly RowName[];
   readonly stale: boolean;
   readonly timeoutMs: number;
 } {
   const input = open(bytes);
   const stale = input.u8() === 1;
   const timeoutMs = input.varint();
-  const gets: Get[] = [];
+  const gets: RowName[] = [];
   for (let left = countOf(input, maxGets); left > 0; left--) {
     gets.push({ table: input.text(), key: input.bytes() });
   }

@@ -14,7 +14,7 @@ export interface Orphan extends ShardKey {
   readonly epoch: bigint;
 }
 
-interface RemovalPorts extends RepairPorts {
+export interface RemovalPorts extends RepairPorts {
   readonly lineage: Pick<NodeLineage, 'confirms'>;
 }
 

@@ -1,3 +1,4 @@
+import type { RemovalPorts } from './orphan_removal.ts';
 import { Job } from '../../../base/async/job.ts';
 import { given } from '../../../base/given.ts';
 import { mapConcurrently } from '../../../base/async/concurrently.ts';
@@ -8,8 +9,6 @@ import { auditHaltedKey } from '../../state/lineage.ts';
 import { deleteRow, type Row } from '../../state/state_rows.ts';
 import { withDeadline } from '../waiting.ts';
 import type { ShardNode } from '../ports.ts';
-import type { NodeLineage } from './node_lineage.ts';
-import type { RepairPorts } from '../transfer/repair_ports.ts';
 import { defineRow } from '../../state/row.ts';
 
 const contentIdBytes = 32;
@@ -43,23 +42,19 @@ function nodeOf({ key }: Row): number {
   return Buffer.from(key).readUInt32BE(prefix.length);
 }
 
-interface RemovalQueueOptions extends RepairPorts {
-  readonly lineage: Pick<NodeLineage, 'confirms'>;
-}
-
 /**
  * Deletes shards of deleted content from nodes that were down when the content was removed. Each node has a queue of its
  * own, so a node that stays down costs one row for each pass.
  */
 export class RemovalQueue {
   readonly job = new Job({ name: 'deleted-shards', scope: 'store', unit: 'shards' });
-  readonly #options: RemovalQueueOptions;
+  readonly #options: RemovalPorts;
   /** Position of the pass that is under way. */
   #startAfter: Uint8Array | undefined;
   /** Number of rows to read next. The first row of a queue tells whose it is. */
   #limit = 1;
 
-  constructor(options: RemovalQueueOptions) {
+  constructor(options: RemovalPorts) {
     this.#options = options;
   }
 

@@ -1,3 +1,4 @@
+import type { RemovalPorts } from './orphan_removal.ts';
 import { given } from '../../../base/given.ts';
 import { Job } from '../../../base/async/job.ts';
 import { mapConcurrently } from '../../../base/async/concurrently.ts';
@@ -5,15 +6,12 @@ import type { LeasedRun } from '../../jobs/lease.ts';
 import { awaitArchived, longestHoldMs } from '../../state/archive_hold.ts';
 import { auditHaltedKey } from '../../state/lineage.ts';
 import { removeAllUnchanged, type Row } from '../../state/state_rows.ts';
-import type { RepairPorts } from '../transfer/repair_ports.ts';
 import { decodeLocator } from '../locator.ts';
-import type { NodeLineage } from './node_lineage.ts';
 import type { ShardNode } from '../ports.ts';
 import { decodeRetiredKey, retiredPrefix, retiredRows } from '../transfer/retired_rows.ts';
 import { withDeadline } from '../waiting.ts';
 
-interface RetiredSweepOptions extends RepairPorts {
-  readonly lineage: Pick<NodeLineage, 'confirms'>;
+interface RetiredSweepOptions extends RemovalPorts {
   /** Minimum time between moving a shard and deleting its old copy, because reads may still use the old placement. */
   readonly delayMs: number | (() => number);
 }

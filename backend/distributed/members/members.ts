@@ -1,4 +1,5 @@
 import { encode } from 'cborg';
+import type { HostPort } from '../../../base/http/address.ts';
 import { CorruptRecordError, decodeList, type ListFields } from '../../../base/bytes/cbor_record.ts';
 import { given } from '../../../base/given.ts';
 import { codeText, shardCount, type CodeShape } from '../erasure/codec.ts';
@@ -292,11 +293,6 @@ export function activateMember(set: MemberSet, id: number): MemberSet {
   return withMember(set, { ...member, state: 'active' });
 }
 
-interface Address {
-  readonly host: string;
-  readonly port: number;
-}
-
 /**
  * Records a new address for a member, which may have its old disk or an empty one. `from` is the address that the
  * caller believes to be current. On another host, the member takes the zone and rack of the nodes there, if any.
@@ -304,7 +300,7 @@ interface Address {
  */
 export function replaceMember(
   set: MemberSet,
-  at: Address & { readonly id: number; readonly from?: Address },
+  at: HostPort & { readonly id: number; readonly from?: HostPort },
 ): MemberSet {
   const member = memberOf(set, at.id);
   if (at.from !== undefined && (member.host !== at.from.host || member.port !== at.from.port)) {

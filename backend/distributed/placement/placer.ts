@@ -167,6 +167,6 @@ function without(lost: readonly number[], nodes: readonly ShardNode[]): readonly
   return last.nodes;
 }
 
-function isUp(node: ShardNode): boolean {
+export function isUp(node: ShardNode): boolean {
   return node.state() === 'up';
 }

@@ -9,7 +9,7 @@ import { removeUnchanged, type Row } from '../../state/state_rows.ts';
 import { decodeLocator, type ContentLayout } from '../locator.ts';
 import { domainsFor } from '../placement/failure_domains.ts';
 import { holdersOf } from '../placement/member_lists.ts';
-import { Placer } from '../placement/placer.ts';
+import { isUp, Placer } from '../placement/placer.ts';
 import type { ShardNode } from '../ports.ts';
 import { shardLength } from '../stripes.ts';
 import { isCrowded, isWeaker } from '../transfer/crowding.ts';
@@ -230,10 +230,6 @@ export class Spreader {
     }
     return goal;
   }
-}
-
-function isUp(node: ShardNode): boolean {
-  return node.state() === 'up';
 }
 
 /** Returns each node once, the preferred ones first, and otherwise in the same order. */

@@ -1,3 +1,4 @@
+import { byteString } from '../../../base/bytes/byte_string.ts';
 import type { Clock } from '../../../base/time/clock.ts';
 import type { Job } from '../../../base/async/job.ts';
 import type { Logger } from '../../../base/logger.ts';
@@ -85,14 +86,14 @@ export class RepairBatches {
    */
   async repair(repairs: readonly DueRepair[], shift: Shift): Promise<number | undefined> {
     const running = [...this.#running.values()];
-    const left = repairs.filter(({ row }) => !running.some((names) => names.has(nameOf(row))));
+    const left = repairs.filter(({ row }) => !running.some((names) => names.has(byteString(row.key))));
     let waiting = 0;
     while (left.length > 0) {
       while (this.#running.size >= maxRunning) await Promise.race(this.#running.keys());
       if (!(await shift.goesOn())) return undefined;
       const batch = this.#sizer.take(left);
       const work = this.#repairBatch(batch, shift).finally(() => this.#running.delete(work));
-      this.#running.set(work, new Set(batch.map(({ row }) => nameOf(row))));
+      this.#running.set(work, new Set(batch.map(({ row }) => byteString(row.key))));
       const stayed = await unlessAborted(work, shift.outdated);
       if (stayed === undefined || shift.signal.aborted) return undefined;
       waiting += stayed;
@@ -140,10 +141,6 @@ export class RepairBatches {
       'could not repair content; will retry',
     );
   }
-}
-
-function nameOf({ key }: Row): string {
-  return Buffer.from(key).toString('latin1');
 }
 
 /** Resolves like the promise, or with undefined as soon as the signal aborts. */

@@ -13,7 +13,7 @@ import type { LeasedRun } from '../../jobs/lease.ts';
 import { awaitArchived } from '../../state/archive_hold.ts';
 import { bytes, integer, optional } from '../../state/fields.ts';
 import { defineRow } from '../../state/row.ts';
-import { isAbsenceCertain, tryBatch } from '../../state/state_rows.ts';
+import { isAbsenceCertain, tryBatch, type Row } from '../../state/state_rows.ts';
 import type { EngineContext } from '../context.ts';
 import { EngineJob } from '../engine_job.ts';
 import { underCurrentKey, useOf, type CurrentKey } from '../content/protection.ts';
@@ -281,7 +281,7 @@ export class KeyRotation extends EngineJob {
 
   /** Resolves with undefined if it was stopped or another gateway took over. */
   async #rewrapAll(
-    rows: readonly StoredRow[],
+    rows: readonly Row[],
     { marked, signal, keep }: LeasedRun & Pick<Begun, 'marked'>,
   ): Promise<{ readonly rewrapped: number; readonly failed: number } | undefined> {
     let rewrapped = 0;
@@ -329,7 +329,7 @@ export class KeyRotation extends EngineJob {
    * @throws KeyServiceError, which says nothing about the row: the rotation continues at the same page later
    */
   async #tryRewrap(
-    { key: contentId, value }: StoredRow,
+    { key: contentId, value }: Row,
     marked: Begun['marked'],
   ): Promise<RowChange | 'failed' | undefined> {
     try {
@@ -386,11 +386,6 @@ interface RowChange {
   readonly before: Uint8Array;
   readonly after: Uint8Array;
   readonly current: CurrentKey;
-}
-
-interface StoredRow {
-  readonly key: Uint8Array;
-  readonly value: Uint8Array;
 }
 
 function isContentRow(key: Uint8Array): boolean {

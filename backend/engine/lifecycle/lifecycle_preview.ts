@@ -1,3 +1,4 @@
+import type { Row } from '../../state/state_rows.ts';
 import { decodeRecord, encodeRecord } from '../../../base/bytes/cbor_record.ts';
 import { given } from '../../../base/given.ts';
 import type { LifecycleEffect, LifecyclePreview, LifecyclePreviewRequest } from '../../backend.ts';
@@ -108,11 +109,6 @@ export async function previewLifecycle(
   }
   const next = marker.range < ranges.length ? encodeMarker(marker) : undefined;
   return { examined: tally.examined, effects: tally.effects, next };
-}
-
-interface Row {
-  readonly key: Uint8Array;
-  readonly value: Uint8Array;
 }
 
 interface TallyOptions {

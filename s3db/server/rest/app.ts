@@ -1,5 +1,6 @@
 import type { HttpBindings } from '@hono/node-server';
 import { Hono } from 'hono';
+import { jsonFields } from '../../../base/text/json_fields.ts';
 import { AuthError } from '../../../auth/errors.ts';
 import { MalformedBytesError } from '../../../base/bytes/byte_codec.ts';
 import { unmappedAddress } from '../../../base/http/client_network.ts';
@@ -307,11 +308,7 @@ function memberId(body: Buffer): number {
 }
 
 function jsonBody(body: Buffer): Readonly<Record<string, unknown>> {
-  try {
-    const json: unknown = JSON.parse(body.toString('utf8'));
-    if (typeof json === 'object' && json !== null) return json as Readonly<Record<string, unknown>>;
-  } catch (error) {
-    if (!(error instanceof SyntaxError)) throw error;
-  }
+  const fields = jsonFields(body);
+  if (fields !== undefined) return fields;
   throw new InvalidRequestError('the body must be a JSON object');
 }
