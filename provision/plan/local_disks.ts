@@ -4,6 +4,7 @@ import { unlessMissing } from '../../base/system_errors.ts';
 import { unexpandedPath } from '../../server/config/unexpanded_paths.ts';
 import { UsageError } from '../../server/errors.ts';
 import { checkDistinct, isDevicePath, isInside, parseList, refusal } from './lists.ts';
+import { ownFolder } from './store_plan.ts';
 import { locate, nameOfStore, surveyFolder, type LocalDisk } from './survey.ts';
 
 /**
@@ -35,10 +36,15 @@ async function inspectDisk(text: string, flag: string): Promise<LocalDisk> {
         `${flag}: ${path} doesn't exist; mount a disk there, or make the folder for a trial`,
       );
     const sign = nameOfStore(disk);
-    if (sign !== undefined)
+    if (sign !== undefined) {
+      const wayBack =
+        sign === ownFolder
+          ? "start it with 's3d server' and the same folders as before"
+          : "if its config is lost, 's3d recover' brings it back";
       throw new UsageError(
-        `${flag}: ${path} holds a store already (${join(path, sign)}) and is left as it is; if its config is lost, 's3d recover' brings it back`,
+        `${flag}: ${path} holds a store already (${join(path, sign)}) and is left as it is; ${wayBack}`,
       );
+    }
     accessSync(path, constants.W_OK);
     return disk;
   } catch (error) {

@@ -22,6 +22,9 @@ export interface StorePlan {
 /** Folders that a store has on a disk. */
 export const foldersOnDisk = { node: 'shards', db: 'db' } as const;
 
+/** Folder below each DIR of `s3d server` that holds everything of s3d. */
+export const ownFolder = '.s3d.sys';
+
 /**
  * Distance between the ports of the databases of one machine, which follow the port for clients. It is no round number,
  * so that stores on ports such as 8443, 8444, 8453 and 8543 don't get in each other's way.

@@ -12,7 +12,7 @@ import { identityFile, loadIdentity, type ReplicaIdentity } from '../../s3db/rep
 import { defaultConfigFile } from '../../server/config/flags.ts';
 import type { Stamp } from '../../shards/errors.ts';
 import { readStamp, STAMP_FILE, STAMP_FILES } from '../../shards/store/stamp.ts';
-import { foldersOnDisk } from './store_plan.ts';
+import { foldersOnDisk, ownFolder } from './store_plan.ts';
 
 /** Folder of this machine that stands for a disk. */
 export interface LocalDisk {
@@ -36,9 +36,10 @@ export async function surveyFolder(path: string): Promise<Listing | undefined> {
   return names && { path, realPath: await realpath(path), device: (await stat(path)).dev, names };
 }
 
-/** Returns a name that shows a store: of the layout of `s3d init`, or of a member whose directory is the disk itself. */
+/** Returns a name that shows a store: of `s3d init`, of `s3d server`, or of a member whose directory is the disk itself. */
 export function nameOfStore({ names }: Listing): string | undefined {
-  return names.find((name) => [...Object.values(foldersOnDisk), STAMP_FILE, identityFile].includes(name));
+  const signs = [...Object.values(foldersOnDisk), ownFolder, STAMP_FILE, identityFile];
+  return names.find((name) => signs.includes(name));
 }
 
 /** Returns a file that shows a store of `s3d init`. Names aren't enough on MinIO's disks, where objects are folders. */

@@ -5,13 +5,13 @@ import { join } from 'node:path';
 import { loadConfig } from '../../server/config/load.ts';
 import { inTime } from '../../server/disks/state_copies.ts';
 import { UsageError } from '../../server/errors.ts';
+import { ownFolder } from '../plan/store_plan.ts';
 import type { Reporter } from '../reporter.ts';
 import { runFiles } from '../volumes/generated_config.ts';
 import { renewCertificates } from '../volumes/renewal.ts';
 import { RunFolder } from '../volumes/run_folder.ts';
 import { runNames } from '../volumes/running.ts';
 import { stateFiles } from '../volumes/state_files.ts';
-import { ownFolder } from '../volumes/volumes.ts';
 import type { VolumeSettings } from '../volumes/settings.ts';
 import { prepareStore } from '../volumes/start.ts';
 

@@ -8,10 +8,9 @@ import { shellQuote } from '../../server/config/command_line.ts';
 import { inTime } from '../../server/disks/state_copies.ts';
 import { UsageError } from '../../server/errors.ts';
 import { checkDistinct } from '../plan/lists.ts';
-import { foldersOnDisk } from '../plan/store_plan.ts';
+import { foldersOnDisk, ownFolder } from '../plan/store_plan.ts';
 import { configNames, fileOfStore, readNode, surveyFolder } from '../plan/survey.ts';
 import { readStoreFile, storeFileName, type StoreFile } from './store_file.ts';
-import { ownFolder } from './volumes.ts';
 
 /** One DIR of the command line. */
 export interface Disk {

@@ -2,9 +2,7 @@ import { resolve } from 'node:path';
 import { expandText } from '../../server/config/ranges.ts';
 import { unexpandedPath } from '../../server/config/unexpanded_paths.ts';
 import { checkDistinct, isDevicePath, maxNodes, refusal } from '../plan/lists.ts';
-
-/** Folder below each DIR that holds everything of s3d. */
-export const ownFolder = '.s3d.sys';
+import { ownFolder } from '../plan/store_plan.ts';
 
 /** A disk of a cluster, from a URL such as `http://host1:9000/data1`. */
 export interface HostVolume {

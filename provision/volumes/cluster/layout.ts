@@ -5,12 +5,11 @@ import { counted } from '../../../base/text/counted.ts';
 import { UsageError } from '../../../server/errors.ts';
 import { nodeCount, type ClusterChoice } from '../../plan/cluster_choice.ts';
 import { defaultCode, defaultVoters, toleranceOf } from '../../plan/protection.ts';
-import { foldersOnDisk, planCluster } from '../../plan/store_plan.ts';
+import { foldersOnDisk, ownFolder, planCluster } from '../../plan/store_plan.ts';
 import { chooseCode } from '../generated_config.ts';
 import type { PreparedStore } from '../prepared_store.ts';
 import type { VolumeSettings } from '../settings.ts';
 import type { PlacedDisk } from '../store.ts';
-import { ownFolder } from '../volumes.ts';
 import { portsOf, type Host } from './line.ts';
 import type { OwnHost } from './own_host.ts';
 
