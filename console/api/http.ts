@@ -34,6 +34,14 @@ export function hasCode(error: unknown, ...codes: readonly string[]): boolean {
   return error instanceof ApiError && codes.includes(error.code);
 }
 
+/** Waits for a request. Resolves with undefined if the gateway refuses it with one of these codes. */
+export function unlessRefused<T>(request: Promise<T>, ...codes: readonly string[]): Promise<T | undefined> {
+  return request.catch((error: unknown) => {
+    if (hasCode(error, ...codes)) return undefined;
+    throw error;
+  });
+}
+
 export function isDenial(error: unknown): boolean {
   return error instanceof ApiError && error.status === 403;
 }

@@ -1,5 +1,5 @@
 import type { Person, Tokens } from '../../admin/console/api.ts';
-import { ApiError, hasCode, send, type RequestOptions } from './http.ts';
+import { ApiError, send, unlessRefused, type RequestOptions } from './http.ts';
 
 const storageKey = 's3d.session';
 
@@ -30,13 +30,9 @@ export class Session {
     const stored = localStorage.getItem(storageKey);
     if (stored === null) return undefined;
     const tokens = JSON.parse(stored) as Tokens;
-    try {
-      const answer = await send('/console/session', { headers: { 'x-csrf-token': tokens.csrf_token } });
-      return new Session(JSON.parse(answer.responseText) as Person, tokens);
-    } catch (error) {
-      if (hasCode(error, 'InvalidSession')) return undefined;
-      throw error;
-    }
+    const request = send('/console/session', { headers: { 'x-csrf-token': tokens.csrf_token } });
+    const answer = await unlessRefused(request, 'InvalidSession');
+    return answer && new Session(JSON.parse(answer.responseText) as Person, tokens);
   }
 
   /** Signal that is aborted when the session ends. */

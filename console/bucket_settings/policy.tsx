@@ -1,5 +1,5 @@
 /** The bucket policy: as a document, and as simple rules for public access. */
-import { hasCode } from '../api/http.ts';
+import { unlessRefused } from '../api/http.ts';
 import { s3 } from '../api/s3.ts';
 import { PolicyEditor } from '../policies/editor.tsx';
 import { DestroyForm, Dialog } from '../ui/dialog.tsx';
@@ -32,12 +32,8 @@ export const policy: Setting = {
   blank: '',
   isRemovable: true,
   async load({ session, bucket }) {
-    try {
-      return (await s3(session, { bucket, query })).responseText;
-    } catch (error) {
-      if (hasCode(error, 'NoSuchBucketPolicy')) return '';
-      throw error;
-    }
+    const answer = await unlessRefused(s3(session, { bucket, query }), 'NoSuchBucketPolicy');
+    return answer?.responseText ?? '';
   },
   save: ({ session, bucket }, body) =>
     s3(session, { bucket, query, ...(body.trim() === '' ? { method: 'DELETE' } : { method: 'PUT', body }) }),

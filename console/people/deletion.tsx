@@ -1,6 +1,6 @@
 /** Deletes entities with all that they hold, and counts that first. */
 import type { VNode } from 'preact';
-import { hasCode, textOf } from '../api/http.ts';
+import { textOf, unlessRefused } from '../api/http.ts';
 import { iamList } from '../api/iam.ts';
 import type { Session } from '../api/session.ts';
 import { counted } from '../ui/format.ts';
@@ -152,12 +152,8 @@ async function planDeletion(session: Session, entities: readonly Entity[]): Prom
       }
       if (kind === 'role') {
         // Deleting a role doesn't need the right to list its profiles. If it is in one, the last step says so.
-        const profiles = await members('ListInstanceProfilesForRole', 'InstanceProfileName').catch(
-          (error: unknown) => {
-            if (!hasCode(error, 'AccessDenied')) throw error;
-            return [];
-          },
-        );
+        const listing = members('ListInstanceProfilesForRole', 'InstanceProfileName');
+        const profiles = (await unlessRefused(listing, 'AccessDenied')) ?? [];
         const ids = profiles.map(({ textContent }) => textContent);
         remove('instance profile link', 'RemoveRoleFromInstanceProfile', {
           field: 'InstanceProfileName',

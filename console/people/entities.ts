@@ -1,6 +1,6 @@
 /** Users, groups, roles and managed policies, as far as the IAM API treats them alike. */
 import type { User, UserList } from '../../admin/users/api.ts';
-import { hasCode, textOf } from '../api/http.ts';
+import { textOf, unlessRefused } from '../api/http.ts';
 import { iam, iamList } from '../api/iam.ts';
 import type { Session } from '../api/session.ts';
 import { hrefOf } from '../ui/route.ts';
@@ -121,10 +121,7 @@ export async function inlineNames(session: Session, entity: Entity): Promise<str
 
 /** Returns undefined if the user has no password. */
 export async function loginProfile(session: Session, entity: Entity): Promise<Document | undefined> {
-  return callOn(session, { entity, action: 'GetLoginProfile' }).catch((error: unknown) => {
-    if (!hasCode(error, 'NoSuchEntity')) throw error;
-    return undefined;
-  });
+  return unlessRefused(callOn(session, { entity, action: 'GetLoginProfile' }), 'NoSuchEntity');
 }
 
 /** Returns the users of all accounts. Only an administrator may ask. */

@@ -1,4 +1,4 @@
-import { hasCode } from '../api/http.ts';
+import { unlessRefused } from '../api/http.ts';
 import type { Session } from '../api/session.ts';
 import { allUsers, isExternal, isInOwnAccount, linkedTo, type Entity } from './entities.ts';
 
@@ -26,11 +26,7 @@ export async function concernsSelf(session: Session, entities: readonly Entity[]
 }
 
 async function ownGroups(session: Session): Promise<string[]> {
-  try {
-    return (await linkedTo(session, { kind: 'user', id: session.person.name }, 'groups')).map(({ id }) => id);
-  } catch (error) {
-    // A key of the config has no user, and a limited person may not list the groups.
-    if (hasCode(error, 'NoSuchEntity', 'AccessDenied')) return [];
-    throw error;
-  }
+  const groups = linkedTo(session, { kind: 'user', id: session.person.name }, 'groups');
+  // A key of the config has no user, and a limited person may not list the groups.
+  return (await unlessRefused(groups, 'NoSuchEntity', 'AccessDenied'))?.map(({ id }) => id) ?? [];
 }

@@ -1,11 +1,12 @@
 import type { VNode } from 'preact';
 import { useId, useState } from 'preact/hooks';
+import type { Draft } from '../../admin/access/api.ts';
 import type { Session } from '../api/session.ts';
 import { useLoaded } from '../ui/hooks.ts';
 import { When } from '../ui/loaded.tsx';
 import { Name } from '../ui/parts.tsx';
 import { actionWords } from './actions.ts';
-import { decide, type Decision, type Draft } from './decide.ts';
+import { decide, type Decision } from './decide.ts';
 
 interface Props {
   readonly session: Session;

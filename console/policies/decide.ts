@@ -1,15 +1,8 @@
 /** Asks the gateway how it would decide a request. */
-import type { Explanation } from '../../admin/access/api.ts';
+import type { Draft, Explanation } from '../../admin/access/api.ts';
 import { textOf } from '../api/http.ts';
 import { iam } from '../api/iam.ts';
 import type { Session } from '../api/session.ts';
-
-/** A policy that isn't saved yet. */
-export interface Draft {
-  readonly kind: 'identity' | 'bucket';
-  readonly document: string;
-  readonly replaces?: string | undefined;
-}
 
 interface Question {
   /** Name of a user, `role/NAME` or an ARN. If it is empty, only the draft counts. */
@@ -18,6 +11,7 @@ interface Question {
   /** `BUCKET`, `BUCKET/KEY` or an ARN. */
   readonly resource: string;
   readonly context: Readonly<Record<string, string[]>>;
+  /** A policy that isn't saved yet. */
   readonly draft: Draft | undefined;
 }
 

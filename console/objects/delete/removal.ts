@@ -1,5 +1,5 @@
 import { checksumHeaders } from '../../api/checksum.ts';
-import { hasCode, textOf } from '../../api/http.ts';
+import { hasCode, textOf, unlessRefused } from '../../api/http.ts';
 import { ifUnchanged } from '../../api/object.ts';
 import { s3, s3Xml, type Entry } from '../../api/s3.ts';
 import type { Session } from '../../api/session.ts';
@@ -57,13 +57,7 @@ export async function remove(
 
 /** Deletes a bucket, and returns false if it isn't empty. */
 export async function removeBucket(session: Session, bucket: string): Promise<boolean> {
-  try {
-    await s3(session, { bucket, method: 'DELETE' });
-    return true;
-  } catch (error) {
-    if (hasCode(error, 'BucketNotEmpty')) return false;
-    throw error;
-  }
+  return (await unlessRefused(s3(session, { bucket, method: 'DELETE' }), 'BucketNotEmpty')) !== undefined;
 }
 
 /** Returns what a target must still be. A key and the version `null` can get other content, but other versions can't. */
