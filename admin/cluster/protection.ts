@@ -1,3 +1,4 @@
+import type { Tolerance } from '../../backend/distributed/placement/failure_domains.ts';
 import { counted } from '../../base/text/counted.ts';
 import type { MayFailAnswer, Protection } from './api.ts';
 
@@ -7,12 +8,7 @@ const kinds = ['node', 'host', 'rack', 'zone', 'database'] as const;
  * Numbers of further failures that are tolerated, whichever they hit. The kinds are alternatives. -1 if too much may have
  * failed already. A host, rack or zone fails with its database replicas.
  */
-export interface MayFail {
-  readonly node: number;
-  readonly host: number;
-  /** Absent unless every node has a rack; the same holds for zones. */
-  readonly rack?: number;
-  readonly zone?: number;
+export interface MayFail extends Tolerance {
   /** Absent if the metadata is in PostgreSQL. */
   readonly database?: number;
 }

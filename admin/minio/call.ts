@@ -8,7 +8,7 @@ import { Query } from '../../s3/http/query.ts';
 import type { HttpError } from '../http/errors.ts';
 import type { AdminOptions } from '../options.ts';
 import { badRequest, unsupported } from './refusals.ts';
-import { isDeniedByName, accessDenied, mayAdministerStore, withAction } from './rights.ts';
+import { isDeniedByName, accessDenied, withAction } from './rights.ts';
 import type { RemotePorts } from './operations/remotes.ts';
 
 interface CallParts extends Pick<SignedCall, 'credential' | 'currentCredential' | 'values' | 'nowMs'> {
@@ -68,11 +68,6 @@ export class MinioCall {
     if (error === undefined) return data;
     const [issue] = error.issues;
     throw invalidArgument(`The body is wrong at '${issue?.path.join('.') ?? ''}': ${issue?.message ?? ''}`);
-  }
-
-  /** Returns whether the caller may also use another of MinIO's actions on the whole store. */
-  mayAlso(action: `admin:${string}`): boolean {
-    return mayAdministerStore({ ...this.#parts, action }, this.options);
   }
 
   /** Returns whether the call may see or change what an account owns. Only administrators reach other accounts. */

@@ -25,7 +25,7 @@ export interface Findings {
   readonly database?: string | undefined;
 }
 
-interface Newest {
+export interface Newest {
   readonly source: FoundSource;
   /** Replicas that go on as they are, because they are a majority. Empty if a new database is needed. */
   readonly keeps: readonly ReplicaSurvey[];

@@ -8,7 +8,7 @@ import { isClusterId } from '../../s3db/replica/replica_identity.ts';
 import { UsageError } from '../../server/errors.ts';
 import { openStore } from '../database/archive_target.ts';
 import { readBackup, type CheckedBackup } from '../database/backup.ts';
-import { choose, type FoundSource } from './choose.ts';
+import { choose, type FoundSource, type Newest } from './choose.ts';
 import type { Host, SurvivingNode } from './host.ts';
 import type { Wanted, RecoverOptions } from './options.ts';
 import { readMarks } from './origin.ts';
@@ -20,14 +20,10 @@ export type Source =
   FoundSource | { readonly kind: 'backup'; readonly file: string; readonly backup: CheckedBackup };
 
 /** The metadata with which the store goes on. */
-export interface Choice {
+export interface Choice extends Omit<Newest, 'source'> {
   readonly source: Source;
   /** Wall-clock time that the source reaches. */
   readonly timeMs: number;
-  /** Replicas that go on as they are, because they are a majority. Empty if a new database is needed. */
-  readonly keeps: readonly ReplicaSurvey[];
-  /** Whether the source is one of a majority, even if that may not go on. */
-  readonly hasMajority: boolean;
   /** Whether the archive on the disks was written after the time of the source. */
   readonly isArchivedLater: boolean;
   /** IDs of all databases that were seen, but for the one that goes on. */
@@ -36,7 +32,6 @@ export interface Choice {
   readonly archives: readonly Pick<ArchiveSurvey, 'history' | 'timeMs'>[] | undefined;
   /** Output for the operator, which lists the copies and names the chosen one. */
   readonly lines: readonly string[];
-  readonly warnings: readonly string[];
 }
 
 interface Survivors {

@@ -95,11 +95,7 @@ async function ensureAuthority(options: AuthorityOptions): Promise<Authority> {
   if (privateKeyPem === undefined && present !== undefined) {
     return { certificate: parseCertificate(caFile, present), pair: undefined, keyFile };
   }
-  if (privateKeyPem === undefined) {
-    const made = await createOnce(keyFile, { text: createPrivateKeyPem(), mode: 0o600 });
-    if (made.created) written.push(keyFile);
-    privateKeyPem = made.text;
-  }
+  privateKeyPem ??= await createKey(keyFile, written);
   await requirePrivate(keyFile);
   checkKey(keyFile, privateKeyPem);
   let certificatePem = present;
@@ -169,11 +165,7 @@ async function tryHost(options: HostOptions): Promise<boolean> {
         "run 's3d certs' where the CA's key is, and copy this host's pair",
     );
   }
-  if (privateKeyPem === undefined) {
-    const made = await createOnce(keyFile, { text: createPrivateKeyPem(), mode: 0o600 });
-    if (made.created) written.push(keyFile);
-    privateKeyPem = made.text;
-  }
+  privateKeyPem ??= await createKey(keyFile, written);
   await requirePrivate(keyFile);
   checkKey(keyFile, privateKeyPem);
   const { certificatePem } = await issueCertificate(pair, {
@@ -190,6 +182,12 @@ async function tryHost(options: HostOptions): Promise<boolean> {
   }
   written.push(certFile);
   return true;
+}
+
+async function createKey(keyFile: string, written: string[]): Promise<string> {
+  const made = await createOnce(keyFile, { text: createPrivateKeyPem(), mode: 0o600 });
+  if (made.created) written.push(keyFile);
+  return made.text;
 }
 
 function refuseWithoutKey(certFile: string, keyFile: string): never {

@@ -107,24 +107,19 @@ export async function createOnce(
   file: string,
   options: { text: string; mode: number },
 ): Promise<{ text: string; created: boolean }> {
-  return await writing(file, () => linkOnce(file, options));
-}
-
-async function linkOnce(
-  file: string,
-  options: { text: string; mode: number },
-): Promise<{ text: string; created: boolean }> {
-  const temporary = await writeTemporary(file, options.text, options.mode);
-  try {
-    await link(temporary, file);
-  } catch (error) {
-    if (errorCode(error) !== 'EEXIST') throw error;
-    return { text: await readRequired(file, 'it was removed a moment ago; try again'), created: false };
-  } finally {
-    await unlink(temporary);
-  }
-  await syncDirectory(dirname(file));
-  return { text: options.text, created: true };
+  return await writing(file, async () => {
+    const temporary = await writeTemporary(file, options.text, options.mode);
+    try {
+      await link(temporary, file);
+    } catch (error) {
+      if (errorCode(error) !== 'EEXIST') throw error;
+      return { text: await readRequired(file, 'it was removed a moment ago; try again'), created: false };
+    } finally {
+      await unlink(temporary);
+    }
+    await syncDirectory(dirname(file));
+    return { text: options.text, created: true };
+  });
 }
 
 /**

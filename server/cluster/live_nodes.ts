@@ -9,7 +9,7 @@ import type { ShardStorage } from '../../shards/shard_storage.ts';
 import type { Nearby } from '../disks/in_service.ts';
 import type { ProcessContext } from '../process/context.ts';
 import { tracedStorage } from '../process/tracing/traced_ports.ts';
-import { dial } from '../process/dial.ts';
+import { dial, nodeEndpoint } from '../process/dial.ts';
 import type { NearbyNode } from '../shard_host/own_node.ts';
 import { repairDriver, transportDriver } from '../process/transport_driver.ts';
 import { trustedAuthority, type TrustedAuthority } from '../process/trusted_authority.ts';
@@ -127,13 +127,7 @@ export class LiveNodes {
 
   #dial(member: Member): Connection {
     const { logger, config } = this.#context;
-    const place = {
-      host: member.host,
-      port: member.port,
-      peer: `node-${member.id}`,
-      certifiedAs: `node-${member.certifiedAs ?? member.id}`,
-      authority: this.#authority,
-    };
+    const place = { ...nodeEndpoint(member, member.certifiedAs), authority: this.#authority };
     const peer = dial(this.#context, {
       ...place,
       driver: transportDriver(config),

@@ -16,6 +16,7 @@ import type { GlobalState } from '../../backend/state/global_state.ts';
 import { dialPeer } from '../../transport/peer.ts';
 import type { ProcessContext } from '../process/context.ts';
 import { UsageError } from '../errors.ts';
+import { nodeEndpoint } from '../process/dial.ts';
 import type { LiveNodes } from './live_nodes.ts';
 import type { Config } from '../config/config.ts';
 import { hasSeeds } from '../config/discovery.ts';
@@ -245,10 +246,7 @@ async function answers(context: ProcessContext, member: Member): Promise<boolean
   const { ca } = await identity.certificate(hostOf(roles, config));
   const peer = dialPeer({
     driver: transportDriver(config),
-    host: member.host,
-    port: member.port,
-    peer: `node-${member.id}`,
-    certifiedAs: `node-${member.certifiedAs ?? member.id}`,
+    ...nodeEndpoint(member, member.certifiedAs),
     self: 'gateway',
     clusterId: identity.clusterId,
     secret: identity.secret,

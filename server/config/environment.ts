@@ -1,7 +1,7 @@
 export type Environment = Readonly<Record<string, string | undefined>>;
 
-/** Value of an environment variable, and the name under which it was found. */
-interface Setting {
+/** Value of an environment variable or flag, and the name under which it was found. */
+export interface Setting {
   readonly name: string;
   readonly value: string;
 }

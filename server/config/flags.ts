@@ -4,7 +4,7 @@ import { argumentsRefusal, withLongFlags } from './arguments.ts';
 import { withPastedCharacter } from '../../base/text/pasted_characters.ts';
 import { UsageError } from '../errors.ts';
 import type { BackendType } from './backend.ts';
-import { readEnvironment } from './environment.ts';
+import { readEnvironment, type Setting } from './environment.ts';
 
 /**
  * Values of the command line and the environment. A value is undefined if neither sets it; then the config file
@@ -109,7 +109,7 @@ export function parseFlags(
   env: Readonly<Record<string, string | undefined>>,
 ): Flags {
   const given = parseArgv(argv);
-  const read = (flag: FlagName): Source | undefined => {
+  const read = (flag: FlagName): Setting | undefined => {
     const value = given[flag];
     if (value !== undefined) return { name: `-${flag}`, value: String(value) };
     const row = flagTable.find((entry) => entry.flag === flag);
@@ -134,11 +134,6 @@ export function parseFlags(
     logLevel: oneOf(read('log-level'), ['debug', 'info', 'warn', 'error']) ?? 'info',
     oldVariables: flagTable.filter((row) => read(row.flag)?.name === row.env).map((row) => row.env),
   };
-}
-
-interface Source {
-  readonly name: string;
-  readonly value: string;
 }
 
 function parseArgv(argv: readonly string[]): Partial<Record<string, string | boolean>> {
@@ -168,7 +163,7 @@ function parseArgv(argv: readonly string[]): Partial<Record<string, string | boo
   }
 }
 
-function oneOf<T extends string>(source: Source | undefined, values: readonly T[]): T | undefined {
+function oneOf<T extends string>(source: Setting | undefined, values: readonly T[]): T | undefined {
   if (source === undefined) return undefined;
   const found = values.find((value) => value === source.value);
   if (found === undefined)
@@ -176,7 +171,7 @@ function oneOf<T extends string>(source: Source | undefined, values: readonly T[
   return found;
 }
 
-function integer(source: Source | undefined, bounds: { least: number; most: number }): number | undefined {
+function integer(source: Setting | undefined, bounds: { least: number; most: number }): number | undefined {
   if (source === undefined) return undefined;
   const value = Number(source.value);
   if (!/^-?\d+$/.test(source.value) || value < bounds.least || value > bounds.most) {
@@ -187,12 +182,12 @@ function integer(source: Source | undefined, bounds: { least: number; most: numb
   return value;
 }
 
-function ipAddress(source: Source | undefined): string | undefined {
+function ipAddress(source: Setting | undefined): string | undefined {
   if (source === undefined || isIP(source.value) !== 0) return source?.value;
   throw new UsageError(`${source.name}: '${source.value}' is not an IP address such as 0.0.0.0 or ::`);
 }
 
-function boolean(source: Source | undefined): boolean {
+function boolean(source: Setting | undefined): boolean {
   if (source === undefined) return false;
   if (source.value === 'true' || source.value === '1') return true;
   if (source.value === 'false' || source.value === '0') return false;

@@ -1,5 +1,7 @@
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
+import { hasCode } from '../../base/system_errors.ts';
+import { messageOf } from '../../base/text/error_causes.ts';
 import { jsonFields } from '../../base/text/json_fields.ts';
 import {
   ClientEndpoint,
@@ -76,8 +78,7 @@ export class DatabaseAdmin {
         [`${config.file}: discovery.seeds: no seed names the replicas`, ...problems].join('\n'),
       );
     } catch (error) {
-      const isMissing = error instanceof Error && 'code' in error && error.code === 'ENOENT';
-      if (error instanceof CertificateError || error instanceof TextEncodingError || isMissing)
+      if (error instanceof CertificateError || error instanceof TextEncodingError || hasCode(error, 'ENOENT'))
         throw new UsageError((error as Error).message);
       throw error;
     }
@@ -112,10 +113,10 @@ export class DatabaseAdmin {
         try {
           const call = { method: 'GET', path: '/status', headers: {} } as const;
           const answer = await this.#endpoint(address).send(call, AbortSignal.timeout(statusMs));
-          if (answer.status !== 200) return [address.id, messageOf(answer)];
+          if (answer.status !== 200) return [address.id, reasonOf(answer)];
           return [address.id, JSON.parse(Buffer.from(answer.body).toString()) as StatusInfo];
         } catch (error) {
-          return [address.id, error instanceof Error ? error.message : String(error)];
+          return [address.id, messageOf(error)];
         }
       }),
     );
@@ -145,10 +146,10 @@ export class DatabaseAdmin {
         const leader = await this.leader();
         const answer = await this.#endpoint(leader).send(withTimeout(call), AbortSignal.timeout(callMs));
         if (!passing.has(answer.status)) return okJson(answer);
-        reason = messageOf(answer);
+        reason = reasonOf(answer);
       } catch (error) {
         if (error instanceof DatabaseRefusedError) throw error;
-        reason = error instanceof Error ? error.message : String(error);
+        reason = messageOf(error);
       }
       await delay(retryPauseMs);
     }
@@ -195,9 +196,9 @@ export class DatabaseAdmin {
         const call = { method: 'GET', path: '/v1/leader', headers: {} } as const;
         const answer = await this.#endpoint(address).send(call, AbortSignal.timeout(statusMs));
         if (answer.status === 200) return JSON.parse(Buffer.from(answer.body).toString()) as Address;
-        reason = messageOf(answer);
+        reason = reasonOf(answer);
       } catch (error) {
-        reason = error instanceof Error ? error.message : String(error);
+        reason = messageOf(error);
       }
     }
     throw new Error(reason);
@@ -212,7 +213,7 @@ export class DatabaseAdmin {
       const replicas = [this.#contact(await this.leader())];
       yield* downloadBackup(this.#access, { replicas, signal: new AbortController().signal });
     } catch (error) {
-      throw new DatabaseRefusedError(error instanceof Error ? error.message : String(error));
+      throw new DatabaseRefusedError(messageOf(error));
     }
   }
 
@@ -266,11 +267,11 @@ function withTimeout(call: Call): Call {
 }
 
 function okJson(answer: Answer): Readonly<Record<string, unknown>> {
-  if (answer.status !== 200) throw new DatabaseRefusedError(messageOf(answer));
+  if (answer.status !== 200) throw new DatabaseRefusedError(reasonOf(answer));
   return JSON.parse(Buffer.from(answer.body).toString()) as Readonly<Record<string, unknown>>;
 }
 
-function messageOf(answer: Pick<Answer, 'status' | 'body'>): string {
+function reasonOf(answer: Pick<Answer, 'status' | 'body'>): string {
   const body = Buffer.from(answer.body);
   const message = jsonFields(body)?.['message'];
   return typeof message === 'string' ? message : `status ${answer.status} ${body.toString().slice(0, 200)}`;

@@ -1,4 +1,4 @@
-import { hasCode } from '../../base/system_errors.ts';
+import { isNoDescriptor } from '../../base/system_errors.ts';
 import { bufferPool } from '../../base/bytes/buffer_pool.ts';
 import type { MemoryPlan } from '../config/memory.ts';
 import { fullCollection, releaseIdleMemory } from './idle_memory.ts';
@@ -58,7 +58,7 @@ function residentBytes(): number {
     return process.memoryUsage.rss();
   } catch (error) {
     // Linux tells it in a file, which a process without free descriptors can't open. The peak needs none.
-    if (hasCode(error, 'EMFILE') || hasCode(error, 'ENFILE')) return 1024 * process.resourceUsage().maxRSS;
+    if (isNoDescriptor(error)) return 1024 * process.resourceUsage().maxRSS;
     throw error;
   }
 }

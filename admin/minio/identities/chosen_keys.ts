@@ -1,7 +1,6 @@
 /** The rules for an access key whose ID or secret the caller chooses. mc chooses all of them. */
 import { isExampleKey } from '../../../auth/example_keys.ts';
-import { isPossibleKeyId } from '../../../iam/store/key_pair.ts';
-import type { NewKey } from '../../../iam/store/key_pair.ts';
+import { isPossibleKeyId, type NewKey } from '../../../iam/store/key_pair.ts';
 import { importableKeyId, importableSecret } from '../../../iam/store/path_names.ts';
 import type { MinioCall } from '../call.ts';
 import { badRequest } from '../refusals.ts';

@@ -5,7 +5,7 @@ import { exitCodes, UsageError } from '../../../server/errors.ts';
 import type { Call } from '../../cli/call.ts';
 import { columns } from '../../cli/columns.ts';
 import { follow } from '../../cli/follow.ts';
-import { AdminClient } from '../client/admin_client.ts';
+import { AdminClient, change } from '../client/admin_client.ts';
 
 /** `s3d admin tier add`. */
 export async function addTier(call: Call): Promise<void> {
@@ -116,26 +116,23 @@ export async function recallTier(call: Call): Promise<number> {
 }
 
 /** `s3d admin tier resume`. */
-export async function resumeTier(call: Call): Promise<void> {
+export function resumeTier(call: Call): Promise<void> {
   const name = call.arg(0);
-  const answer = await (await AdminClient.open(call)).call('POST /tiers/{name}/resume', { path: { name } });
-  call.output.result(answer, `tier ${name} takes content again, from the next pass of the lifecycle rules`);
+  const done = `tier ${name} takes content again, from the next pass of the lifecycle rules`;
+  return change(call, 'POST /tiers/{name}/resume', { path: { name }, done });
 }
 
 /** `s3d admin tier take-over`. */
-export async function takeOverTier(call: Call): Promise<void> {
+export function takeOverTier(call: Call): Promise<void> {
   const name = call.arg(0);
-  const answer = await (
-    await AdminClient.open(call)
-  ).call('POST /tiers/{name}/take-over', { path: { name } });
-  call.output.result(answer, `this store owns tier ${name}, and deletes there what it doesn't need`);
+  const done = `this store owns tier ${name}, and deletes there what it doesn't need`;
+  return change(call, 'POST /tiers/{name}/take-over', { path: { name }, done });
 }
 
 /** `s3d admin tier remove`. */
-export async function removeTier(call: Call): Promise<void> {
+export function removeTier(call: Call): Promise<void> {
   const name = call.arg(0);
-  const answer = await (await AdminClient.open(call)).call('DELETE /tiers/{name}', { path: { name } });
-  call.output.result(answer, `tier ${name} was removed`);
+  return change(call, 'DELETE /tiers/{name}', { path: { name }, done: `tier ${name} was removed` });
 }
 
 async function findTier(client: AdminClient, name: string): Promise<DescribedTier | undefined> {

@@ -1,16 +1,8 @@
 import { readWhole } from '../../../base/bytes/read_whole.ts';
+import type { Endpoint } from '../../../server/process/dial.ts';
 import { bodyOf } from '../../../transport/bodies.ts';
 import { TransportError } from '../../../transport/errors.ts';
 import type { Handlers, Peer } from '../../../transport/transport.ts';
-
-/** Port of a shard node or replica. `s3d recover` listens on these, because firewalls and certificates allow them. */
-export interface Endpoint {
-  readonly host: string;
-  readonly port: number;
-  readonly peer: string;
-  /** Name in the host's certificate, if that lacks `peer`. */
-  readonly certifiedAs?: string | undefined;
-}
 
 /** `serving`: the host runs s3d as a server. */
 export type Contact<Answer> =

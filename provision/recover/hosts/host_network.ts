@@ -6,6 +6,7 @@ import { readIfPresent } from '../../../server/certificates/files.ts';
 import { parseFlags } from '../../../server/config/flags.ts';
 import { addressOf, replicaListPath } from '../../../server/database/discovery.ts';
 import { UsageError } from '../../../server/errors.ts';
+import { nodeEndpoint, type Endpoint } from '../../../server/process/dial.ts';
 import { databaseDriver } from '../../../server/process/transport_driver.ts';
 import { ListenError } from '../../../transport/listen_any.ts';
 import { dialPeer } from '../../../transport/peer.ts';
@@ -13,7 +14,6 @@ import { listenTransport } from '../../../transport/server.ts';
 import type { Handlers, Peer, TransportServer } from '../../../transport/transport.ts';
 import { ownMembers } from '../../plan/store_plan.ts';
 import type { Host } from '../host.ts';
-import type { Endpoint } from './host_links.ts';
 
 export type ClusterHost = Host & { readonly name: string };
 
@@ -24,7 +24,10 @@ export interface HostNetwork {
   /** The replica list that the host remembers. */
   readonly list: ReplicaList | undefined;
   readonly dial: (endpoint: Endpoint) => Peer;
-  /** Listens on all ports of the host's nodes and replicas, which also keeps s3d from starting meanwhile. */
+  /**
+   * Listens on all ports of the host's nodes and replicas, because firewalls and certificates allow them.
+   * That also keeps s3d from starting meanwhile.
+   */
   listen(handlers: readonly Handlers[]): Promise<void>;
   close(): Promise<void>;
 }
@@ -51,12 +54,12 @@ export async function openNetwork(options: NetworkOptions, host: ClusterHost): P
   const common = { driver: databaseDriver(config), clusterId, secret, tls };
   const list = decodeReplicaList(Buffer.from((await textOf(host, replicaListPath(config))) ?? ''));
   const configured = [
-    ...config.nodes.map((node) => ({ ...nodeEndpoint(node), bind: node.bind })),
+    ...config.nodes.map((node) => ({ ...nodeEndpoint(node, node.beside), bind: node.bind })),
     ...config.db.map((db) => ({ ...replicaEndpoint(addressOf(db)), bind: db.bind })),
   ];
   // The operator may have given the hosts of the config new addresses.
   const remembered = [
-    ...(sealed?.members ?? []).map(nodeEndpoint),
+    ...(sealed?.members ?? []).map((member) => nodeEndpoint(member)),
     ...(list?.replicas ?? []).map(replicaEndpoint),
   ].filter(({ peer }) => !configured.some((one) => one.peer === peer));
   const own = ownMembers(configured, name);
@@ -80,16 +83,6 @@ export async function openNetwork(options: NetworkOptions, host: ClusterHost): P
       await Promise.all(servers.map((server) => server.close()));
     },
   };
-}
-
-function nodeEndpoint(node: {
-  readonly id: number;
-  readonly host: string;
-  readonly port: number;
-  readonly beside?: number | undefined;
-}): Endpoint {
-  const { id, host, port, beside } = node;
-  return { host, port, peer: `node-${id}`, certifiedAs: `node-${beside ?? id}` };
 }
 
 function replicaEndpoint(replica: DbAddress): Endpoint {

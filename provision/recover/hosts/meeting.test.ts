@@ -1,9 +1,10 @@
 import { beforeEach, expect, onTestFinished, test } from 'vitest';
+import type { Endpoint } from '../../../server/process/dial.ts';
 import { dialPeer } from '../../../transport/peer.ts';
 import { listenTransport } from '../../../transport/server.ts';
 import { PipeNetwork } from '../../../transport/testing/pipe.ts';
 import type { Handlers } from '../../../transport/transport.ts';
-import { HostLinks, type Endpoint } from './host_links.ts';
+import { HostLinks } from './host_links.ts';
 import { Meeting } from './meeting.ts';
 
 let network: PipeNetwork;

@@ -2,8 +2,9 @@ import { randomUUID } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import { sleep } from '../../../base/time/clock.ts';
 import { UsageError } from '../../../server/errors.ts';
+import type { Endpoint } from '../../../server/process/dial.ts';
 import type { Handlers } from '../../../transport/transport.ts';
-import { answering, type Contact, type Endpoint, type HostLinks } from './host_links.ts';
+import { answering, type Contact, type HostLinks } from './host_links.ts';
 
 interface MeetingOptions {
   readonly self: string;

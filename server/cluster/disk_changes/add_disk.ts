@@ -13,9 +13,8 @@ import {
 } from '../../../backend/distributed/members/members.ts';
 import { sleep } from '../../../base/time/clock.ts';
 import type { Stamp } from '../../../shards/errors.ts';
-import { adminAddress } from '../../config/roles.ts';
 import { movePort } from '../../config/port_shift.ts';
-import { anchorOf, type NodeConfig } from '../../config/roles.ts';
+import { adminAddress, anchorOf, type NodeConfig } from '../../config/roles.ts';
 import { UsageError } from '../../errors.ts';
 import type { ProcessContext } from '../../process/context.ts';
 import { isTaken } from '../../process/listener_failure.ts';
