@@ -93,7 +93,7 @@ const floors = {
   ],
 };
 
-/** What each top folder may import. `cmd` may import all. */
+/** What each top folder may import. */
 const allowed = {
   base: [],
   console: ['base', 'admin'],
@@ -105,11 +105,14 @@ const allowed = {
   backend: ['base', 's3db', 'shards'],
   s3: ['base', 'auth', 'backend'],
   iam: ['base', 'auth', 'backend', 's3db'],
-  admin: ['base', 'auth', 'backend', 's3db', 's3', 'iam'],
-  server: ['base', 'auth', 'transport', 'wal', 'shards', 's3db', 'backend', 's3', 'iam', 'admin'],
+  control: ['base', 'auth', 'backend', 's3db', 's3', 'iam'],
+  admin: ['base', 'auth', 'backend', 's3db', 's3', 'iam', 'control'],
+  server: ['base', 'auth', 'transport', 'wal', 'shards', 's3db', 'backend', 's3', 'iam', 'control', 'admin'],
 };
+allowed.provision = [...allowed.server, 'server'];
+allowed.cmd = [...allowed.provision, 'provision'];
 
-const code = [...Object.keys(allowed), 'cmd'];
+const code = Object.keys(allowed);
 const isTest = '\\.test\\.ts$|/testing/';
 
 /** @type {import('dependency-cruiser').IConfiguration} */
@@ -148,10 +151,17 @@ module.exports = {
     },
     {
       name: 'commands-import-types',
-      comment: 'a command may import only the types of an api.ts, so that it loads no schemas',
+      comment: 'a command may import only the types of an api.ts or shapes.ts, so that it loads no schemas',
       severity: 'error',
       from: { path: '^cmd/', pathNot: isTest },
-      to: { path: '^admin.*/api\\.ts$', dependencyTypesNot: ['type-only'] },
+      to: { path: '^(admin.*/api|control/.*/shapes)\\.ts$', dependencyTypesNot: ['type-only'] },
+    },
+    {
+      name: 'commands-open-no-storage',
+      comment: 'a command parses, asks and prints; work on stored data belongs in provision/ or server/',
+      severity: 'error',
+      from: { path: '^cmd/', pathNot: isTest },
+      to: { path: '^(shards|wal|s3db/state)/' },
     },
     {
       name: 'no-tests-from-code',
