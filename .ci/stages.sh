@@ -117,8 +117,8 @@ run_stages() {
 
 checkout_state() {
   local changes
-  changes=$(git status --porcelain)
-  echo "$(git rev-parse --short=8 HEAD)${changes:+ with uncommitted changes}"
+  changes=$(git status --porcelain && git diff HEAD)
+  echo "$(git rev-parse --short=8 HEAD)${changes:+ with uncommitted changes ($(sha1sum <<< "$changes" | cut -c -8))}"
 }
 
 # Waits until a stage has ended or missed its deadline. Sets `ended` to its name, and its result.
@@ -227,7 +227,7 @@ has_failed() {
 
 # Prints one line with what has passed, failed and not run. A slice has passed only if all its stages and the setup have.
 verdict() {
-  local slice name skipped passed='' failed='' unfinished='' left_out=''
+  local slice name skipped passed='' failed='' unfinished='' left_out='' trouble=''
   for name in "${names[@]}"; do
     if has_failed "$name"; then failed+=" $name"; elif [ "${results[$name]:-}" != passed ]; then unfinished+=" $name"; fi
   done
@@ -241,7 +241,8 @@ verdict() {
   skipped=$(awk '!/^  / { listed = /^skipped tests:$/; next } listed { n++ } END { print n }' $logs/*.log)
   local not_run="${unfinished:+; stages$unfinished}${left_out:+; slices$left_out}"
   not_run+="${skipped:+; skipped tests ($skipped, listed above)}${other_targets:+; make $other_targets}"
-  echo "$subject:${failed:+ FAILED:$failed.} Passed:${passed:- nothing}.${not_run:+ Not run:${not_run#;}.}"
+  if [ -n "$failed" ]; then trouble=" FAILED:$failed."; elif [ -n "$unfinished" ]; then trouble=' INTERRUPTED.'; fi
+  echo "$subject:$trouble Passed:${passed:- nothing}.${not_run:+ Not run:${not_run#;}.}"
 }
 
 say() {

@@ -93,7 +93,7 @@ describe('the stages of CI', () => {
 
   it('have not passed if the run is interrupted', () => {
     const stage = `stage a cut 5 '*' "kill $$; sleep 600"`;
-    expect(run(stage, '--full')).toEqual([1, 'HEAD: Passed: gate b. Not run: stages cut.']);
+    expect(run(stage, '--full')).toEqual([1, 'HEAD: INTERRUPTED. Passed: gate b. Not run: stages cut.']);
   });
 
   it('count the skipped tests', () => {
@@ -103,7 +103,8 @@ describe('the stages of CI', () => {
 
   it('speak for the commit only if the checkout is unchanged', () => {
     expect(run(`stage a edits 5 '' 'touch new'`, '--full')[1]).toMatch(/^HEAD, changed during the run:/);
-    expect(run('', '--full')[1]).toMatch(/^HEAD with uncommitted changes:/);
+    expect(run('', '--full')[1]).toMatch(/^HEAD with uncommitted changes \(\w+\):/);
+    expect(run(`stage a edits 5 '' 'echo >> .gitignore'`, '--full')[1]).toContain('changed during the run');
   });
 
   it('refuse unknown names before anything runs', () => {
