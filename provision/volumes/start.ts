@@ -18,8 +18,9 @@ export async function prepareStore(
 ): Promise<PreparedStore> {
   const { volumes } = settings;
   if (volumes.kind === 'folders') return prepareMachine(settings, { paths: volumes.paths, say });
-  const { prepareHost } = await import('./cluster/prepare_host.ts');
-  return prepareHost(settings, { volumes: volumes.disks, say, mayJoin });
+  return import('./cluster/prepare_host.ts').then(({ prepareHost }) =>
+    prepareHost(settings, { volumes: volumes.disks, say, mayJoin }),
+  );
 }
 
 /**
