@@ -34,12 +34,21 @@ describe('http3', () => {
     const asServer = vi.spyOn(fields, 'sendAsServer');
     const asClient = vi.spyOn(fields, 'sendAsClient');
     const handle = vi.spyOn(fields, 'handle');
+    const http2Server = vi.spyOn(fields, 'http2Server');
+    const http2Session = vi.spyOn(fields, 'http2Session');
     const http2Stream = vi.spyOn(fields, 'http2Stream');
     const stopMetrics = vi.spyOn(fields, 'stopMetrics');
     onTestFinished(() => void vi.restoreAllMocks());
     const { port } = await rig.serve({ echo });
     await rig.dial(port, { driver: http2Driver }).call('echo', {}, { deadlineMs: 60_000 });
     expect(http2Stream.mock.results[0]?.value).toHaveProperty('respond');
+    // No chunk has reached the library's wrapper.
+    expect(
+      http2Stream.mock.calls.filter(([wrapper]) => wrapper.readableLength > 0 || wrapper.readableDidRead)
+        .length,
+    ).toBe(0);
+    expect(http2Server.mock.results[0]?.value).toHaveProperty('updateSettings');
+    expect(http2Session.mock.results[0]?.value).toHaveProperty('goaway');
     expect(stopMetrics.mock.calls[0]?.[0]).toHaveProperty('_metricsTimer', null);
 
     const peer = rig.dial(port, { driver: http3Driver });

@@ -1,9 +1,13 @@
 /** The commands against a real store, which is its own remote. */
+import { once } from 'node:events';
 import { readFile, writeFile } from 'node:fs/promises';
+import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { createServer } from 'node:tls';
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { startAdminStore, type AdminStore } from '../../../tests/integration/api/store.ts';
 import { otherKeys, testRegion } from '../../../tests/harness/test_config.ts';
+import { TestAuthority } from '../../../transport/testing/certificates.ts';
 import { runInProcess } from '../testing/run_in_process.ts';
 
 const secret = otherKeys.secretAccessKey;
@@ -62,4 +66,22 @@ it.each([
   const output = await add('refused', options);
   expect(output).toContain(message);
   expect(output).not.toContain(secret);
+});
+
+it.each([
+  ['expired', '2001-01-01', "renew the remote's certificate"],
+  ['early', '2049-01-01', "correct this host's clock"],
+  ['misnamed', Date.now(), 'use a host name in the endpoint'],
+])('explains a wrong certificate: %s', async (name, issuedAt, advice) => {
+  const authority = new TestAuthority();
+  vi.setSystemTime(issuedAt);
+  const tls = authority.issue('other.test');
+  vi.useRealTimers();
+  const server = createServer(tls).listen(0, '127.0.0.1');
+  onTestFinished(() => void server.close());
+  await once(server, 'listening');
+  const caFile = join(store.config.directory, 'other-ca.pem');
+  await writeFile(caFile, authority.ca);
+  const endpoint = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  expect(await add(name, { flags: ['-endpoint', endpoint, '-ca', caFile] })).toContain(advice);
 });
