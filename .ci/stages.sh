@@ -1,6 +1,7 @@
 # Runs the stages that .ci/run declares, each as soon as it may, with its output in artifacts/ci/NAME.log.
 # Needs bash and Linux.
 usage='usage: .ci/run [-k] [--new-seeds] [--full | --slice NAME...] [--list]
+Runs the gate and the slice of this commit. It needs root, and installs packages; CONTRIBUTING.md describes the slices.
   --slice NAME  runs only this slice, or the gate for "gate"; it may be repeated
   --full        runs the gate and all slices
   --new-seeds   draws new seeds instead of those of the commit
