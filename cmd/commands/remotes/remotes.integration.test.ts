@@ -1,6 +1,7 @@
 /** The commands against a real store, which is its own remote. */
 import { once } from 'node:events';
 import { readFile, writeFile } from 'node:fs/promises';
+import { createServer as createPlainServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { createServer } from 'node:tls';
@@ -84,4 +85,16 @@ it.each([
   await writeFile(caFile, authority.ca);
   const endpoint = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
   expect(await add(name, { flags: ['-endpoint', endpoint, '-ca', caFile] })).toContain(advice);
+});
+
+it('explains a wrong scheme', async () => {
+  const server = createPlainServer().listen(0, '127.0.0.1');
+  onTestFinished(() => void server.close());
+  await once(server, 'listening');
+  const plain = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  expect(await add('plain', { flags: ['-endpoint', plain] })).toContain("doesn't speak TLS");
+
+  server.on('request', (request) => request.socket.destroy());
+  const flags = ['-endpoint', plain.replace('https', 'http'), '-ca', 'system'];
+  expect(await add('secure', { flags })).toContain('may expect https://');
 });
