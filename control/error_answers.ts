@@ -1,4 +1,4 @@
-/** What administrators and a paired site are told of an error. */
+/** Turns errors into answers for administrators and for a paired site. */
 import { AuthError, StepsExceededError } from '../auth/errors.ts';
 import { TierRefusedError } from '../backend/engine/tiers/tiers.ts';
 import { BackendError, type BackendErrorCode } from '../backend/errors.ts';

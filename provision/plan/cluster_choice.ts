@@ -17,7 +17,7 @@ export interface Hardware {
   readonly racks?: ReadonlyMap<string, string>;
 }
 
-/** What is chosen for a cluster, by `s3d init` or `s3d server`. */
+/** The layout that `s3d init` or `s3d server` has chosen for a cluster. */
 export interface ClusterChoice extends Hardware {
   readonly code: CodeShape;
   /** Number of database voters. `databasePlaces` says where they run. */

@@ -4,7 +4,7 @@ import type { Layout } from './layout.ts';
 import type { RecoverOptions } from './options.ts';
 import type { Source } from './source.ts';
 
-/** What a recovery is going to do on this host. */
+/** The plan of a recovery on this host. */
 export interface Planned {
   readonly host: Host;
   readonly layout: Layout;
@@ -22,7 +22,7 @@ export interface Recovered extends Planned {
   /** List of the versions that can't be read. In a cluster, it is on the builder. */
   readonly file?: string | null;
   readonly cluster?: { readonly hosts: readonly string[]; readonly builder: string };
-  /** What to do besides starting s3d. */
+  /** The operator's next steps, besides starting s3d. */
   readonly advice: readonly string[];
 }
 

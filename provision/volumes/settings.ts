@@ -33,7 +33,7 @@ interface MasterKey {
   readonly encryptsAll: boolean;
 }
 
-/** What the operator has chosen for the store of an `s3d server`. */
+/** The operator's settings for the store of an `s3d server`. */
 export interface VolumeSettings {
   readonly volumes: Volumes;
   readonly address: ListenAddress;
@@ -49,7 +49,7 @@ export interface VolumeSettings {
   readonly parity: { readonly name: string; readonly shards: number } | undefined;
   readonly buckets: readonly DefaultBucket[];
   readonly masterKey: MasterKey | undefined;
-  /** What the operator accepts about a move from MinIO's disks. */
+  /** The risks that the operator accepts in a move from MinIO's disks. */
   readonly accepts: Readonly<Record<'unreadable' | 'noRoom' | 'missingDisks', boolean>>;
   /** Tables that the operator adds to the config. */
   readonly extra: Tables;

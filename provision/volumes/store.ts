@@ -102,7 +102,7 @@ export function placeDisks(
     .sort((a, b) => a.position - b.position);
 }
 
-/** What all store files of a store have in common. */
+/** The fields that are equal in all store files of a store. */
 interface Recorded {
   readonly secrets: Secrets;
   readonly count: number;

@@ -1,5 +1,5 @@
 /**
- * What a paired site does with all that the backend stores about a bucket. Only the texts of table.ts travel, so a setting
+ * Says for each stored field and row of a bucket if a paired site gets it. Only the texts of table.ts travel, so a setting
  * that is stored in another way stays at its site. A new field or row doesn't compile until it is named here.
  */
 import type { LoadedBucket } from '../../backend/engine/bucket_settings.ts';

@@ -1,4 +1,4 @@
-/** What the engine knows of a pair of sites. control/sites/README.md describes the pair, and FORMAT.md beside it the rows. */
+/** The engine's view of a pair of sites. control/sites/README.md describes the pair, and FORMAT.md beside it the rows. */
 import { given } from '../../../base/given.ts';
 import type { BucketSetting } from '../../backend.ts';
 import type { RemoteUses } from '../../remotes/remote.ts';
