@@ -63,8 +63,9 @@ cluster: $(WASM) ## eight processes on this machine from cluster.toml (or CLUSTE
 .PHONY: test integration e2e check check-wasm check-source docs-check clients
 TEST_OPTIONS := $(addprefix S3D_TEST_SEED=,$(SEED)) S3D_TEST_SHORT=$(SHORT)
 
-test: $(WASM) ## unit, contract and simulator tests, without processes or sockets; SEED=n gives the property tests other inputs
-	$(TEST_OPTIONS) vitest run --project 'unit*'
+test: $(WASM) ## unit, contract and simulator tests, without processes or sockets; ALL=1 adds the long ones, SEED=n gives the property tests other inputs
+	$(TEST_OPTIONS) S3D_TEST_QUICK=$(if $(ALL),,1) vitest run --project 'unit*'
+	$(if $(ALL),,@echo "Not run: the files in tests/runner/long_tests.ts; 'make test ALL=1' includes them.")
 
 integration: $(WASM) ## tests with sockets, processes and real timeouts; it skips a few until 'make clients' has run. ONLY=PATH selects
 	PATH="$(CURDIR)/artifacts/clients/venv/bin:$$PATH" $(TEST_OPTIONS) vitest run --project 'integration*' $(ONLY)

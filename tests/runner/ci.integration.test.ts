@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { filesOfSlice, slices } from '../e2e/slices.ts';
+import { longTests } from './long_tests.ts';
 import { filesOf, root } from './tiers.ts';
 
 describe('.ci/run --full', () => {
@@ -13,6 +14,11 @@ describe('.ci/run --full', () => {
     const names = [...stages().matchAll(/make e2e SLICE=(\S+)/g)].map(([, name]) => name!);
     expect(names.toSorted()).toEqual(Object.keys(slices).toSorted());
     expect(names.flatMap(filesOfSlice).toSorted()).toEqual(filesOf('e2e').toSorted());
+  });
+
+  it('runs the long unit tests in the gate', () => {
+    expect(stages()).toMatch(/^gate +test +make test ALL=1 /m);
+    expect(filesOf('unit')).toEqual(expect.arrayContaining([...longTests]));
   });
 
   it('has the slices that CONTRIBUTING.md describes', () => {
