@@ -3,7 +3,7 @@ import { filesOf } from '../runner/tiers.ts';
 
 /** Names of test files without `.test.ts`. A name that ends with a slash stands for all tests in that folder. */
 export const slices: Readonly<Record<string, readonly string[]>> = {
-  // These try each promise of docs/internals/testing.md, on both backends.
+  // These try each promise of docs/internals/testing.md, and a served directory.
   gate: ['failures', 'row_cache', 'audit', 'disks', 'filesystem'],
   access: [
     'apply',
