@@ -1,3 +1,4 @@
+import { dialects } from '../base/dialect/dialect.ts';
 import type { Logger } from '../base/logger.ts';
 import { randomBytes } from 'node:crypto';
 import { Hono } from 'hono';
@@ -44,6 +45,8 @@ export interface S3AppOptions {
   readonly accounts: AccountDirectory;
   /** Accounts whose users can be allowed to replicate to remotes. Default: none. */
   readonly adminAccounts?: readonly string[];
+  /** Returns the store's dialect. Default: `aws`. */
+  readonly dialect?: Services['dialect'];
   /** Region that requests must be signed for. */
   readonly region: string;
   /** Whether signatures and new buckets may name another region. Default: false. */
@@ -118,6 +121,7 @@ export function createS3App(options: S3AppOptions): S3App {
     credentials: options.credentials,
     accounts: options.accounts,
     adminAccounts: options.adminAccounts ?? [],
+    dialect: options.dialect ?? (() => dialects.aws),
     policies: accessPolicies(),
     signIn: options.signIn,
     cors: new CorsRules(options.corsOrigins),

@@ -1,3 +1,4 @@
+import type { Dialect } from '../base/dialect/dialect.ts';
 import type { SignInFacts } from '../auth/policy/warnings.ts';
 import type { Logger } from '../base/logger.ts';
 import type { RequestClient, TlsSession } from '../base/http/request_client.ts';
@@ -30,6 +31,8 @@ export interface Services {
   readonly accounts: AccountDirectory;
   /** Accounts of the config's administrators, to which the remotes belong. */
   readonly adminAccounts: readonly string[];
+  /** Returns the store's dialect, which can change while it runs. */
+  readonly dialect: () => Dialect;
   readonly policies: Policies;
   /** Returns the present providers and their claims, for warnings about policies. */
   readonly signIn?: (() => SignInFacts) | undefined;

@@ -1,3 +1,4 @@
+import type { Dialect } from '../../base/dialect/dialect.ts';
 import type { LRUCache } from 'lru-cache';
 import type { Logger } from '../../base/logger.ts';
 import { BackendError, type BackendErrorCode } from '../errors.ts';
@@ -44,11 +45,11 @@ export interface EngineContext {
   /**
    * Resolves if every process of the store can read this format version. 3 has foreign versions, remote content,
    * replication and transitions; 5 has what guards them against each other; 6 has blocked encryption types;
-   * 7 has the archive on the disks, and disks, replicas and codes that change at run time; 8 has watches.
+   * 7 has the archive on the disks, and disks, replicas and codes that change at run time; 8 has watches; 10 has dialects.
    * Call it before the first such row or setting is written.
    * @throws BackendError ServiceUnavailable
    */
-  readonly requireFormat: (version: 3 | 5 | 6 | 7 | 8 | 9) => Promise<void>;
+  readonly requireFormat: (version: 3 | 5 | 6 | 7 | 8 | 9 | 10) => Promise<void>;
   /** Compresses and encrypts content on its way to `data` and reverses this when reading. */
   readonly vault: Vault;
   readonly protection: ProtectionContext;
@@ -63,6 +64,8 @@ export interface EngineContext {
   readonly settingTexts: LRUCache<string, string>;
   readonly lockClock: LockClock;
   readonly lifecycleRules: LifecycleRules;
+  /** Returns the store's dialect, which can change while it runs. */
+  readonly dialect: () => Dialect;
   readonly region: string;
   /** Name of this process in the rows of leases. */
   readonly holder: string;

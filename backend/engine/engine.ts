@@ -1,3 +1,4 @@
+import { dialects } from '../../base/dialect/dialect.ts';
 import { LRUCache } from 'lru-cache';
 import type { Job } from '../../base/async/job.ts';
 import { given } from '../../base/given.ts';
@@ -107,6 +108,8 @@ export interface EngineOptions {
   readonly retainedBackups?: RetainedBackups;
   /** Returns the maximum size of a new object. Absent or 0: only the limits of S3 apply. */
   readonly maxObjectBytes?: () => number;
+  /** Returns the store's dialect. Default: `aws`. */
+  readonly dialect?: EngineContext['dialect'] | undefined;
   /** Buckets from the configuration. Missing ones are created before the engine serves requests. */
   readonly buckets?: readonly ConfiguredBucket[];
   /**
@@ -364,6 +367,7 @@ async function openContext(
     randomBytes: random,
     sleep,
     requireMetadataRoom: options.requireMetadataRoom,
+    dialect: options.dialect ?? (() => dialects.aws),
     maxObjectBytes: () => options.maxObjectBytes?.() || Infinity,
     wakeGarbage: () => garbage.wake(),
     lifecycleRules: new LifecycleRules(),

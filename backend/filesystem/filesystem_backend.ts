@@ -41,6 +41,7 @@ export interface FilesystemBackendOptions extends Pick<
   readonly runBytes?: number | undefined;
   /** Returns the maximum size of a new object. Absent or 0: only the limits of S3 apply. */
   readonly maxObjectBytes?: () => number;
+  readonly dialect?: EngineOptions['dialect'];
   /** Interval between two garbage collections. Default: a tenth of `gcDelayMs`, from 5 s to a minute. */
   readonly garbageIntervalMs?: number;
   /** Region of the buckets that are created at the start. */
@@ -222,6 +223,7 @@ function engineOptions(options: ServerOptions): Omit<EngineOptions, 'state' | 'd
     region: options.region,
     logger: options.logger,
     gcDelayMs: options.gcDelayMs ?? defaultGcDelayMs,
+    dialect: options.dialect,
     ...given({ garbageIntervalMs: options.garbageIntervalMs, maxObjectBytes: options.maxObjectBytes }),
     ...given({ readGcDelayMs: options.readGcDelayMs, remotes: options.remotes }),
     ...given({ storageClasses: options.storageClasses, hasOtherGateways: options.hasOtherGateways }),

@@ -1,3 +1,4 @@
+import { dialects, type Dialect } from '../../base/dialect/dialect.ts';
 import { nearest } from '../../base/text/nearest.ts';
 import { UsageError } from '../errors.ts';
 import type { Config } from './config.ts';
@@ -23,6 +24,10 @@ export class Settings {
 
   get current(): Config {
     return this.#current;
+  }
+
+  get dialect(): Dialect {
+    return process.env['S3D_DIALECT'] === 'minio' ? dialects.minio : dialects.aws;
   }
 
   /** Reasons why stored values aren't in effect in this process, by their keys. */

@@ -24,6 +24,7 @@ export async function openGatewayEngine<Opened extends { readonly engine: Engine
       logger,
       clock,
       holder,
+      dialect: () => settings.dialect,
       maxObjectBytes: () => settings.current.objects.max_object_size,
       lifecycle: { debugDayMs: config.lifecycle.debug_day, transitionRate: config.lifecycle.transition_rate },
       storageClasses: config.storage_classes.map(({ name }) => name),

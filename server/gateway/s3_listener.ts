@@ -66,6 +66,7 @@ export function openS3App(
     credentials,
     accounts: credentials,
     adminAccounts: config.auth.filter(({ admin }) => admin).map((key) => key.account_id),
+    dialect: () => context.settings.dialect,
     region: config.region,
     anyRegion: config.any_region,
     corsOrigins: config.minio.cors_origins,

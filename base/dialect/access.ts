@@ -1,0 +1,7 @@
+import type { Subject } from './row.ts';
+
+export const access = {
+  title: 'Access',
+  differences: {},
+  deviations: {},
+} satisfies Subject;

@@ -1,0 +1,7 @@
+import type { Subject } from './row.ts';
+
+export const retention = {
+  title: 'Deletion, versions and lifecycle',
+  differences: {},
+  deviations: {},
+} satisfies Subject;

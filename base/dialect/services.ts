@@ -1,0 +1,7 @@
+import type { Subject } from './row.ts';
+
+export const services = {
+  title: 'Events and sign-in',
+  differences: {},
+  deviations: {},
+} satisfies Subject;
