@@ -10,7 +10,7 @@ export const forwardedHeaders = ['x-forwarded-for', 'x-forwarded-proto', 'x-forw
 export type ForwardedHeader = (typeof forwardedHeaders)[number];
 
 /** Maximum number of trusted proxies that one request may pass. */
-const maxHops = 16;
+export const maxHops = 16;
 const hostAndPort = /^(?:[\w.-]{1,253}|\[[\da-f:.]{2,45}\])(?::\d{1,5})?$/i;
 
 interface Trust {
@@ -70,10 +70,14 @@ function valuesOf({ headers }: Pick<IncomingMessage, 'headers'>, name: Forwarded
 function nearestUntrusted(hops: readonly string[], isTrusted: Trust['isTrusted']): string | undefined {
   let address: string | undefined;
   for (const hop of hops.toReversed()) {
-    // Some load balancers add the client's port.
-    const [, ipv6, ipv4] = /^(?:\[(.+)\](?::\d+)?|([\d.]+):\d+)$/.exec(hop) ?? [];
-    address = canonicalAddress(ipv6 ?? ipv4 ?? hop);
+    address = addressOfHop(hop);
     if (!isTrusted(address)) return address;
   }
   return hops.length > maxHops ? undefined : address;
+}
+
+/** Returns the address in an entry of a proxy's header, if it has one. Some load balancers add the client's port. */
+export function addressOfHop(hop: string): string | undefined {
+  const [, ipv6, ipv4] = /^(?:\[(.+)\](?::\d+)?|([\d.]+):\d+)$/.exec(hop) ?? [];
+  return canonicalAddress(ipv6 ?? ipv4 ?? hop);
 }
