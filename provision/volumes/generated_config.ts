@@ -79,6 +79,7 @@ export function runFiles(
     ...commonTables,
     minio: {
       api: true,
+      ...(settings.hasPublicMetrics && { public_metrics: true }),
       cors_origins: settings.corsOrigins,
       disks: minioDisks,
       ...(masterKey && { key_file: join(run, 'minio.key') }),

@@ -45,6 +45,8 @@ export interface VolumeSettings {
   readonly domain: string | undefined;
   /** Origins of web pages that may use buckets without CORS rules. */
   readonly corsOrigins: readonly string[];
+  /** Whether MinIO's pages of metrics need no token. */
+  readonly hasPublicMetrics: boolean;
   /** Parity shards of the standard storage class. Undefined if the number of disks decides. */
   readonly parity: { readonly name: string; readonly shards: number } | undefined;
   readonly buckets: readonly DefaultBucket[];

@@ -190,6 +190,7 @@ export const configSchema = z.strictObject({
   minio: z
     .strictObject({
       api: z.boolean().default(false).describe("Serve MinIO's admin API, events and metrics on the S3 port"),
+      public_metrics: z.boolean().default(false).describe('Serve those metrics without a token'),
       cors_origins: z
         .array(z.string().regex(/^[^*?\s]*(?:\*[^*?\s]*)?$/, "expected an origin with at most one '*'"))
         .max(100)

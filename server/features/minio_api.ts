@@ -11,7 +11,8 @@ export const minioApi: Feature = {
     const { config, roles, clock } = gateway.context;
     const { credentials, loginThrottle } = gateway.identities;
     const remotes = { control: remoteControl(gateway), engine: gateway.engine };
-    const options = { ...admin, credentials, loginThrottle, clock, remotes, host: hostOf(roles, config) };
+    const metrics = { host: hostOf(roles, config), hasPublicMetrics: config.minio.public_metrics };
+    const options = { ...admin, ...metrics, credentials, loginThrottle, clock, remotes };
     let api: Promise<MinioAdminApi> | undefined;
     return {
       minioAdmin: async (request) => {

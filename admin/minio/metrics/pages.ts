@@ -11,6 +11,8 @@ export type MetricsOptions = AdminOptions &
   LoginOptions & {
     /** Name of this machine in the cluster. */
     readonly host: string;
+    /** Whether these pages need no token. The admin listener's `/metrics` needs one all the same. */
+    readonly hasPublicMetrics?: boolean;
   };
 
 /** What one address shows. */
@@ -42,7 +44,7 @@ export function metricsPages(
   const readShared = (): Promise<StoreFigures> =>
     (reading ??= readStore(options).finally(() => (reading = undefined)));
   return async (request) => {
-    await requireMetricsToken(request, options);
+    if (options.hasPublicMetrics !== true) await requireMetricsToken(request, options);
     const { generation, metrics, own, bucket } = select(request.rawPath);
     let figures: Promise<StoreFigures> | undefined;
     const sources = {

@@ -50,7 +50,7 @@ const rules: readonly Rule[] = [
   { name: /^NOTIFY_/, instead: `no events are sent there; ${extra('[[notifications]]')}` },
   { name: /^LOG(?:GER)?_/, instead: 's3d logs to its standard output' },
   { name: /^COMPRESS/, instead: extra('[compression]') },
-  { name: /^PROMETHEUS_/, instead: `metrics always need a token; ${extra('[admin] metrics_token_file')}` },
+  { name: /^PROMETHEUS_/, instead: "s3d's console keeps its own history of metrics" },
   { name: /^SERVER_URL$/, instead: extra('[proxy] s3_url') },
   { name: /^BROWSER_REDIRECT_URL$/, instead: extra('[admin] hosts') },
   { name: /^BROWSER_/, instead: "s3d's console has no such setting" },

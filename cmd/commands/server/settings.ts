@@ -54,6 +54,7 @@ export function readSettings(line: Line): ServerSettings {
     region: variables.get('SITE_REGION', 'REGION', 'REGION_NAME')?.value,
     domain: parseDomain(variables.get('DOMAIN')),
     corsOrigins: parseOrigins(variables.get('API_CORS_ALLOW_ORIGIN')),
+    hasPublicMetrics: variables.get('PROMETHEUS_AUTH_TYPE')?.value.toLowerCase() === 'public',
     parity: parseParity(variables.get('STORAGE_CLASS_STANDARD')),
     buckets: parseDefaultBuckets(variables.get('DEFAULT_BUCKETS')),
     masterKey: readMasterKey(variables),
