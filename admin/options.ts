@@ -40,6 +40,8 @@ export interface AdminOptions {
   readonly directory?: Directory | undefined;
   /** The keys of the config, and the time. If absent, there is no route that explains decisions. */
   readonly access?: { readonly configured: readonly Credential[]; readonly clock: () => number } | undefined;
+  /** Whether mc and MinIO's exports may give users well-known secrets, whatever the root password is. */
+  readonly allowsExampleKeys?: boolean | undefined;
   /** Returns the present providers and their claims, for warnings about policies. */
   readonly signIn?: (() => SignInFacts) | undefined;
   readonly policySurvey?: PolicySurvey | undefined;

@@ -1,3 +1,4 @@
+import { refusePublicUse, type PrivateCheck } from './example_keys.ts';
 import {
   algorithmRefused,
   type PresignedClaim,
@@ -38,6 +39,7 @@ const tokenName = 'x-amz-security-token';
 /** Options of `authenticate`. */
 export interface AuthenticateOptions {
   readonly credentials: CredentialStore;
+  readonly isPrivate?: PrivateCheck | undefined;
   /** The current time in milliseconds since 1970. */
   readonly nowMs: number;
   /** Region that requests must be signed for. */
@@ -74,7 +76,9 @@ export async function authenticate(
   options: AuthenticateOptions,
 ): Promise<Authenticated> {
   const caller = await identify(request, options);
-  if (caller.kind === 'signed') options.credentials.noteUse?.(caller.credential, options.service);
+  if (caller.kind === 'anonymous') return caller;
+  refusePublicUse(caller.credential, options.isPrivate);
+  options.credentials.noteUse?.(caller.credential, options.service);
   return caller;
 }
 

@@ -1,6 +1,7 @@
 import { createHash, timingSafeEqual } from 'node:crypto';
 import type { Credential, CredentialStore } from './credentials.ts';
 import { AuthError } from './errors.ts';
+import { refusePublicUse, type PrivateCheck } from './example_keys.ts';
 
 /** Maximum length of a header value in characters; longer ones are refused. */
 const maxValueLength = 4096;
@@ -36,17 +37,18 @@ export function basicUser(authorization: string): string | undefined {
  * The response time reveals nothing about the id or the secret: only digests of equal length are compared, and an
  * unknown user takes as long as a wrong password.
  *
- * @throws AuthError `AccessDenied`, the same for every reason.
+ * @throws AuthError `AccessDenied`, the same for every wrong name or secret.
  */
 export async function authenticateBasic(
   authorization: string,
-  options: { credentials: CredentialStore },
+  options: { credentials: CredentialStore; isPrivate?: PrivateCheck },
 ): Promise<Credential> {
   const given = parseBasic(authorization);
   const credential = given === undefined ? undefined : await options.credentials.find(given.user);
   const expected = digest(credential?.secretAccessKey ?? '');
   const matches = timingSafeEqual(digest(given?.password ?? ''), expected);
   if (credential === undefined || !matches) throw new AuthError('AccessDenied', 'Access Denied');
+  refusePublicUse(credential, options.isPrivate);
   options.credentials.noteUse?.(credential, 's3d-admin');
   return credential;
 }

@@ -19,6 +19,8 @@ export interface Credential {
   readonly limits?: readonly Limit[];
   /** True if the user is an administrator and this credential is none. Bucket policies must see the same principal. */
   readonly isOfAdmin?: boolean;
+  /** True if everybody knows the secret, so that it proves something only from private networks. */
+  readonly isPrivateOnly?: true;
   /** True for the key of the other site of a pair. */
   readonly isSite?: true;
   /** Default: the user `displayName` of the account, without a path. */

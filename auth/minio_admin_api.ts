@@ -8,6 +8,8 @@ export interface MinioAdminRequest extends Omit<SignedRequest, 'headers'> {
   readonly headers: readonly (readonly [name: string, values: readonly string[]])[];
   /** Address of the client, if it is known. */
   readonly client: string | undefined;
+  /** Whether it is known to come from a private network. */
+  readonly isPrivate?: boolean;
   /** Whether the client uses TLS, to this server or to a trusted proxy. */
   readonly isSecure: boolean;
   readonly tls?: TlsSession | undefined;

@@ -1,10 +1,12 @@
 /** The port through which the S3 listener hands over the calls of IAM and STS, which use AWS's Query protocol. */
+import type { PrivateCheck } from './example_keys.ts';
 import type { Authenticated, SignedRequest } from './request.ts';
 
 export interface QueryRequest extends SignedRequest {
   readonly requestId: string;
   /** Address of the client, if it is known. */
   readonly client: string | undefined;
+  readonly isPrivate?: PrivateCheck | undefined;
   /** Whether the client uses TLS, to this server or to a trusted proxy. */
   readonly isSecure: boolean;
   /** Whether this process has signed the request, for the console. Nobody else has seen its headers then. */

@@ -2,6 +2,7 @@ import { visibleText } from '../base/text/visible_text.ts';
 import { isHelpFlag } from '../server/config/arguments.ts';
 import { completeCommands } from '../server/config/command_line.ts';
 import { UsageError } from '../server/errors.ts';
+import { fromMinioArguments, isNamedMinio } from './cli/minio_name.ts';
 import { requireConfig } from './commands/first_start.ts';
 import { parseFlags } from '../server/config/flags.ts';
 import { describeFailure, exitCodeOfServer } from '../server/process/start_failure.ts';
@@ -36,7 +37,10 @@ async function command(argv: readonly string[]): Promise<number> {
 }
 
 try {
-  process.exitCode = await main(process.argv.slice(2));
+  const argv = process.argv.slice(2);
+  const isMinio = isNamedMinio(process.env);
+  if (isMinio) process.env['S3D_DIALECT'] ||= 'minio';
+  process.exitCode = await main(isMinio ? fromMinioArguments(argv) : argv);
 } catch (error) {
   if (error instanceof UsageError) {
     for (const line of visibleText(completeCommands(error.message)).split('\n'))

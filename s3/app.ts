@@ -231,6 +231,7 @@ function callOf(
     scheme: exchange.scheme,
     tls: exchange.tls,
     remoteAddress: exchange.remoteAddress,
+    isPrivate: exchange.isPrivate,
     headers: exchange.headers,
     query,
     bucket: resource.bucket,

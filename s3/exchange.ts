@@ -1,3 +1,4 @@
+import type { PrivateCheck } from '../auth/example_keys.ts';
 import type { Dialect } from '../base/dialect/dialect.ts';
 import type { SignInFacts } from '../auth/policy/warnings.ts';
 import type { Logger } from '../base/logger.ts';
@@ -96,6 +97,7 @@ export interface Call {
   readonly tls: TlsSession | undefined;
   /** Address of the client; undefined if the app is called in process, or if a trusted proxy doesn't know it. */
   readonly remoteAddress: string | undefined;
+  readonly isPrivate?: PrivateCheck | undefined;
   readonly headers: RequestHeaders;
   readonly query: Query;
   readonly bucket: string;
@@ -189,6 +191,7 @@ export interface Exchange {
   readonly scheme: string;
   readonly tls: TlsSession | undefined;
   readonly remoteAddress: string | undefined;
+  readonly isPrivate?: PrivateCheck | undefined;
   headers: RequestHeaders;
   readonly body: ClientBody;
   readonly signal: AbortSignal;

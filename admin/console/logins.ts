@@ -1,5 +1,7 @@
 import type { Context } from 'hono';
 import { z } from 'zod';
+import { publicUseRefusal } from '../../auth/example_keys.ts';
+import { isPrivateRequest } from '../../base/http/private_clients.ts';
 import type { ExternalPerson } from '../../iam/store/people.ts';
 import { currentCredentials, type Credential } from '../../auth/credentials.ts';
 import { equalInConstantTime, sha256Hex } from '../../auth/signature.ts';
@@ -103,6 +105,8 @@ export class Logins {
     );
     const matches = equalInConstantTime(sha256Hex(secret), sha256Hex(credential?.secretAccessKey ?? ''));
     if (credential !== undefined && matches) {
+      if (credential.isPrivateOnly === true && !isPrivateRequest(this.#c.env.incoming))
+        throw this.#refusal({ accessKeyId }, publicUseRefusal);
       this.#count(accessKeyId, 'succeeded');
       return { credential };
     }

@@ -11,6 +11,7 @@ import {
 import { AuthError } from '../../auth/errors.ts';
 import { signedRequest, type PayloadCheck } from '../../auth/request.ts';
 import { parseAuthorizationHeader, querySignatureVersion } from '../../auth/signature_claim.ts';
+import { isPrivateRequest } from '../../base/http/private_clients.ts';
 import type { Logger } from '../../base/logger.ts';
 import { isListenersHost } from './listener_host.ts';
 import type { AdminOptions, Audience } from '../options.ts';
@@ -103,8 +104,12 @@ async function findCredential(
   | undefined
 > {
   const { authorization } = request.headers;
+  const isPrivate = (): boolean => isPrivateRequest(request);
   if (authorization !== undefined && isBasic(authorization)) {
-    return { credential: await authenticateBasic(authorization, options), payload: { kind: 'unsigned' } };
+    return {
+      credential: await authenticateBasic(authorization, { ...options, isPrivate }),
+      payload: { kind: 'unsigned' },
+    };
   }
   const signed = signedRequest(request);
   if (querySignatureVersion(queryParameters(signed.rawQuery)) !== undefined) {
@@ -121,6 +126,7 @@ async function findCredential(
   }
   const authenticated = await authenticate(signed, {
     credentials: options.credentials,
+    isPrivate,
     nowMs: options.clock(),
     region: options.region,
     service: isForS3 ? 's3' : adminService,

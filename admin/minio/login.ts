@@ -36,7 +36,13 @@ export async function logIn(
   const region = scope.region === '' ? '' : options.region;
   const caller = await authenticateCurrent(
     { ...request, headers },
-    { credentials, nowMs: options.clock(), region, service: 's3' },
+    {
+      credentials,
+      nowMs: options.clock(),
+      region,
+      service: 's3',
+      isPrivate: () => request.isPrivate === true,
+    },
   ).catch((error: unknown) => {
     if (error instanceof AuthError) return error;
     throw error;

@@ -31,6 +31,7 @@ export function minioUserRoutes(options: AdminOptions, hasMinioApi = false): Hon
       signIn: signIn?.(),
       rootUser: body.root_user,
       withAdmin: hasMinioApi,
+      allowsExampleKeys: options.allowsExampleKeys,
     });
     return {
       ...outcome.user,

@@ -1,4 +1,5 @@
 import type { Account, AccountDirectory, Credential, CredentialStore } from '../../auth/credentials.ts';
+import { privateIfKnown } from '../../auth/example_keys.ts';
 import { BackendError } from '../../backend/errors.ts';
 import { makeRoom } from '../../base/make_room.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
@@ -54,6 +55,8 @@ interface UserCredentialsOptions extends Pick<SourcesOptions, 'tokens' | 'hasPro
   readonly configured: { readonly credentials: CredentialStore; readonly accounts: AccountDirectory };
   readonly directory: StoredDirectory;
   readonly siteKeys: SiteKeys;
+  /** Whether stored keys with well-known secrets work only from private networks. */
+  readonly limitsKnownKeys?: boolean;
   readonly clock: () => number;
   readonly sealer: SecretSealer;
   /** Returns monotonic time in milliseconds. */
@@ -254,7 +257,8 @@ export class UserCredentials implements CredentialStore, AccountDirectory {
     const { accessKeyId, sealedSecret } = holder.key;
     const secretAccessKey = this.#options.sealer.open(Buffer.from(sealedSecret, 'base64'), accessKeyId);
     const incarnation = `${holder.user.id}/${holder.key.createdMs}`;
-    return Object.freeze({ accessKeyId, secretAccessKey, ...rights, incarnation });
+    const credential = { accessKeyId, secretAccessKey, ...rights, incarnation };
+    return Object.freeze(this.#options.limitsKnownKeys === true ? privateIfKnown(credential) : credential);
   }
 }
 

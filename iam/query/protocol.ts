@@ -134,6 +134,7 @@ async function signerOf(
     credentials: options.credentials,
     nowMs: options.clock(),
     region: options.region,
+    isPrivate: request.isPrivate,
     anyRegion: true,
     service,
     bodySha256,

@@ -82,6 +82,8 @@ export function runFiles(
       ...(settings.hasPublicMetrics && { public_metrics: true }),
       cors_origins: settings.corsOrigins,
       disks: minioDisks,
+      ...(settings.passwords.allowsWellKnown.inPrivate && { well_known_keys: true }),
+      ...(settings.passwords.allowsWellKnown.inPublic && { well_known_in_public: true }),
       ...(masterKey && { key_file: join(run, 'minio.key') }),
     },
     ...(buckets.length > 0 && { apply: { file: join(run, 'buckets.json'), keep_buckets: true } }),

@@ -14,8 +14,10 @@ export interface Passwords {
   readonly root: RootKey | undefined;
   /** The password before a change. */
   readonly old: string | undefined;
-  /** Whether the password is one that everybody knows, and the operator has accepted that. */
+  /** Whether the password is one that everybody knows. */
   readonly isWellKnown: boolean;
+  /** Whether well-known secrets are accepted for private addresses, as under the name `minio`, and for all. */
+  readonly allowsWellKnown: Readonly<Record<'inPrivate' | 'inPublic', boolean>>;
 }
 
 export interface ListenAddress {

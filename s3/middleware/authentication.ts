@@ -40,6 +40,7 @@ export async function identifyCaller(
     },
     {
       credentials: options.credentials,
+      isPrivate: exchange.isPrivate,
       nowMs: options.clock(),
       region: options.region,
       anyRegion: options.anyRegion === true || asksForRegion(exchange),

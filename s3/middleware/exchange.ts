@@ -1,5 +1,6 @@
 import type { MiddlewareHandler } from 'hono';
 import { randomBytes } from '../../base/bytes/random_bytes.ts';
+import { isPrivateAddress, isPrivateRequest } from '../../base/http/private_clients.ts';
 import { requestClient } from '../../base/http/request_client.ts';
 import type { Exchange, S3Env, Services } from '../exchange.ts';
 import { IncomingClientBody, WebClientBody } from '../http/client_body.ts';
@@ -42,6 +43,7 @@ export function beginExchange(options: ExchangeOptions): MiddlewareHandler<S3Env
         method: c.req.raw.method,
         target: splitTarget(c.env.target ?? url),
         remoteAddress: c.env.client?.address,
+        isPrivate: () => isPrivateAddress(c.env.client?.address),
         scheme: c.env.client?.scheme ?? (url.startsWith('https:') ? 'https' : 'http'),
         tls: c.env.client?.tls,
         headers: RequestHeaders.fromWeb(c.req.raw.headers),
@@ -59,6 +61,7 @@ export function beginExchange(options: ExchangeOptions): MiddlewareHandler<S3Env
         method: translated?.method ?? incoming.method ?? 'GET',
         target: splitTarget(c.env.target ?? incoming.url ?? '/'),
         remoteAddress: client.address,
+        isPrivate: () => isPrivateRequest(incoming),
         scheme: client.scheme,
         tls: client.tls,
         headers: translated?.headers ?? RequestHeaders.fromRaw(incoming.rawHeaders),

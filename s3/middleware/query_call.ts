@@ -32,6 +32,7 @@ export async function answerQueryCall(
     headers: exchange.headers.map,
     client: exchange.remoteAddress,
     isSecure: exchange.scheme === 'https',
+    isPrivate: exchange.isPrivate,
     isSignedHere,
     body: exchange.body,
     name: (operation) => {

@@ -196,6 +196,16 @@ export const configSchema = z.strictObject({
         .max(100)
         .default([])
         .describe('Origins of web pages that may use any bucket that has no CORS rules'),
+      well_known_keys: z
+        .boolean()
+        .default(false)
+        .describe(
+          'Set by `minio server`: mc may give users well-known secrets, which work from private addresses',
+        ),
+      well_known_in_public: z
+        .boolean()
+        .default(false)
+        .describe('Set by `S3D_ALLOW_WELL_KNOWN_PASSWORD`: such secrets work from all addresses'),
       disks: z.array(name).max(1024).default([]).describe('Disks of a stopped MinIO to move in from'),
       key_file: z
         .string()

@@ -81,11 +81,13 @@ export async function moveInAtStart(
     caller: configCaller(ports.s3, { accountId: root.account_id, displayName: root.name }),
     signIn: signInFacts(settings.current),
     withAdmin: config.minio.api,
-    // Such a store is open to everybody anyway, as those for development are.
-    allowsExampleKeys: isExampleKey({
-      accessKeyId: root.access_key_id,
-      secretAccessKey: root.secret_access_key,
-    }),
+    // A store with such a root key is open anyway, as those for development are.
+    allowsExampleKeys:
+      config.minio.well_known_keys ||
+      isExampleKey({
+        accessKeyId: root.access_key_id,
+        secretAccessKey: root.secret_access_key,
+      }),
   };
   for (let attempt = 0, failures = 0; ; attempt++) {
     try {

@@ -27,7 +27,7 @@ import { metadataMetrics } from '../metrics/backlogs.ts';
 import { jobMetrics } from '../metrics/jobs.ts';
 import { adminLoginMetric, s3Metrics } from '../metrics/requests.ts';
 import type { ProcessContext } from '../process/context.ts';
-import { toCredential } from '../process/credentials.ts';
+import { knownKeyNotes, toCredential } from '../process/credentials.ts';
 import { clientTrust } from '../certificates/client_trust.ts';
 import { openListeners, s3Listener } from '../process/listener_failure.ts';
 import { StopNotice } from '../process/stop_notice.ts';
@@ -86,6 +86,9 @@ export async function startGateway(
       (
         await Promise.all([ofStore.suggestions?.() ?? [], ...features.suggestions.map((read) => read())])
       ).flat(),
+    ...(knownKeyNotes(config).length > 0 && {
+      notes: async () => [...knownKeyNotes(config), ...((await ofStore.notes?.()) ?? [])],
+    }),
     obstacles: () =>
       notice.obstacles(async () => [
         ...starting,
@@ -166,6 +169,7 @@ export async function startGateway(
     diagnostics: context.diagnostics,
     users,
     directory,
+    allowsExampleKeys: config.minio.well_known_keys,
     access: { configured: config.auth.map(toCredential), clock },
     signIn,
     policySurvey,

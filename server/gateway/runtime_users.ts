@@ -19,7 +19,7 @@ import { UserStore } from '../../iam/users/user_store.ts';
 import { formatGate } from '../history/format_gate.ts';
 import { signInFacts } from '../features/policy_warnings.ts';
 import type { ProcessContext } from '../process/context.ts';
-import { openCredentials } from '../process/credentials.ts';
+import { limitsKnownKeys, openCredentials } from '../process/credentials.ts';
 import { openProviders } from './providers.ts';
 import type { Identities } from '../features/identities.ts';
 
@@ -64,6 +64,7 @@ export function openUsers(context: ProcessContext, state: GlobalState): Identiti
   const siteKeys = new SiteKeys({ state, sealer, monotonicMs: () => performance.now() });
   const credentials = new ThreadCredentials(changes, {
     configured,
+    limitsKnownKeys: limitsKnownKeys(config),
     directory,
     siteKeys,
     clock,

@@ -1,6 +1,6 @@
 import { given } from '../../base/given.ts';
 import type { AccountDirectory, Credential, CredentialStore } from '../../auth/credentials.ts';
-import { isExampleKey } from '../../auth/example_keys.ts';
+import { isExampleKey, privateIfKnown } from '../../auth/example_keys.ts';
 import { staticAccounts, staticCredentials } from '../../auth/static_credentials.ts';
 import type { Config } from '../config/config.ts';
 import { UsageError } from '../errors.ts';
@@ -12,8 +12,35 @@ export function openCredentials(config: Config): {
   readonly credentials: CredentialStore;
   readonly accounts: AccountDirectory;
 } {
-  const list = config.auth.map(toCredential);
+  const list = config.auth
+    .map(toCredential)
+    .map((key) => (limitsKnownKeys(config) ? privateIfKnown(key) : key));
   return { credentials: staticCredentials(list), accounts: staticAccounts(list) };
+}
+
+/**
+ * Returns whether keys with well-known secrets work only from private networks. Users may have got such keys while the
+ * store ran under the name `minio`, so this also holds where no new ones are accepted.
+ */
+export function limitsKnownKeys(config: Config): boolean {
+  const { well_known_keys: accepts, well_known_in_public: isPublic } = config.minio;
+  return !isPublic && (accepts || !hasKnownKey(config));
+}
+
+/** Returns the note of `health` for a well-known password that private networks may use. */
+export function knownKeyNotes(config: Config): string[] {
+  if (!config.minio.well_known_keys || !hasKnownKey(config)) return [];
+  return [knownPasswordWarning({ isPublic: config.minio.well_known_in_public })];
+}
+
+export function knownPasswordWarning({ isPublic }: { readonly isPublic: boolean }): string {
+  return isPublic
+    ? 'everybody knows this password, so whoever reaches the store or its disks has all its data'
+    : "the root password is well known, so it works only from private addresses; but NAT, a container's published port or a proxy can hide a public address, so choose another, with the last one in MINIO_ROOT_PASSWORD_OLD";
+}
+
+function hasKnownKey({ auth }: Config): boolean {
+  return auth.map(toCredential).some(isExampleKey);
 }
 
 /**

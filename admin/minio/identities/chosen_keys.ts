@@ -16,12 +16,17 @@ export function checkPair({ options }: MinioCall, pair: NewKey): void {
     );
   // Such a store is open to everybody anyway, as those for development are.
   const isOpen = options.access?.configured.some((key) => key.admin && isExampleKey(key)) === true;
-  if (isExampleKey(pair) && !isOpen)
+  if (!isExampleKey(pair)) return;
+  if (!isOpen && options.allowsExampleKeys !== true)
     throw badRequest(
       'XMinioAdminInvalidSecretKey',
       'This secret key is well known, or is the access key. Put another (openssl rand -hex 20) into this command and into the applications that use it. ' +
         'Only a store for tests takes it: one whose root password is well known too, which s3d server accepts with S3D_ALLOW_WELL_KNOWN_PASSWORD=on',
     );
+  options.logger.warn(
+    {},
+    'a key was given a well-known secret; even if it works only from private addresses, NAT can hide a public one',
+  );
 }
 
 /** Refuses an ID that is in use, or that policies may know as the `aws:userid` of somebody else. */

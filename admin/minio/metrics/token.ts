@@ -1,6 +1,7 @@
 import { decodeJwt, errors, jwtVerify } from 'jose';
 import { currentCredentials, type Credential } from '../../../auth/credentials.ts';
 import { AuthError } from '../../../auth/errors.ts';
+import { refusePublicUse } from '../../../auth/example_keys.ts';
 import type { MinioAdminRequest } from '../../../auth/minio_admin_api.ts';
 import { requestValues } from '../../../iam/query/protocol.ts';
 import { loggedKeyId } from '../../http/login.ts';
@@ -47,6 +48,7 @@ export async function requireMetricsToken(
     logger.warn({ audit: 'login', accessKeyId: claimed, reason, client, method, path }, 'admin login failed');
     throw refused(reason);
   }
+  refusePublicUse(credential, () => request.isPrivate === true);
   throttle.succeeded(login);
   const values = requestValues({ ...request, headers }, { nowMs, region });
   if (!mayAdministerStore({ credential, action, values }, options)) throw accessDenied(action);

@@ -1,4 +1,5 @@
 import type { Call } from '../../cli/call.ts';
+import { isNamedMinio } from '../../cli/minio_name.ts';
 import { completions, completionScripts } from './completion.ts';
 import { helpText } from '../../cli/help.ts';
 import { manPage } from '../../cli/manual.ts';
@@ -12,9 +13,11 @@ export async function help(call: Call): Promise<void> {
   call.output.verbatim({ help: text }, text);
 }
 
-export async function version({ output }: Call): Promise<void> {
+export async function version({ output, env }: Call): Promise<void> {
   const own = await readVersion();
-  output.result({ version: own, node: process.version }, `s3d ${own} (Node ${process.version})`);
+  // Scripts take the third word of MinIO's line.
+  const name = isNamedMinio(env) ? `minio version s3d-${own}` : `s3d ${own}`;
+  output.result({ version: own, node: process.version }, `${name} (Node ${process.version})`);
 }
 
 export async function man({ output, commands }: Call): Promise<void> {

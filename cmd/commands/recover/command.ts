@@ -41,7 +41,12 @@ async function recoverDisks(call: Call, options: Recovery): Promise<boolean> {
   const unused = ['config', 'base-path', 'secret-file'].find((flag) => call.has(flag));
   if (unused !== undefined)
     throw call.mistake(`-${unused}: the disks of 's3d server' need only its variables, with the password`);
-  const settings = readSettings({ args: isCluster ? disks : paths, env, text: () => undefined });
+  const settings = readSettings({
+    args: isCluster ? disks : paths,
+    env,
+    text: () => undefined,
+    isOffline: true,
+  });
   if (isCluster && settings.volumes.kind !== 'hosts')
     throw call.mistake('-disks has URLs, but a variable names folders');
   const volumes = isCluster ? settings.volumes : ({ kind: 'folders', paths } as const);

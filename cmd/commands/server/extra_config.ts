@@ -9,7 +9,7 @@ import { UsageError } from '../../../server/errors.ts';
 const reservedKeys = [
   ...['backend', 'base_path', 'host', 'bind', 'port', 'tls', 'auth', 'nodes', 'db', 'sets', 'rs', 'cluster'],
   ...['discovery', 'disks', 'buckets', 'metadata.path', 'metadata.engine', 'admin.port', 'admin.bind'],
-  'admin.relay_port',
+  ...['admin.relay_port', 'minio.well_known_keys', 'minio.well_known_in_public'],
 ];
 
 /** @throws UsageError */

@@ -12,6 +12,7 @@ import { shellQuote } from '../../../server/config/command_line.ts';
 import { parseFlags } from '../../../server/config/flags.ts';
 import { loadConfig } from '../../../server/config/load.ts';
 import { UsageError } from '../../../server/errors.ts';
+import { knownPasswordWarning } from '../../../server/process/credentials.ts';
 import { describeFailure, exitCodeOfServer } from '../../../server/process/start_failure.ts';
 import type { Call } from '../../cli/call.ts';
 import { serve } from '../serve.ts';
@@ -105,7 +106,7 @@ function startLines({ settings, store }: Start): string[] {
       ? 'there is no certificate, so clients and the console use plain HTTP; for HTTPS, put public.crt and private.key into the folder of --certs-dir'
       : `clients use HTTPS with the certificates in ${certificates.folders.join(', ')}`,
     passwords.isWellKnown &&
-      'warning: everybody knows this password, so whoever reaches the store or its disks has all its data',
+      `warning: ${knownPasswordWarning({ isPublic: passwords.allowsWellKnown.inPublic })}`,
     secrets.isResealed && "the store's secrets are now sealed under the new password",
     passwords.old !== undefined && 'the old password is no longer needed; remove its variable',
   ].filter((line) => line !== false);

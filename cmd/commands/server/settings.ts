@@ -14,6 +14,7 @@ import type { ListenAddress, VolumeSettings } from '../../../provision/volumes/s
 import { parseVolumes, type Volumes } from '../../../provision/volumes/volumes.ts';
 import { UsageError } from '../../../server/errors.ts';
 import type { Call } from '../../cli/call.ts';
+import { isNamedMinio } from '../../cli/minio_name.ts';
 import { readExtraConfig } from './extra_config.ts';
 import { withBrokers } from './notify_variables.ts';
 import { otherVariables } from './other_variables.ts';
@@ -27,7 +28,10 @@ export interface ServerSettings extends VolumeSettings {
   readonly notices: readonly string[];
 }
 
-type Line = Pick<Call, 'args' | 'env' | 'text'>;
+interface Line extends Pick<Call, 'args' | 'env' | 'text'> {
+  /** Whether no client will be served. */
+  readonly isOffline?: boolean;
+}
 
 /**
  * Reads flags and variables, and the files that they name. Touches no disk of the store.
@@ -49,7 +53,7 @@ export function readSettings(line: Line): ServerSettings {
     volumes: readVolumes(line.args, { variables, notices }),
     address,
     consoleAddress: consoleAddress(setting('console-address', 'CONSOLE_ADDRESS'), { address, variables }),
-    passwords: readPasswords(variables),
+    passwords: readPasswords(variables, isNamedMinio(line.env) || line.isOffline === true),
     certificates: readCertificates(certsDir, { variables, notices, home: line.env['HOME'] }),
     region: variables.get('SITE_REGION', 'REGION', 'REGION_NAME')?.value,
     domain: parseDomain(variables.get('DOMAIN')),

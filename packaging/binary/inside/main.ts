@@ -8,6 +8,8 @@ if (basename(process.argv0) === 'node') {
   actAsNode(process.argv.slice(2));
 } else {
   applySettings();
+  if (basename(process.argv0) === 'minio') process.env['S3D_INVOKED_AS'] = 'minio';
+  else delete process.env['S3D_INVOKED_AS'];
   run('file:///s3d/dist/program/s3d.js', preloads(process.env['NODE_OPTIONS'] ?? ''));
 }
 

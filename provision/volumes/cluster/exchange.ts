@@ -7,6 +7,7 @@ import { promisify } from 'node:util';
 import { z } from 'zod';
 import type { HostPort } from '../../../base/http/address.ts';
 import { LoginThrottle } from '../../../base/http/login_throttle.ts';
+import { isPrivateAddress } from '../../../base/http/private_clients.ts';
 import { jsonFields } from '../../../base/text/json_fields.ts';
 import { createAuthority } from '../../../server/certificates/authority.ts';
 import { hexBytes } from '../../../server/recovery_file/slots.ts';
@@ -22,6 +23,8 @@ export interface Member {
   readonly terms: Readonly<Record<string, string>>;
   /** Key from the password. */
   readonly key: Uint8Array;
+  /** Whether everybody knows the password, so that it proves nothing from a public address. */
+  readonly isPrivateOnly?: boolean;
 }
 
 const standingSchema = z.object({
@@ -49,8 +52,11 @@ const answerSchema = z.union([
 ]);
 
 const password = 'root user or password';
+const privateOnly =
+  'a well-known password works only between private addresses; choose another, or set S3D_ALLOW_WELL_KNOWN_PASSWORD=on';
 const problems: Readonly<Record<string, string>> = {
   throttled: 'refuses for up to a minute, after too many wrong passwords',
+  public: `refuses, because ${privateOnly}`,
   misdirected: 'has the address of another host',
 };
 /** Limit for a whole connection. */
@@ -89,6 +95,7 @@ export async function askHost(member: Member, { host, port }: HostPort): Promise
   const timer = setTimeout(() => socket.destroy(new Error('timeout')), connectionMs);
   try {
     await once(socket, 'secureConnect');
+    if (isTooPublic(member, socket)) return { problem: `has a public address, but ${privateOnly}` };
     const names = { from: member.host, to: host };
     const proofs = proofsOf(socket, { key: member.key, ...names });
     socket.write(
@@ -156,6 +163,10 @@ export async function answerHosts(
       throttle.failed(login);
       return refuse(password);
     }
+    if (isTooPublic(member, socket)) {
+      sayRarely(`${name} public`, `refused ${name} at ${login.address}: ${privateOnly}`);
+      return { refused: 'public' };
+    }
     throttle.succeeded(login);
     return { proof: proofs.answer, standing: await standing() };
   };
@@ -189,6 +200,10 @@ export async function answerHosts(
   // It must not keep a process that has stopped.
   server.unref();
   return { port: (server.address() as { port: number }).port, close: () => void server.close() };
+}
+
+function isTooPublic({ isPrivateOnly }: Member, { remoteAddress }: Socket): boolean {
+  return isPrivateOnly === true && !isPrivateAddress(remoteAddress);
 }
 
 function proofsOf(

@@ -98,7 +98,10 @@ async function joinCluster(
     'standard storage class': codeText(choice.code),
     'encryption key': settings.masterKey?.key ?? '',
   };
-  const member = await memberOf({ host: own.host, hosts: choice.hosts, terms, ...root });
+  const member = {
+    ...(await memberOf({ host: own.host, hosts: choice.hosts, terms, ...root })),
+    isPrivateOnly: settings.passwords.isWellKnown && !settings.passwords.allowsWellKnown.inPublic,
+  };
   // Secrets are offered only once they are on the disks: after a crash, the first host must not make others.
   let offered = sealed && JSON.stringify(sealed.files);
   let isStoring = false;

@@ -1,3 +1,4 @@
+import { refusePublicUse } from '../../../auth/example_keys.ts';
 import { given } from '../../../base/given.ts';
 import { authenticateForm, type FormFields } from '../../../auth/form.ts';
 import { decodePayload } from '../../../auth/payload.ts';
@@ -118,6 +119,7 @@ async function upload(call: Call, form: Form): Promise<Reply> {
   let caller: Caller = { kind: 'anonymous' };
   if (signed === undefined) await refuseBeforeBody({ ...call, operation: 'PutObject' });
   if (signed !== undefined) {
+    refusePublicUse(signed.credential, call.isPrivate);
     const policy = parsePostPolicy(signed.policy);
     checkPostPolicy(policy, new Map([...fields, ['bucket', call.bucket]]), clock());
     const { minBytes, maxBytes } = policy;
