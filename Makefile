@@ -150,7 +150,7 @@ power-cuts: $(WASM) ## cut the power of real file systems below s3d: POWER_OPTIO
 	node tests/power/run.ts $(addprefix --seed ,$(SEED)) $(POWER_OPTIONS)
 
 ##@ Check a release
-.PHONY: upgrade-check recipes conformance e2e-brokers e2e-large e2e-binary e2e-packaging stores
+.PHONY: upgrade-check recipes conformance differential e2e-brokers e2e-large e2e-binary e2e-packaging stores
 
 upgrade-check: $(WASM) ## upgrade a cluster of an earlier version under load and roll it back: FROM=RELEASE, REVISION or FOLDER (minutes; not part of CI)
 	node tests/upgrade/run.ts --from '$(FROM)' --transport $(TRANSPORT)
@@ -160,6 +160,9 @@ recipes: $(WASM) ## the recipes of the manual as printed; ONLY=restic,terraform 
 
 conformance: $(WASM) ## Ceph's public S3 suite from a checkout of yours: make conformance SUITE=../s3-tests BACKEND=distributed
 	node tests/conformance/run.ts --suite $(SUITE) --backend $(BACKEND)
+
+differential: $(WASM) ## generated requests to the real MinIO and to s3d: SEED=n REQUESTS=100000; SUBJECT, PHASE and DISKS select, TRACE=1 prints each
+	TMPDIR=$(firstword $(wildcard /dev/shm) /tmp) node tests/differential/run.ts $(addprefix --seed ,$(SEED)) $(addprefix --requests ,$(REQUESTS)) $(addprefix --subject ,$(SUBJECT)) $(addprefix --phase ,$(PHASE)) $(addprefix --disks ,$(DISKS)) $(if $(TRACE),--trace)
 
 e2e-brokers: $(WASM) ## events to Kafka and RabbitMQ, which are killed under load; ONLY=kafka selects (needs Java and Maven; not part of CI)
 	vitest run --config tests/e2e/brokers/slow/vitest.config.ts $(ONLY)

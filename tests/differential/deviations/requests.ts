@@ -1,0 +1,3 @@
+import type { Predicates } from './difference.ts';
+
+export const requests: Predicates = {};
