@@ -44,7 +44,7 @@ const floors = {
   iam: ['store', 'credentials', 'users', 'minio', 'providers', 'login', 'query', 'api', 'sts'],
   cmd: ['cli', 'commands'],
   provision: ['plan', 'service', 'volumes', 'database', 'recover'],
-  control: ['remotes', 'apply', 'move_in', 'sites', 'export'],
+  control: ['remotes', 'apply', 'move_in', 'dialect', 'sites', 'export'],
   admin: [
     'http',
     'code',
@@ -65,6 +65,7 @@ const floors = {
     'migration',
     'replication',
     'sites',
+    'dialect',
     'tiers',
     'maintenance',
     'jobs',

@@ -24,6 +24,7 @@ import { sites } from './sites/api.ts';
 import { users } from './users/api.ts';
 import { minioUsers } from './users/minio_api.ts';
 import { tiers, transitionClasses } from './tiers/api.ts';
+import { dialect } from './dialect/api.ts';
 
 const document = {
   'GET /openapi.json': { id: 'getOpenapi', summary: 'Returns the OpenAPI document.', answer: anyObject() },
@@ -41,7 +42,7 @@ export const subjects = {
   migrations,
   replication: { ...replication, ...sites },
   tiers,
-  service: { ...health, ...settings, ...connections, ...apply, ...document },
+  service: { ...health, ...settings, ...dialect, ...connections, ...apply, ...document },
   diagnostics: { ...diagnostics, ...history },
 };
 

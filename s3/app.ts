@@ -47,6 +47,8 @@ export interface S3AppOptions {
   readonly adminAccounts?: readonly string[];
   /** Returns the store's dialect. Default: `aws`. */
   readonly dialect?: Services['dialect'];
+  /** Reads the dialect, or returns undefined if it is known. */
+  readonly learnDialect?: () => Promise<void> | undefined;
   /** Region that requests must be signed for. */
   readonly region: string;
   /** Whether signatures and new buckets may name another region. Default: false. */
@@ -156,6 +158,11 @@ export function createS3App(options: S3AppOptions): S3App {
   app.all('/', async (c) => {
     const exchange = c.get('exchange');
     if (c.env.incoming !== undefined) await endOfTurn();
+    // Probes, and the start's check of a declaration, must work while the database is away.
+    if (c.env.translated === undefined && !exchange.target.rawPath.startsWith('/minio/')) {
+      const learning = options.learnDialect?.();
+      if (learning !== undefined) await learning;
+    }
     findResource(exchange, c.env, options);
     const forBrowser = leadToConsole(exchange, c.env, options.console);
     if (forBrowser !== undefined) {

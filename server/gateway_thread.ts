@@ -29,6 +29,7 @@ import type { Identity } from './certificates/identity.ts';
 import { chooseByName, defaultCertificate, withContext } from './certificates/public_certificate.ts';
 import { LoadMeter } from './process/threads/demand.ts';
 import { Handed } from './process/threads/handed.ts';
+import type { StoredDialect } from './process/stored_dialect.ts';
 
 const reportEveryMs = 1000;
 /** Time after which a health check fails if the main thread hasn't answered. */
@@ -64,7 +65,12 @@ function gateway(ofProcess: RoleContext, main: Calls<GatewayHostOffer>): Gateway
   const replicas = new Map<number, NearbyReplica>();
   let filesystem: FilesystemAccess | undefined;
   // Each thread compiles what it imports, so it loads only its own backend.
-  const openBackend = async (): Promise<{ backend: Engine; state: GlobalState; jobs: JobBoard }> => {
+  const openBackend = async (): Promise<{
+    backend: Engine;
+    state: GlobalState;
+    jobs: JobBoard;
+    storedDialect?: StoredDialect;
+  }> => {
     if (filesystem !== undefined) {
       const parts = { access: filesystem, registry: context.meters.registry };
       return import('./backends/filesystem.ts').then(({ joinFilesystem }) => joinFilesystem(context, parts));
@@ -92,13 +98,14 @@ function gateway(ofProcess: RoleContext, main: Calls<GatewayHostOffer>): Gateway
     useReplica: (access) => void replicas.set(access.id, replicaThrough(access)),
     useFilesystem: (access) => void (filesystem = access),
     open: async () => {
-      const { backend, state, jobs } = await openBackend();
+      const { backend, state, jobs, storedDialect } = await openBackend();
       // Frees this thread's copy of the compiler's cache.
       flushCompileCache();
       const identities = openUsers(context, state);
       app = openS3App(context, {
         backend,
         state,
+        storedDialect,
         credentials: identities.credentials,
         queryApi: openQueryApi(context, {
           identities: { ...identities, checkGuess: (guess) => main.call('checkGuess', guess) },

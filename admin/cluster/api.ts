@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { anyObject, named, outcome, text, time, wholeNumber, type Json, type Routes } from '../http/route.ts';
+import { dialectName } from '../../control/dialect/shapes.ts';
 
 export const databaseReplica = named('DatabaseReplica', {
   id: z.int(),
@@ -477,6 +478,7 @@ const replicaLag = named('ReplicaLag', {
 const healthDetails = named('Health', {
   ...readiness.shape,
   writable: z.boolean().optional(),
+  dialect: dialectName.optional().describe('Absent until this gateway has read it.'),
   write_obstacles: z.array(text).optional(),
   disks: z.array(disk).optional(),
   replication: z.array(replicaLag).optional(),

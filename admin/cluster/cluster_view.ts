@@ -3,10 +3,13 @@ import type { FailedDisk, Health, MetadataArchive, Repair, ShardNode, Suggestion
 import type { MayFail, ProtectionView } from './protection.ts';
 import type { MovingView, RingView, SetView } from './ring_view.ts';
 import type { Problem } from './verdict.ts';
+import type { DialectName } from '../../base/dialect/dialect.ts';
 
 /** State of the cluster for the admin listener. `server/` collects it from the parts of the system. */
 export interface ClusterView {
   readonly clusterId: string;
+  /** Undefined until this gateway has read it. */
+  dialect?(): DialectName | undefined;
   /** Replicas of the metadata database. Empty for the filesystem backend. */
   databases(): Promise<readonly DatabaseView[]>;
   /** Whether `databases` stands for PostgreSQL, whose roles mean nothing. */

@@ -84,6 +84,7 @@ export async function examine(view: ClusterView): Promise<Examination> {
     obstacles: isReady ? undefined : (obstacles ?? []),
     warnings: warnings.length > 0 ? warnings : undefined,
     writable: isReady && ofWrites?.length === 0,
+    dialect: view.dialect?.(),
     write_obstacles: [...(obstacles ?? []), ...known(ofWrites ?? [])],
     disks: disks.map((disk) => ({ ...describeDisk(disk), size_bytes: sizes.get(disk.name) })),
     replication: describeLags(databases),

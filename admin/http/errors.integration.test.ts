@@ -24,6 +24,7 @@ import { siteRoutes } from '../sites/routes.ts';
 import { serveAdmin, type AdminServer } from '../server.ts';
 import { applyRoutes } from '../apply/routes.ts';
 import { minioUserRoutes } from '../users/minio_routes.ts';
+import { dialectRoutes } from '../dialect/routes.ts';
 
 const region = 'us-east-1';
 const grants = [{ bucket: '*', actions: ['s3:*'] }];
@@ -155,6 +156,7 @@ beforeAll(async () => {
       () => remoteRoutes(failing()),
       () => encryptionRoutes(failing()),
       () => replicationRoutes(failing()),
+      () => dialectRoutes(failing(), () => []),
       () => siteRoutes(failing()),
       (admin) =>
         migrationRoutes(admin, {

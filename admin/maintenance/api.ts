@@ -12,6 +12,7 @@ import {
   shardNode,
 } from '../cluster/api.ts';
 import { named, outcome, text, time, wholeNumber, type Json, type Routes } from '../http/route.ts';
+import { dialectName } from '../../control/dialect/shapes.ts';
 
 const storeDisk = named('StoreDisk', disk.shape);
 
@@ -20,6 +21,7 @@ const storeInfo = named('StoreInfo', {
   uptime_s: z.int(),
   backend: z.enum(['filesystem', 'distributed']),
   cluster_id: text,
+  dialect: dialectName.optional().describe('Absent until this gateway has read it.'),
   region: text,
   erasure_code: erasureCode.nullable(),
   nodes: z.array(shardNode),

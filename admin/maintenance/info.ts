@@ -27,6 +27,7 @@ export async function describeStore(options: AdminOptions, maintenance: Maintena
     uptime_s: Math.floor(process.uptime()),
     backend: backend.type,
     cluster_id: view.clusterId,
+    dialect: health.dialect,
     region,
     erasure_code: maintenance.cluster?.code ?? null,
     nodes: nodes.map(describeNode),

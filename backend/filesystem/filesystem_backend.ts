@@ -22,6 +22,8 @@ import { FileAudit } from './file_audit.ts';
 import { metadataReclaim } from './metadata_reclaim.ts';
 import { ServedBuckets } from './served_buckets.ts';
 import { ServedDirectory } from './served_directory/served_directory.ts';
+import { dialects } from '../../base/dialect/dialect.ts';
+import { readDialect } from '../state/dialect_row.ts';
 
 const defaultGcDelayMs = 60_000;
 
@@ -41,6 +43,7 @@ export interface FilesystemBackendOptions extends Pick<
   readonly runBytes?: number | undefined;
   /** Returns the maximum size of a new object. Absent or 0: only the limits of S3 apply. */
   readonly maxObjectBytes?: () => number;
+  /** Default: the dialect that the store has. */
   readonly dialect?: EngineOptions['dialect'];
   /** Interval between two garbage collections. Default: a tenth of `gcDelayMs`, from 5 s to a minute. */
   readonly garbageIntervalMs?: number;
@@ -78,6 +81,8 @@ export interface ServerOptions
     Pick<EngineOptions, 'onJob' | 'hasOtherGateways'>,
     Pick<LocalStateOptions, 'takesAnyKey'> {
   readonly disk?: DiskObserver;
+  /** Called before anything is written to the metadata. */
+  readonly onState?: (state: GlobalState) => Promise<void>;
 }
 
 /** What the engines of one process share, in a form that can be sent to another thread. */
@@ -129,6 +134,8 @@ export async function openAuditedBackend(
   });
   const closing: (() => Promise<void>)[] = [() => state.close()];
   try {
+    await options.onState?.(state);
+    const stored = dialects[(await readDialect(state)).name];
     const disks = watchDisks(options, { status: new DiskStatus(), ...given({ measure: ports.measureDisk }) });
     const { space, metadata, status } = disks;
     const data = await FileDataStore.open(join(options.basePath, 'fs'), { ...options, space, status });
@@ -139,6 +146,7 @@ export async function openAuditedBackend(
     let isOpen = false;
     const { engine, context } = await openEngineAndContext({
       ...engineOptions(options),
+      dialect: options.dialect ?? (() => stored),
       state,
       rowChanges,
       data: audit.guarding(data),

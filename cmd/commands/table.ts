@@ -25,6 +25,7 @@ import { setupCommands } from './setup/table.ts';
 import { tierCommands } from './tiers/table.ts';
 import { userCommands } from './users/table.ts';
 import { walCommands } from './wal/table.ts';
+import { dialectCommands } from './dialect/table.ts';
 
 /** All commands, in the order in which the reference lists them. */
 export const commands: readonly Command[] = [
@@ -35,6 +36,7 @@ export const commands: readonly Command[] = [
   ...diskCommands,
   ...recoverCommands,
   ...codeCommands,
+  ...dialectCommands,
   ...jobCommands,
   ...maintenanceCommands,
   ...settingCommands,

@@ -6,6 +6,9 @@ import { reviewOwnSettings } from './own_settings.ts';
 import type { MigrationPorts } from './ports.ts';
 import { carrySettings, isRefusal } from './settings.ts';
 import { SourceBucket } from './source_bucket.ts';
+import { diskStore } from '../../backend/migration/disks/rows.ts';
+import { migrationRows } from '../../backend/migration/rows.ts';
+import type { GlobalState } from '../../backend/state/global_state.ts';
 
 interface StartOptions extends MigrationPorts {
   readonly caller: S3Caller;
@@ -61,4 +64,13 @@ export async function startBucket(bucket: string, options: StartOptions): Promis
     if (!isRefusal(error)) throw error;
     return { ...plan, outcome: 'refused', obstacles: [error.message] };
   }
+}
+
+/** Returns whether buckets have come from MinIO or its disks. The rows that show it outlast the move. */
+export async function cameFromMinio(state: GlobalState): Promise<boolean> {
+  if (await state.exists('state', diskStore.key)) return true;
+  // Only `hiddenKeysNote` records the source's product.
+  for await (const { row } of migrationRows.scan(state))
+    if (row.notes.some((note) => note.startsWith('keys: MinIO '))) return true;
+  return false;
 }

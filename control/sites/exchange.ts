@@ -15,6 +15,7 @@ import { follow, opened } from './orders.ts';
 import { agreeOn, hasCaughtUp, type Meeting, type OwnSite } from './own_site.ts';
 import { progressRow, readProgress, type Progress } from './progress.ts';
 import { subjectNames, type SubjectName } from './subject.ts';
+import { followDialect } from './dialect.ts';
 
 const pauseMs = { paired: 1000, alone: 5000, most: 30_000 };
 /** Interval of what need not be done in every round: counting the queue, storing times, and trying refused changes again. */
@@ -38,7 +39,7 @@ export class Exchange {
   });
   readonly #site: OwnSite;
   readonly #loop: LeasedLoop;
-  readonly #outcomes = new Map<SubjectName | 'align', Outcome>();
+  readonly #outcomes = new Map<SubjectName | 'align' | 'dialect', Outcome>();
   #isPaired = false;
 
   constructor(site: OwnSite) {
@@ -140,6 +141,10 @@ export class Exchange {
     const meeting = await site.meet(known, { wantsQueue, signal });
     const { pair, ours, theirs } = meeting;
     if (pair.order.id !== known.order.id) await obey(pair);
+    // This comes before the policies, whose meaning depends on it.
+    const problems = await followDialect(site.engine, meeting);
+    this.#outcomes.set('dialect', { state: '', atMs: clock(), problems });
+    await note({ dialect: theirs.dialect.name });
     await note(await this.#lives(meeting, run.progress()));
     if (theirs.queue !== undefined) await note({ theirs: { atMs: clock(), queue: theirs.queue } });
 

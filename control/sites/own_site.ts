@@ -19,6 +19,8 @@ import { readProgress } from './progress.ts';
 import { OtherSite, type Queue, type Report } from './protocol.ts';
 import { SharedSubject } from './shared_subject.ts';
 import type { Subject, SubjectName } from './subject.ts';
+import { readDialect } from '../../backend/state/dialect_row.ts';
+import { rowKeys } from '../../iam/store/entity_rows.ts';
 
 const routesAtOnce = 8;
 
@@ -40,6 +42,8 @@ export interface Meeting {
 /** This store as one site of a pair. */
 export class OwnSite {
   readonly engine: EngineContext;
+  /** Database of the users. */
+  readonly state: GlobalState;
   readonly keys: SiteKeys;
   readonly buckets: Buckets;
   readonly shared: Readonly<Record<SubjectName, SharedSubject>>;
@@ -52,12 +56,22 @@ export class OwnSite {
       return new SharedSubject({ subject, ledger, clock: engine.clock, newStamp });
     };
     this.engine = engine;
+    this.state = options.state;
     this.keys = options.siteKeys;
     this.buckets = new Buckets(options);
     this.shared = {
       identities: share(new Identities(options), options.state),
       buckets: share(this.buckets, engine.state),
     };
+  }
+
+  /** Returns whether it has a user or a role. */
+  async hasPrincipals(): Promise<boolean> {
+    for (const prefix of [rowKeys.user(''), rowKeys.entities('role')]) {
+      const { items } = await this.state.scan({ table: 'users', prefix: Buffer.from(prefix), limit: 1 });
+      if (items.length > 0) return true;
+    }
+    return false;
   }
 
   other({ remote }: Pair, signal: AbortSignal): OtherSite {
@@ -84,6 +98,7 @@ export class OwnSite {
     return {
       order: pair.order,
       followsOrder: followedMs !== undefined,
+      dialect: await readDialect(this.engine.state),
       identities: await this.shared.identities.summary(),
       buckets: await this.shared.buckets.summary(),
       bucketIds: digestOf(buckets.map((bucket) => [bucket.name, probeAnswer(bucket)])),
@@ -159,6 +174,7 @@ export function isQueueComplete(receiver: Report, { queue }: Pick<Report, 'queue
 export function hasCaughtUp(receiver: Report, sender: Report): boolean {
   return (
     receiver.order.id === sender.order.id &&
+    receiver.dialect.name === sender.dialect.name &&
     sender.queue?.isOlderSent === true &&
     isQueueComplete(receiver, sender) &&
     agreeOn('identities', receiver, sender) &&

@@ -14,6 +14,9 @@ import { factsOf, ruleObstacle } from './buckets.ts';
 import { mirrored, newOrder } from './orders.ts';
 import type { OwnSite } from './own_site.ts';
 import { OtherSite, type BodyOf } from './protocol.ts';
+import { originalDialect, readDialect } from '../../backend/state/dialect_row.ts';
+import type { DialectName } from '../../base/dialect/dialect.ts';
+import { dialectOfPair, takeDialect } from './dialect.ts';
 
 const maxNamed = 10;
 const defaults = { compareSeconds: 7 * 86_400, sampleShare: 0.01 };
@@ -83,21 +86,35 @@ export class Pairing {
     const ownCa =
       request.own_ca === undefined ? await this.#ownAuthority(ownEndpoint) : (request.own_ca ?? undefined);
     const caller = { name: ownName, endpoint: ownEndpoint, ca: ownCa, region: engine.region, key: incoming };
+    const other = new OtherSite(asAdmin, { remote: name, signal });
+    const dialect = await this.#ownDialect(buckets);
+    // A release without dialects would join all the same, but it refuses this call.
+    if (dialect.name !== originalDialect.name) await other.call('dialect', {});
     await keys.add(incoming);
-    const { accountId } = await new OtherSite(asAdmin, { remote: name, signal })
-      .call('join', { caller, key: outgoing, terms, bytesPerSecond: remote.bytesPerSecond, order, buckets })
+    const { accountId, dialect: agreed } = await other
+      .call('join', {
+        caller,
+        key: outgoing,
+        terms,
+        bytesPerSecond: remote.bytesPerSecond,
+        order,
+        buckets,
+        dialect,
+      })
       .catch(async (error: unknown) => {
         await keys.keep((id) => id !== incoming.accessKeyId);
         throw error;
       });
+    await takeDialect(engine, { own: dialect, name: agreed });
     await this.#store({ remote, incoming, pair: { remote: name, ...terms, order } });
     return accountId;
   }
 
+  /** @returns the dialect of the pair */
   async join(
-    { caller, key, terms, bytesPerSecond, order, buckets }: Join,
+    { caller, key, terms, bytesPerSecond, order, buckets, dialect }: Join,
     signal: AbortSignal,
-  ): Promise<void> {
+  ): Promise<DialectName> {
     const { engine, keys } = this.#site;
     const { name, endpoint, ca = null, region } = caller;
     if (await keys.has(caller.key.accessKeyId)) throw refusal('this is the same store');
@@ -111,7 +128,10 @@ export class Pairing {
       throw refusal(
         `it is paired with ${before.remote} at ${known?.endpoint ?? '?'}; to replace that site, run the command at the one that stays`,
       );
-    requireSameBuckets(await this.#ownBuckets(name, before), buckets);
+    const ownBuckets = await this.#ownBuckets(name, before);
+    const own = await this.#ownDialect(ownBuckets);
+    const agreed = dialectOfPair(own, dialect);
+    requireSameBuckets(ownBuckets, buckets);
     const fields = { endpoint, region, ca, bandwidth: bytesPerSecond ?? null, ...fieldsOf(caller.key) };
     await this.#callBack(
       new OtherSite(await this.#options.remotes.trial(name, fields), { remote: name, signal }),
@@ -119,6 +139,7 @@ export class Pairing {
     const ownOrder = mirrored(order);
     // A caller that was cut off, restored or replaced may know nothing of a failover, and must catch up before it opens.
     const isFenced = before !== undefined && before.order.there !== 'open' && ownOrder.here === 'open';
+    await takeDialect(engine, { own, name: agreed });
     await keys.add(key);
     await this.#store({
       remote: this.#options.remotes.rowOf(name, fields),
@@ -129,6 +150,19 @@ export class Pairing {
         order: isFenced ? newOrder(engine, { ...ownOrder, there: 'fenced' }) : ownOrder,
       },
     });
+    return agreed;
+  }
+
+  /** A site is empty if it has nothing to which another dialect would give another meaning. */
+  async #ownDialect(buckets: Join['buckets']): Promise<NonNullable<Join['dialect']>> {
+    const site = this.#site;
+    const uploads = await site.engine.state.scan({ table: 'multipart', prefix: new Uint8Array(), limit: 1 });
+    const hasContent =
+      uploads.items.length > 0 || site.buckets.served.length > 0 || buckets.some(({ isBlank }) => !isBlank);
+    return {
+      ...(await readDialect(site.engine.state)),
+      isEmpty: !hasContent && !(await site.hasPrincipals()),
+    };
   }
 
   /** Checks that this store can be paired, and returns its buckets. */

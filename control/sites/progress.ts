@@ -19,6 +19,8 @@ export interface Progress {
   readonly exchangedMs?: number | undefined;
   /** When the identities and settings of the sites were last equal. */
   readonly agreedMs?: number | undefined;
+  /** The other site's dialect at the last exchange. */
+  readonly dialect?: Report['dialect']['name'] | undefined;
   readonly error?: string | undefined;
   readonly problems: Report['problems'];
   /** The last changes that both sites had made at the same time. */

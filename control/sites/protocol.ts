@@ -4,6 +4,8 @@ import { siteBucket } from '../../auth/site_calls.ts';
 import { RemoteError, type Remotes } from '../../backend/remotes/remote.ts';
 import { entrySchema } from './entries.ts';
 import { subjectNames } from './subject.ts';
+import { originalDialect } from '../../backend/state/dialect_row.ts';
+import { dialectName, effect } from '../dialect/shapes.ts';
 
 const text = z.string();
 const standing = z.enum(['open', 'fenced', 'opening']);
@@ -11,6 +13,7 @@ const standing = z.enum(['open', 'fenced', 'opening']);
 const order = z.object({ atMs: z.int(), id: text, here: standing, there: standing });
 const summary = z.object({ root: text, isCurrent: z.boolean() });
 const key = z.object({ accessKeyId: text, secretAccessKey: text });
+const dialect = z.object({ name: dialectName, changedMs: z.int() });
 const subject = z.enum(subjectNames);
 
 /** How far a site's metadata has come. It goes back only by a restore. */
@@ -42,6 +45,7 @@ const report = z.object({
   order,
   /** Whether every bucket is paired, and fenced as the order says. */
   followsOrder: z.boolean(),
+  dialect: dialect.default(originalDialect),
   identities: summary,
   buckets: summary,
   bucketIds: text,
@@ -66,6 +70,8 @@ const join = z.object({
   }),
   bytesPerSecond: z.int().optional(),
   order,
+  /** Absent before release 0.17. */
+  dialect: dialect.extend({ isEmpty: z.boolean() }).optional(),
   /** The caller's buckets, with digests of their owners and settings. */
   buckets: z.array(
     z.object({ name: text, owner: text, digest: text, isPaired: z.boolean(), isBlank: z.boolean() }),
@@ -73,8 +79,19 @@ const join = z.object({
 });
 
 export const calls = {
-  /** The only call that an administrator signs. */
-  join: { body: join, answer: z.object({ accountId: text }) },
+  /** An administrator signs it. The answer has the dialect of the pair. */
+  join: {
+    body: join,
+    answer: z.object({ accountId: text, dialect: dialectName.default(originalDialect.name) }),
+  },
+  /** An administrator may sign it too. It changes nothing; with `to`, it tells what that change would do. */
+  dialect: {
+    body: z.object({ to: dialectName.optional() }),
+    answer: z.object({
+      dialect,
+      effects: z.array(effect.extend({ examples: z.array(text).readonly() })).readonly(),
+    }),
+  },
   ping: { body: z.object({}), answer: z.object({}) },
   hello: { body: z.object({ orderId: text, wantsQueue: z.boolean() }), answer: report },
   index: {
@@ -97,6 +114,7 @@ export type Queue = z.output<typeof queue>;
 /** A start and a status wait for `hello`, so a site that is gone must be noticed soon. */
 const timeoutsMs: Readonly<Record<CallName, number>> = {
   join: 40_000,
+  dialect: 30_000,
   ping: 5000,
   hello: 5000,
   index: 30_000,
@@ -129,8 +147,8 @@ export class OtherSite {
       { remote: this.#remote, bucket: siteBucket },
       { isUrgent: true },
     );
-    // Counting long queues takes a while.
-    const timeoutMs = timeoutsMs[name] * ('wantsQueue' in body && body.wantsQueue ? 4 : 1);
+    // Counting long queues takes a while, and so does the search for the effects of a dialect.
+    const timeoutMs = timeoutsMs[name] * (('wantsQueue' in body && body.wantsQueue) || 'to' in body ? 4 : 1);
     const signal = AbortSignal.any([this.#signal, AbortSignal.timeout(timeoutMs)]);
     const sent = await bucket
       .send({ method: 'POST', key: name, body: Buffer.from(encodeJson(body)), signal })

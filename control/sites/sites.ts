@@ -15,6 +15,8 @@ import { agreeOn, isQueueComplete, OwnSite, type Meeting, type SiteOptions } fro
 import { Pairing, type PairingOptions } from './pairing.ts';
 import { calls, encodeJson, type AnswerOf, type BodyOf, type CallName } from './protocol.ts';
 import { subjectNames } from './subject.ts';
+import { readDialect } from '../../backend/state/dialect_row.ts';
+import { reviewSite } from '../dialect/dialect_control.ts';
 
 /** A failover waits for the other site's queue, and neither site may take writes meanwhile. */
 const maxFailoverLagMs = 60_000;
@@ -55,6 +57,8 @@ export class Sites {
     if (force) return this.#give({ ...pair.order, here: 'open', there: 'fenced' });
     const meeting = await this.#meet(pair, signal, 'if it is lost, -force takes over without it');
     const { ours, theirs } = meeting;
+    if (ours.dialect.name !== theirs.dialect.name)
+      throw refusal("the sites have different dialects; see 's3d admin site status', or use -force");
     const lagMs = theirs.queue?.oldestAgeMs ?? 0;
     const failed = theirs.queue?.failed ?? 0;
     const unsent = `${counted(failed, 'version')} can't be sent to this site; at ${pair.remote}, 's3d admin replication status' says why, and 'replication retry' tries again`;
@@ -114,7 +118,7 @@ export class Sites {
     try {
       const name = call.name as CallName;
       if (!Object.hasOwn(calls, name)) throw refusal('it has an older release, which lacks this call');
-      if ((name === 'join') === (call.credential.isSite === true))
+      if (name !== 'dialect' && (name === 'join') === (call.credential.isSite === true))
         throw refusal('this key may not make this call');
       const body = calls[name].body.safeParse(call.body.startsWith('{') ? JSON.parse(call.body) : undefined);
       if (!body.success) throw refusal("it doesn't understand the request; give both sites the same release");
@@ -129,12 +133,16 @@ export class Sites {
 
   readonly #handlers: Handlers = {
     join: async (body, { credential, client }) => {
-      await this.#pairing.join(body, AbortSignal.timeout(30_000));
+      const dialect = await this.#pairing.join(body, AbortSignal.timeout(30_000));
       const subject = { site: body.caller.name, endpoint: body.caller.endpoint };
       this.own.engine.logger.info({ audit: 'action', client, ...auditedAs(credential), subject }, 'paired');
       this.exchange.wake();
-      return { accountId: credential.accountId };
+      return { accountId: credential.accountId, dialect };
     },
+    dialect: async ({ to }) =>
+      to === undefined
+        ? { dialect: await readDialect(this.own.engine.state), effects: [] }
+        : reviewSite(this.own, { to, signal: AbortSignal.timeout(120_000) }),
     ping: () => Promise.resolve({}),
     hello: async ({ orderId, wantsQueue }) => {
       const pair = await requirePair(this.own.engine);

@@ -9,6 +9,7 @@ import type { SitePair, SiteState } from './shapes.ts';
 import { agreeOn, hasCaughtUp, isQueueComplete, type OwnSite } from './own_site.ts';
 import { readProgress } from './progress.ts';
 import type { Queue, Report } from './protocol.ts';
+import { readDialect } from '../../backend/state/dialect_row.ts';
 
 /** Times after which `health` warns. */
 const silentMs = 60_000;
@@ -85,11 +86,20 @@ function lackOf(said: { atMs: number; queue: Queue } | undefined, isComplete: bo
 export async function pairWarnings({ state, clock }: EngineContext): Promise<string[]> {
   const pair = await pairRow.read(state);
   if (pair === undefined) return [];
-  const { exchangedMs, agreedMs, isFilled = false, problems, error } = await readProgress(state, pair);
+  const {
+    exchangedMs,
+    agreedMs,
+    isFilled = false,
+    problems,
+    error,
+    dialect,
+  } = await readProgress(state, pair);
+  const hasOtherDialect = dialect !== undefined && dialect !== (await readDialect(state)).name;
   const [silent = 0, unequal = 0] = [exchangedMs, agreedMs].map((atMs = pair.pairedMs) => clock() - atMs);
   return [
     ...(pair.order.here === 'open' ? [] : ['this site is fenced, and takes no writes']),
     ...(isFilled ? [] : ["this site doesn't yet have all that its paired site has"]),
+    ...(hasOtherDialect ? ['the paired site has another dialect'] : []),
     ...(problems.length > 0 ? ["this site can't follow some changes of its paired site"] : []),
     // A short outage is no news, unless this site has taken over.
     ...(silent > silentMs || (error !== undefined && pair.order.there !== 'open')

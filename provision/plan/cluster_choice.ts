@@ -6,6 +6,7 @@ import { isHost } from '../../server/config/consistency.ts';
 import { isLoopback } from '../../server/config/roles.ts';
 import { unexpandedPath } from '../../server/config/unexpanded_paths.ts';
 import { checkDistinct, isDevicePath, maxNodes, parseList, refusal } from './lists.ts';
+import type { DialectName } from '../../base/dialect/dialect.ts';
 
 /** Machines of a new cluster. */
 export interface Hardware {
@@ -28,6 +29,7 @@ export interface ClusterChoice extends Hardware {
 export interface NewCluster extends ClusterChoice {
   /** Port for S3. */
   readonly port: number;
+  readonly dialect?: DialectName | undefined;
   /** Wildcard address on which all gateways listen. Undefined if each listens on the address of its host. */
   readonly listen: string | undefined;
 }

@@ -14,6 +14,7 @@ import {
 import type { MachineChoice } from './machine_choice.ts';
 import { clusterPorts, type NewCluster } from './cluster_choice.ts';
 import { planCluster, planMachine, planOneFolder, type StorePlan } from './store_plan.ts';
+import type { DialectName } from '../../base/dialect/dialect.ts';
 
 export const metricsTokenFile = 'metrics.token';
 
@@ -23,6 +24,7 @@ interface Top {
   readonly host: string;
   readonly port: number;
   readonly basePath: string;
+  readonly dialect?: DialectName | undefined;
 }
 
 /** Returns a config with new keys for a store in one process. */
@@ -64,7 +66,7 @@ export interface ClusterTexts {
 
 export function clusterTexts(plan: NewCluster): ClusterTexts {
   const tables = [clusterText(plan), authTable()].join('\n');
-  const common = { backend: 'distributed', port: plan.port } as const;
+  const common = { backend: 'distributed', port: plan.port, dialect: plan.dialect } as const;
   return {
     forAdministrator: (
       basePath,
@@ -78,7 +80,7 @@ ${tables}`,
   };
 }
 
-function topKeys({ backend, host, port, basePath }: Top, aboutBasePath: string): string {
+function topKeys({ backend, host, port, basePath, dialect }: Top, aboutBasePath: string): string {
   return `version = "1.0"
 # "filesystem": each object is a file. "distributed": objects are cut into shards for several disks or hosts.
 ${line('backend', backend)}
@@ -92,8 +94,16 @@ ${line('port', port)}
 
 # ${aboutBasePath}
 ${line('base_path', basePath)}
-`;
+${dialect === 'minio' ? minioKeys : ''}`;
 }
+
+const minioKeys = `
+# The first start gives the store this dialect. After that, only 's3d admin dialect set' changes it.
+initial_dialect = "minio"
+
+[minio]
+api = true
+`;
 
 function authTable(): string {
   return `# The first access key. For more users, add an [[auth]] table for each and restart s3d, or make them while it runs:

@@ -22,12 +22,14 @@ import { allOrNothing, type Creator } from './created_paths.ts';
 import type { MachineChoice } from './machine_choice.ts';
 import type { NewCluster } from './cluster_choice.ts';
 import { startScript } from './start_script.ts';
+import type { DialectName } from '../../base/dialect/dialect.ts';
 
 export interface Machine extends MachineChoice {
   readonly file: string;
   readonly basePath: string;
   readonly host: string;
   readonly port: number;
+  readonly dialect?: DialectName | undefined;
 }
 
 /** For a config that gets its name only when the store is complete. */

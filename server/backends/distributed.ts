@@ -54,6 +54,7 @@ import { LiveNodes } from '../cluster/live_nodes.ts';
 import { openMembership } from '../cluster/membership.ts';
 import { startTolerance } from '../status/tolerance_line.ts';
 import { withWriteObstacle } from '../status/write_readiness.ts';
+import { StoredDialect } from '../process/stored_dialect.ts';
 
 /** Rate at which a gateway repairs what its reads find wrong, unless `[repair] rate` is set. */
 const healBytesPerSecond = 50 * 1024 ** 2;
@@ -69,6 +70,7 @@ export interface DistributedParts {
   readonly database: ConnectedDatabase;
   readonly state: DistributedState;
   readonly storedSettings: StoredSettings;
+  readonly storedDialect: StoredDialect;
   readonly code: StoreCode;
   readonly jobs: JobBoard;
 }
@@ -98,11 +100,12 @@ export async function openDistributed(
     ? await import('../database/postgres.ts').then((module) => module.connectPostgres(context, metrics))
     : await connectDatabase(context, databases);
   shutdown.add('database connection', () => database.close());
-  const state = new DistributedState(
-    new StoppingDatabase(context.tracer === undefined ? database : tracedDatabase(database), {
-      drained: shutdown.drained,
-    }),
-  );
+  const rows = new StoppingDatabase(context.tracer === undefined ? database : tracedDatabase(database), {
+    drained: shutdown.drained,
+  });
+  const storedDialect = new StoredDialect(context, new DistributedState(rows));
+  storedDialect.follow();
+  const state = storedDialect.guarding(rows);
   const jobs = new JobBoard(context);
   jobs.follow(state);
   shutdown.add('orders for jobs', () => jobs.close());
@@ -170,7 +173,20 @@ export async function openDistributed(
     });
     startArchive(context, { data, state, nodes: () => nodes.members, database, databases, jobs, holder });
   }
-  return { backend, engine, features, nodes, own, database, state, registry, storedSettings, code, jobs };
+  return {
+    backend,
+    engine,
+    features,
+    nodes,
+    own,
+    database,
+    state,
+    registry,
+    storedSettings,
+    storedDialect,
+    code,
+    jobs,
+  };
 }
 
 /** Returns the maximum number of nodes that a new object needs. */

@@ -30,6 +30,7 @@ import { openGatewayEngine } from '../gateway/engine.ts';
 import { startGateway } from '../gateway/gateway.ts';
 import { filesystemMetrics } from '../gateway/metrics.ts';
 import { StoredSettings } from '../gateway/stored_settings.ts';
+import { StoredDialect } from '../process/stored_dialect.ts';
 
 /** No other process shares the leases of this backend. */
 const holder = 'gateway';
@@ -47,6 +48,7 @@ export async function startFilesystem(
       ...options,
       ...backendOptions(context),
       ...given({ disk: watchDisks(context) }),
+      onState: (state) => new StoredDialect(context, state).refresh(),
       hasOtherGateways: context.threads !== undefined,
       metadataMemory: metadataMemory(config),
       buckets: config.buckets.map(({ name, pathname, public: open }) => ({
@@ -84,6 +86,7 @@ export async function startFilesystem(
     view,
     registry,
     jobs,
+    storedDialect: await followDialect(context, metadata),
     storedSettings: await StoredSettings.open(context, metadata),
     control: auditControl(audit, metadata),
     shareStorage: (thread) => {
@@ -114,9 +117,17 @@ export async function joinFilesystem(
   );
   jobs.follow(metadata);
   shutdown.add('orders for jobs', () => jobs.close());
+  await followDialect(context, metadata);
   const state = new ThreadState(access.users);
   shutdown.add('users', () => state.close());
   return { backend, state, jobs };
+}
+
+async function followDialect(context: ProcessContext, metadata: GlobalState): Promise<StoredDialect> {
+  const stored = new StoredDialect(context, metadata);
+  await stored.refresh();
+  stored.follow();
+  return stored;
 }
 
 /** Returns the options that are the same in all threads. */

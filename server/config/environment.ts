@@ -19,7 +19,7 @@ export function readEnvironment(env: Environment, name: string): Setting | undef
     // Kubernetes sets S3D_PORT=tcp://ADDRESS in all pods beside a Service named s3d.
     if (name === 'PORT' && value.startsWith('tcp://')) continue;
     // No earlier version read these names, and other programs set them.
-    if (['NODE_HOST', 'BIND', 'SHARDS_ONLY'].includes(candidate)) continue;
+    if (['NODE_HOST', 'BIND', 'SHARDS_ONLY', 'DIALECT'].includes(candidate)) continue;
     return { name: candidate, value };
   }
   return undefined;

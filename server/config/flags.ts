@@ -5,6 +5,7 @@ import { withPastedCharacter } from '../../base/text/pasted_characters.ts';
 import { UsageError } from '../errors.ts';
 import type { BackendType } from './backend.ts';
 import { readEnvironment, type Setting } from './environment.ts';
+import { dialectNames, type DialectName } from '../../base/dialect/dialect.ts';
 
 /**
  * Values of the command line and the environment. A value is undefined if neither sets it; then the config file
@@ -32,6 +33,8 @@ export interface Flags {
   readonly tlsKey: string | undefined;
   readonly tlsCa: string | undefined;
   readonly logLevel: LogLevel;
+  /** Dialect for a new store. It has no flag, which would seem to change an existing one. */
+  readonly dialect?: DialectName | undefined;
   /** Environment variables that have an effect under their old names, without `S3D_`. */
   readonly oldVariables: readonly string[];
 }
@@ -132,6 +135,7 @@ export function parseFlags(
     tlsKey: read('tls-key')?.value,
     tlsCa: read('tls-ca')?.value,
     logLevel: oneOf(read('log-level'), ['debug', 'info', 'warn', 'error']) ?? 'info',
+    dialect: oneOf(readEnvironment(env, 'DIALECT'), dialectNames),
     oldVariables: flagTable.filter((row) => read(row.flag)?.name === row.env).map((row) => row.env),
   };
 }

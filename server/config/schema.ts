@@ -18,6 +18,7 @@ import {
   smallSize,
   space,
 } from './units.ts';
+import { dialectNames } from '../../base/dialect/dialect.ts';
 
 /**
  * Schema of the config file. An unknown key is an error, so that a typing error can't silently select the default.
@@ -51,6 +52,10 @@ export const configSchema = z.strictObject({
     .enum(['filesystem', 'distributed'])
     .optional()
     .describe('Default: distributed if there are `[[nodes]]`'),
+  initial_dialect: z
+    .enum(dialectNames)
+    .optional()
+    .describe('Dialect of a new store. Default: minio if there are `[minio] disks`'),
   region: name.default('us-east-1').describe('Region that clients must sign for'),
   any_region: z.boolean().default(false).describe('Let clients of S3 name any region instead'),
   host: name.default('127.0.0.1').describe('Name or IP address of the gateway'),

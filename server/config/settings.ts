@@ -14,6 +14,7 @@ export class Settings {
   code: Config['rs'];
   readonly #listeners = new Set<(config: Config) => void>();
   #current: Config;
+  #dialect = dialects.aws;
   #ignored: ReadonlyMap<string, string> = new Map();
 
   constructor(fromFile: Config) {
@@ -26,8 +27,9 @@ export class Settings {
     return this.#current;
   }
 
+  /** In a cluster, it is certain only in a client's request, or after a bucket or user was read: see `StoredDialect`. */
   get dialect(): Dialect {
-    return process.env['S3D_DIALECT'] === 'minio' ? dialects.minio : dialects.aws;
+    return this.#dialect;
   }
 
   /** Reasons why stored values aren't in effect in this process, by their keys. */
@@ -39,6 +41,12 @@ export class Settings {
   onChange(listener: (config: Config) => void, signal?: AbortSignal): void {
     this.#listeners.add(listener);
     signal?.addEventListener('abort', () => this.#listeners.delete(listener));
+  }
+
+  useDialect(dialect: Dialect): void {
+    if (dialect === this.#dialect) return;
+    this.#dialect = dialect;
+    this.use(this.#current);
   }
 
   use(config: Config, ignored = this.#ignored): void {

@@ -22,6 +22,8 @@ import { patientForegroundClock } from '../../base/time/patient_clock.ts';
 import { applyRoutes } from '../../admin/apply/routes.ts';
 import type { Feature } from './feature.ts';
 import { storedLimits } from './rate_limits.ts';
+import type { StoredDialect } from '../process/stored_dialect.ts';
+import { dialects } from '../../base/dialect/dialect.ts';
 
 /** The start waits this long for the first attempt, so that `s3d ready` usually means that all is there. */
 const firstAttemptMs = 10_000;
@@ -43,6 +45,7 @@ interface Parts {
   readonly s3: S3App;
   readonly directory: Directory;
   readonly state: GlobalState;
+  readonly storedDialect?: StoredDialect;
   readonly signIn?: (() => SignInFacts) | undefined;
   readonly rateLimits?: StoredRateLimits | undefined;
   /** Health of the store, without the declaration. */
@@ -89,7 +92,7 @@ export class DeclaredState {
    */
   async start(parts: Parts): Promise<void> {
     if (this.#stage === 'applied') return;
-    const checked = await this.#check(parts.s3).catch((error: unknown) => {
+    const checked = await this.#check(parts).catch((error: unknown) => {
       throw error instanceof DeclarationError ? this.#mistake(error) : error;
     });
     const tried = Promise.withResolvers<undefined>();
@@ -108,7 +111,10 @@ export class DeclaredState {
   }
 
   /** Finds the mistakes that need no metadata. */
-  async #check(s3: S3App): Promise<{ readonly declaration: Declaration; readonly caller: S3Caller }> {
+  async #check({
+    s3,
+    storedDialect,
+  }: Parts): Promise<{ readonly declaration: Declaration; readonly caller: S3Caller }> {
     const { auth, apply, buckets: configured } = this.#context.config;
     const declaration = parseDeclaration(await readDeclaration(apply.file, process.env));
     const accountId =
@@ -118,7 +124,16 @@ export class DeclaredState {
     const displayName = auth.find((one) => one.account_id === accountId)?.name ?? accountId;
     const caller = configCaller(s3, { accountId, displayName });
     const offline = { buckets: declaration.buckets, configured, prune: false, isOffline: true };
-    await planBuckets(caller, offline);
+    const isDialectUnknown = storedDialect !== undefined && storedDialect.name === undefined;
+    await planBuckets(caller, offline).catch((error: unknown) => {
+      if (!isDialectUnknown) throw error;
+      // It is no mistake yet if the other dialect allows it.
+      const services: S3Caller['services'] = (usual) => ({
+        ...(caller.services?.(usual) ?? usual),
+        dialect: () => dialects.minio,
+      });
+      return planBuckets({ ...caller, services }, offline);
+    });
     return { declaration, caller };
   }
 
@@ -127,6 +142,7 @@ export class DeclaredState {
     const { signal } = this.#stopping;
     for (let attempt = 0, failures = 0; !signal.aborted; attempt++) {
       try {
+        await work.storedDialect?.known();
         await this.#apply(work);
         this.#stage = 'applied';
         return;

@@ -15,6 +15,7 @@ import type { ProcessContext } from '../process/context.ts';
 import type { JobBoard } from '../process/job_board.ts';
 import type { S3Mounts } from '../process/threads/offers.ts';
 import type { Identities } from './identities.ts';
+import type { StoredDialect } from '../process/stored_dialect.ts';
 
 /**
  * Hooks by which a feature extends a gateway. `check`, `observer` and `worker` are called in each thread that has an
@@ -63,6 +64,7 @@ export interface OpenBackend {
   readonly engine: EngineContext;
   /** Database with the users and access keys. On the filesystem backend, it is not the engine's. */
   readonly state: GlobalState;
+  readonly storedDialect: StoredDialect;
   readonly view: ClusterView;
   readonly usages: AdminOptions['usages'];
   readonly identities: Identities;

@@ -14,6 +14,7 @@ import { remotes } from './remotes.ts';
 import { comparison, replication } from './replication.ts';
 import { sites } from './sites.ts';
 import { tiers } from './tiers.ts';
+import { dialect } from './dialect.ts';
 
 /** The features of every gateway. Their hooks run, and their warnings are shown, in this order. */
 export const features: readonly Feature<EngineWorker | undefined>[] = [
@@ -31,5 +32,6 @@ export const features: readonly Feature<EngineWorker | undefined>[] = [
   history,
   sites,
   declaredState,
+  dialect,
   minioApi,
 ];

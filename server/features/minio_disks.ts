@@ -91,6 +91,7 @@ export async function moveInAtStart(
   };
   for (let attempt = 0, failures = 0; ; attempt++) {
     try {
+      await gateway.storedDialect.known();
       await moveIn(work);
       const { warnings = [], steps = [] } = (await disksViewOf(gateway)) ?? {};
       for (const warning of warnings) logger.warn({}, warning);

@@ -69,7 +69,7 @@ export async function startGateway(
   },
 ): Promise<{ readonly url: string; readonly lines: readonly string[] }> {
   const { config, roles, identity, shutdown, logger, clock, onReload, threads } = context;
-  const { backend, engine, state, registry, control, join, jobs } = served;
+  const { backend, engine, state, registry, control, join, jobs, storedDialect } = served;
   const notice = new StopNotice();
   // The admin listener opens first, and must not invite clients to a closed port.
   let starting = context.flags.shardsOnly ? [] : ['this process is starting: its S3 port is not open yet'];
@@ -81,6 +81,7 @@ export async function startGateway(
   const policySurvey = new PolicySurvey({ engine, state, signIn });
   const view = {
     ...ofStore,
+    dialect: () => storedDialect.name,
     policies: idlePolicyLines(policySurvey),
     suggestions: async () =>
       (
@@ -139,6 +140,7 @@ export async function startGateway(
     backend,
     state,
     credentials,
+    storedDialect,
     queryApi,
     mounts: () => mounts,
     metrics,
@@ -153,7 +155,7 @@ export async function startGateway(
           clientTrust(config, { host: name, own: { cert: certificate.cert, caFile: context.flags.tlsCa } })
       : undefined;
   const features = served.features.start({
-    ...{ engine, state, usages, identities },
+    ...{ engine, state, usages, identities, storedDialect },
     view: ofStore,
     clientTrust: trustOf,
     backupSource: served.backupSource,

@@ -24,6 +24,8 @@ import type { JobBoard } from '../process/job_board.ts';
 import { notificationTypes } from '../features/events.ts';
 import { openTransferMemory } from './transfer_memory.ts';
 import type { S3Mounts } from '../process/threads/offers.ts';
+import type { StoredDialect } from '../process/stored_dialect.ts';
+import { translateErrors } from '../../backend/engine/translate_errors.ts';
 
 /** Maximum time for running requests to finish when the process stops. */
 export const drainMs = 20_000;
@@ -38,6 +40,8 @@ export function openS3App(
     /** Database with the users. */
     readonly state: GlobalState;
     readonly credentials: UserCredentials;
+    /** Absent if the dialect is known already. */
+    readonly storedDialect: StoredDialect | undefined;
     readonly queryApi: QueryApi;
     /** Called for each request, because the features that answer need this app first. */
     readonly mounts: () => S3Mounts;
@@ -67,6 +71,10 @@ export function openS3App(
     accounts: credentials,
     adminAccounts: config.auth.filter(({ admin }) => admin).map((key) => key.account_id),
     dialect: () => context.settings.dialect,
+    learnDialect: () => {
+      const reading = gateway.storedDialect?.known();
+      return reading && translateErrors(context, () => reading);
+    },
     region: config.region,
     anyRegion: config.any_region,
     corsOrigins: config.minio.cors_origins,

@@ -6,11 +6,13 @@ import type { Call } from '../../cli/call.ts';
 import { callAdmin } from './https_call.ts';
 import { readStoreAccess, type StoreAccess } from './store_access.ts';
 
-/** These routes answer only after they have checked and stored what may be thousands of users. */
+/** These routes answer only after they have gone through what may be thousands of users or buckets. */
 const slowRoutes: ReadonlySet<Line> = new Set([
   'POST /users/import',
   'POST /users/import/minio',
   'POST /apply',
+  'GET /dialect/preview',
+  'PUT /dialect',
 ]);
 
 /** Client for an admin listener. Requests are signed with the key of an administrator. */

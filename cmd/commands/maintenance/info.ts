@@ -18,6 +18,7 @@ export async function info(call: Call): Promise<void> {
     columns([
       ['version', `${answer.version}, this gateway is up for ${readableSeconds(answer.uptime_s)}`],
       ['store', `${answer.cluster_id}, region ${answer.region}`],
+      ...labelled('dialect', answer.dialect === 'minio' ? [answer.dialect] : []),
       [
         'backend',
         code === null

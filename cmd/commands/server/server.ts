@@ -54,7 +54,10 @@ async function run({ env }: Call, { settings, store }: Start): Promise<number> {
   };
   folder.write({ ...(await stateFiles(store.disks)), ...files });
   const configFile = join(folder.path, runNames.config);
-  const flags = parseFlags([`--config=${configFile}`, ...store.flags], { S3D_LOG_LEVEL: settings.logLevel });
+  const flags = parseFlags([`--config=${configFile}`, ...store.flags], {
+    S3D_LOG_LEVEL: settings.logLevel,
+    S3D_DIALECT: env['S3D_DIALECT'],
+  });
   // A mistake in the settings shows here, before the disks are changed.
   const config = await loadConfig(configFile, flags);
   for (const problem of await writeDisks(store, config)) say(`warning: ${problem}`);

@@ -106,7 +106,10 @@ async function initSingleHost(call: Call, { flags, questions }: Given): Promise<
   const port = await askPort(questions, { flags });
   const basePath = await askBasePath(questions, { flags, text: 'Folder for all data' });
   await allOrNothing(async (create) => {
-    await create.file(file, { text: singleHostText({ backend, host, port, basePath }), mode: 0o600 });
+    await create.file(file, {
+      text: singleHostText({ backend, host, port, basePath, dialect: flags.dialect }),
+      mode: 0o600,
+    });
     await loadConfig(file);
   });
   const start = s3dCommandAnywhere(...configFlag(file));

@@ -1415,6 +1415,26 @@ class Client(Transport):
         """Describes the config keys that can change at run time, with their defaults."""
         return self._json("GET", "/config/keys")
 
+    def get_dialect(self) -> models.DialectStatus:
+        """Returns the store's dialect."""
+        return self._json("GET", "/dialect")
+
+    def set_dialect(
+        self,
+        dialect: Literal["aws", "minio"],
+        *,
+        accept: list[Literal["unreachable", "deletes", "opens", "closes", "changes", "unchecked"]] | None = None,
+    ) -> models.DialectStatus:
+        """Sets the dialect, also of a paired site, and answers when all gateways use it.
+
+        :param accept: Kinds of effects in the preview. With any other, the call fails with UnacceptedEffect.
+        """
+        return self._json("PUT", "/dialect", fields={"dialect": dialect, "accept": accept})
+
+    def preview_dialect(self, dialect: Literal["aws", "minio"]) -> models.DialectPreview:
+        """Lists what a change of the dialect would do, also at a paired site."""
+        return self._json("GET", "/dialect/preview", query={"dialect": dialect})
+
     def list_connections(self) -> models.ConnectionList:
         """Lists the event destinations and login providers of this gateway's file, and those added at run time."""
         return self._json("GET", "/connections")

@@ -348,6 +348,38 @@ DiagnosticReport = TypedDict("DiagnosticReport", {
     "log": list[dict[str, Any]],
 })
 
+DialectDifference = TypedDict("DialectDifference", {
+    "request": str,
+    "before": str,
+    "after": str,
+})
+
+DialectEffect = TypedDict("DialectEffect", {
+    "kind": Literal["unreachable", "deletes", "opens", "closes", "changes", "unchecked"],
+    "what": str,
+    "count": int,
+    # The first of the things that are counted.
+    "examples": list[str],
+    # Name of the paired site, if they are there.
+    "site": NotRequired[str],
+})
+
+DialectPreview = TypedDict("DialectPreview", {
+    "from": Literal["aws", "minio"],
+    "to": Literal["aws", "minio"],
+    # The site that changes too.
+    "paired_site": str | None,
+    "differences": "list[DialectDifference]",
+    # What the change does to the things that are stored.
+    "effects": "list[DialectEffect]",
+})
+
+DialectStatus = TypedDict("DialectStatus", {
+    "dialect": Literal["aws", "minio"],
+    # What is left to do.
+    "notes": list[str],
+})
+
 Disk = TypedDict("Disk", {
     "name": str,
     "free_bytes": int | None,
@@ -579,6 +611,8 @@ Health = TypedDict("Health", {
     "obstacles": NotRequired[list[str]],
     "warnings": NotRequired[list[str]],
     "writable": NotRequired[bool],
+    # Absent until this gateway has read it.
+    "dialect": NotRequired[Literal["aws", "minio"]],
     "write_obstacles": NotRequired[list[str]],
     "disks": NotRequired["list[Disk]"],
     "replication": NotRequired["list[ReplicaLag]"],
@@ -1619,6 +1653,8 @@ StoreInfo = TypedDict("StoreInfo", {
     "uptime_s": int,
     "backend": Literal["filesystem", "distributed"],
     "cluster_id": str,
+    # Absent until this gateway has read it.
+    "dialect": NotRequired[Literal["aws", "minio"]],
     "region": str,
     "erasure_code": "ErasureCode | None",
     "nodes": "list[ShardNode]",

@@ -361,6 +361,38 @@ export interface DiagnosticReport {
   log: Record<string, unknown>[];
 }
 
+export interface DialectDifference {
+  request: string;
+  before: string;
+  after: string;
+}
+
+export interface DialectEffect {
+  kind: 'unreachable' | 'deletes' | 'opens' | 'closes' | 'changes' | 'unchecked';
+  what: string;
+  count: number;
+  /** The first of the things that are counted. */
+  examples: string[];
+  /** Name of the paired site, if they are there. */
+  site?: string | undefined;
+}
+
+export interface DialectPreview {
+  from: 'aws' | 'minio';
+  to: 'aws' | 'minio';
+  /** The site that changes too. */
+  paired_site: string | null;
+  differences: DialectDifference[];
+  /** What the change does to the things that are stored. */
+  effects: DialectEffect[];
+}
+
+export interface DialectStatus {
+  dialect: 'aws' | 'minio';
+  /** What is left to do. */
+  notes: string[];
+}
+
 export interface Disk {
   name: string;
   free_bytes: number | null;
@@ -592,6 +624,8 @@ export interface Health {
   obstacles?: string[] | undefined;
   warnings?: string[] | undefined;
   writable?: boolean | undefined;
+  /** Absent until this gateway has read it. */
+  dialect?: 'aws' | 'minio' | undefined;
   write_obstacles?: string[] | undefined;
   disks?: Disk[] | undefined;
   replication?: ReplicaLag[] | undefined;
@@ -1644,6 +1678,8 @@ export interface StoreInfo {
   uptime_s: number;
   backend: 'filesystem' | 'distributed';
   cluster_id: string;
+  /** Absent until this gateway has read it. */
+  dialect?: 'aws' | 'minio' | undefined;
   region: string;
   erasure_code: ErasureCode | null;
   nodes: ShardNode[];
@@ -3834,6 +3870,38 @@ export class Client {
   /** Describes the config keys that can change at run time, with their defaults. */
   describeConfig(options?: CallOptions): Promise<ConfigKeyList> {
     return this.#transport.json({ method: 'GET', route: '/config/keys', options });
+  }
+
+  /** Returns the store's dialect. */
+  getDialect(options?: CallOptions): Promise<DialectStatus> {
+    return this.#transport.json({ method: 'GET', route: '/dialect', options });
+  }
+
+  /** Sets the dialect, also of a paired site, and answers when all gateways use it. */
+  setDialect(
+    request: {
+      dialect: 'aws' | 'minio';
+      /** Kinds of effects in the preview. With any other, the call fails with UnacceptedEffect. */
+      accept?: ('unreachable' | 'deletes' | 'opens' | 'closes' | 'changes' | 'unchecked')[] | undefined;
+    },
+    options?: CallOptions,
+  ): Promise<DialectStatus> {
+    return this.#transport.json({
+      method: 'PUT',
+      route: '/dialect',
+      fields: { dialect: request.dialect, accept: request.accept },
+      options,
+    });
+  }
+
+  /** Lists what a change of the dialect would do, also at a paired site. */
+  previewDialect(request: { dialect: 'aws' | 'minio' }, options?: CallOptions): Promise<DialectPreview> {
+    return this.#transport.json({
+      method: 'GET',
+      route: '/dialect/preview',
+      query: { dialect: request.dialect },
+      options,
+    });
   }
 
   /** Lists the event destinations and login providers of this gateway's file, and those added at run time. */

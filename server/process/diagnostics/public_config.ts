@@ -8,7 +8,7 @@ const minPartLength = 6;
 /** Keys whose text may be shown. All other text is withheld, so a new key is secret until it is listed here. */
 const publicKeys: ReadonlySet<string> = new Set(
   [
-    'version backend region host signature_v2 domain base_path file',
+    'version backend initial_dialect region host signature_v2 domain base_path file',
     'logging.requests logging.rules.bucket logging.rules.prefix logging.rules.level website.domain website.hosts',
     'storage_classes.name metadata.engine metadata.path metadata.password_file admin.metrics_token_file admin.hosts',
     'apply.file discovery.seeds.host cluster.secret_file cluster.certs_dir admin.bind transport.driver encryption.key_file',

@@ -443,6 +443,12 @@ describe('the OpenAPI document', () => {
     expect(JSON.parse((await ok('GET /encryption')).text)).toMatchObject({ problems: [], settled: true });
   });
 
+  it('describes the dialect', async () => {
+    await ok('GET /dialect');
+    await ok('GET /dialect/preview?dialect=minio');
+    await ok('PUT /dialect', { json: { dialect: 'aws' } });
+  });
+
   it('describes the erasure code', async () => {
     await ok('POST /code/recode');
     await ok('GET /code');

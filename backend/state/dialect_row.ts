@@ -1,0 +1,106 @@
+/** The store's dialect in the metadata. FORMAT.md describes the rows. */
+import { encodeRecord } from '../../base/bytes/cbor_record.ts';
+import { dialectNames, type DialectName } from '../../base/dialect/dialect.ts';
+import { essential, type Operation, type ReadOptions } from '../../s3db/database.ts';
+import { UnavailableError, UnknownOutcomeError } from '../../s3db/errors.ts';
+import { integer, oneOf } from './fields.ts';
+import type { GlobalState } from './global_state.ts';
+import { stateKey } from './keys.ts';
+import { defineRow, type ValueOf } from './row.ts';
+import { deleteRow, putRow, tryBatch } from './state_rows.ts';
+
+export const dialectRow = defineRow({
+  key: 'dialect',
+  kind: 'dialect',
+  version: 1,
+  fields: {
+    name: oneOf(dialectNames),
+    /** Grows with each change, and is 0 before the first. Of two paired sites, the one with the higher value leads. */
+    changedMs: integer,
+  },
+});
+export type ChosenDialect = ValueOf<typeof dialectRow>;
+
+/** What a store has that was made before there were dialects. */
+export const originalDialect: ChosenDialect = { name: 'aws', changedMs: 0 };
+
+/** Time after a change from which every gateway goes by it. */
+export const dialectFreshMs = 5000;
+
+/**
+ * Releases before 0.17 know no dialect, and would open what `minio` keeps closed. But they refuse to run without a master
+ * key that the store needs, and print its ID. So a store in that dialect lists a key that nobody has.
+ */
+const barrier = {
+  id: 's3d 0.17 or later, because the store has the dialect minio',
+  use: 'rest',
+  fingerprint: new Uint8Array(8),
+  retiring: false,
+};
+const barrierKey = stateKey('encryption/key/', `${barrier.use}/`, barrier.fingerprint, barrier.id);
+
+/** Returns whether this is the key of that row, which stands for no master key. */
+export function isDialectBarrier(key: Uint8Array): boolean {
+  return barrierKey.equals(key);
+}
+
+export async function readDialect(state: GlobalState, options?: ReadOptions): Promise<ChosenDialect> {
+  return (await dialectRow.read(state, options)) ?? originalDialect;
+}
+
+/**
+ * Reads the dialect, and gives a new store `initial`. A process must write nothing before this has succeeded, or a crash
+ * would leave a store that looks like one of an earlier release.
+ * @throws UnavailableError, CorruptRecordError
+ */
+export async function openDialect(
+  state: GlobalState,
+  { initial, ...options }: Omit<ReadOptions, 'consistency'> & { readonly initial: DialectName },
+): Promise<ChosenDialect> {
+  const stored = await dialectRow.read(state, options);
+  if (stored !== undefined) return stored;
+  if (await isUnused(state, options)) {
+    const conditions = [essential, dialectRow.unchanged(undefined)];
+    const operations = operationsFor({ name: initial, changedMs: 0 });
+    await tryBatch({ batch: (batch) => state.batch(batch, options) }, { conditions, operations }).catch(
+      (error: unknown) => {
+        // The caller's own write hasn't been sent.
+        throw error instanceof UnknownOutcomeError
+          ? new UnavailableError(error.message, { cause: error })
+          : error;
+      },
+    );
+  }
+  // Another gateway may have come first.
+  return readDialect(state, options);
+}
+
+/**
+ * Stores a change, unless a later one is there.
+ * @returns whether it was stored
+ */
+export async function changeDialect(state: GlobalState, to: ChosenDialect): Promise<boolean> {
+  const before = await dialectRow.find(state);
+  if ((before?.row ?? originalDialect).changedMs >= to.changedMs) return false;
+  return tryBatch(state, {
+    conditions: [essential, dialectRow.unchanged(before)],
+    operations: operationsFor(to),
+  });
+}
+
+function operationsFor(dialect: ChosenDialect): Operation[] {
+  return [
+    dialectRow.put(dialect),
+    dialect.name === originalDialect.name
+      ? deleteRow(barrierKey)
+      : putRow(barrierKey, encodeRecord(1, barrier)),
+  ];
+}
+
+/** The first start of every release has written one of these rows. */
+async function isUnused(state: GlobalState, options: ReadOptions): Promise<boolean> {
+  for (const key of [stateKey('members'), stateKey('cluster:lineage')])
+    if (await state.exists('state', key, options)) return false;
+  const { items } = await state.scan({ table: 'buckets', prefix: new Uint8Array(), limit: 1 }, options);
+  return items.length === 0;
+}
