@@ -1,4 +1,5 @@
 import { createHash, timingSafeEqual } from 'node:crypto';
+import { strictUtf8 } from '../base/text/strict_utf8.ts';
 import type { Credential, CredentialStore } from './credentials.ts';
 import { AuthError } from './errors.ts';
 import { refusePublicUse, type PrivateCheck } from './example_keys.ts';
@@ -15,7 +16,7 @@ function parseBasic(authorization: string): { user: string; password: string } |
   if (authorization.length > maxValueLength) return undefined;
   const encoded = /^basic +([A-Za-z0-9+/]+={0,2}) *$/i.exec(authorization)?.[1];
   if (encoded === undefined) return undefined;
-  const text = Buffer.from(encoded, 'base64').toString('utf8');
+  const text = strictUtf8(Buffer.from(encoded, 'base64')) ?? '';
   const colon = text.indexOf(':');
   return colon < 0 ? undefined : { user: text.slice(0, colon), password: text.slice(colon + 1) };
 }

@@ -8,6 +8,7 @@
  * Source: "Create a signed AWS API request" (IAM user guide) and "Signature Calculations for the Authorization
  * Header" (S3 API reference).
  */
+import { ownText } from '../base/files/text_file.ts';
 
 const unreservedTarget = /^[A-Za-z0-9\-._~/]*$/;
 const unreserved = /^[A-Za-z0-9\-._~]*$/;
@@ -121,8 +122,8 @@ function* splitQuery(rawQuery: string): Generator<{ name: string; value: string 
 export function queryParameters(rawQuery: string): QueryParameter[] {
   if (rawQuery === '') return [];
   return Array.from(splitQuery(rawQuery), ({ name, value }) => ({
-    name: decodePercent(name, { plusIsSpace: true }).toString('utf8'),
-    value: decodePercent(value, { plusIsSpace: true }).toString('utf8'),
+    name: ownText(decodePercent(name, { plusIsSpace: true })),
+    value: ownText(decodePercent(value, { plusIsSpace: true })),
   }));
 }
 

@@ -1,4 +1,5 @@
 import aws4 from 'aws4';
+import { ownText } from '../base/files/text_file.ts';
 import { given } from '../base/given.ts';
 import { httpSender, type HttpAnswer } from '../base/http/http_sender.ts';
 import { tlsExpected } from '../base/http/plain_http.ts';
@@ -72,5 +73,5 @@ export async function sendSigned(call: SignedCall): Promise<HttpAnswer> {
  */
 export async function readAnswer(response: HttpAnswer): Promise<string> {
   const bytes = await readWhole(response, { bytes: maxAnswerBytes, error: () => new AnswerTooLongError() });
-  return new TextDecoder().decode(bytes);
+  return ownText(bytes);
 }

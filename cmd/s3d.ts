@@ -2,6 +2,7 @@ import { visibleText } from '../base/text/visible_text.ts';
 import { isHelpFlag } from '../server/config/arguments.ts';
 import { completeCommands } from '../server/config/command_line.ts';
 import { UsageError } from '../server/errors.ts';
+import { refuseGarbledInput } from './cli/garbled_input.ts';
 import { fromMinioArguments, isNamedMinio } from './cli/minio_name.ts';
 import { requireConfig } from './commands/first_start.ts';
 import { parseFlags } from '../server/config/flags.ts';
@@ -38,6 +39,7 @@ async function command(argv: readonly string[]): Promise<number> {
 
 try {
   const argv = process.argv.slice(2);
+  refuseGarbledInput(argv, process.env);
   const isMinio = isNamedMinio(process.env);
   if (isMinio) process.env['S3D_DIALECT'] ||= 'minio';
   process.exitCode = await main(isMinio ? fromMinioArguments(argv) : argv);

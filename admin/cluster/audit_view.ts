@@ -1,3 +1,4 @@
+import { ownText } from '../../base/files/text_file.ts';
 import { messageOf } from '../../base/text/error_causes.ts';
 import { missedBackup, readBackups } from '../../backend/state/backup_rows.ts';
 import { auditReportRow } from '../../backend/state/audit_report.ts';
@@ -93,7 +94,7 @@ export async function refuseWhileHalted(state: GlobalState): Promise<void> {
 }
 
 function reasonOf(value: Uint8Array): string {
-  const text = Buffer.from(value).toString('utf8');
+  const text = ownText(value);
   // After a restore or a recovery, the row holds a text that begins with `restored`. Otherwise it holds the reason.
   return text.startsWith('restored')
     ? 'the metadata was restored from a backup, or recovered from one replica'

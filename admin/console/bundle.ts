@@ -1,6 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { build, stop } from 'esbuild';
+import { ownText } from '../../base/files/text_file.ts';
 
 /** Packages that the compiled files contain. */
 const libraries = ['preact', 'papaparse'];
@@ -31,6 +32,6 @@ export async function bundleConsole(): Promise<Map<string, string>> {
 }
 
 async function licenseOf(library: string): Promise<string> {
-  const text = await readFile(join(import.meta.dirname, '../../node_modules', library, 'LICENSE'), 'utf8');
+  const text = ownText(await readFile(join(import.meta.dirname, '../../node_modules', library, 'LICENSE')));
   return `${library}\n\n${text}`;
 }

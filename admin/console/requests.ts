@@ -1,6 +1,7 @@
 import type { Context } from 'hono';
 import { bodyLimit } from 'hono/body-limit';
 import { z } from 'zod';
+import { decodeBody } from '../../base/files/text_file.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
 import type { ConsoleOptions } from './options.ts';
 import { HttpError } from '../http/errors.ts';
@@ -66,10 +67,14 @@ export function validated<T>(input: unknown, schema: z.ZodType<T>): T {
 
 /** Reads and validates a JSON body. */
 export async function jsonBody<T>(c: Context<AdminEnv>, schema: z.ZodType<T>): Promise<T> {
-  const input = await c.req.json().catch(() => {
+  const refusal = (message: string): Error => new ConsoleError('InvalidArgument', message);
+  let input: unknown;
+  try {
+    input = JSON.parse(decodeBody(new Uint8Array(await c.req.arrayBuffer()), refusal));
+  } catch (error) {
     // The parser's message quotes the body, which may hold a secret.
-    throw new ConsoleError('InvalidArgument', 'the body is not valid JSON');
-  });
+    throw error instanceof ConsoleError ? error : refusal('the body is not valid JSON');
+  }
   return validated(input, schema);
 }
 

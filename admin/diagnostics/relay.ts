@@ -76,6 +76,7 @@ async function* ask(
   const response = await httpSender({ ca, agent: false, idleMs: silenceMs })({ ...request, origin });
   try {
     if (response.statusCode !== 200) throw new Error(`it answered with status ${response.statusCode}`);
+    // oxlint-disable-next-line s3d/decode-text -- Another s3d has written this.
     yield* readLines(response.setEncoding('utf8'), maxLineLength);
   } finally {
     response.destroy();

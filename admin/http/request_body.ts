@@ -1,7 +1,7 @@
 import type { Context } from 'hono';
 import { decodePayload } from '../../auth/payload.ts';
 import { readableBytes } from '../../base/text/byte_sizes.ts';
-import { decodeText, TextEncodingError } from '../../base/files/text_file.ts';
+import { decodeBody } from '../../base/files/text_file.ts';
 import { repeatedName } from '../../base/text/repeated_name.ts';
 import { ControlRefusedError, invalid } from '../../control/refused_error.ts';
 import type { AdminEnv } from '../options.ts';
@@ -23,7 +23,8 @@ export async function readJson(c: Context<AdminEnv>, maxBytes = maxJsonBytes): P
     }
     parts.push(part);
   }
-  const text = textOf(Buffer.concat(parts));
+  // A body is often a file that somebody saved and sent with curl.
+  const text = decodeBody(Buffer.concat(parts), invalid);
   if (text.trim() === '') return undefined;
   let body: unknown;
   try {
@@ -36,15 +37,6 @@ export async function readJson(c: Context<AdminEnv>, maxBytes = maxJsonBytes): P
     throw invalid(`the request body has the field '${repeated.slice(0, 64)}' twice in one object`);
   }
   return body;
-}
-
-/** A body is often a file that somebody saved and sent with curl. */
-function textOf(bytes: Buffer): string {
-  try {
-    return decodeText(bytes, 'the request body');
-  } catch (error) {
-    throw error instanceof TextEncodingError ? invalid(error.message) : error;
-  }
 }
 
 /**

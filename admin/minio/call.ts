@@ -1,6 +1,7 @@
 import type { z } from 'zod';
 import type { Credential } from '../../auth/credentials.ts';
 import type { MinioAdminRequest } from '../../auth/minio_admin_api.ts';
+import { decodeBody } from '../../base/files/text_file.ts';
 import { repeatedName } from '../../base/text/repeated_name.ts';
 import { IamAccess } from '../../iam/api/access.ts';
 import type { SignedCall } from '../../iam/query/actions.ts';
@@ -51,7 +52,7 @@ export class MinioCall {
 
   /** Returns the body, decrypted if it was sealed. */
   text(): string {
-    return Buffer.from(this.#parts.body).toString();
+    return decodeBody(this.#parts.body, invalidArgument);
   }
 
   /** Returns the body's JSON. No error repeats one of its values. */

@@ -1,5 +1,6 @@
 /** Finds the parts of an accepted policy that can never take effect. All warnings about documents come from here. */
 import { BoundedCache } from '../../base/bounded_cache.ts';
+import { isGarbled } from '../../base/files/text_file.ts';
 import { keyActions, knownActions, knownObjectActions } from '../actions.ts';
 import { PolicyError } from '../errors.ts';
 import { StepBudget } from '../step_budget.ts';
@@ -111,7 +112,8 @@ function* partsOf(statement: Statement, use: StatementUse): Generator<IdlePart> 
     return whyOtherResource(action);
   });
   const idleResources = resourcePatterns.map(
-    (pattern) => whyNoVariable(pattern, use) ?? whyNoResource(pattern, resourcePatterns),
+    (pattern) =>
+      whyGarbled(pattern) ?? whyNoVariable(pattern, use) ?? whyNoResource(pattern, resourcePatterns),
   );
   // Advice to add a resource would repeat the mistake of those that are there.
   for (const reason of [
@@ -138,7 +140,11 @@ function* partsOf(statement: Statement, use: StatementUse): Generator<IdlePart> 
   for (const [at, pattern] of resourcePatterns.entries())
     yield* entry(`the resource ${quoted(pattern)}`, idleResources[at], notResources);
   for (const principal of statement.principals.written)
-    yield* entry(`the principal ${quoted(principal.name)}`, whyNoCaller(principal, use), notPrincipals);
+    yield* entry(
+      `the principal ${quoted(principal.name)}`,
+      whyGarbled(principal.name) ?? whyNoCaller(principal, use),
+      notPrincipals,
+    );
   const isUnconditional = conditions.every(({ key }) => whyAbsent(key, use) !== undefined);
   for (const condition of conditions.filter(({ key }) => !isServiceKey(key, statement))) {
     const { key, operator, values } = condition;
@@ -150,9 +156,13 @@ function* partsOf(statement: Statement, use: StatementUse): Generator<IdlePart> 
       continue;
     }
     const isNegated = operator.includes('Not');
-    yield* entry('a condition', whyUnfit(condition), isNegated);
+    yield* entry('a condition', whyGarbled(key) ?? whyUnfit(condition), isNegated);
     for (const value of values)
-      yield* entry(`the value ${quoted(value)}`, whyNoMatch(value, condition, use), isNegated);
+      yield* entry(
+        `the value ${quoted(value)}`,
+        whyGarbled(value) ?? whyNoMatch(value, condition, use),
+        isNegated,
+      );
     if (isDeny && !holdsWithoutValue(condition)) yield* sparedActions(statement, key, use);
   }
 }
@@ -196,6 +206,12 @@ function isServiceKey(key: string, { namedActions, coversAction }: Statement): b
 /** Asks the evaluator, so that negations, `IfExists`, `Null` and `ForAllValues` mean here what they mean there. */
 function holdsWithoutValue(condition: Condition): boolean {
   return condition.holds(() => undefined, { resolve: () => undefined, steps: new StepBudget(1) });
+}
+
+function whyGarbled(text: string): string | undefined {
+  return isGarbled(text)
+    ? "it has U+FFFD where its file wasn't UTF-8; save the file as UTF-8, and store the policy again"
+    : undefined;
 }
 
 function quoted(text: string): string {

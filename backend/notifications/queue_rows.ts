@@ -1,3 +1,4 @@
+import { ownText } from '../../base/files/text_file.ts';
 import { text } from '../state/fields.ts';
 import type { GlobalState } from '../state/global_state.ts';
 import { defineRow } from '../state/row.ts';
@@ -46,7 +47,7 @@ export async function oldestEventMs(state: GlobalState, destinations: readonly s
 
 /** Returns the destination's name from a common prefix of queue rows, which ends with `queueEnd`. */
 export function destinationOfPrefix(prefix: Uint8Array): string {
-  return Buffer.from(prefix.subarray(PREFIX.length, prefix.length - 1)).toString('utf8');
+  return ownText(prefix.subarray(PREFIX.length, prefix.length - 1));
 }
 
 /** Returns the event's ID for the receiver. It is the same for each delivery. */

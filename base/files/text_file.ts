@@ -55,7 +55,7 @@ export function decodeText(
   const encoding = wideEncodingOf(bytes);
   if (encoding === 'utf-32') throw new TextEncodingError(file, 1, 'the text is in UTF-32');
   if (encoding === undefined && !hasAsciiValues) return decodeUtf8(bytes, file);
-  const text = withoutByteOrderMarks(
+  const text = normalized(
     encoding === undefined ? bytes.toString('utf8') : decodeUtf16(bytes, file, encoding),
   );
   // Web pages and mail programs put no-break spaces into certificates, where a space is never part of a value.
@@ -67,13 +67,36 @@ export function decodeText(
  * @throws TextEncodingError
  */
 export function decodeUtf8(bytes: Buffer, file: string): string {
-  if (isUtf8Text(bytes)) return withoutByteOrderMarks(bytes.toString('utf8'));
+  if (isUtf8Text(bytes)) return normalized(bytes.toString('utf8'));
+  const lineEnd = bytes.includes('\n') ? '\n' : '\r';
   for (let at = 0, line = 1; ; line++) {
-    const end = bytes.indexOf('\n', at);
+    const end = bytes.indexOf(lineEnd, at);
     if (end < 0 || !isUtf8Text(bytes.subarray(at, end)))
       throw new TextEncodingError(file, line, `line ${line} is not UTF-8`);
     at = end + 1;
   }
+}
+
+/** Like `decodeText`, for the body of a request. `refusal` makes the error of its protocol. */
+export function decodeBody(bytes: Uint8Array, refusal: (message: string) => Error): string {
+  try {
+    return decodeText(Buffer.from(bytes), 'the request body');
+  } catch (error) {
+    throw error instanceof TextEncodingError ? refusal(error.message) : error;
+  }
+}
+
+/**
+ * Decodes UTF-8 that a program has written, or that is checked elsewhere. Other bytes become U+FFFD, so this is not for
+ * text from users.
+ */
+export function ownText(bytes: Uint8Array): string {
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('utf8');
+}
+
+/** Returns whether a decoder has met bytes that aren't UTF-8. Node.js decodes variables and arguments before s3d sees them. */
+export function isGarbled(text: string): boolean {
+  return text.includes('\uFFFD');
 }
 
 /** UTF-16 can be valid UTF-8, but it has zeros, which text never has. */
@@ -103,8 +126,10 @@ function decodeUtf16(bytes: Buffer, file: string, encoding: 'utf-16le' | 'utf-16
 
 /**
  * Removes the mark that some editors put before the text. Files that were joined have one at the beginning of each part,
- * and OpenSSL doesn't find a certificate after it.
+ * and OpenSSL doesn't find a certificate after it. A line that ends with CR alone gets LF, or a comment would hide all later lines.
  */
-function withoutByteOrderMarks(text: string): string {
-  return text.replace(/(?<=^|\n)\uFEFF+/g, '');
+function normalized(text: string): string {
+  return text
+    .replace(/\r(?:\r?\n)?/g, (end) => (end === '\r' ? '\n' : '\r\n'))
+    .replace(/(?<=^|\n)\uFEFF+/g, '');
 }

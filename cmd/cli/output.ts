@@ -129,5 +129,5 @@ export function jsonValue(this: Readonly<Record<string, unknown>>, key: string, 
   // A Buffer has been converted by its own `toJSON` before it gets here.
   const original = this[key];
   if (original instanceof Uint8Array) return Buffer.from(original).toString('hex');
-  return typeof value === 'bigint' ? value.toString() : value;
+  return typeof value === 'bigint' ? String(value) : value;
 }

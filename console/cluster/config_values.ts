@@ -30,9 +30,20 @@ export function exported(settings: ShownConfig): string {
 }
 
 export async function parseFile(file: Blob): Promise<ConfigValues> {
-  const values = file.size > maxFileBytes ? undefined : valueOf(await file.text(), {});
+  const values = file.size > maxFileBytes ? undefined : valueOf(await textOfFile(file), {});
   if (typeof values === 'object' && values !== null && !Array.isArray(values)) return values as ConfigValues;
   throw new Error('This is not a file of settings. Choose one that Export has made.');
+}
+
+/** Does what `decodeText` does in the server. `Blob.text` would turn what isn't UTF-8 into U+FFFD. */
+async function textOfFile(file: Blob): Promise<string> {
+  const bytes = new Uint8Array(await file.arrayBuffer());
+  const encoding = { '255,254': 'utf-16le', '254,255': 'utf-16be' }[bytes.subarray(0, 2).join()];
+  try {
+    return new TextDecoder(encoding, { fatal: true }).decode(bytes);
+  } catch {
+    throw new Error('This is not a file of settings in UTF-8. Choose one that Export has made.');
+  }
 }
 
 /** Describes each value that differs from the present setting. */

@@ -4,7 +4,7 @@ import { stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { parse, TomlError } from 'smol-toml';
-import { decodeText, TextEncodingError } from '../../base/files/text_file.ts';
+import { isGarbled, decodeText, TextEncodingError } from '../../base/files/text_file.ts';
 import { whereJsonFails } from '../../base/text/json_mistake.ts';
 import { pastedInLine } from '../../base/text/pasted_characters.ts';
 import { repeatedName } from '../../base/text/repeated_name.ts';
@@ -91,6 +91,7 @@ async function fill(
   if (way.endsWith('_env')) {
     table[field] = from.env[source]?.trim() ?? '';
     if (table[field] === '') refuse(place, 'this environment variable is not set, or is empty');
+    if (isGarbled(from.env[source] ?? '')) refuse(place, 'this environment variable is not UTF-8');
     return;
   }
   const path = resolve(from.folder, source);

@@ -6,6 +6,7 @@ import { z } from 'zod';
 import { makeDirectory } from '../../base/files/durable_directories.ts';
 import { replaceFile, syncDirectory } from '../../base/files/durable_files.ts';
 import { NodeFileSystem } from '../../base/files/node_file_system.ts';
+import { ownText } from '../../base/files/text_file.ts';
 import { OutputRefusedError } from './errors.ts';
 
 const count = z.int().min(0);
@@ -90,7 +91,7 @@ async function readCheckpoint(
   if (!existsSync(path)) return undefined;
   const refusal = (why: string): Error =>
     new OutputRefusedError(`${dirname(path)} ${why}; remove it to start again`);
-  const text = await readFile(path, 'utf8');
+  const text = ownText(await readFile(path));
   let checkpoint: z.infer<typeof checkpointSchema>;
   try {
     checkpoint = checkpointSchema.parse(JSON.parse(text));

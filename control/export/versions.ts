@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { open, unlink, type FileHandle } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { ownText } from '../../base/files/text_file.ts';
 import { readListing } from '../../s3/client/listing.ts';
 import type { BucketClient } from '../../s3/client/bucket_client.ts';
 
@@ -100,7 +101,7 @@ class SpillingStack<T> implements AsyncDisposable {
     if (this.#file === undefined) return;
     for (const { position, length } of this.#spilled.splice(0).reverse()) {
       const { buffer } = await this.#file.read(Buffer.alloc(length), 0, length, position);
-      yield* (JSON.parse(buffer.toString()) as T[]).reverse();
+      yield* (JSON.parse(ownText(buffer)) as T[]).reverse();
     }
   }
 

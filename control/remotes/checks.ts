@@ -16,6 +16,7 @@ export function checkedAuthorities(pem: string): string {
   const blocks = pem.match(/-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g);
   if (blocks === null) throw invalid('the CA must be a certificate in PEM format');
   try {
+    // oxlint-disable-next-line s3d/decode-text -- This is no buffer.
     return blocks.map((block) => new X509Certificate(block).toString()).join('');
   } catch (error) {
     throw invalid(`a certificate of the CA is damaged: ${String(error)}`);

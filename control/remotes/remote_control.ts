@@ -3,6 +3,7 @@ import { pairUses } from '../../backend/engine/buckets/paired_buckets.ts';
 import { noSuchRemote, type Remotes, type RemoteUses } from '../../backend/remotes/remote.ts';
 import { remoteRows, sharerRows, type RemoteRow } from '../../backend/remotes/remote_rows.ts';
 import { maxRemotes, type StoredRemotes } from '../../backend/remotes/stored_remotes.ts';
+import { ownText } from '../../base/files/text_file.ts';
 import { given } from '../../base/given.ts';
 import { ControlRefusedError, invalid } from '../refused_error.ts';
 import type { Remote, RemoteFields, RemoteTest } from './shapes.ts';
@@ -137,7 +138,7 @@ export class RemoteControl {
 
   #names(): Promise<string[]> {
     const keys = this.#state.listKeys('state', remoteRows.key);
-    return Array.fromAsync(keys, (key) => Buffer.from(key.subarray(remoteRows.key.length)).toString());
+    return Array.fromAsync(keys, (key) => ownText(key.subarray(remoteRows.key.length)));
   }
 
   async usesOf(name: string, { without = [] }: { without?: readonly RemoteUses[] } = {}): Promise<string[]> {

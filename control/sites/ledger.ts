@@ -3,6 +3,7 @@ import { bytes, optional, text } from '../../backend/state/fields.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
 import { defineRow, type ReadRow, type StateRow, type ValueOf } from '../../backend/state/row.ts';
 import { isAbsenceCertain, tryBatch } from '../../backend/state/state_rows.ts';
+import { ownText } from '../../base/files/text_file.ts';
 import { given } from '../../base/given.ts';
 import type { SecretSealer } from '../../iam/store/sealed_secret.ts';
 import { essential, type Operation } from '../../s3db/database.ts';
@@ -139,7 +140,7 @@ export class Ledger {
   }
 
   #nameOf(key: Uint8Array): string {
-    return Buffer.from(key.subarray(this.#entries.key.length)).toString();
+    return ownText(key.subarray(this.#entries.key.length));
   }
 
   #open(name: string, sealed: Uint8Array): Stored {

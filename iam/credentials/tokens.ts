@@ -4,6 +4,7 @@ import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import { z } from 'zod';
 import type { Credential } from '../../auth/credentials.ts';
 import { AuthError } from '../../auth/errors.ts';
+import { ownText } from '../../base/files/text_file.ts';
 import { externalIdentity, type User } from '../store/entities.ts';
 import { base32 } from '../store/key_pair.ts';
 
@@ -146,7 +147,7 @@ export class TokenSealer {
       // The cipher's error says only that the tag doesn't match.
       throw invalidToken();
     }
-    const parsed = content.safeParse(JSON.parse(inflateRawSync(packed).toString()));
+    const parsed = content.safeParse(JSON.parse(ownText(inflateRawSync(packed))));
     if (!parsed.success) throw invalidToken();
     return { accessKeyId, secretAccessKey, token, content: parsed.data };
   }

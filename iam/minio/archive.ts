@@ -1,6 +1,7 @@
 /** Reads the zip of `mc admin cluster iam export`. */
 import { crc32 } from 'node:zlib';
 import { z } from 'zod';
+import { decodeText, TextEncodingError } from '../../base/files/text_file.ts';
 import { listProblems, UserRefusedError } from '../store/user_refusals.ts';
 
 const maxUnpackedBytes = 16 * 1024 * 1024;
@@ -62,8 +63,9 @@ export async function readExport(zip: Uint8Array): Promise<MinioExport> {
     if (bytes === undefined) throw refusal(`it has no complete file ${folder}${name}`);
     if (!hasChecksumOf(zip, bytes)) throw refusal(`${name} is damaged`);
     try {
-      return [name, JSON.parse(bytes.toString())];
-    } catch {
+      return [name, JSON.parse(decodeText(bytes, name))];
+    } catch (error) {
+      if (error instanceof TextEncodingError) throw refusal(error.message);
       // The parser's message can quote a secret.
       throw refusal(`${name} is not valid JSON`);
     }

@@ -1,5 +1,6 @@
 /** Names the settings in MinIO's stored config that protect something, because none of them is carried over. */
 import { z } from 'zod';
+import { ownText } from '../../base/files/text_file.ts';
 import type { SystemObjects } from './stored_users.ts';
 
 /** A subsystem, the key that turns it on, and what its loss means. */
@@ -25,7 +26,7 @@ export async function lostProtections(objects: Pick<SystemObjects, 'read'>): Pro
   if (bytes === undefined) return [];
   let stored: z.output<typeof config>;
   try {
-    stored = config.parse(JSON.parse(Buffer.from(bytes).toString()));
+    stored = config.parse(JSON.parse(ownText(bytes)));
   } catch {
     return [
       "MinIO's config is encrypted, or has an unknown form; check by hand whether it has a login provider",

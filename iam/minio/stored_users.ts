@@ -1,5 +1,6 @@
 /** Reads the users that MinIO keeps on its disks, in the form of its export. */
 import { z } from 'zod';
+import { ownText } from '../../base/files/text_file.ts';
 import { UserRefusedError } from '../store/user_refusals.ts';
 import { checkExport, type MinioExport } from './archive.ts';
 import { builtInPolicies } from './documents.ts';
@@ -57,7 +58,7 @@ export async function readStoredUsers(objects: SystemObjects): Promise<MinioExpo
       if (totalBytes > maxBytes)
         throw new UserRefusedError('TooLarge', "MinIO's users take more than 64 MiB");
       try {
-        files.get(file)?.set(name, convert(JSON.parse(Buffer.from(bytes).toString())));
+        files.get(file)?.set(name, convert(JSON.parse(ownText(bytes))));
       } catch {
         // The parser's message can quote a secret.
         throw refusal(`${JSON.stringify(key)} is encrypted, or has an unknown form`);
@@ -97,7 +98,7 @@ function serviceAccountOf(json: unknown): unknown {
 }
 
 function fromBase64(text: string): unknown {
-  return JSON.parse(Buffer.from(text, 'base64').toString());
+  return JSON.parse(ownText(Buffer.from(text, 'base64')));
 }
 
 function refusal(problem: string): UserRefusedError {

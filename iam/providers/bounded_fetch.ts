@@ -2,7 +2,7 @@
 import { lookup } from 'node:dns';
 import { isIP, type LookupFunction } from 'node:net';
 import type { Clock } from '../../base/time/clock.ts';
-import { readPemFile } from '../../base/files/text_file.ts';
+import { ownText, readPemFile } from '../../base/files/text_file.ts';
 import { httpSender } from '../../base/http/http_sender.ts';
 import { networkMatcher } from '../../base/http/networks.ts';
 import { readWhole } from '../../base/bytes/read_whole.ts';
@@ -82,7 +82,7 @@ export async function boundedFetch(url: URL, options: Fetch): Promise<Response> 
       bytes: maxAnswerBytes,
       error: () => new Error(`the answer of ${url.origin} has more than ${maxAnswerBytes} bytes`),
     });
-    return new Response(bytes.length === 0 ? null : bytes.toString(), {
+    return new Response(bytes.length === 0 ? null : ownText(bytes), {
       status: answer.statusCode ?? 0,
       headers: { 'content-type': answer.headers['content-type'] ?? '' },
     });

@@ -160,7 +160,7 @@ export class CodeFlow {
         clock: this.#clock,
         method,
         headers,
-        body: body instanceof URLSearchParams ? body.toString() : undefined,
+        body: body instanceof URLSearchParams ? String(body) : undefined,
       });
     return configuration;
   }

@@ -16,6 +16,7 @@ import type { Logger } from '../../base/logger.ts';
 import { readWhole } from '../../base/bytes/read_whole.ts';
 import { UnverifiedBodies } from '../../base/http/unverified_bodies.ts';
 import { withTimeout } from '../../base/async/waiting.ts';
+import { strictUtf8 } from '../../base/text/strict_utf8.ts';
 import type { Action, Actions, Result, UnsignedCall } from './actions.ts';
 import { LoginRefusedError, QueryError, refusalOf } from './errors.ts';
 import { Parameters } from './parameters.ts';
@@ -50,7 +51,9 @@ export function queryProtocol(options: QueryOptions): QueryApi {
       let name: string | undefined;
       try {
         const body = await readBody(request, unverified);
-        const parameters = Parameters.parse(request.rawQuery, body.toString());
+        const form = strictUtf8(body);
+        if (form === undefined) throw new QueryError('MalformedQueryString', 'The body is not UTF-8.');
+        const parameters = Parameters.parse(request.rawQuery, form);
         name = parameters.optional('Action');
         if (name === undefined) throw new QueryError('MissingAction', 'The parameter Action is required.');
         const version = parameters.optional('Version');

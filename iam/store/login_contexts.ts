@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto';
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import type { GlobalState } from '../../backend/state/global_state.ts';
 import { decodeRecord, encodeRecord } from '../../base/bytes/cbor_record.ts';
+import { ownText } from '../../base/files/text_file.ts';
 import { externalIdentity, type ExternalIdentity } from './entities.ts';
 import { textOf, type Rows } from './rows.ts';
 
@@ -59,7 +60,7 @@ export async function loadContext(
   const bytes = await rows.get(prefix + storedContext);
   if (bytes === undefined) return undefined;
   const packed = decodeRecord(bytes, { kind: 'login context', newest: version }).bytes('context');
-  const stored = JSON.parse(inflateRawSync(packed).toString()) as object;
+  const stored = JSON.parse(ownText(inflateRawSync(packed))) as object;
   return externalIdentity.parse({ ...identity, context: { ...identity.context, ...stored } });
 }
 

@@ -1,5 +1,6 @@
 import type { GlobalState } from '../../backend/state/global_state.ts';
 import { scanPages } from '../../backend/state/state_rows.ts';
+import { ownText } from '../../base/files/text_file.ts';
 
 const table = 'users';
 export const rowsPerPage = 128;
@@ -174,7 +175,7 @@ export class Rows {
 }
 
 export function textOf(bytes: Uint8Array): string {
-  return Buffer.from(bytes).toString('utf8');
+  return ownText(bytes);
 }
 
 export function isSame(a: RowValue, b: RowValue): boolean {

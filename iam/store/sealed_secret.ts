@@ -1,4 +1,5 @@
 import { createCipheriv, createDecipheriv, createHmac } from 'node:crypto';
+import { ownText } from '../../base/files/text_file.ts';
 
 const nonceBytes = 12;
 const tagBytes = 16;
@@ -55,7 +56,7 @@ export class SecretSealer {
         .setAAD(Buffer.from(accessKeyId, 'utf8'))
         .setAuthTag(sealed.subarray(-tagBytes));
       const text = Buffer.concat([decipher.update(sealed.subarray(nonceBytes, -tagBytes)), decipher.final()]);
-      return text.toString('utf8');
+      return ownText(text);
     } catch (cause) {
       throw new SealedSecretError(
         `the secret of ${accessKeyId} can't be decrypted: was the cluster secret replaced?`,

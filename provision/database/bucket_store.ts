@@ -1,3 +1,4 @@
+import { ownText } from '../../base/files/text_file.ts';
 import {
   BucketClient,
   contentMd5,
@@ -70,7 +71,7 @@ export class BucketStore implements ArchiveStore {
   }
 
   #refusal({ status, body }: BucketAnswer): string {
-    const code = /<Code>(\w{1,64})<\/Code>/.exec(body.toString('utf8', 0, 4096))?.[1];
+    const code = /<Code>(\w{1,64})<\/Code>/.exec(ownText(body.subarray(0, 4096)))?.[1];
     return `${this.location} answered ${status} ${code ?? 'without an error code'}`;
   }
 

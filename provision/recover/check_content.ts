@@ -11,10 +11,10 @@ import { decodeContent, encodeContent, type ContentRow } from '../../backend/eng
 import { keyOfOrdered } from '../../backend/engine/rows/row_keys.ts';
 import { decodeVersion } from '../../backend/engine/rows/version_row.ts';
 import { deleteRow } from '../../backend/state/state_rows.ts';
+import { ownText } from '../../base/files/text_file.ts';
 import { given } from '../../base/given.ts';
 import { writeOffline } from '../../s3db/cluster/offline_state.ts';
 import type { Operation, ScanPage } from '../../s3db/database.ts';
-import { asBuffer } from '../../s3db/key_bytes.ts';
 import type { StateMachine } from '../../s3db/state/state_machine.ts';
 import type { SurvivingNode } from './host.ts';
 import { intactShards, ShardCursor, type FoundShard } from './shard_cursor.ts';
@@ -71,12 +71,12 @@ export async function checkContent(state: StateMachine, options: CheckOptions): 
     for (const [at, { key, row }] of versions.entries()) {
       const reason = own[at] ?? (await lostPart(state, contents[at]));
       if (reason === undefined) continue;
-      const bucket = asBuffer(key).toString('utf8', 0, key.indexOf(0));
+      const bucket = ownText(key.subarray(0, key.indexOf(0)));
       unreadable.push({
         bucket,
         key: keyOfOrdered(bucket, key),
         version_id: row.versionId,
-        reason: asBuffer(reason).toString(),
+        reason: ownText(reason),
       });
     }
     counts.unreadable += unreadable.length;

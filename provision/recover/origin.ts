@@ -1,5 +1,6 @@
 import { diskArchiveRow } from '../../backend/state/archive_rows.ts';
 import { auditHaltedKey, lineageKey, pointTimeMs, summarizeLineage } from '../../backend/state/lineage.ts';
+import { ownText } from '../../base/files/text_file.ts';
 import { decodeReplicaList, replicaListRow } from '../../s3db/cluster/replica_list.ts';
 import type { LineageMark } from '../../shards/shard_storage.ts';
 import type { SurvivingNode } from './host.ts';
@@ -31,7 +32,7 @@ export function originOf([list, lineage, halt, report]: readonly (Uint8Array | u
     former: (list && decodeReplicaList(list)?.former) ?? [],
     ...(lineage === undefined ? { lineages: [], markedMs: 0 } : summarizeLineage(lineage)),
     history: report && diskArchiveRow.decode(report).history,
-    isRestored: halt !== undefined && Buffer.from(halt).toString().startsWith('restored'),
+    isRestored: halt !== undefined && ownText(halt).startsWith('restored'),
   };
 }
 

@@ -1,6 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { replaceFile } from '../../base/files/durable_files.ts';
+import { ownText } from '../../base/files/text_file.ts';
 import { unlessMissing } from '../../base/system_errors.ts';
 import type { FoundDisks } from './find_disks.ts';
 
@@ -12,7 +13,7 @@ const fileName = 'replaced-databases';
 
 export async function readReplaced({ nodes }: FoundDisks): Promise<string[]> {
   const texts = await Promise.all(
-    nodes.map(({ path }) => unlessMissing(readFile(join(path, fileName), 'utf8'))),
+    nodes.map(({ path }) => unlessMissing(readFile(join(path, fileName)).then(ownText))),
   );
   return [...new Set(texts.join('\n').match(/^[0-9a-f]{32}$/gm))];
 }

@@ -66,7 +66,8 @@ export function copyNames(at: number): { readonly cert: string; readonly key: st
  * @throws UsageError
  */
 export function certificateCopies({ folders, passphrase }: ClientCertificates): Record<string, string> {
-  const read = (path: string): string => readText({ name: '--certs-dir', value: path });
+  const read = (path: string): string =>
+    readText({ name: '--certs-dir', value: path }, { hasAsciiValues: true });
   const decrypted = (path: string): string => {
     const key = read(path);
     try {

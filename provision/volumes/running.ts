@@ -1,6 +1,7 @@
 /** Finds the run folders of this user's `s3d server` processes. Commands load it, so it imports little. */
 import { lstatSync, readdirSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { ownText } from '../../base/files/text_file.ts';
 import { hasCode } from '../../base/system_errors.ts';
 import { shellQuote } from '../../base/text/shell_quote.ts';
 import type { Environment } from '../../server/config/environment.ts';
@@ -41,7 +42,7 @@ export function processMark(pid: number): string | undefined {
     if (hasCode(error, 'ESRCH', 'EPERM')) return undefined;
     throw error;
   }
-  const fields = unlessClosed(() => readFileSync(`/proc/${pid}/stat`, 'utf8'))
+  const fields = unlessClosed(() => ownText(readFileSync(`/proc/${pid}/stat`)))
     ?.split(') ')
     .at(-1)
     ?.split(' ');
@@ -55,14 +56,14 @@ export function processMark(pid: number): string | undefined {
 export function runningConfig(env: Environment): string | undefined {
   const configs = runFolders(env)
     .filter((folder) => {
-      const mark = unlessClosed(() => readFileSync(join(folder, runNames.process), 'utf8')) ?? '';
+      const mark = unlessClosed(() => ownText(readFileSync(join(folder, runNames.process)))) ?? '';
       const pid = Number.parseInt(mark, 10);
       return pid > 0 && processMark(pid) === mark;
     })
     .map((folder) => join(folder, runNames.config));
   if (configs.length <= 1) return configs[0];
   const choices = configs.map((file) => {
-    const [title = ''] = readFileSync(file, 'utf8').split('\n');
+    const [title = ''] = ownText(readFileSync(file)).split('\n');
     return `  -config ${shellQuote(file)}    ${title}`;
   });
   throw new UsageError(["several 's3d server' run here; choose one:", ...choices].join('\n'));

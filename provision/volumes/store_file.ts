@@ -2,6 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { z } from 'zod';
+import { ownText } from '../../base/files/text_file.ts';
 import { readCheckedFile, writeCheckedFile } from '../../server/disks/checked_file.ts';
 import { UsageError } from '../../server/errors.ts';
 import {
@@ -96,7 +97,7 @@ export async function openSeal(
   const key = openSlot(seal.slot, await privateKeyOf(password, seal.slot));
   const header = `${clusterId} ${seal.generation}`;
   const plain = key && decrypt(Buffer.from(seal.sealed, 'base64'), { key, header });
-  return plain && parseSecretFiles(plain.toString());
+  return plain && parseSecretFiles(ownText(plain));
 }
 
 export function parseSecretFiles(json: string): SecretFiles {

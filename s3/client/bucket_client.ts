@@ -2,6 +2,7 @@ import { hash } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import { canonicalPath, canonicalQuery } from '../../auth/canonical.ts';
 import { sha256Hex } from '../../auth/signature.ts';
+import { ownText } from '../../base/files/text_file.ts';
 import { sleep } from '../../base/time/clock.ts';
 import { given } from '../../base/given.ts';
 import { readWhole } from '../../base/bytes/read_whole.ts';
@@ -108,7 +109,7 @@ export class BucketClient {
     call: BucketCall,
   ): Promise<{ readonly headers: IncomingMessage['headers']; readonly text: string }> {
     const { status, headers, body } = await this.exchange(call);
-    const text = new TextDecoder().decode(body);
+    const text = ownText(body);
     if (status >= 300) throw this.#refusal(call, { status, headers, text });
     // A slow CompleteMultipartUpload has sent its status 200 before it fails.
     if (text.includes('<Error>')) throw this.#refusal(call, { status: 500, headers, text });
@@ -123,7 +124,7 @@ export class BucketClient {
     const response = await this.#request(call);
     const status = response.statusCode ?? 0;
     if (status < 300) return response;
-    const text = new TextDecoder().decode(await this.#read(call, response));
+    const text = ownText(await this.#read(call, response));
     throw this.#refusal(call, { status, headers: response.headers, text });
   }
 

@@ -1,4 +1,5 @@
 import { isUtf8 } from 'node:buffer';
+import { ownText } from '../../base/files/text_file.ts';
 
 /** Copy of the first bytes of a body, for the log. */
 export class BodySample {
@@ -43,6 +44,6 @@ export class BodySample {
       .find((start) => isUtf8(start));
     return text === undefined
       ? { base64: bytes.toString('base64'), truncated }
-      : { text: text.toString(), truncated };
+      : { text: ownText(text), truncated };
   }
 }

@@ -1,3 +1,4 @@
+import { ownText } from '../../base/files/text_file.ts';
 import { S3Error } from '../errors.ts';
 
 /** One part of a form that is being received. */
@@ -97,7 +98,7 @@ export class FormReader {
       const at = this.#pending.subarray(0, 2).equals(lineEnd) ? -2 : this.#pending.indexOf(headersEnd);
       if (at > maxHeaderBytes || (at === -1 && this.#pending.length > maxHeaderBytes)) throw malformed();
       if (at === -1) return false;
-      text = at < 0 ? '' : this.#take(at).toString('utf8');
+      text = at < 0 ? '' : ownText(this.#take(at));
       this.#take(at < 0 ? lineEnd.length : headersEnd.length);
       return true;
     });

@@ -1,4 +1,5 @@
 import type { SiteApi } from '../../auth/site_calls.ts';
+import { ownText } from '../../base/files/text_file.ts';
 import { S3Error } from '../errors.ts';
 import type { Operation } from '../operation.ts';
 import { readXmlBody } from '../request/xml_body.ts';
@@ -18,7 +19,7 @@ export function siteCall(api: SiteApi): Operation {
         throw new S3Error('AccessDenied', "Pairing needs an administrator's key.");
       if (call.payload.kind !== 'sha256' || caller.presigned)
         throw new S3Error('InvalidRequest', 'The signature must cover the body.');
-      const body = Buffer.from(await readXmlBody(call, { maxBytes })).toString();
+      const body = ownText(await readXmlBody(call, { maxBytes }));
       const answer = await api({
         name: call.key,
         body,

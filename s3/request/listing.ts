@@ -1,3 +1,4 @@
+import { ownText } from '../../base/files/text_file.ts';
 import { invalidArgument, refusedArgument } from '../errors.ts';
 import type { Owner, ObjectSummary } from '../../backend/backend.ts';
 import type { Query } from '../http/query.ts';
@@ -91,7 +92,7 @@ export function continuationToken(startAfter: string): string {
  */
 export function readContinuationToken(token: string): string {
   const bytes = Buffer.from(token, 'base64url');
-  const text = bytes.toString('utf8');
+  const text = ownText(bytes);
   if (!text.startsWith(tokenVersion) || continuationToken(text.slice(1)) !== token) {
     throw refusedArgument('continuation-token', 'The continuation token provided is incorrect');
   }

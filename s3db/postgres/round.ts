@@ -1,9 +1,10 @@
 import { hash } from 'node:crypto';
 import { byteString } from '../../base/bytes/byte_string.ts';
+import { ownText } from '../../base/files/text_file.ts';
 import { essential, type Batch, type Condition, type Operation } from '../database.ts';
 import { InvalidRequestError } from '../errors.ts';
 import type { RowName } from '../gathered_reads.ts';
-import { asBuffer, bytesEqual } from '../key_bytes.ts';
+import { bytesEqual } from '../key_bytes.ts';
 import {
   encodeKey,
   openValue,
@@ -155,7 +156,7 @@ class RoundRows {
 
   receipt(id: Uint8Array): unknown {
     const value = this.#get({ table: receiptsTable, key: id });
-    return value && JSON.parse(asBuffer(value).toString());
+    return value && JSON.parse(ownText(value));
   }
 
   putReceipt(id: Uint8Array, receipt: object): void {

@@ -1,6 +1,7 @@
 import { buffer } from 'node:stream/consumers';
 import { setTimeout as delay } from 'node:timers/promises';
 import { abortable } from '../../base/async/waiting.ts';
+import { ownText } from '../../base/files/text_file.ts';
 import { hasCode } from '../../base/system_errors.ts';
 import { causesOf, messageOf } from '../../base/text/error_causes.ts';
 import { jsonFields } from '../../base/text/json_fields.ts';
@@ -48,7 +49,7 @@ export class LeaderSource implements ArchiveSource {
       local: async (feed) => [Buffer.from(JSON.stringify(await feed.begin()))],
       stallMs: this.#stallMs,
     });
-    return JSON.parse((await buffer(answer)).toString()) as LogPosition;
+    return JSON.parse(ownText(await buffer(answer))) as LogPosition;
   }
 
   page(after: number): AsyncIterable<Uint8Array> {

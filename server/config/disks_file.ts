@@ -2,9 +2,9 @@
  * The disks file records the directories that were added, moved or let go while s3d ran. It is laid over `[[nodes]]` and
  * `[[db]]`, so that s3d never edits the operator's config. `server/disks/README.md` describes the format.
  */
-import { readFile } from 'node:fs/promises';
 import { dirname, join, relative, resolve } from 'node:path';
 import { z } from 'zod';
+import { readTextFile } from '../../base/files/text_file.ts';
 import { given } from '../../base/given.ts';
 import { hasCode } from '../../base/system_errors.ts';
 import { UsageError } from '../errors.ts';
@@ -36,7 +36,7 @@ export function disksFilePath(config: Pick<Config, 'base_path'>): string {
 /** @throws UsageError if the file exists but can't be used. Without it, s3d would open directories that it has given up. */
 export async function readDiskEntries(config: Pick<Config, 'base_path'>): Promise<DiskEntry[]> {
   const file = disksFilePath(config);
-  const text = await readFile(file, 'utf8').catch((error: unknown) => {
+  const text = await readTextFile(file).catch((error: unknown) => {
     if (hasCode(error, 'ENOENT', 'ENOTDIR')) return undefined;
     throw new UsageError(`${file} can't be read: ${String(error)}`, { cause: error });
   });

@@ -1,4 +1,5 @@
 import type { GlobalState } from '../../backend/state/global_state.ts';
+import { ownText } from '../../base/files/text_file.ts';
 import { SealedSecretError, type SecretSealer } from '../../iam/store/sealed_secret.ts';
 import { UsageError } from '../errors.ts';
 import type { Config } from './config.ts';
@@ -10,7 +11,7 @@ import { stateKey } from '../../backend/state/keys.ts';
 export const valuesRow = { table: 'state', key: stateKey('runtime-config') } as const;
 
 export function decodeValues(row: Uint8Array | undefined): Readonly<Record<string, unknown>> {
-  return row === undefined ? {} : (JSON.parse(Buffer.from(row).toString()) as Record<string, unknown>);
+  return row === undefined ? {} : (JSON.parse(ownText(row)) as Record<string, unknown>);
 }
 
 /** Encrypts the table of a connection, because it may have secrets. */

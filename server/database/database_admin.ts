@@ -12,7 +12,7 @@ import {
 import { essential, type Operation, type ScanPage, type ScanRequest } from '../../s3db/database.ts';
 import type { StatusInfo } from '../../s3db/server/database_service.ts';
 import { formatAddress } from '../../base/http/address.ts';
-import { readPemFile, TextEncodingError } from '../../base/files/text_file.ts';
+import { ownText, readPemFile, TextEncodingError } from '../../base/files/text_file.ts';
 import type { Contact, ReplicaDiscovery } from '../../s3db/client/replica_discovery.ts';
 import { downloadBackup } from './backup_source.ts';
 import { endpointOptions, openDiscovery, type DatabaseAccess } from './discovery.ts';
@@ -114,7 +114,7 @@ export class DatabaseAdmin {
           const call = { method: 'GET', path: '/status', headers: {} } as const;
           const answer = await this.#endpoint(address).send(call, AbortSignal.timeout(statusMs));
           if (answer.status !== 200) return [address.id, reasonOf(answer)];
-          return [address.id, JSON.parse(Buffer.from(answer.body).toString()) as StatusInfo];
+          return [address.id, JSON.parse(ownText(answer.body)) as StatusInfo];
         } catch (error) {
           return [address.id, messageOf(error)];
         }
@@ -195,7 +195,7 @@ export class DatabaseAdmin {
       try {
         const call = { method: 'GET', path: '/v1/leader', headers: {} } as const;
         const answer = await this.#endpoint(address).send(call, AbortSignal.timeout(statusMs));
-        if (answer.status === 200) return JSON.parse(Buffer.from(answer.body).toString()) as Address;
+        if (answer.status === 200) return JSON.parse(ownText(answer.body)) as Address;
         reason = reasonOf(answer);
       } catch (error) {
         reason = messageOf(error);
@@ -268,11 +268,11 @@ function withTimeout(call: Call): Call {
 
 function okJson(answer: Answer): Readonly<Record<string, unknown>> {
   if (answer.status !== 200) throw new DatabaseRefusedError(reasonOf(answer));
-  return JSON.parse(Buffer.from(answer.body).toString()) as Readonly<Record<string, unknown>>;
+  return JSON.parse(ownText(answer.body)) as Readonly<Record<string, unknown>>;
 }
 
 function reasonOf(answer: Pick<Answer, 'status' | 'body'>): string {
   const body = Buffer.from(answer.body);
   const message = jsonFields(body)?.['message'];
-  return typeof message === 'string' ? message : `status ${answer.status} ${body.toString().slice(0, 200)}`;
+  return typeof message === 'string' ? message : `status ${answer.status} ${ownText(body).slice(0, 200)}`;
 }

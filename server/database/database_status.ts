@@ -1,4 +1,5 @@
 import { withTimeout } from '../../base/async/waiting.ts';
+import { ownText } from '../../base/files/text_file.ts';
 import { ClientEndpoint, type EndpointOptions } from '../../s3db/client/client_endpoint.ts';
 import type { StatusInfo } from '../../s3db/server/database_service.ts';
 import type { DbAddress } from '../../s3db/cluster/db_address.ts';
@@ -60,8 +61,7 @@ export class DatabaseStatus {
     try {
       const call = { method: 'POST', path, headers: {}, body: Buffer.from(JSON.stringify(body)) } as const;
       const answer = await endpoint.send(call, AbortSignal.timeout(postDeadlineMs));
-      if (answer.status !== 200)
-        throw new Error(`database ${slot} refused ${path}: ${Buffer.from(answer.body).toString()}`);
+      if (answer.status !== 200) throw new Error(`database ${slot} refused ${path}: ${ownText(answer.body)}`);
     } finally {
       await endpoint.close();
     }
@@ -90,7 +90,7 @@ export class DatabaseStatus {
       { method: 'GET', path: '/status', headers: {} },
       AbortSignal.timeout(known === undefined ? firstDeadlineMs : deadlineMs),
     );
-    return JSON.parse(Buffer.from(answer.body).toString()) as Partial<StatusInfo>;
+    return JSON.parse(ownText(answer.body)) as Partial<StatusInfo>;
   }
 
   async #closeExcept(kept: readonly string[]): Promise<void> {

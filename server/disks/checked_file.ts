@@ -2,6 +2,7 @@
 import { createHash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { replaceFile } from '../../base/files/durable_files.ts';
+import { ownText } from '../../base/files/text_file.ts';
 import { unlessMissing } from '../../base/system_errors.ts';
 import { jsonFields } from '../../base/text/json_fields.ts';
 
@@ -9,7 +10,7 @@ import { jsonFields } from '../../base/text/json_fields.ts';
 export async function readCheckedFile(
   path: string,
 ): Promise<Readonly<Record<string, unknown>> | 'damaged' | undefined> {
-  const text = await unlessMissing(readFile(path, 'utf8'));
+  const text = await unlessMissing(readFile(path).then(ownText));
   if (text === undefined) return undefined;
   const [line = '', digest] = text.split('\n');
   return (digest === digestOf(line) ? jsonFields(Buffer.from(line)) : undefined) ?? 'damaged';

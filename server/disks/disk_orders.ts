@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import type { DiskChange, DiskReplacement } from '../../admin/cluster/api.ts';
 import type { DiskOfProcess, DiskOrder, DiskToAdd } from '../../admin/cluster/cluster_control.ts';
+import { ownText } from '../../base/files/text_file.ts';
 import { ControlRefusedError } from '../../control/refused_error.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
 import { decodeRecord, encodeRecord, type RecordFields } from '../../base/bytes/cbor_record.ts';
@@ -202,10 +203,7 @@ export class DiskOrders {
     if (!(await this.#swap(key, { from: row.value, to: from }))) return;
     const answer = await run(fields).catch((error: unknown) => {
       if (error instanceof ControlRefusedError) return { code: error.code, message: error.message };
-      this.#options.logger.error(
-        { order: Buffer.from(key).toString(), err: error },
-        'a disk could not be changed',
-      );
+      this.#options.logger.error({ order: ownText(key), err: error }, 'a disk could not be changed');
       return {
         code: 'disk_unusable',
         message: "the disk could not be changed; the log of the disk's host has the reason",

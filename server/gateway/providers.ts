@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { systemClock } from '../../base/time/clock.ts';
-import { readTextFile } from '../../base/files/text_file.ts';
+import { isGarbled, readTextFile } from '../../base/files/text_file.ts';
 import type { LdapOptions, OidcOptions, Secret } from '../../iam/providers/options.ts';
 import { Providers, type ProvidersOptions } from '../../iam/providers/providers.ts';
 import type { Config } from '../config/config.ts';
@@ -124,5 +124,7 @@ function secretOf(
   }
   const secret = variable === undefined ? value : (process.env[variable] ?? '');
   if (secret === '') throw new UsageError(`${config.file}: the environment variable ${variable} is not set`);
+  if (variable !== undefined && isGarbled(secret ?? ''))
+    throw new UsageError(`${config.file}: the environment variable ${variable} is not UTF-8`);
   return secret === undefined ? undefined : () => Promise.resolve(secret);
 }

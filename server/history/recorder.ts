@@ -14,6 +14,7 @@ import {
 } from '../../admin/history/source.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
 import { deleteRow, type Row } from '../../backend/state/state_rows.ts';
+import { ownText } from '../../base/files/text_file.ts';
 import { systemClock, type Clock } from '../../base/time/clock.ts';
 import type { Logger } from '../../base/logger.ts';
 import { abortable } from '../../base/async/waiting.ts';
@@ -115,7 +116,7 @@ export class HistoryRecorder implements HistorySource {
     const ownKeys = new Set(own.map((interval) => String(rows.encodeTraffic(interval).key)));
     const range = { prefix: rows.trafficPrefix, fromMs, toMs: this.nowMs() };
     const stored = await readRange(this.#options.state, range);
-    const others = stored.rows.filter(({ key }) => !ownKeys.has(Buffer.from(key).toString()));
+    const others = stored.rows.filter(({ key }) => !ownKeys.has(ownText(key)));
     const decoded = others.flatMap((row) => rows.decodeTraffic(row) ?? []);
     return { ...stored, rows: [...own.map(({ row }) => row), ...decoded] };
   }

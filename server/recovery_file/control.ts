@@ -1,5 +1,6 @@
 import type { Health, Suggestion } from '../../admin/cluster/api.ts';
 import { unread, type Problem } from '../../admin/cluster/verdict.ts';
+import { ownText } from '../../base/files/text_file.ts';
 import { ControlRefusedError } from '../../control/refused_error.ts';
 import type { NewKeyRequest, RecoveryStatus } from '../../admin/recovery_key/api.ts';
 import type { RecoveryKeyControl } from '../../admin/recovery_key/ports.ts';
@@ -66,7 +67,7 @@ export class RecoveryKeys implements RecoveryKeyControl {
     const reports = new Map(
       await Array.fromAsync(
         fileRows.scan(state),
-        ({ key, row }) => [Buffer.from(key.subarray(fileRows.key.length)).toString(), row] as const,
+        ({ key, row }) => [ownText(key.subarray(fileRows.key.length)), row] as const,
       ),
     );
     const lacks = (

@@ -2,6 +2,7 @@ import { createHash, randomBytes, type KeyObject } from 'node:crypto';
 import { readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
+import { ownText } from '../../base/files/text_file.ts';
 import { unlessMissing } from '../../base/system_errors.ts';
 import { jsonFields } from '../../base/text/json_fields.ts';
 import { UsageError } from '../errors.ts';
@@ -81,7 +82,7 @@ export async function readRecoveryFile(directory: string): Promise<RecoveryFile 
   const path = join(directory, recoveryFileName);
   const stats = await unlessMissing(stat(path));
   if (stats === undefined) return undefined;
-  const text = stats.isFile() && stats.size <= maxFileBytes ? await readFile(path, 'utf8') : '';
+  const text = stats.isFile() && stats.size <= maxFileBytes ? ownText(await readFile(path)) : '';
   const [header = '', body = '', checksum] = text.split('\n', 3);
   const fields = checksum === checksumOf(header, body) ? jsonFields(Buffer.from(header)) : undefined;
   if (Number(fields?.['version']) > version)

@@ -1,5 +1,6 @@
 /** The rules for an access key whose ID or secret the caller chooses. mc chooses all of them. */
 import { isExampleKey } from '../../../auth/example_keys.ts';
+import { isGarbled } from '../../../base/files/text_file.ts';
 import { isPossibleKeyId, type NewKey } from '../../../iam/store/key_pair.ts';
 import { importableKeyId, importableSecret } from '../../../iam/store/path_names.ts';
 import type { MinioCall } from '../call.ts';
@@ -14,6 +15,9 @@ export function checkPair({ options }: MinioCall, pair: NewKey): void {
       'XMinioAdminInvalidSecretKey',
       'A secret key has 8 to 256 characters, and no control characters',
     );
+  // mc puts U+FFFD in place of bytes that aren't UTF-8.
+  if (isGarbled(pair.secretAccessKey))
+    throw badRequest('XMinioAdminInvalidSecretKey', 'The secret key is not UTF-8; save the script as UTF-8');
   // Such a store is open to everybody anyway, as those for development are.
   const isOpen = options.access?.configured.some((key) => key.admin && isExampleKey(key)) === true;
   if (!isExampleKey(pair)) return;

@@ -1,3 +1,4 @@
+import { ownText } from '../../../base/files/text_file.ts';
 import { given } from '../../../base/given.ts';
 import { UnavailableError } from '../../../s3db/errors.ts';
 import { CorruptRecordError, decodeRecord, encodeRecord } from '../../../base/bytes/cbor_record.ts';
@@ -296,7 +297,7 @@ export function neededKeyOf(key: Uint8Array, value: Uint8Array): UsedKey | undef
   const idAt = fingerprintAt + fingerprintBytes;
   return {
     use: name.toString('latin1', 0, fingerprintAt) === 'kms/' ? 'kms' : 'rest',
-    id: name.toString('utf8', idAt),
+    id: ownText(name.subarray(idAt)),
     fingerprint: new Uint8Array(name.subarray(fingerprintAt, idAt)),
     ...given({ vaultKey: row?.vaultKey, probe: row?.probe }),
   };

@@ -81,6 +81,7 @@ export class Gateway {
 
   async *#chunks(response: HttpAnswer): AsyncGenerator<string, void> {
     try {
+      // oxlint-disable-next-line s3d/decode-text -- Another s3d has written this.
       yield* response.setEncoding('utf8');
     } catch (error) {
       throw failedCall(this.url, error);

@@ -16,7 +16,8 @@ export function applySettings(): void {
   const saved = env[savedOptions];
   if (saved === undefined) {
     const early = earlySettings(env);
-    if (Object.keys(early).length > 0)
+    // A restart would hide that an argument wasn't UTF-8.
+    if (Object.keys(early).length > 0 && !process.argv.join().includes('\uFFFD'))
       restart({ ...env, ...early, [savedOptions]: env['NODE_OPTIONS'] ?? '' });
   } else {
     // The limit of the heap is not meant for programs that s3d starts.

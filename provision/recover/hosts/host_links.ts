@@ -1,4 +1,5 @@
 import { readWhole } from '../../../base/bytes/read_whole.ts';
+import { ownText } from '../../../base/files/text_file.ts';
 import type { Endpoint } from '../../../server/process/dial.ts';
 import { bodyOf } from '../../../transport/bodies.ts';
 import { TransportError } from '../../../transport/errors.ts';
@@ -96,5 +97,5 @@ function encode(message: object): AsyncIterable<Uint8Array> {
 }
 
 async function decode(body: AsyncIterable<Uint8Array>): Promise<unknown> {
-  return JSON.parse(new TextDecoder().decode(await readWhole(body, limit)));
+  return JSON.parse(ownText(await readWhole(body, limit)));
 }

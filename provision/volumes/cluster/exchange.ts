@@ -227,6 +227,7 @@ function isSame(proof: string, expected: string): boolean {
 /** Reads one line of JSON. Returns undefined if it is something else, or too long. */
 async function readMessage(socket: TLSSocket, maxLength: number): Promise<unknown> {
   let text = '';
+  // oxlint-disable-next-line s3d/decode-text -- Another s3d has written this.
   for await (const piece of socket.setEncoding('utf8').iterator({ destroyOnReturn: false })) {
     text += piece as string;
     if (text.length > maxLength) return undefined;

@@ -1,6 +1,7 @@
 import type { ObjectMetadata } from '../../../backend/backend.ts';
 import type { WatchedChange } from '../../../backend/change_feed.ts';
 import { sequencer } from '../../../backend/notifications/event_json.ts';
+import { ownText } from '../../../base/files/text_file.ts';
 import { writeMetadata } from '../../request/metadata.ts';
 import type { Shown } from './watch_access.ts';
 import { eventName } from './watch_request.ts';
@@ -50,7 +51,7 @@ function metadataFields(metadata: ObjectMetadata): object {
   // mc looks the user's names up in Go's spelling of headers.
   const entries = Object.entries(headers).map(([name, value]): [string, string] => [
     name.startsWith('x-amz-meta-') ? name.replace(/(?<=^|-)[a-z]/g, (letter) => letter.toUpperCase()) : name,
-    Buffer.from(value, 'latin1').toString(),
+    ownText(Buffer.from(value, 'latin1')),
   ]);
   return { contentType: headers['content-type'], userMetadata: Object.fromEntries(entries) };
 }

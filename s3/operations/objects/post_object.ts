@@ -1,4 +1,6 @@
+import { isUtf8 } from 'node:buffer';
 import { refusePublicUse } from '../../../auth/example_keys.ts';
+import { isGarbled, ownText } from '../../../base/files/text_file.ts';
 import { given } from '../../../base/given.ts';
 import { authenticateForm, type FormFields } from '../../../auth/form.ts';
 import { decodePayload } from '../../../auth/payload.ts';
@@ -90,7 +92,10 @@ async function readFields(form: FormReader): Promise<Form> {
     }
     if (fields.size >= maxFields) throw tooManyFields();
     if (fields.has(name)) throw refusedArgument(name, `POST requires exactly one field '${name}'.`);
-    fields.set(name, Buffer.concat(pieces).toString('utf8'));
+    const value = Buffer.concat(pieces);
+    if (!isUtf8(value) && !name.startsWith('x-ignore-'))
+      throw refusedArgument(name, 'This field is not UTF-8.');
+    fields.set(name, ownText(value));
   }
 }
 
@@ -148,6 +153,9 @@ async function upload(call: Call, form: Form): Promise<Reply> {
 /** Replaces `${filename}` in every field with the file's name, without the directories that some clients send. */
 function withFilename({ fields, file }: Form): FormFields {
   const filename = (file.filename ?? '').replace(/^.*[/\\]/s, '');
+  // Different names would become one key.
+  if (isGarbled(filename) && fields.values().some((value) => value.includes('${filename}')))
+    throw refusedArgument('file', 'The name of the file is not UTF-8.');
   return new Map([...fields].map(([name, value]) => [name, value.replaceAll('${filename}', () => filename)]));
 }
 

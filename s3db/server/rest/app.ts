@@ -1,5 +1,6 @@
 import type { HttpBindings } from '@hono/node-server';
 import { Hono } from 'hono';
+import { decodeBody } from '../../../base/files/text_file.ts';
 import { jsonFields } from '../../../base/text/json_fields.ts';
 import { AuthError } from '../../../auth/errors.ts';
 import { MalformedBytesError } from '../../../base/bytes/byte_codec.ts';
@@ -128,7 +129,12 @@ export function databaseApp(options: AppOptions): Hono<Bindings> {
   app.post('/v1/batch', async (c) => {
     const binary = c.env.incoming.headers['content-type'] === binaryBatchType;
     const body = await signedBody(c, binary ? maxBinaryBodyBytes : maxBodyBytes);
-    return write(c, binary ? binaryBatch(body) : batchFromJson(body.toString('utf8')));
+    return write(
+      c,
+      binary
+        ? binaryBatch(body)
+        : batchFromJson(decodeBody(body, (message) => new InvalidRequestError(message))),
+    );
   });
   app.get('/v1/scan/:table', async (c) => {
     await signed(c);

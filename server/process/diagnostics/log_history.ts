@@ -1,4 +1,5 @@
 import { logLevels, type LogEntry, type LogLevel, type LogPart } from '../../../admin/diagnostics/terms.ts';
+import { ownText } from '../../../base/files/text_file.ts';
 
 /** Size of each half of a ring. */
 const halfBytes = 128 * 1024;
@@ -24,7 +25,7 @@ class LineRing {
   }
 
   lines(): string[] {
-    const text = [this.#older, this.#newer].map(({ bytes, length }) => bytes.toString('utf8', 0, length));
+    const text = [this.#older, this.#newer].map(({ bytes, length }) => ownText(bytes.subarray(0, length)));
     return text.join('').split('\n').slice(0, -1);
   }
 }

@@ -1,6 +1,7 @@
 import { readFile, statfs } from 'node:fs/promises';
 import * as os from 'node:os';
 import { withTimeout } from '../../../base/async/waiting.ts';
+import { ownText } from '../../../base/files/text_file.ts';
 import type { Config } from '../../config/config.ts';
 import { thisMachine } from '../../config/machine.ts';
 import { readVersion } from '../../version.ts';
@@ -47,7 +48,9 @@ export async function systemFacts(config: Config): Promise<object> {
 }
 
 async function linesOf(file: string): Promise<string[]> {
-  return (await readFile(file, 'utf8')).trim().split('\n');
+  return ownText(await readFile(file))
+    .trim()
+    .split('\n');
 }
 
 async function orReason<T>(reading: Promise<T>): Promise<T | string> {

@@ -1,4 +1,5 @@
 import { readFile } from 'node:fs/promises';
+import { decodeText } from '../../../../base/files/text_file.ts';
 import type { Logger } from '../../../../base/logger.ts';
 import { messageOf } from '../../../../base/text/error_causes.ts';
 import { systemClock } from '../../../../base/time/clock.ts';
@@ -126,17 +127,17 @@ export class VaultSession {
 
 /** Reads the file at each login, because an agent or the kubelet replaces it. */
 async function readSecret({ method, file }: Login): Promise<string> {
-  let bytes: Buffer;
+  let secret: string;
   try {
     // The kubelet decides on the mode of its file.
-    bytes = await (method === 'kubernetes' ? readFile(file) : readPrivateFile(file));
+    const bytes = await (method === 'kubernetes' ? readFile(file) : readPrivateFile(file));
+    secret = decodeText(bytes, file, { hasAsciiValues: true }).trim();
   } catch (error) {
     const isMissing = error instanceof KeyringError && error.problem === 'missing';
     throw new KeyServiceError(
       `the login at Vault failed: ${isMissing ? `${file} is missing` : messageOf(error)}`,
     );
   }
-  const secret = bytes.toString().trim();
   if (/^[!-~]+$/.test(secret)) return secret;
   throw new KeyServiceError(`the login at Vault failed: ${file} must hold one word and nothing else`);
 }

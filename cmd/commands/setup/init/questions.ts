@@ -1,5 +1,6 @@
 import { resolve } from 'node:path';
 import { createInterface, type Interface } from 'node:readline';
+import { isGarbled } from '../../../../base/files/text_file.ts';
 import { isHost } from '../../../../server/config/consistency.ts';
 import { parseFlags, type Flags } from '../../../../server/config/flags.ts';
 import { unexpandedPath } from '../../../../server/config/unexpanded_paths.ts';
@@ -58,6 +59,8 @@ export class Questions {
     }
     process.stdout.write(prompt);
     const { value } = await this.#input.lines.next();
+    if (isGarbled(value ?? ''))
+      throw new UsageError('init: the answer is not UTF-8; nothing was made. Set the terminal to UTF-8');
     if (value !== undefined) return value.trim();
     process.stdout.write('\n');
     throw new UsageError('init: the input has ended; nothing was made. With -yes, init asks nothing');
