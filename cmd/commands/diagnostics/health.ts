@@ -47,7 +47,7 @@ export async function health(call: Call): Promise<number> {
   const archives = worst?.archives;
   const disks = worst?.disks_may_fail;
   const json = { healthy, verdict, summary, gateways: names, findings, protection, archives };
-  call.output.result({ ...json, disks_may_fail: disks }, [
+  call.output.result({ ...json, disks_may_fail: disks, dialect: worst?.dialect }, [
     // The filesystem backend has no disks to count.
     ...(summary === undefined || worst?.nodes?.length === 0 ? [] : [summary]),
     ...(disks === undefined ? [] : [disks.text]),
