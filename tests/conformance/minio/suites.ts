@@ -1,12 +1,15 @@
 /** How each of MinIO's suites is installed and started, and how its report is read. */
-import { readFile } from 'node:fs/promises';
+import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { installConda } from '../../e2e/programs.ts';
 import type { CaseOutcome } from '../outcomes.ts';
 
 export type Command = readonly [string, ...string[]];
 
-/** The commands run in the checkout. */
+/** The commands run in the checkout. The variable CASES is a regular expression for the names of the cases to run. */
 export interface Suite {
+/** Writes a changed copy of the suite. */
+prepare?(checkout: string): Promise<void>;
   readonly install: readonly Command[];
   readonly command: Command;
   outcomes(outputFile: string): Promise<readonly CaseOutcome[]>;
@@ -14,10 +17,12 @@ export interface Suite {
 
 /** minio-py has no setting to continue after a failure. It reports the case first and then raises `TestFailed`. */
 const pythonDriver = `
-import contextlib
+import contextlib, os, re
 from tests.functional import tests
 call = tests._call_test
 def call_and_continue(*args, **kwargs):
+    if not re.search(os.environ['CASES'], args[0].__name__):
+        return
     with contextlib.suppress(tests.TestFailed):
         call(*args, **kwargs)
 tests._call_test = call_and_continue
@@ -27,22 +32,48 @@ tests.main()
 /** The command line of the suite's Mocha does not load in Node 26, but its API does. */
 const mochaDriver = `
 const Mocha = require('mocha');
-new Mocha({ reporter: 'json', reporterOption: { output: process.argv[1] } })
+new Mocha({ grep: new RegExp(process.env.CASES), reporter: 'json', reporterOption: { output: process.argv[1] } })
   .addFile('tests/functional/functional-tests.js')
   .run(() => process.exit(0));
 `;
 
-/** Returns the suite of an SDK, which keeps what it builds and reports in the empty `directory`. */
+/** mc's script ends at the first failure, so each case gets a shell of its own. */
+const shellDriver = `
+cd "$TMPDIR" && ln -s "$mc" mc || exit
+MINT_DATA_DIR=$TMPDIR
+run_case() {
+  [[ $1 =~ $CASES ]] || return 0
+  if out=$("$1" 2>&1); then status=PASS; else status=FAIL; fi
+  jq -cn --arg name "$1" --arg status $status --arg error "$out" '$ARGS.named'
+}
+`;
+
+/** Returns the suite of an SDK, which keeps what it builds and reports in `directory`. */
 export function suiteOf(sdk: string, directory: string): Suite | undefined {
   switch (sdk) {
     case 'go': {
       const program = join(directory, 'functional_tests');
       return {
-        install: [['go', 'build', '-o', program, 'functional_tests.go']],
+async prepare(checkout) {
+ const source = await readFile(join(checkout, 'functional_tests.go'), 'utf8');
+ const chosen = source.replace('import (', 'import chooser "regexp"\n$&').replace(/^\t+(test\w+)\(\)$/gm, 'if chooser.MustCompile(os.Getenv("CASES")).MatchString("$1") { $1() }');
+ await writeFile(`${program}.go`, chosen);
+},
+install: [['go', 'build', '-o', program, `${program}.go`]],
         command: [program],
         outcomes: mintOutcomes,
       };
     }
+case 'mc': {
+const script = join(directory, 'functional-tests.sh');
+return {
+async prepare(checkout) {
+ const mc = await installConda('mc', 'minio-client', { ignoresPath: true });
+ const source = await readFile(join(checkout, 'functional-tests.sh'), 'utf8');
+ await writeFile(script, `mc='${mc}'${shellDriver}${source.replace(/^\t+(test_\w+)$/gm, 'run_case $1')}`);
+},
+install: [], command: ['bash', script], outcomes: mintOutcomes };
+}
     case 'js': {
       const report = join(directory, 'mocha.json');
       return {
