@@ -22,6 +22,8 @@ import type {
   ObjectAclUpdated,
   UpdateObjectRequest,
   ObjectUpdated,
+  StageContentRequest,
+  StagedContent,
 } from './requests/objects.ts';
 import type {
   ListObjectsRequest,
@@ -70,6 +72,8 @@ export interface Backend {
   deleteBucket(request: BucketRequest): Promise<void>;
 
   putObject(request: PutObjectRequest): Promise<ObjectWritten>;
+  /** Verifies and keeps a body from which the caller makes several objects. */
+  stageContent(request: StageContentRequest): Promise<StagedContent>;
   getObject(request: GetObjectRequest): Promise<ObjectRead>;
   headObject(request: HeadObjectRequest): Promise<ObjectHead>;
   deleteObject(request: DeleteObjectRequest): Promise<ObjectDeleted>;

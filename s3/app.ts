@@ -38,6 +38,7 @@ import { selectOperation } from './routes.ts';
 import { serveWebsite } from './website/serve.ts';
 import { memoryReserver, reserveForRequest } from './middleware/reserve_memory.ts';
 import type { TransferMemory } from './transfer_memory.ts';
+import { extensionOf, isSnowball, refuseMissingExtensions } from './minio/extensions.ts';
 
 export interface S3AppOptions {
   readonly backend: Backend;
@@ -55,8 +56,10 @@ export interface S3AppOptions {
   readonly anyRegion?: boolean;
   /** Origins of web pages that may use buckets without CORS rules. Default: none. */
   readonly corsOrigins?: readonly string[];
-  /** Where signature version 2 is accepted. Default: `presigned`. */
-  readonly olderSignatures?: Services['olderSignatures'];
+  /** Where signature version 2 is accepted. Default: as the dialect says. */
+  readonly olderSignatures?: ReturnType<Services['olderSignatures']> | undefined;
+  /** For Veeam's `capacity.xml`. Default: the space is unknown. */
+  readonly bucketSpace?: Services['bucketSpace'];
   /** Whether the content type of an object that is sent without one is guessed. Default: false. */
   readonly detectsContentType?: boolean;
   /** Domain for virtual-hosted-style requests (`bucket.domain`). Unset: only path-style requests. */
@@ -129,7 +132,8 @@ export function createS3App(options: S3AppOptions): S3App {
     cors: new CorsRules(options.corsOrigins),
     region: options.region,
     anyRegion: options.anyRegion,
-    olderSignatures: options.olderSignatures ?? 'presigned',
+    olderSignatures: () => options.olderSignatures ?? (services.dialect().signatureV2 ? 'all' : 'presigned'),
+    bucketSpace: options.bucketSpace,
     detectsContentType: options.detectsContentType ?? false,
     hostId: randomBytes(24).toString('base64'),
     domain: options.domain,
@@ -197,6 +201,7 @@ export function createS3App(options: S3AppOptions): S3App {
             query,
             headers,
             isControl: resource?.control,
+            dialect: services.dialect(),
           })));
     exchange.operation = operation.name;
     sampleBodies(exchange, services.requestLog());
@@ -204,11 +209,14 @@ export function createS3App(options: S3AppOptions): S3App {
       memory: options.transferMemory,
       outgoing: c.env.outgoing,
     });
-    const call = callOf(exchange, { services, reserveMemory });
+    const isOwn = c.env.isSignedHere === true || c.env.translated !== undefined;
+    const call = callOf(exchange, { services, reserveMemory, isOwn });
     await refuseBeforeBody(call);
     refuseUnsupportedFeatures(call);
-    await reserveForRequest(exchange, call);
-    return answerer.answer(c, pacedReply(exchange, await operation.handle(call)));
+    refuseMissingExtensions(call);
+    // An archive is read and written at once, and may be far larger than its body.
+    await (isSnowball(call) ? reserveMemory('copy', Infinity) : reserveForRequest(exchange, call));
+    return answerer.answer(c, pacedReply(exchange, await (extensionOf(call) ?? operation.handle)(call)));
   });
   app.onError((error, c) => answerer.answerError(c, error));
   return app;
@@ -217,7 +225,7 @@ export function createS3App(options: S3AppOptions): S3App {
 /** Combines what the middlewares found into one complete `Call`. */
 function callOf(
   exchange: Exchange,
-  { services, reserveMemory }: Pick<Call, 'services' | 'reserveMemory'>,
+  { services, reserveMemory, isOwn }: Pick<Call, 'isOwn' | 'services' | 'reserveMemory'>,
 ): Call {
   const { resource, query, caller, payload, takeSlot, operation } = exchange;
   if (
@@ -248,6 +256,7 @@ function callOf(
     body: pacedBody(exchange),
     access: exchange.access,
     takeSlot,
+    isOwn,
     reserveMemory,
     signal: exchange.signal,
   };

@@ -43,8 +43,9 @@ export interface Services {
   readonly anyRegion?: boolean | undefined;
   /** Value of `x-amz-id-2`: identifies the process that answers. */
   readonly hostId: string;
-  /** Where signature version 2 is accepted: nowhere, in forms and presigned URLs of objects, or everywhere. */
-  readonly olderSignatures: 'off' | 'presigned' | 'all';
+  /** Returns where signature version 2 is accepted: nowhere, in forms and presigned URLs of objects, or everywhere. */
+  readonly olderSignatures: () => 'off' | 'presigned' | 'all';
+  readonly bucketSpace?: BucketSpace | undefined;
   /** Whether an object that is sent without a content type gets one by its first bytes or its key. */
   readonly detectsContentType: boolean;
   /** Domain for virtual-hosted-style requests (`bucket.domain`). Undefined or empty: only path-style requests. */
@@ -68,6 +69,11 @@ export interface Services {
   /** Loads the checksum implementations at the first call. */
   readonly checksums: () => Promise<Checksums>;
 }
+
+/** Returns the size and the free space of the disks without parity, and what a bucket stores. Undefined if unknown. */
+export type BucketSpace = (
+  bucket: string,
+) => Promise<Readonly<Record<'sizeBytes' | 'freeBytes' | 'usedBytes', number>> | undefined>;
 
 export type Caller =
   | { readonly kind: 'anonymous' }
@@ -117,6 +123,8 @@ export interface Call {
    * @returns a promise if the request must wait, which may reject with SlowDown
    */
   readonly reserveMemory: (direction: Direction, sizeBytes: number) => Promise<void> | undefined;
+  /** Whether the console, the admin API or `apply` makes the call. They expect S3's forms in either dialect. */
+  readonly isOwn?: boolean | undefined;
   /** Aborts when the client disconnects. */
   readonly signal: AbortSignal;
 }

@@ -6,7 +6,7 @@ export interface S3Limits {
   readonly maxInFlight: number;
   /** Maximum number of streams of events. They don't count as requests in progress. */
   readonly maxWatches: number;
-  /** Maximum body size of one PutObject or UploadPart. */
+  /** Maximum body size of one PutObject or UploadPart, if that is to be less than the dialect allows. */
   readonly maxPutBytes: number;
   /** Minimum speed at which clients must send and read bodies. */
   readonly pace: PaceLimits;
@@ -33,7 +33,7 @@ export interface S3Limits {
 export const defaultLimits: S3Limits = {
   maxInFlight: 1024,
   maxWatches: 256,
-  maxPutBytes: 5 * 1024 ** 3,
+  maxPutBytes: Infinity,
   pace: { idleMs: 30_000, minBytesPerSecond: 1024, graceMs: 60_000 },
   answerIdleMs: 300_000,
   keepAliveAfterMs: 1_000,

@@ -47,6 +47,7 @@ import { missingControlCall } from './control.ts';
 import { controlOperations } from './operations/buckets/control_tags.ts';
 import { S3Error } from './errors.ts';
 import type { ResourceLevel } from './resource.ts';
+import type { Dialect } from '../base/dialect/dialect.ts';
 
 type Method = 'GET' | 'HEAD' | 'PUT' | 'POST' | 'DELETE';
 
@@ -195,6 +196,7 @@ export function selectOperation(request: {
   readonly query: Query;
   readonly headers: RequestHeaders;
   readonly isControl?: boolean | undefined;
+  readonly dialect?: Dialect;
 }): Operation {
   const { method, level, query, headers } = request;
   // A browser's CORS preflight is about the whole URL, whatever the query says.
@@ -216,6 +218,9 @@ export function selectOperation(request: {
     if (query.size > 0) refuseOtherParameters(row, query);
     return row.operation;
   }
+  const isForm = method === 'POST' && headers.get('content-type')?.startsWith('multipart/form-data') === true;
+  if (level === 'object' && isForm && request.dialect?.formErrors === true)
+    throw new S3Error('MethodNotAllowed', '', { Method: method, ResourceType: 'OBJECT' });
   if (level === 'service')
     throw new S3Error('MethodNotAllowed', '', { Method: method, ResourceType: 'SERVICE' });
   throw new S3Error('NotImplemented', `${method} isn't implemented for this resource.`, { Method: method });

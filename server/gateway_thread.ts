@@ -114,6 +114,7 @@ function gateway(ofProcess: RoleContext, main: Calls<GatewayHostOffer>): Gateway
         }),
         mounts: () => ({
           minioAdmin: (request) => main.call('minioAdmin', request),
+          bucketSpace: (bucket) => main.call('bucketSpace', bucket),
           siteApi: (call) => main.call('siteApi', call),
         }),
         metrics: reportedMetrics(context, { main, backend, jobs }),

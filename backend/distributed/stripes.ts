@@ -21,6 +21,8 @@ const bigContentBytes = 64 * 1024 * 1024;
 /** Maximum number of content bytes per stripe. It limits the memory of one request if K is large. */
 const maxStripeBytes = 8 * 1024 * 1024;
 const blockStepBytes = 4096;
+/** A shard has fewer than 2^20 blocks, so huge content gets larger ones than the operator has chosen. */
+const plannedStripes = 2 ** 18;
 /** Maximum length of a block. A gateway holds one for each slow client, and a read of a single byte checks a whole one. */
 const maxBlockBytes = 2 * 1024 * 1024;
 
@@ -32,7 +34,8 @@ export function chooseBlockSize(data: number, sizeBytes: number | undefined, wis
   const shareOf = (bytes: number): number =>
     Math.max(1, Math.floor(bytes / data / blockStepBytes)) * blockStepBytes;
   const usual = sizeBytes !== undefined && sizeBytes >= bigContentBytes ? bigBlockBytes : usualBlockBytes;
-  return Math.min(shareOf(maxStripeBytes), maxBlockBytes, wishedBytes === 0 ? usual : shareOf(wishedBytes));
+  const wished = shareOf(Math.max(wishedBytes, (sizeBytes ?? 0) / plannedStripes));
+  return Math.min(shareOf(maxStripeBytes), maxBlockBytes, wishedBytes === 0 ? usual : wished);
 }
 
 /** Returns the content bytes per stripe, except for the last stripe. */

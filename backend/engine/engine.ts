@@ -73,6 +73,7 @@ import type { RowChanges } from '../../s3db/tables/row_changes.ts';
 import { watchObserver } from './watches/rows.ts';
 import { Watches } from './watches/watches.ts';
 import type { ChangeFeed } from '../change_feed.ts';
+import { stageContent } from './objects/stage_content.ts';
 
 const settingTextsBytes = 16 * 1024 ** 2;
 const defaultGarbageLeaseMs = 30_000;
@@ -476,6 +477,9 @@ class ObjectEngine implements Engine {
 
   putObject(request: api.PutObjectRequest): Promise<api.ObjectWritten> {
     return this.#run(putObject, request);
+  }
+  stageContent(request: api.StageContentRequest): Promise<api.StagedContent> {
+    return this.#run(stageContent, request);
   }
   getObject(request: api.GetObjectRequest): Promise<api.ObjectRead> {
     const site = request.readsThrough === true ? this.#otherSite : undefined;

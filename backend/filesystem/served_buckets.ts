@@ -93,6 +93,9 @@ export class ServedBuckets implements Engine {
     this.#checkFeatures(request);
     return this.#writing(request, (objects) => objects.putObject(this.#withoutAcl(request)));
   }
+  stageContent(request: api.StageContentRequest): Promise<api.StagedContent> {
+    return this.#engine.stageContent(request);
+  }
   getObject(request: api.GetObjectRequest): Promise<api.ObjectRead> {
     return this.#on(request, (objects) => objects.getObject(request));
   }

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { endStream } from '../../base/async/owned_stream.ts';
 import type { ForeignVersion, IncomingBody, PartWritten, UploadRequest } from '../backend.ts';
 import { askForChecksum, checksumOfEncrypted } from '../content/checksums/answered_checksum.ts';
-import { maxSinglePutBytes } from '../engine/content/ingest.ts';
+import { maxLargeWriteBytes, maxSinglePutBytes } from '../write_limits.ts';
 import { refuse, type EngineContext } from '../engine/context.ts';
 import { uploadIdText } from '../engine/ids.ts';
 import { deleteObject } from '../engine/objects/delete_object.ts';
@@ -108,6 +108,7 @@ async function copyParts(transfer: Transfer, version: SourceVersion, foreign: Fo
         await uploadPart(context, {
           ...upload,
           partNumber,
+          isForeign: true,
           body: { stream: inTurns(transfer, part.body), sizeBytes: part.sizeBytes, ...check },
         }),
       );
@@ -137,7 +138,11 @@ async function openPart(
     try {
       const part = await source.bucket.get({ ...read, partNumber, headers: askForChecksum });
       const range = `bytes ${offset}-${offset + part.sizeBytes - 1}/${version.sizeBytes}`;
-      if (part.headers['content-range'] === range && part.partsCount === partsCountOf(version))
+      if (
+        part.sizeBytes <= maxLargeWriteBytes &&
+        part.headers['content-range'] === range &&
+        part.partsCount === partsCountOf(version)
+      )
         return { ...part, isOriginal };
       await endStream(part.body);
     } catch (error) {

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { createHarness, region } from '../../s3/testing/harness.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
-import type { Authorize } from '../backend.ts';
+import type { Authorize, PutObjectRequest } from '../backend.ts';
 import { refuse } from '../engine/context.ts';
 import type { Engine } from '../engine/engine.ts';
 import { once } from '../engine/testing/encrypted_objects.ts';
@@ -480,4 +480,22 @@ describe('a request that the finish overtakes', () => {
     remotes.intercept = (_, apply) => finish().then(() => apply());
     expect(await read(here, 'kept')).toBe('kept');
   });
+});
+
+test('listings have the metadata and tags of versions that have not arrived', async () => {
+  const { source, here, start } = await openStores(versioned);
+  const marks = (by: string): Pick<PutObjectRequest, 'metadata' | 'tags'> => ({
+    metadata: { system: {}, user: { by } },
+    tags: new Map([['by', by]]),
+  });
+  for (const key of ['a', 'b']) for (const by of ['old', 'new']) await put(source, key, marks(by));
+  await start();
+  const listing = { ...inBucket, maxKeys: 9, withDetails: true };
+  const { objects } = await here.listObjects({ ...listing, prefix: 'a' });
+  const { versions } = await here.listObjectVersions({ ...listing, prefix: 'b' });
+  const found = [...objects, ...versions].map(({ details }) => ({
+    metadata: details?.metadata,
+    tags: details?.object.tags,
+  }));
+  expect(found).toMatchObject(['new', 'new', 'old'].map(marks));
 });

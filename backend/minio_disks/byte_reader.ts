@@ -25,6 +25,20 @@ export class ByteReader implements AsyncDisposable {
     return pieces.length === 0 ? last : Buffer.concat([...pieces, last]);
   }
 
+  /** Returns the next bytes without taking them. They are fewer only at the end of the stream. */
+  async peek(lengthBytes: number): Promise<Buffer> {
+    while (this.#rest.length < lengthBytes) {
+      const next = await this.#source.next();
+      if (next.done === true) break;
+      this.#rest = this.#rest.length === 0 ? next.value : Buffer.concat([this.#rest, next.value]);
+    }
+    return this.#rest.subarray(0, lengthBytes);
+  }
+
+  async *rest(): AsyncGenerator<Buffer> {
+    while ((await this.peek(1)).length > 0) yield await this.take(this.#rest.length);
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#source.return?.();
   }

@@ -7,13 +7,14 @@ const maxBlockBytes = 4 * 1024 ** 2;
 /** Shorter runs are copied byte by byte, which is faster than a call. */
 const shortRunBytes = 32;
 
-/** Yields the bytes from `start` up to `end` of a stream that begins with a frame. */
+/** Yields the bytes from `start` up to `end` of a stream that begins with a frame. An `end` of Infinity reads all of it. */
 export async function* decompress(
   stream: AsyncIterable<Buffer>,
   { start, end }: { readonly start: number; readonly end: number },
 ): AsyncGenerator<Buffer> {
   await using reader = new ByteReader(stream);
   for (let at = 0; at < end;) {
+    if (end === Infinity && (await reader.peek(1)).length === 0) return;
     const header = (await reader.take(4)).readUInt32LE();
     const [type, frame] = [header & 0xff, await reader.take(header >>> 8)];
     // The stream's signature, padding and indexes.

@@ -17,8 +17,11 @@ import { retrying } from '../remotes/retry.ts';
 import type { ReplicationRule, Route } from '../replication_configuration.ts';
 import type { Destination, Subject } from './destination.ts';
 import { asStore, findLocal, type KeyVersion } from './local_versions.ts';
+import { maxSinglePutBytes } from '../write_limits.ts';
 
 const partPauseMs = 200;
+const newPartBytes = 256 * 1024 ** 2;
+const maxParts = 10_000;
 /** Duration of a request after which its version is looked up again. It is far below the life of a tombstone. */
 const longRequestMs = 60_000;
 
@@ -47,7 +50,27 @@ interface Section {
   readonly checksum?: string | undefined;
 }
 
-/** Writes the version to the destination, in the parts that it has here. */
+type Part = Omit<PartOfContent, 'contentId'>;
+
+/** Returns the parts that the version has here, or new ones if another kind of store might refuse their size. */
+export function partsToSend({
+  isS3d,
+  content,
+}: Pick<Transfer, 'isS3d' | 'content'>): readonly Part[] | undefined {
+  if (
+    content === undefined ||
+    isS3d ||
+    (content.parts ?? [content]).every((one) => one.sizeBytes <= maxSinglePutBytes)
+  )
+    return content?.parts;
+  const partBytes = Math.max(newPartBytes, Math.ceil(content.sizeBytes / maxParts));
+  return Array.from({ length: Math.ceil(content.sizeBytes / partBytes) }, (_, at) => ({
+    partNumber: at + 1,
+    sizeBytes: Math.min(partBytes, content.sizeBytes - at * partBytes),
+  }));
+}
+
+/** Writes the version to the destination. */
 export async function upload(
   transfer: Transfer,
   more: Pick<RemoteWrite, 'headers' | 'lock'>,
@@ -65,9 +88,8 @@ export async function upload(
     }),
     headers: { ...more.headers, ...encryptionHeaders(transfer) },
   };
-  if (content?.parts !== undefined) {
-    return uploadParts(transfer, { write, parts: content.parts, headers: more.headers ?? {} });
-  }
+  const parts = partsToSend(transfer);
+  if (parts !== undefined) return uploadParts(transfer, { write, parts, headers: more.headers ?? {} });
   const body = await bodyOf(transfer, {
     offset: 0,
     sizeBytes: row.sizeBytes,
@@ -119,7 +141,7 @@ export async function md5Of(body: AsyncIterable<Uint8Array>): Promise<Buffer> {
 
 async function uploadParts(
   transfer: Transfer,
-  { write, parts, headers }: { write: RemoteWrite; parts: readonly PartOfContent[]; headers: RemoteHeaders },
+  { write, parts, headers }: { write: RemoteWrite; parts: readonly Part[]; headers: RemoteHeaders },
 ): Promise<RemoteWritten> {
   const { remote, key, signal } = transfer;
   const kept = transfer.isS3d ? transfer.content?.checksum : undefined;

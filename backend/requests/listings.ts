@@ -1,5 +1,5 @@
 import type { Owner, Bucket, BucketRequest, ExistingObject } from './buckets.ts';
-import type { ChecksumAlgorithm, ChecksumType } from './objects.ts';
+import type { ChecksumAlgorithm, ChecksumType, ObjectHead } from './objects.ts';
 
 export interface ListObjectsRequest extends BucketRequest {
   readonly prefix: string;
@@ -10,6 +10,8 @@ export interface ListObjectsRequest extends BucketRequest {
   readonly maxKeys: number;
   /** Lists only objects whose current version has this tag, and the common prefixes of such objects. */
   readonly tag?: TagFilter;
+  /** Whether the entries get `details`. Default: false. */
+  readonly withDetails?: boolean;
 }
 
 export interface TagFilter {
@@ -29,6 +31,14 @@ export interface ObjectSummary {
   readonly owner: Owner;
   readonly storageClass: string;
   readonly checksum?: { readonly algorithm: ChecksumAlgorithm; readonly type: ChecksumType };
+  /** Present if the request asks for it, except in delete markers. */
+  readonly details?: ObjectDetails;
+}
+
+/** What the right to list doesn't reveal. The caller decides by `bucket` and `object` who may see it. */
+export interface ObjectDetails extends Pick<ObjectHead, 'metadata' | 'encryption' | 'lock'> {
+  readonly bucket: Bucket;
+  readonly object: ExistingObject;
 }
 
 export interface ObjectPage {
@@ -43,6 +53,8 @@ export interface ListVersionsRequest extends BucketRequest {
   readonly delimiter?: string;
   readonly keyMarker?: string;
   readonly versionIdMarker?: string;
+  /** Whether the entries get `details`. Default: false. */
+  readonly withDetails?: boolean;
   readonly maxKeys: number;
 }
 

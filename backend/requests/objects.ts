@@ -111,6 +111,16 @@ export interface PutObjectRequest extends BucketRequest {
   readonly foreign?: ForeignVersion;
 }
 
+export interface StageContentRequest extends BucketRequest {
+  readonly body: IncomingBody;
+}
+
+/** Verified content that belongs to no object. Disposing of it frees its space. */
+export interface StagedContent
+  extends AsyncDisposable, Pick<ObjectWritten, 'etag' | 'checksum' | 'sizeBytes'> {
+  read(): AsyncGenerator<Uint8Array>;
+}
+
 export interface ObjectWritten {
   readonly etag: string;
   readonly lastModifiedMs: number;

@@ -45,6 +45,8 @@ export interface UploadPartRequest extends UploadRequest {
   /** 1 to 10,000. */
   readonly partNumber: number;
   readonly body: IncomingBody;
+  /** Whether the part belongs to another store's version, so that it may be larger than the dialect allows. */
+  readonly isForeign?: boolean;
   /** The client's own encryption key (SSE-C). Required if the upload was started with one. */
   readonly customerKey?: Uint8Array;
 }

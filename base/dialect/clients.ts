@@ -8,6 +8,94 @@ export const clients = {
       aws: 'Only forms and presigned URLs are accepted, unless `signature_v2` is set',
       minio: 'All are accepted, unless `signature_v2` is set',
     },
+    largeWrites: {
+      request: 'One PUT, part or copy of more than 5 GiB',
+      aws: 'Refused, except for replicas and migrations',
+      minio: 'Accepted up to 128 GiB',
+    },
+    snowball: {
+      request: 'A PUT of a tar with `x-amz-meta-snowball-auto-extract: true`',
+      aws: '501',
+      minio: 'Each file becomes an object',
+    },
+    fanOut: {
+      request: 'A form with the field `x-minio-fanout-list`',
+      aws: '501',
+      minio: 'The file is stored under each key of the list',
+    },
+    veeamFiles: {
+      request: "A read of Veeam's `system.xml` or `capacity.xml` (SOSAPI)",
+      aws: 'They are ordinary keys',
+      minio: 'The store writes the answer. A stored object of that name is read by its `versionId`',
+    },
+    minioDocuments: {
+      request: "Replication rules with MinIO's ARNs, and transitions without `Days`",
+      aws: "MinIO's clients get these forms, by their user agent",
+      minio: 'Every client gets them',
+    },
+    bareUploadListings: {
+      request: 'ListMultipartUploads',
+      aws: 'It has owners, classes and next markers, and begins after `key-marker`',
+      minio:
+        'Owners and classes are empty, the last page has no next markers, and a `key-marker` that is the prefix skips nothing',
+    },
+    bareAttributeChecksums: {
+      request: 'The composite checksum in GetObjectAttributes',
+      aws: 'It ends with the number of parts',
+      minio: 'It has no such ending',
+    },
+    formErrors: {
+      request: 'A form that is posted to an object, has a field without a name, or fails a condition',
+      aws: '501 for the first, and the usual errors of forms',
+      minio: "MethodNotAllowed, MalformedPOSTRequest, and MinIO's wording",
+    },
   },
-  deviations: {},
+  deviations: {
+    hugeWrites: {
+      request: 'One PUT, part or copy of more than 128 GiB',
+      minio: 'Accepted up to 5 TiB',
+      s3d: 'Refused',
+      reason: 'One write is one shard on each disk, whose size has a limit. Use more parts',
+    },
+    missingExtensions: {
+      request:
+        "Files within a ZIP, Select, `lambdaArn`, `x-minio-meta-*`, and a write that names its version's ID, time or ETag",
+      minio: 'They work',
+      s3d: '501',
+      reason: "s3d doesn't have them. [MinIO's API](minio-api.md#extensions-of-s3) has the list",
+    },
+    copiesFromMinio: {
+      request: "A write without a version ID by MinIO's replication or batch jobs",
+      minio: "It is a replica, with its source's time and ETag",
+      s3d: 'It is an ordinary write',
+      reason: 'These jobs send the same headers to AWS, and a refusal would stop their copies',
+    },
+    snowballRights: {
+      request: 'A file in a snowball tar whose key the caller may not write',
+      minio: 'Stored',
+      s3d: '403',
+      reason: "MinIO checks only the archive's own key",
+      isHole: true,
+    },
+    snowballTimes: {
+      request: 'The time of a file in a snowball tar',
+      minio: "It becomes the object's time",
+      s3d: 'The object has the time of its upload',
+      reason: 'Times order the versions, and lifecycle rules delete by them',
+    },
+    snowballFormats: {
+      request: 'A snowball tar in bzip2 or LZ4, or with sparse files or version IDs',
+      minio: 'Unpacked',
+      s3d: '501',
+      reason: 's3d reads plain tars, gzip, zstd, S2 and Snappy',
+    },
+    fanOutRights: {
+      request:
+        'A fan-out list that is added to a form for one key, or names a key that the signer may not write',
+      minio: 'All keys are written',
+      s3d: 'AccessDenied',
+      reason: 'Whoever holds a form could overwrite the whole bucket',
+      isHole: true,
+    },
+  },
 } satisfies Subject;

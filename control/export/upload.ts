@@ -25,7 +25,8 @@ interface Upload {
  */
 export async function stageObject(client: BucketClient, object: ArchivedObject): Promise<BucketCall> {
   const { key, size, content } = object;
-  if (size <= minPartBytes) {
+  // A single PUT with this metadata would be unpacked over other objects.
+  if (size <= minPartBytes && object.headers['x-amz-meta-snowball-auto-extract'] !== 'true') {
     const body = await buffer(content);
     return { method: 'PUT', key, headers: { ...headersOf(object), ...contentMd5(body) }, body };
   }

@@ -45,7 +45,7 @@ export async function identifyCaller(
       region: options.region,
       anyRegion: options.anyRegion === true || asksForRegion(exchange),
       service: 's3',
-      older: olderOptions(exchange, options.olderSignatures),
+      older: olderOptions(exchange, options.olderSignatures()),
     },
   );
   exchange.payload = authenticated.payload;
@@ -74,7 +74,7 @@ export function callerOf(authenticated: Authenticated): Caller {
  */
 function olderOptions(
   { resource }: Exchange,
-  accepted: Services['olderSignatures'],
+  accepted: ReturnType<Services['olderSignatures']>,
 ): AuthenticateOptions['older'] {
   if (accepted === 'off' || (accepted === 'presigned' && resource?.level !== 'object')) return undefined;
   return {

@@ -7,6 +7,7 @@ import { RemoteError } from '../../backend/remotes/remote.ts';
 import type { ReplicationReports } from '../../backend/replication_configuration.ts';
 import { alice, bob, createHarness, region, textOf, type Harness } from '../testing/harness.ts';
 import { TestRemotes } from '../testing/remotes.ts';
+import { dialects } from '../../base/dialect/dialect.ts';
 
 const on = '<Status>Enabled</Status>';
 const off = '<Status>Disabled</Status>';
@@ -127,4 +128,14 @@ test('reports need the right to read the rules, hide addresses, and show no empt
   expect(await send('GET ?replication-metrics=2')).toContain('"queued":{"curr":{"count":1,');
   const answer = await (await apps.on.send({ target: '/from?replication-check' })).text();
   expect(textOf(answer, 'Message')).toMatch(/take replicas: NoAnswer\.$/);
+});
+
+test("in the dialect minio, every client gets MinIO's form", async () => {
+  apps.on = createHarness({
+    backend: apps.on.backend,
+    adminAccounts: [alice.accountId],
+    dialect: () => dialects.minio,
+  });
+  expect(await put(rule())).toBe('200');
+  expect(await send('GET ?replication', { agent: 'aws-cli/2' })).toContain('arn:minio:replication::far:copy');
 });

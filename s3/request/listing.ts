@@ -58,10 +58,16 @@ export function lastModifiedElement({ lastModifiedMs, isImported }: ObjectSummar
 
 export function contentsElement(
   object: ObjectSummary,
-  options: { readonly encoding: NameEncoding; readonly withOwner: boolean },
+  options: { readonly encoding: NameEncoding; readonly withOwner: boolean; readonly metadata: string },
 ): string {
   const owner = options.withOwner ? ownerElement('Owner', object.owner) : '';
-  return parent('Contents', options.encoding.name('Key', object.key), summaryElements(object), owner);
+  return parent(
+    'Contents',
+    options.encoding.name('Key', object.key),
+    summaryElements(object),
+    owner,
+    options.metadata,
+  );
 }
 
 /** Returns the elements that `<Contents>` and `<Version>` share. */

@@ -5,6 +5,8 @@ import type { IncomingBody } from '../../backend/backend.ts';
 import { refusedArgument, S3Error } from '../errors.ts';
 import type { Call } from '../exchange.ts';
 import { checkedChecksum, checksumHeader, contentMd5, declaredChecksum } from './checksums.ts';
+import { REPLICA_HEADER } from '../../backend/replication/protocol.ts';
+import { maxWriteBytes } from '../../backend/write_limits.ts';
 
 /**
  * Prepares the body of a PutObject or UploadPart for the backend, without reading it yet.
@@ -13,8 +15,7 @@ import { checkedChecksum, checksumHeader, contentMd5, declaredChecksum } from '.
 export function objectBody(call: Call): IncomingBody & { readonly sizeBytes: number } {
   checkFraming(call.headers.map, call.payload);
   const sizeBytes = declaredSize(call);
-  const { maxPutBytes } = call.services.limits;
-  checkSize(sizeBytes, maxPutBytes);
+  checkSize(sizeBytes, maxPutBytes(call));
   const md5 = contentMd5(call.headers);
   const declared = declaredChecksum(call.headers);
   const payload = decodePayload(call.body, call.payload, { sizeBytes });
@@ -45,6 +46,14 @@ export function objectBody(call: Call): IncomingBody & { readonly sizeBytes: num
   }
 }
 
+/** Returns the size limit for the content of a request. */
+export function maxPutBytes({ services, headers }: Call): number {
+  return Math.min(
+    services.limits.maxPutBytes,
+    maxWriteBytes(services.dialect(), headers.has(REPLICA_HEADER)),
+  );
+}
+
 function checkSize(sizeBytes: number, maxBytes: number): void {
   if (sizeBytes <= maxBytes) return;
   throw new S3Error('EntityTooLarge', '', {
@@ -63,9 +72,8 @@ export function formBody(
 ): IncomingBody {
   const md5 = contentMd5(call.headers);
   const declared = declaredChecksum(call.headers);
-  const { maxPutBytes } = call.services.limits;
   return {
-    stream: within(file.stream, { ...file, maxBytes: Math.min(file.maxBytes, maxPutBytes) }),
+    stream: within(file.stream, { ...file, maxBytes: Math.min(file.maxBytes, maxPutBytes(call)) }),
     ...given({ contentMd5: md5 }),
     ...(declared === undefined
       ? {}

@@ -1,3 +1,4 @@
+import type { Dialect } from '../../base/dialect/dialect.ts';
 import { parseDate } from '../../base/time/parse_date.ts';
 import { repeatedName } from '../../base/text/repeated_name.ts';
 import { S3Error } from '../errors.ts';
@@ -123,7 +124,11 @@ function fieldConditions(condition: unknown): FieldCondition[] {
  * @param form includes `bucket`, the bucket that the form is posted to.
  * @throws S3Error AccessDenied
  */
-export function checkPostPolicy(policy: PostPolicy, form: FormValues, nowMs: number): void {
+export function checkPostPolicy(
+  policy: PostPolicy,
+  form: FormValues,
+  { nowMs, dialect }: { readonly nowMs: number; readonly dialect: Dialect },
+): void {
   if (nowMs > policy.expiresMs) throw refused('Policy expired.');
   const named = new Set<string>();
   for (const { operator, field, value } of policy.fields) {
@@ -131,7 +136,11 @@ export function checkPostPolicy(policy: PostPolicy, form: FormValues, nowMs: num
     // A field that wasn't sent meets no condition, not even that it begins with nothing.
     const given = form.get(field);
     const met = given !== undefined && (operator === 'eq' ? given === value : meets(field, { given, value }));
-    if (!met) throw refused(`Policy Condition failed: ${JSON.stringify([operator, `$${field}`, value])}`);
+    if (met) continue;
+    const words = [operator, `$${field}`, value];
+    throw refused(
+      `Policy Condition failed: ${dialect.formErrors ? `[${words.join(', ')}]` : JSON.stringify(words)}`,
+    );
   }
   for (const name of form.keys()) {
     if (named.has(name) || uncovered.has(name) || name.startsWith('x-ignore-')) continue;

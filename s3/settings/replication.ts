@@ -72,7 +72,8 @@ export const replication = documentSetting({
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketReplication.html */
 function readBucketReplication(document: XmlElement, call: Call): (bucket: Bucket) => string {
   const ofMinio =
-    call.services.minioReplication !== undefined && hasMinioForm(document)
+    (call.services.minioReplication !== undefined || call.services.dialect().minioDocuments) &&
+    hasMinioForm(document)
       ? readMinioForm(document)
       : undefined;
   const configuration = ofMinio ?? readReplicationConfiguration(document);

@@ -74,8 +74,10 @@ export const configSchema = z.strictObject({
   proxy: proxySchema,
   signature_v2: z
     .enum(['off', 'presigned', 'all'])
-    .default('presigned')
-    .describe('Where signature version 2 is accepted'),
+    .optional()
+    .describe(
+      'Where signature version 2 is accepted; by default `presigned`, and `all` in the dialect `minio`',
+    ),
   domain: domain.describe('Buckets are also served as `BUCKET.DOMAIN`'),
   logging: z
     .strictObject({

@@ -1,3 +1,4 @@
+import { bucketSpace } from '../../admin/minio/operations/bucket_space.ts';
 import { minioUserRoutes } from '../../admin/users/minio_routes.ts';
 import type { MinioAdminApi } from '../../auth/minio_admin_api.ts';
 import { hostOf } from '../config/roles.ts';
@@ -15,6 +16,7 @@ export const minioApi: Feature = {
     const options = { ...admin, ...metrics, credentials, loginThrottle, clock, remotes };
     let api: Promise<MinioAdminApi> | undefined;
     return {
+      bucketSpace: bucketSpace(admin),
       minioAdmin: async (request) => {
         api ??= import('../../admin/minio/frame.ts').then(({ minioAdminApi }) => minioAdminApi(options));
         return (await api)(request);

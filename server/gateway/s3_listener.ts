@@ -109,6 +109,7 @@ export function openS3App(
       hosts: config.admin.hosts,
     },
     queryApi: gateway.queryApi,
+    bucketSpace: (bucket) => gateway.mounts().bucketSpace(bucket),
     siteApi: (call) => gateway.mounts().siteApi(call),
     minioAdmin: config.minio.api ? (request) => gateway.mounts().minioAdmin(request) : undefined,
     changes: config.minio.api ? backend.changes : undefined,

@@ -4,6 +4,7 @@ import { Checksums } from '../../content/checksums/checksums.ts';
 import type { Md5 } from '../../content/checksums/md5_pool.ts';
 import type { DataStore } from '../../data_store.ts';
 import { storeVerified } from './ingest.ts';
+import { dialects } from '../../../base/dialect/dialect.ts';
 
 const pieceBytes = 16 * 1024;
 const pieces = 40;
@@ -44,7 +45,7 @@ it('hashes parallel uploads rightly while others break off, differ from their MD
     };
     const body = { stream: stream(), ...(kind === 'wrong MD5' ? { contentMd5: new Uint8Array(16) } : {}) };
     const stored = storeVerified(
-      { checksums, maxObjectBytes: () => Infinity },
+      { checksums, dialect: () => dialects.aws, maxObjectBytes: () => Infinity },
       { contentId: new Uint8Array(32), body, algorithms: [] },
       kind === 'not stored' ? failHalfway : swallow,
     );

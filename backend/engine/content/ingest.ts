@@ -9,13 +9,11 @@ import type { VaultWritten, WrapUnder } from '../../content/frames/vault.ts';
 import type { SseRow } from '../../content/encryption/sse_row.ts';
 import type { Protection } from './protection.ts';
 import { refuse, type EngineContext } from '../context.ts';
+import { maxWriteBytes } from '../../write_limits.ts';
 
 const md5Bytes = 16;
 /** A slice stays in the processor's cache for all its hashes, and fits into a lane of the MD5 beside the one before. */
 const sliceBytes = 64 * 1024;
-
-/** S3's size limit for one PUT and for one part. */
-export const maxSinglePutBytes = 5 * 1024 ** 3;
 
 /** Content that is durable but not yet referenced by metadata. */
 export interface IngestedContent {
@@ -54,6 +52,8 @@ interface IngestRequest {
   /** Checksum algorithms to compute in addition to the one that the client uses. */
   readonly algorithms: readonly ChecksumAlgorithm[];
   readonly storageClass?: string;
+  /** Whether another store has accepted the content already. */
+  readonly isForeign?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -82,12 +82,12 @@ export async function ingest(
  * @throws BackendError BadDigest, IncompleteBody, EntityTooLarge, InvalidRequest
  */
 export async function storeVerified(
-  { checksums, maxObjectBytes }: Pick<EngineContext, 'checksums' | 'maxObjectBytes'>,
+  { checksums, dialect, maxObjectBytes }: Pick<EngineContext, 'checksums' | 'dialect' | 'maxObjectBytes'>,
   request: IngestRequest,
   write: DataStore['write'],
 ): Promise<Omit<IngestedContent, 'under'>> {
   const { body, contentId } = request;
-  const maxBytes = Math.min(maxSinglePutBytes, maxObjectBytes());
+  const maxBytes = Math.min(maxWriteBytes(dialect(), request.isForeign), maxObjectBytes());
   checkSize(body.sizeBytes ?? 0, maxBytes);
   const algorithms = new Set(request.algorithms);
   if (body.checksum !== undefined) algorithms.add(body.checksum.algorithm);
@@ -115,7 +115,10 @@ export async function storeVerified(
  * Removes content that no metadata references because its commit failed. If this fails, the data store's audit removes
  * it later.
  */
-export async function discard(context: EngineContext, content: IngestedContent): Promise<void> {
+export async function discard(
+  context: EngineContext,
+  content: Pick<IngestedContent, 'contentId' | 'written'>,
+): Promise<void> {
   try {
     await context.data.remove(content.written.locator);
   } catch (error) {

@@ -7,7 +7,7 @@ import type {
   ObjectMetadata,
   ObjectSource,
 } from '../../backend.ts';
-import { checksumField, ingest, maxSinglePutBytes } from '../content/ingest.ts';
+import { checksumField, ingest } from '../content/ingest.ts';
 import { refuse, type EngineContext } from '../context.ts';
 import { findObject, openObject, type FoundObject } from './get_object.ts';
 import { contentIdOf, mintId } from '../ids.ts';
@@ -20,6 +20,7 @@ import { commitContent, ownershipOf } from './commit_content.ts';
 import { storageClassOf } from './storage_classes.ts';
 import { readTarget } from '../versions/targets.ts';
 import { bucketEncryption } from '../../content/encryption/bucket_encryption.ts';
+import { maxWriteBytes } from '../../write_limits.ts';
 
 /** Copies an object by reading its content and writing it again. The copy has no parts, even if the source has. */
 export async function copyObject(context: EngineContext, request: CopyObjectRequest): Promise<ObjectCopied> {
@@ -34,10 +35,11 @@ export async function copyObject(context: EngineContext, request: CopyObjectRequ
   // A copy onto itself is a way to apply the bucket's encryption.
   if (bucketEncryption(target.bucket.row) === undefined) refuseOntoItself(request);
   const { sizeBytes } = (await findObject(context, asked, checkSourcePreconditions)).head;
-  if (sizeBytes > maxSinglePutBytes) {
+  const maxBytes = maxWriteBytes(context.dialect());
+  if (sizeBytes > maxBytes) {
     refuse(
       'InvalidRequest',
-      `The specified copy source is larger than the maximum allowable size for a copy source: ${maxSinglePutBytes}`,
+      `The specified copy source is larger than the maximum allowable size for a copy source: ${maxBytes}`,
     );
   }
   const { found, body } = await openObject(context, asked, checkSourcePreconditions);

@@ -1,11 +1,12 @@
 import { given } from '../../../base/given.ts';
-import type { ListObjectsRequest, ObjectPage, ObjectSummary, TagFilter } from '../../backend.ts';
+import type { ListObjectsRequest, ObjectPage, TagFilter } from '../../backend.ts';
 import { refuse, type EngineContext } from '../context.ts';
 import { checkListingText } from '../object_keys.ts';
 import { currentKey, keyOfCurrent } from '../rows/row_keys.ts';
-import { decodeVersion, type VersionRow } from '../rows/version_row.ts';
+import { decodeVersion } from '../rows/version_row.ts';
 import { readBucket, readWithBucket, scanListing } from '../read_bucket.ts';
 import { findTagged } from './find_tagged.ts';
+import { summaryOf, withDetails } from './summaries.ts';
 
 /**
  * Returns one page of objects. The scan skips keys under a common prefix, so the cost depends only on the page size.
@@ -20,7 +21,7 @@ export async function listObjects(context: EngineContext, request: ListObjectsRe
     return { objects: [], prefixes: [] };
   }
   if (request.tag !== undefined) return listTagged(context, { ...request, tag: request.tag });
-  const { read } = await readWithBucket(context, request, {
+  const { read, bucket: found } = await readWithBucket(context, request, {
     read: async (inBucket) => {
       const scan = {
         table: 'objects',
@@ -37,9 +38,13 @@ export async function listObjects(context: EngineContext, request: ListObjectsRe
     bucketIds: ({ rows }) => rows.map(({ row }) => row.bucketId),
     isAnswer: true,
   });
+  const entries = read.rows.map(({ key, row }) => summaryOf(keyOfCurrent(bucket, key), row));
   const next = read.page.next;
   return {
-    objects: read.rows.map(({ key, row }) => summaryOf(keyOfCurrent(bucket, key), row)),
+    objects:
+      request.withDetails === true
+        ? await withDetails(context, request, { bucket: found.row, entries, rows: read.rows })
+        : entries,
     prefixes: read.page.prefixes.map((rowKey) => keyOfCurrent(bucket, rowKey)),
     ...(next === undefined ? {} : { next: keyOfCurrent(bucket, next) }),
   };
@@ -49,6 +54,7 @@ async function listTagged(
   context: EngineContext,
   request: ListObjectsRequest & { readonly tag: TagFilter },
 ): Promise<ObjectPage> {
+  if (request.withDetails === true) refuse('NotImplemented', 'A listing by tag has no metadata.');
   const hits = await findTagged(context, {
     ...request,
     authorize: (bucket) => {
@@ -65,17 +71,5 @@ async function listTagged(
     objects: shown.flatMap(({ name, row }) => (row === undefined ? [] : [summaryOf(name, row)])),
     prefixes: shown.filter(({ row }) => row === undefined).map(({ name }) => name),
     ...given({ next: hits.length > shown.length ? shown.at(-1)?.name : undefined }),
-  };
-}
-
-export function summaryOf(key: string, row: VersionRow): ObjectSummary {
-  return {
-    key,
-    sizeBytes: row.sizeBytes,
-    etag: row.etag,
-    lastModifiedMs: row.mtimeMs,
-    owner: row.owner,
-    storageClass: row.storageClass,
-    ...given({ checksum: row.checksum, isImported: row.isImported }),
   };
 }

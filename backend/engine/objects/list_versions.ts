@@ -2,7 +2,7 @@ import { given } from '../../../base/given.ts';
 import type { ListVersionsRequest, VersionPage, VersionSummary } from '../../backend.ts';
 import type { EngineContext } from '../context.ts';
 import { nullVersionMarker, timeOfVersionId } from '../ids.ts';
-import { summaryOf } from './list_objects.ts';
+import { summaryOf, withDetails } from './summaries.ts';
 import { checkListingText } from '../object_keys.ts';
 import {
   afterAllOf,
@@ -38,7 +38,7 @@ export async function listObjectVersions(
     return { versions: [], prefixes: [] };
   }
   const startAfter = await startOf(context, request);
-  const { read } = await readWithBucket(context, request, {
+  const { read, bucket: found } = await readWithBucket(context, request, {
     read: async (inBucket) => {
       const scan = {
         table: 'versions',
@@ -63,7 +63,11 @@ export async function listObjectVersions(
     bucketIds: ({ rows }) => rows.map(({ row }) => row.bucketId),
     isAnswer: true,
   });
-  const versions = summaries(bucket, read.rows, read.within);
+  const entries = summaries(bucket, read.rows, read.within);
+  const versions =
+    request.withDetails === true
+      ? await withDetails(context, request, { bucket: found.row, entries, rows: read.rows })
+      : entries;
   const next = read.page.next;
   if (next === undefined) return { versions, prefixes: prefixesOf(bucket, read.page.prefixes) };
   const last = read.rows.at(-1)?.row;
@@ -72,7 +76,7 @@ export async function listObjectVersions(
     versions,
     prefixes: prefixesOf(bucket, read.page.prefixes),
     nextKeyMarker,
-    ...(last !== undefined && versions.at(-1)?.key === nextKeyMarker
+    ...(last !== undefined && entries.at(-1)?.key === nextKeyMarker
       ? { nextVersionIdMarker: markerOf(last) }
       : {}),
   };

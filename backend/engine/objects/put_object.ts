@@ -27,6 +27,7 @@ export async function putObject(context: EngineContext, request: PutObjectReques
   const content = await ingest(context, {
     contentId: contentIdOf(request.bucket, request.key, mintId(context)),
     body: request.body,
+    isForeign: request.foreign !== undefined,
     algorithms: [algorithm],
     storageClass,
     protection: await protectionOf(context, {

@@ -4,16 +4,9 @@ import type {
   PartWritten,
   UploadPartCopyRequest,
   UploadPartRequest,
-  UploadRequest,
 } from '../../backend.ts';
 import { commit, CommitUnknownError } from '../commit.ts';
-import {
-  checksumField,
-  discard,
-  ingest,
-  maxSinglePutBytes,
-  type IngestedContent,
-} from '../content/ingest.ts';
+import { checksumField, discard, ingest, type IngestedContent } from '../content/ingest.ts';
 import { refuse, type EngineContext } from '../context.ts';
 import { ingestFrom, sourceRequest } from '../objects/copy_object.ts';
 import { makeGarbage } from '../versions/version_change.ts';
@@ -35,6 +28,7 @@ import { decodePart, encodePart, type UploadRow } from '../rows/upload_rows.ts';
 import { rowUnchanged } from '../read_bucket.ts';
 import { readUpload, uploadUnchanged, type UploadTarget } from './find_upload.ts';
 import { checkNotBlocked } from '../content/blocked_encryption.ts';
+import { maxWriteBytes } from '../../write_limits.ts';
 
 const maxPartNumber = 10_000;
 
@@ -61,10 +55,11 @@ export async function uploadPartCopy(
     refuseSourceRange(range, head.sizeBytes);
   }
   const sizeBytes = range === undefined ? head.sizeBytes : range.end - range.start + 1;
-  if (sizeBytes > maxSinglePutBytes) {
+  const maxBytes = maxWriteBytes(context.dialect());
+  if (sizeBytes > maxBytes) {
     refuse(
       'InvalidRequest',
-      `The specified copy source is larger than the maximum allowable size for a copy source: ${maxSinglePutBytes}`,
+      `The specified copy source is larger than the maximum allowable size for a copy source: ${maxBytes}`,
     );
   }
   const { found, body } = await openObject(
@@ -93,7 +88,7 @@ export function refuseSourceRange(
 
 async function writePart(
   context: EngineContext,
-  request: UploadRequest & { readonly partNumber: number; readonly customerKey?: Uint8Array },
+  request: Omit<UploadPartRequest, 'body'>,
   part: { readonly target: UploadTarget; readonly body: IncomingBody },
 ): Promise<PartWritten> {
   const { uploadId, upload } = part.target;
@@ -103,6 +98,7 @@ async function writePart(
   const content = await ingest(context, {
     contentId: contentIdOf(request.bucket, request.key, mintId(context)),
     body: part.body,
+    isForeign: request.isForeign,
     algorithms: [algorithm],
     storageClass: upload.row.storageClass,
     protection: await protectionOfPart(context, {

@@ -189,7 +189,11 @@ export class TreeBucket {
       // Files have no tags.
       if (request.tag !== undefined) return { objects: [], prefixes: [] };
       const page = await listTree(tree, request, (key) => this.#find(key));
-      return { ...page, objects: page.objects.map((object) => summaryOf(object, bucket)) };
+      const objects = page.objects.map((object) => ({
+        ...summaryOf(object, bucket),
+        ...(request.withDetails === true ? { details: detailsOf(object, bucket) } : {}),
+      }));
+      return { ...page, objects };
     });
   }
 
@@ -288,7 +292,7 @@ export class TreeBucket {
    */
   async #reading<Read>(
     request: api.BucketRequest,
-    read: (bucket: BucketRow) => Promise<Read>,
+    read: (bucket: BucketRow & api.Bucket) => Promise<Read>,
     release: (read: Read) => Promise<void> = () => Promise.resolve(),
   ): Promise<Read> {
     for (let reads = 0; reads < maxReads; reads++) {
@@ -479,6 +483,14 @@ function summaryOf(object: TreeObject, bucket: BucketRow): api.ObjectSummary {
     ...(facts.checksum === undefined
       ? {}
       : { checksum: { algorithm: facts.checksum.algorithm, type: facts.checksum.type } }),
+  };
+}
+
+function detailsOf({ key, facts }: TreeObject, bucket: api.Bucket): api.ObjectDetails {
+  return {
+    bucket,
+    object: { key, owner: bucket.owner, versionId: 'null' },
+    metadata: typedMetadata(facts.metadata, key),
   };
 }
 

@@ -1,5 +1,5 @@
 import { given } from '../../../base/given.ts';
-import type { ObjectHead } from '../../../backend/backend.ts';
+import type { Checksum, ObjectHead } from '../../../backend/backend.ts';
 import { refusedArgument } from '../../errors.ts';
 import type { Call } from '../../exchange.ts';
 import { xmlReply } from '../../http/reply.ts';
@@ -40,7 +40,7 @@ export const getObjectAttributes: Operation = {
         'GetObjectAttributesResponse',
         asked.has('ETag') ? element('ETag', object.etag) : '',
         asked.has('Checksum') && object.checksum !== undefined
-          ? parent('Checksum', checksumElements(object.checksum))
+          ? parent('Checksum', checksumElements(shownChecksum(call, object.checksum)))
           : '',
         asked.has('ObjectParts') ? partsElement(object, page) : '',
         asked.has('StorageClass') ? element('StorageClass', object.storageClass) : '',
@@ -91,4 +91,9 @@ function partsElement(object: ObjectHead, page: PartsPage): string {
       ),
     ),
   );
+}
+
+function shownChecksum({ services }: Call, checksum: Checksum): Checksum {
+  if (!services.dialect().bareAttributeChecksums) return checksum;
+  return { ...checksum, value: checksum.value.replace(/-\d+$/, '') };
 }

@@ -15,6 +15,7 @@ import {
 import { optional, pageSize } from '../../request/parameters.ts';
 import { refuseTagFilter } from '../../request/tag_filter.ts';
 import { element, parent, root } from '../../xml/write.ts';
+import { askedDetails, metadataElements } from '../../request/listed_metadata.ts';
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_ListObjectVersions.html */
 export const listObjectVersions: Operation = {
@@ -40,6 +41,7 @@ export const listObjectVersions: Operation = {
       prefix,
       maxKeys,
       authorize: authorize(call, 's3:ListBucketVersions'),
+      ...askedDetails(call),
       controlsAccess: controlsAccess(call),
       signal: call.signal,
       ...given({
@@ -61,14 +63,19 @@ export const listObjectVersions: Operation = {
       encoding.name('Delimiter', delimiter),
       element('EncodingType', encoding.type),
       element('IsTruncated', truncated),
-      ...page.versions.map((version) => versionElement(version, encoding)),
+      ...page.versions.map((version) =>
+        versionElement(version, { encoding, metadata: metadataElements(call, version) }),
+      ),
       commonPrefixes(page.prefixes, encoding),
     );
     return xmlReply(body);
   },
 };
 
-function versionElement(version: VersionSummary, encoding: NameEncoding): string {
+function versionElement(
+  version: VersionSummary,
+  { encoding, metadata }: { readonly encoding: NameEncoding; readonly metadata: string },
+): string {
   const identity =
     encoding.name('Key', version.key) +
     element('VersionId', version.versionId) +
@@ -76,5 +83,5 @@ function versionElement(version: VersionSummary, encoding: NameEncoding): string
   const owner = ownerElement('Owner', version.owner);
   return version.deleteMarker
     ? parent('DeleteMarker', identity, lastModifiedElement(version), owner)
-    : parent('Version', identity, summaryElements(version), owner);
+    : parent('Version', identity, summaryElements(version), owner, metadata);
 }

@@ -6,6 +6,7 @@ import { commonPrefixes, contentsElement, nameEncoding, refusePosition } from '.
 import { optional, pageSize } from '../../request/parameters.ts';
 import { listingAccess, tagFilterHeaders } from '../../request/tag_filter.ts';
 import { element, root } from '../../xml/write.ts';
+import { askedDetails, metadataElements } from '../../request/listed_metadata.ts';
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_ListObjects.html */
 export const listObjects: Operation = {
@@ -24,6 +25,7 @@ export const listObjects: Operation = {
       prefix,
       maxKeys,
       ...listingAccess(call, prefix),
+      ...askedDetails(call),
       controlsAccess: controlsAccess(call),
       signal: call.signal,
       ...given({ delimiter, startAfter: positionOf(marker, { prefix, delimiter }) }),
@@ -41,7 +43,9 @@ export const listObjects: Operation = {
       encoding.name('Delimiter', delimiter),
       element('EncodingType', encoding.type),
       element('IsTruncated', truncated),
-      ...page.objects.map((object) => contentsElement(object, { encoding, withOwner: true })),
+      ...page.objects.map((object) =>
+        contentsElement(object, { encoding, withOwner: true, metadata: metadataElements(call, object) }),
+      ),
       commonPrefixes(page.prefixes, encoding),
     );
     return xmlReply(body, { headers: tagFilterHeaders(call) });

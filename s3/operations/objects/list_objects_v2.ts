@@ -16,6 +16,7 @@ import {
 import { optional, pageSize } from '../../request/parameters.ts';
 import { listingAccess, tagFilterHeaders } from '../../request/tag_filter.ts';
 import { element, root } from '../../xml/write.ts';
+import { askedDetails, metadataElements } from '../../request/listed_metadata.ts';
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_ListObjectsV2.html */
 export const listObjectsV2: Operation = {
@@ -46,7 +47,9 @@ export const listObjectsV2: Operation = {
       encoding.name('Delimiter', delimiter),
       element('EncodingType', encoding.type),
       element('IsTruncated', truncated),
-      ...page.objects.map((object) => contentsElement(object, { encoding, withOwner })),
+      ...page.objects.map((object) =>
+        contentsElement(object, { encoding, withOwner, metadata: metadataElements(call, object) }),
+      ),
       commonPrefixes(page.prefixes, encoding),
     );
     return xmlReply(body, { headers: tagFilterHeaders(call) });
@@ -64,6 +67,7 @@ export function askedPage(call: Call): Promise<ObjectPage> {
     prefix,
     maxKeys: pageSize(query, 'max-keys'),
     ...listingAccess(call, prefix),
+    ...askedDetails(call),
     controlsAccess: controlsAccess(call),
     signal: call.signal,
     ...given({ delimiter: optional(query, 'delimiter'), startAfter }),

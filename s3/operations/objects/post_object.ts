@@ -22,6 +22,7 @@ import { readDocument } from '../../xml/documents.ts';
 import { element, parent, xmlDeclaration } from '../../xml/write.ts';
 import { storeObject } from './put_object.ts';
 import { refuseUnsupportedFeatures } from '../../request/unsupported.ts';
+import { fanOut, fanOutField, isFanOutPolicy, maxFanOutBytes } from './fan_out.ts';
 
 /** Limit for all fields before the file, as in S3. */
 const maxFieldsBytes = 20 * 1024;
@@ -60,7 +61,7 @@ export const postObject: Operation = {
     }
     const form = new FormReader(decodePayload(call.body, call.payload).stream, boundary);
     try {
-      return await upload(call, await readFields(form));
+      return await upload(call, await readFields(form, call));
     } finally {
       await form.close();
     }
@@ -73,7 +74,7 @@ interface Form {
 }
 
 /** Reads the fields before the file. S3 ignores the fields after it. */
-async function readFields(form: FormReader): Promise<Form> {
+async function readFields(form: FormReader, { services }: Call): Promise<Form> {
   const fields = new Map<string, string>();
   let sizeBytes = 0;
   for (;;) {
@@ -83,6 +84,9 @@ async function readFields(form: FormReader): Promise<Form> {
     }
     const name = part.name.toLowerCase();
     if (name === 'file') return { fields, file: part };
+    if (name === '' && services.dialect().formErrors) throw new S3Error('MalformedPOSTRequest');
+    if (name.startsWith('x-minio-') && !(name === fanOutField && services.dialect().fanOut))
+      throw new S3Error('NotImplemented', `This store doesn't support MinIO's field ${name}.`);
     const pieces: Uint8Array[] = [];
     sizeBytes += name.length;
     for await (const piece of part.body) {
@@ -118,7 +122,7 @@ async function upload(call: Call, form: Form): Promise<Reply> {
   }
   checkKey(key);
   const { credentials, region, anyRegion = false, clock } = call.services;
-  const olderSignatures = call.services.olderSignatures !== 'off';
+  const olderSignatures = call.services.olderSignatures() !== 'off';
   const signed = await authenticateForm(form.fields, { credentials, region, anyRegion, olderSignatures });
   let range = { minBytes: 0, maxBytes: Infinity };
   let caller: Caller = { kind: 'anonymous' };
@@ -126,7 +130,9 @@ async function upload(call: Call, form: Form): Promise<Reply> {
   if (signed !== undefined) {
     refusePublicUse(signed.credential, call.isPrivate);
     const policy = parsePostPolicy(signed.policy);
-    checkPostPolicy(policy, new Map([...fields, ['bucket', call.bucket]]), clock());
+    const checked = new Map([...fields, ['bucket', call.bucket]]);
+    if (isFanOutPolicy(policy)) checked.delete(fanOutField);
+    checkPostPolicy(policy, checked, { nowMs: clock(), dialect: call.services.dialect() });
     const { minBytes, maxBytes } = policy;
     range = { minBytes, maxBytes };
     const { credential, signedAtMs, version } = signed;
@@ -143,9 +149,17 @@ async function upload(call: Call, form: Form): Promise<Reply> {
   }
   call.access.form = { key, caller };
   call.takeSlot(caller);
-  await call.reserveMemory('upload', Number(call.headers.get('content-length') ?? Infinity));
+  const list = form.fields.get(fanOutField);
+  await call.reserveMemory(
+    list === undefined ? 'upload' : 'copy',
+    Number(call.headers.get('content-length') ?? Infinity),
+  );
   const posted: Call = { ...call, key, caller, headers: objectHeaders(call.headers, fields) };
   refuseUnsupportedFeatures(posted);
+  if (list !== undefined) {
+    const maxBytes = Math.min(range.maxBytes, maxFanOutBytes);
+    return fanOut(posted, { list, body: formBody(posted, { stream: file.body, ...range, maxBytes }) });
+  }
   const stored = await storeObject(posted, () => formBody(posted, { stream: file.body, ...range }));
   return answer(posted, fields, stored);
 }

@@ -37,7 +37,11 @@ export const putObject: Operation = {
 export async function storeObject(
   call: Call,
   bodyOf: () => IncomingBody,
-): Promise<{ readonly etag: string; readonly headers: Record<string, string> }> {
+): Promise<{
+  readonly etag: string;
+  readonly lastModifiedMs: number;
+  readonly headers: Record<string, string>;
+}> {
   const preconditions = writePreconditions(call.headers);
   const marks = await objectMarks(call, { preconditions });
   const replica = replicaRequest(call, marks);
@@ -70,7 +74,7 @@ export async function storeObject(
   };
   writeChecksum(written.checksum, headers);
   if (written.versionId !== undefined) headers['x-amz-version-id'] = written.versionId;
-  return { etag: written.etag, headers };
+  return { etag: written.etag, lastModifiedMs: written.lastModifiedMs, headers };
 }
 
 /**

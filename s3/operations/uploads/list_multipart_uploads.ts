@@ -8,6 +8,8 @@ import { optional, pageSize } from '../../request/parameters.ts';
 import { refuseTagFilter } from '../../request/tag_filter.ts';
 import { element, isoTime, parent, root } from '../../xml/write.ts';
 
+const nobody = { id: '', displayName: '' };
+
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_ListMultipartUploads.html */
 export const listMultipartUploads: Operation = {
   name: 'ListMultipartUploads',
@@ -21,6 +23,8 @@ export const listMultipartUploads: Operation = {
     // S3 ignores `upload-id-marker` without `key-marker`.
     const uploadIdMarker = keyMarker === '' ? '' : (query.get('upload-id-marker') ?? '');
     const maxUploads = pageSize(query, 'max-uploads');
+    const isBare = call.services.dialect().bareUploadListings;
+    const isAtStart = keyMarker === '' || (isBare && keyMarker === prefix && uploadIdMarker === '');
     const page = await call.services.backend.listMultipartUploads({
       bucket: call.bucket,
       prefix,
@@ -29,12 +33,12 @@ export const listMultipartUploads: Operation = {
       signal: call.signal,
       ...given({
         delimiter,
-        keyMarker: keyMarker === '' ? undefined : keyMarker,
+        keyMarker: isAtStart ? undefined : keyMarker,
         uploadIdMarker: uploadIdMarker === '' ? undefined : uploadIdMarker,
       }),
     });
     const truncated = maxUploads > 0 && page.nextKeyMarker !== undefined;
-    const next = endOf(page);
+    const next = isBare && !truncated ? { key: '', uploadId: '' } : endOf(page);
     const body = root(
       'ListMultipartUploadsResult',
       element('Bucket', call.bucket),
@@ -52,9 +56,9 @@ export const listMultipartUploads: Operation = {
           'Upload',
           encoding.name('Key', upload.key),
           element('UploadId', upload.uploadId),
-          ownerElement('Initiator', upload.initiator),
-          ownerElement('Owner', upload.owner),
-          element('StorageClass', upload.storageClass),
+          ownerElement('Initiator', isBare ? nobody : upload.initiator),
+          ownerElement('Owner', isBare ? nobody : upload.owner),
+          element('StorageClass', isBare ? '' : upload.storageClass),
           element('Initiated', isoTime(upload.initiatedMs)),
         ),
       ),

@@ -7,6 +7,7 @@ import { writeChecksum } from '../../request/checksums.ts';
 import { encryptionHeaders, refusedToTheAuthorized, requestKey } from '../../request/encryption.ts';
 import { objectBody } from '../../request/object_body.ts';
 import { partNumber, uploadId } from '../../request/parameters.ts';
+import { REPLICA_HEADER } from '../../../backend/replication/protocol.ts';
 
 /**
  * Uploads one part. The encryption was chosen when the upload began, so only the customer-provided key is read here.
@@ -24,6 +25,7 @@ export const uploadPart: Operation = {
       uploadId: uploadId(call.query),
       partNumber: partNumber(call.query),
       body: objectBody(call),
+      isForeign: call.headers.has(REPLICA_HEADER),
       authorize: authorize(call, 's3:PutObject'),
       renewCaller: () => renewCaller(call),
       signal: call.signal,

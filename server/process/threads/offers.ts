@@ -9,6 +9,7 @@ import type { JobStatus } from '../../../base/async/job.ts';
 import type { CheckGuess } from '../../../iam/login/password_guesses.ts';
 import type { Providers } from '../../../iam/providers/providers.ts';
 import type { SharedFiles } from '../../../backend/filesystem/filesystem_backend.ts';
+import type { BucketSpace } from '../../../s3/exchange.ts';
 import type { HealthCheck } from '../../../s3/minio/paths.ts';
 import type { RequestObservation } from '../../../s3/observe.ts';
 import type { Config } from '../../config/config.ts';
@@ -126,6 +127,7 @@ export interface GatewayFigures {
 export interface S3Mounts {
   readonly minioAdmin: MinioAdminApi;
   readonly siteApi: SiteApi;
+  readonly bucketSpace: BucketSpace;
 }
 
 /** Offer of the main thread to a gateway thread. */

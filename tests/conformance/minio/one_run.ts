@@ -56,7 +56,9 @@ async function startServer(folder: string): Promise<ServerProcess> {
       HOME: folder,
       MINIO_ROOT_USER: testKeys.accessKeyId,
       MINIO_ROOT_PASSWORD: testKeys.secretAccessKey,
-      ...(isMinio ? { MINIO_UPDATE: 'off', MINIO_CI_CD: 'on' } : { S3D_DIALECT: 'minio', S3D_RUNTIME_DIR: folder }),
+      ...(isMinio
+        ? { MINIO_UPDATE: 'off', MINIO_CI_CD: 'on' }
+        : { S3D_DIALECT: 'minio', S3D_RUNTIME_DIR: folder }),
     },
     cwd: folder,
     logFile: join(run.directory, `${run.server}.log`),

@@ -29,11 +29,14 @@ await main();
 async function main(): Promise<void> {
   const suite = suiteOf(flags.sdk, directory);
   if (suite === undefined || flags.suite === '' || flags.server.some((name) => !/^(?:minio|s3d)$/.test(name)))
-    throw new Error('usage: run.ts --sdk go|js|py|mc --suite CHECKOUT [--server minio|s3d] [--disks N] [--cases REGEX]');
+    throw new Error(
+      'usage: run.ts --sdk go|js|py|mc --suite CHECKOUT [--server minio|s3d] [--disks N] [--cases REGEX]',
+    );
   await mkdir(directory, { recursive: true });
   await installConda('minio', 'minio-server');
   await suite.prepare?.(flags.suite);
-  for (const [program, ...args] of suite.install) execFileSync(program, args, { cwd: flags.suite, stdio: 'inherit' });
+  for (const [program, ...args] of suite.install)
+    execFileSync(program, args, { cwd: flags.suite, stdio: 'inherit' });
   for (const server of flags.server) {
     const run = [join(import.meta.dirname, 'one_run.ts'), JSON.stringify({ ...flags, server, directory })];
     // The suites know MinIO's public server, so they get a network with nothing but loopback.

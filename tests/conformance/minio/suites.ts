@@ -8,8 +8,8 @@ export type Command = readonly [string, ...string[]];
 
 /** The commands run in the checkout. The variable CASES is a regular expression for the names of the cases to run. */
 export interface Suite {
-/** Writes a changed copy of the suite. */
-prepare?(checkout: string): Promise<void>;
+  /** Writes a changed copy of the suite. */
+  prepare?(checkout: string): Promise<void>;
   readonly install: readonly Command[];
   readonly command: Command;
   outcomes(outputFile: string): Promise<readonly CaseOutcome[]>;
@@ -54,26 +54,37 @@ export function suiteOf(sdk: string, directory: string): Suite | undefined {
     case 'go': {
       const program = join(directory, 'functional_tests');
       return {
-async prepare(checkout) {
- const source = await readFile(join(checkout, 'functional_tests.go'), 'utf8');
- const chosen = source.replace('import (', 'import chooser "regexp"\n$&').replace(/^\t+(test\w+)\(\)$/gm, 'if chooser.MustCompile(os.Getenv("CASES")).MatchString("$1") { $1() }');
- await writeFile(`${program}.go`, chosen);
-},
-install: [['go', 'build', '-o', program, `${program}.go`]],
+        async prepare(checkout) {
+          const source = await readFile(join(checkout, 'functional_tests.go'), 'utf8');
+          const chosen = source
+            .replace('import (', 'import chooser "regexp"\n$&')
+            .replace(
+              /^\t+(test\w+)\(\)$/gm,
+              'if chooser.MustCompile(os.Getenv("CASES")).MatchString("$1") { $1() }',
+            );
+          await writeFile(`${program}.go`, chosen);
+        },
+        install: [['go', 'build', '-o', program, `${program}.go`]],
         command: [program],
         outcomes: mintOutcomes,
       };
     }
-case 'mc': {
-const script = join(directory, 'functional-tests.sh');
-return {
-async prepare(checkout) {
- const mc = await installConda('mc', 'minio-client', { ignoresPath: true });
- const source = await readFile(join(checkout, 'functional-tests.sh'), 'utf8');
- await writeFile(script, `mc='${mc}'${shellDriver}${source.replace(/^\t+(test_\w+)$/gm, 'run_case $1')}`);
-},
-install: [], command: ['bash', script], outcomes: mintOutcomes };
-}
+    case 'mc': {
+      const script = join(directory, 'functional-tests.sh');
+      return {
+        async prepare(checkout) {
+          const mc = await installConda('mc', 'minio-client', { ignoresPath: true });
+          const source = await readFile(join(checkout, 'functional-tests.sh'), 'utf8');
+          await writeFile(
+            script,
+            `mc='${mc}'${shellDriver}${source.replace(/^\t+(test_\w+)$/gm, 'run_case $1')}`,
+          );
+        },
+        install: [],
+        command: ['bash', script],
+        outcomes: mintOutcomes,
+      };
+    }
     case 'js': {
       const report = join(directory, 'mocha.json');
       return {

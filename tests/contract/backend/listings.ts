@@ -2,7 +2,7 @@ import { given } from '../../../base/given.ts';
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Backend, ListObjectsRequest, ObjectPage } from '../../../backend/backend.ts';
-import { alice, anyone, keysOf, md5, newBucket, put } from '../requests.ts';
+import { alice, anyone, bodyOf, keysOf, md5, newBucket, put } from '../requests.ts';
 
 /** Returns the page that S3 would list for a set of keys. Deliberately simple. */
 function modelPage(
@@ -40,6 +40,23 @@ export function listingCases(backend: () => Backend): void {
   describe('listings', () => {
     const list = async (bucket: string, more: Partial<ListObjectsRequest> = {}): Promise<ObjectPage> =>
       backend().listObjects({ bucket, prefix: '', maxKeys: 1000, authorize: anyone, ...more });
+
+    it('show the metadata on request', async () => {
+      const bucket = await newBucket(backend());
+      const metadata = { system: { contentType: 'a/b' }, user: { by: 'me' } };
+      await backend().putObject({
+        bucket,
+        key: 'k',
+        owner: alice,
+        authorize: anyone,
+        metadata,
+        body: bodyOf('x'),
+      });
+      const request = { bucket, prefix: '', maxKeys: 9, authorize: anyone, withDetails: true };
+      const expected = [{ details: { metadata, bucket: { name: bucket }, object: { key: 'k' } } }];
+      expect((await backend().listObjects(request)).objects).toMatchObject(expected);
+      expect((await backend().listObjectVersions(request)).versions).toMatchObject(expected);
+    });
 
     it('show what a summary needs', async () => {
       const bucket = await newBucket(backend());
