@@ -1,5 +1,6 @@
 import { rememberLast } from '../base/remember_last.ts';
 import type { Bucket, Tags } from './requests/buckets.ts';
+import { isUnversioned, unversionedKeysOf, type UnversionedKeys } from './unversioned_keys.ts';
 
 /** The bucket setting `replication`, which is stored as JSON. */
 export interface ReplicationConfiguration {
@@ -39,6 +40,8 @@ export interface ReplicationRule {
   /** Whether changes to the tags and locks of replicas are sent back. Default: false. */
   readonly replicaModifications?: boolean;
   readonly spelling?: RuleSpelling;
+  /** Keys whose `null` versions the rule leaves out. This isn't stored: `rulesOf` takes it from the bucket. */
+  readonly unversioned?: UnversionedKeys;
 }
 
 /** Elements of a rule that change nothing. Declarative tools expect to read them back. */
@@ -79,6 +82,7 @@ export interface ReplicationReports {
 
 /** Version fields by which rules select. */
 interface Candidate {
+  readonly versionId?: string;
   readonly tags?: Tags | undefined;
   readonly deleteMarker?: true;
   readonly isExpiry?: true;
@@ -124,7 +128,11 @@ export function routesOf(bucket: Configured): Route[] {
 export function rulesOf(bucket: Configured | undefined, route: Route): ReplicationRule[] {
   const configuration = bucket && replicationOf(bucket);
   if (configuration?.remote !== route.remote) return [];
-  return configuration.rules.filter((rule) => rule.isEnabled && rule.destination === route.destination);
+  const rules = configuration.rules.filter(
+    (rule) => rule.isEnabled && rule.destination === route.destination,
+  );
+  const unversioned = bucket && unversionedKeysOf(bucket);
+  return unversioned === undefined ? rules : rules.map((rule) => ({ ...rule, unversioned }));
 }
 
 /** Returns which of a route's rules replicates the version, if any does. */
@@ -136,6 +144,7 @@ export function ruleFor(
     .filter(({ prefix }) => key.startsWith(prefix))
     .filter(({ tags }) => tags.every(([name, value]) => row.tags?.get(name) === value))
     .sort((a, b) => (b.priority ?? 0) - (a.priority ?? 0));
+  if (row.versionId === 'null' && isUnversioned(rule?.unversioned, key)) return undefined;
   if (row.deleteMarker !== true) return rule;
   return rule?.deleteMarkers === true && row.isExpiry !== true ? rule : undefined;
 }

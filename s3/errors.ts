@@ -75,6 +75,11 @@ const answers = {
     message: 'The XML you provided is larger than this operation allows.',
     wireCode: 'MaxMessageLengthExceeded',
   },
+  ForcedDeletionUnderLock: {
+    status: 400,
+    message: "Objects in a bucket with Object Lock can't be deleted by force.",
+    wireCode: 'XMinioAdminInvalidArgument',
+  },
   EntityTooSmall: {
     status: 400,
     message: 'Your proposed upload is smaller than the minimum allowed size',

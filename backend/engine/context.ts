@@ -64,6 +64,8 @@ export interface EngineContext {
   readonly settingTexts: LRUCache<string, string>;
   readonly lockClock: LockClock;
   readonly lifecycleRules: LifecycleRules;
+  /** Time without work after which an upload is aborted, if the dialect says so. */
+  readonly staleUploadMs: number;
   /** Returns the store's dialect, which can change while it runs. */
   readonly dialect: () => Dialect;
   readonly region: string;

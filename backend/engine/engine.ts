@@ -74,6 +74,8 @@ import { watchObserver } from './watches/rows.ts';
 import { Watches } from './watches/watches.ts';
 import type { ChangeFeed } from '../change_feed.ts';
 import { stageContent } from './objects/stage_content.ts';
+import { dayMs } from './lifecycle/lifecycle_round.ts';
+import { whileActive } from './uploads/upload_activity.ts';
 
 const settingTextsBytes = 16 * 1024 ** 2;
 const defaultGarbageLeaseMs = 30_000;
@@ -372,6 +374,7 @@ async function openContext(
     maxObjectBytes: () => options.maxObjectBytes?.() || Infinity,
     wakeGarbage: () => garbage.wake(),
     lifecycleRules: new LifecycleRules(),
+    staleUploadMs: options.lifecycle?.staleUploadMs ?? options.lifecycle?.debugDayMs ?? dayMs,
     storageClasses: new Set(options.storageClasses),
     observers: [
       ...(options.observers ?? []).map((open) => open(ports)),
@@ -527,16 +530,16 @@ class ObjectEngine implements Engine {
     return this.#run(createMultipartUpload, request);
   }
   uploadPart(request: api.UploadPartRequest): Promise<api.PartWritten> {
-    return this.#run(uploadPart, request);
+    return this.#runOnUpload(uploadPart, request);
   }
   uploadPartCopy(request: api.UploadPartCopyRequest): Promise<api.PartWritten> {
-    return this.#run(uploadPartCopy, request);
+    return this.#runOnUpload(uploadPartCopy, request);
   }
   listParts(request: api.ListPartsRequest): Promise<api.PartPage> {
     return this.#run(listParts, request);
   }
   completeMultipartUpload(request: api.CompleteUploadRequest): Promise<api.ObjectWritten> {
-    return this.#run(completeMultipartUpload, request);
+    return this.#runOnUpload(completeMultipartUpload, request);
   }
   abortMultipartUpload(request: api.UploadRequest): Promise<void> {
     return this.#run(abortMultipartUpload, request);
@@ -607,6 +610,13 @@ class ObjectEngine implements Engine {
         await this.#context.state.close();
       }
     }
+  }
+
+  #runOnUpload<Request extends api.UploadRequest, Answer>(
+    operation: (context: EngineContext, request: Request) => Promise<Answer>,
+    request: Request,
+  ): Promise<Answer> {
+    return this.#run((context) => whileActive(context, request, () => operation(context, request)), request);
   }
 
   #run<Request, Answer>(

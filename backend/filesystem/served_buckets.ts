@@ -15,6 +15,7 @@ import { translateErrors } from '../engine/translate_errors.ts';
 import { translateFileErrors } from './served_directory/file_errors.ts';
 import type { ServedDirectory } from './served_directory/served_directory.ts';
 import { refuseEncryption, type TreeBucket } from './served_directory/tree_bucket.ts';
+import { whileActive } from '../engine/uploads/upload_activity.ts';
 
 /**
  * Settings that buckets with a `pathname` can't have, because they depend on the engine's object rows. Files have no
@@ -186,7 +187,11 @@ export class ServedBuckets implements Engine {
     return this.#engine.listParts(request);
   }
   completeMultipartUpload(request: api.CompleteUploadRequest): Promise<api.ObjectWritten> {
-    return this.#writing(request, (objects) => objects.completeMultipartUpload(request));
+    const complete = (): Promise<api.ObjectWritten> =>
+      this.#writing(request, (objects) => objects.completeMultipartUpload(request));
+    return this.#trees.has(request.bucket)
+      ? this.#run(() => whileActive(this.#context, request, complete))
+      : complete();
   }
   async abortMultipartUpload(request: api.UploadRequest): Promise<void> {
     const directory = this.#trees.get(request.bucket);

@@ -1,6 +1,6 @@
 import { coveringPrefixes } from '../../base/text/covering_prefixes.ts';
 import type { Tags } from '../backend.ts';
-import { archiveClasses, type LifecycleFilter, type LifecycleRule, type Transition } from './rules.ts';
+import { archiveClasses, expiresAllVersions, type LifecycleRule, type Transition } from './rules.ts';
 
 const dayMs = 24 * 60 * 60 * 1000;
 /** S3's default for the size below which transitions leave a version alone. */
@@ -41,10 +41,15 @@ export type Position =
       readonly noncurrentSince: MakingTime;
       /** Number of newer noncurrent versions that are kept. Counting can stop at `mostKept`. */
       readonly newerNoncurrent: number;
+      /** Whether the action for the key's newest version is `purge`. */
+      readonly isPurged?: boolean;
     };
 
-/** `hide`: delete like a request without a version ID. `remove`: delete exactly this version permanently. */
-export type LifecycleAction = 'hide' | 'remove';
+/**
+ * `hide`: delete like a request without a version ID. `remove`: delete exactly this version permanently. `purge`: the same,
+ * because all versions of the key are due with its newest one.
+ */
+export type LifecycleAction = 'hide' | 'remove' | 'purge';
 
 /**
  * Returns when an action is due that a rule requires `days` days after `fromMs`: at the next midnight (UTC), as in S3.
@@ -69,13 +74,17 @@ export function actionOf(
   now: RuleTime,
 ): LifecycleAction | undefined {
   const { position } = version;
-  const applying = rules.filter((rule) => rule.enabled && matches(rule.filter, version));
+  const applying = rules.filter((rule) => rule.enabled && matches(rule, version));
   if (!position.newest) {
-    const removed = applying.some(({ noncurrentExpiration: wanted }) => {
+    const counting = applying.some(({ isMinio }) => isMinio) ? countingRule(rules, version) : undefined;
+    const removed = applying.some((rule) => {
+      const wanted = rule.noncurrentExpiration;
       if (wanted === undefined || position.newerNoncurrent < (wanted.newer ?? 0)) return false;
-      return isDue(position.noncurrentSince, wanted.days, now);
+      if (rule.isMinio === true && wanted.newer !== undefined && rule !== counting) return false;
+      return wanted.days === 0 || isDue(position.noncurrentSince, wanted.days, now);
     });
-    return removed ? 'remove' : undefined;
+    if (removed) return 'remove';
+    return position.isPurged === true ? 'purge' : undefined;
   }
   if (version.deleteMarker) {
     const removed = applying.some(({ expiration: wanted }) => {
@@ -83,14 +92,27 @@ export function actionOf(
       if ('deleteMarker' in wanted) return wanted.deleteMarker;
       return 'days' in wanted && isDue(version, wanted.days, now);
     });
-    return removed ? 'remove' : undefined;
+    if (removed) return 'remove';
+    return applying.some(({ deletedKeyDays: days }) => days !== undefined && isDue(version, days, now))
+      ? 'purge'
+      : undefined;
   }
-  const hidden = applying.some(({ expiration: wanted }) => {
+  // As in MinIO, the last rule that is due says whether the older versions go too.
+  const expiring = applying.findLast(({ expiration: wanted }) => {
     if (wanted === undefined || 'deleteMarker' in wanted) return false;
     if ('days' in wanted) return isDue(version, wanted.days, now);
     return Math.min(now.wallMs, now.storeMs) >= wanted.dateMs;
   });
-  return hidden ? 'hide' : undefined;
+  if (expiring === undefined) return undefined;
+  return expiresAllVersions(expiring.expiration) ? 'purge' : 'hide';
+}
+
+/** Returns the only rule by which MinIO limits the number of a key's versions: the first that matches it without tags and size. */
+function countingRule(rules: readonly LifecycleRule[], { key }: RuledVersion): LifecycleRule | undefined {
+  const bare = { key, mtimeMs: 0, sizeBytes: 0, deleteMarker: false };
+  return rules.find(
+    (rule) => rule.enabled && rule.noncurrentExpiration?.newer !== undefined && matches(rule, bare),
+  );
 }
 
 /** Kind of each storage class of the store. A `recalled` tier takes no content. */
@@ -108,7 +130,7 @@ export function transitionOf(
   if (version.deleteMarker || kinds.size === 0) return undefined;
   const isLocal = (kinds.get(version.storageClass) ?? 'local') === 'local';
   const steps = rules
-    .filter((rule) => rule.enabled && matches(rule.filter, version))
+    .filter((rule) => rule.enabled && matches(rule, version))
     .flatMap((rule) =>
       stepsOf(rule, version, now).filter((step) => {
         if (step.storageClass === version.storageClass) return true;
@@ -122,12 +144,12 @@ export function transitionOf(
 }
 
 function movesSmallVersions(
-  { filter, minimumSize }: LifecycleRule,
+  { filter, minimumSize, isMinio }: LifecycleRule,
   step: Transition,
   kind: 'local' | 'tier',
 ): boolean {
   if ((filter.largerThan ?? filter.smallerThan) !== undefined) return true;
-  if (minimumSize === undefined) return kind === 'local';
+  if (minimumSize === undefined) return kind === 'local' || isMinio === true;
   return (
     minimumSize === 'varies_by_storage_class' && archiveClasses.includes(step.alias ?? step.storageClass)
   );
@@ -194,9 +216,10 @@ export function expirationOf(
   version: RuledVersion,
 ): { readonly atMs: number; readonly ruleId: string } | undefined {
   let earliest: { readonly atMs: number; readonly ruleId: string } | undefined;
-  for (const { id, enabled, filter, expiration } of rules) {
+  for (const rule of rules) {
+    const { id, enabled, expiration } = rule;
     if (!enabled || expiration === undefined || 'deleteMarker' in expiration) continue;
-    if (!matches(filter, version)) continue;
+    if (!matches(rule, version)) continue;
     const atMs = 'days' in expiration ? dueMs(version.mtimeMs, expiration.days) : expiration.dateMs;
     if (earliest === undefined || atMs < earliest.atMs) earliest = { atMs, ruleId: id };
   }
@@ -204,11 +227,13 @@ export function expirationOf(
 }
 
 /**
- * Returns whether the filter matches. Delete markers have no tags or size, so filters by tag or size never match them.
+ * Returns whether the filter matches. Delete markers have no tags or size, so filters by tag or size never match them,
+ * except that MinIO leaves out the size.
  */
-function matches(filter: LifecycleFilter, version: RuledVersion): boolean {
+function matches({ filter, isMinio }: LifecycleRule, version: RuledVersion): boolean {
   const { prefix = '', tags = [], largerThan, smallerThan } = filter;
   if (!version.key.startsWith(prefix)) return false;
+  if (version.deleteMarker && isMinio === true) return tags.length === 0;
   if (version.deleteMarker && (largerThan !== undefined || smallerThan !== undefined)) return false;
   if (largerThan !== undefined && version.sizeBytes <= largerThan) return false;
   if (smallerThan !== undefined && version.sizeBytes >= smallerThan) return false;

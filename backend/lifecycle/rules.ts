@@ -19,6 +19,18 @@ export function decodeLifecycle(text: string): readonly LifecycleRule[] {
   return JSON.parse(text) as LifecycleRule[];
 }
 
+export function areMinioRules(rules: readonly LifecycleRule[]): boolean {
+  return rules.some(({ isMinio }) => isMinio === true);
+}
+
+export function deletesAllVersions({ expiration, deletedKeyDays }: LifecycleRule): boolean {
+  return deletedKeyDays !== undefined || expiresAllVersions(expiration);
+}
+
+export function expiresAllVersions(expiration: LifecycleRule['expiration']): boolean {
+  return expiration !== undefined && 'days' in expiration && expiration.allVersions === true;
+}
+
 /** S3's archive classes. No upload can name them here, so they can be aliases of tiers. */
 export const archiveClasses: readonly string[] = ['GLACIER', 'DEEP_ARCHIVE'];
 

@@ -115,7 +115,12 @@ export async function planStart(context: EngineContext, request: StartRequest): 
 /** A rule without an ID gets another one each time that it is read from the source. The minimum size deletes nothing. */
 function withoutIds(lifecycle = '[]'): string {
   return JSON.stringify(
-    decodeLifecycle(lifecycle).map((rule) => ({ ...rule, id: '', minimumSize: undefined })),
+    decodeLifecycle(lifecycle).map((rule) => ({
+      ...rule,
+      id: '',
+      minimumSize: undefined,
+      isMinio: undefined,
+    })),
   );
 }
 

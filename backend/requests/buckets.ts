@@ -35,6 +35,7 @@ export type BucketSetting =
   | 'request-payment'
   | 'site'
   | 'tagging'
+  | 'unversioned'
   | 'versioning'
   | 'watch'
   | 'website';

@@ -9,6 +9,10 @@ export interface LifecycleRule {
   readonly noncurrentExpiration?: NoncurrentExpiration;
   readonly transitions?: readonly Transition[];
   readonly noncurrentTransitions?: readonly NoncurrentTransition[];
+  /** Days after which a key whose newest version is a delete marker loses all its versions. Format 10. */
+  readonly deletedKeyDays?: number;
+  /** Whether the rule has MinIO's meaning, which it keeps in either dialect. It is the same in all rules of a bucket. Format 10. */
+  readonly isMinio?: true;
   /** Days after which an unfinished multipart upload is aborted. */
   readonly abortDays?: number;
   /** Which transitions leave out small objects, if the client has said so. It is the same in all rules of a bucket. */
@@ -29,10 +33,14 @@ export interface LifecycleFilter {
   readonly smallerThan?: number;
 }
 
+/** With `allVersions`, the key of an expired object loses all its versions. Format 10. */
 export type Expiration =
-  { readonly days: number } | { readonly dateMs: number } | { readonly deleteMarker: boolean };
+  | { readonly days: number; readonly allVersions?: boolean }
+  | { readonly dateMs: number }
+  | { readonly deleteMarker: boolean };
 
 export interface NoncurrentExpiration {
+  /** In an expiration, 0 means that only `newer` counts. */
   readonly days: number;
   /** Number of newest noncurrent versions that are kept whatever their age. */
   readonly newer?: number;

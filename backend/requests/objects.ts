@@ -226,6 +226,8 @@ export interface DeleteObjectRequest extends BucketRequest {
    * this.
    */
   readonly bypassGovernance?: Authorize;
+  /** Whether this is part of a forced deletion. Only a pair of sites passes that on, and no replication rule. */
+  readonly isForced?: boolean;
   /** Identity of the new delete marker, if another store created it. */
   readonly foreign?: ForeignVersion;
   /**

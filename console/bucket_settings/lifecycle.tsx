@@ -1,4 +1,5 @@
 import type { VNode } from 'preact';
+import { useState } from 'preact/hooks';
 import { counted } from '../ui/format.ts';
 import { useJson, type Loaded } from '../ui/hooks.ts';
 import { Name } from '../ui/parts.tsx';
@@ -62,6 +63,8 @@ function RuleFields(props: {
   const expiration = inside(at, 'Expiration');
   const has = (name: string): boolean => find(expiration.value, name) !== undefined;
   const old = inside(at, 'NoncurrentVersionExpiration');
+  // Only some stores have this action. Its field must stay while it is empty for a moment.
+  const [hadMarkerDays] = useState(find(rule, 'DelMarkerExpiration') !== undefined);
   const alone = formatXml(element(root, [withAt(rule, 'Status', element('Status', 'Enabled'))]));
   return (
     <>
@@ -100,7 +103,10 @@ function RuleFields(props: {
       </More>
       <div class="pair">
         <Either
-          at={expiration}
+          at={{
+            ...expiration,
+            onInput: (next) => expiration.onInput(withAt(next, 'ExpiredObjectAllVersions', undefined)),
+          }}
           label="Current objects"
           options={[
             [undefined, 'Keep'],
@@ -112,6 +118,20 @@ function RuleFields(props: {
         {has('Days') && <Text at={expiration} path="Days" label="Days after upload" kind="days" isRequired />}
         {has('Date') && <Text at={expiration} path="Date" label="Date (UTC)" kind="date" isRequired />}
       </div>
+      {has('ExpiredObjectAllVersions') && (
+        <Flag at={expiration} path="ExpiredObjectAllVersions">
+          Delete all their old versions with them
+        </Flag>
+      )}
+      {(hadMarkerDays || find(rule, 'DelMarkerExpiration') !== undefined) && (
+        <Text
+          at={at}
+          path="DelMarkerExpiration/Days"
+          label="Delete all versions of deleted objects after (days)"
+          kind="days"
+          placeholder="Never"
+        />
+      )}
       {has('ExpiredObjectDeleteMarker') && (
         <Flag at={expiration} path="ExpiredObjectDeleteMarker">
           Remove delete markers that hide no version any more
@@ -123,7 +143,7 @@ function RuleFields(props: {
           path="NoncurrentDays"
           label="Delete old versions after (days)"
           kind="days"
-          placeholder="Never"
+          placeholder={old.value.children.length > 0 ? 'At once' : 'Never'}
           hint="Counted from when they were replaced."
         />
         {old.value.children.length > 0 && (

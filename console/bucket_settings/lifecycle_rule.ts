@@ -35,13 +35,20 @@ export function describeRule(rule: Xml): string {
       }),
     ].join(' '),
   );
+  const isWhole = textAt(rule, 'Expiration/ExpiredObjectAllVersions').trim() === 'true';
   const deletions = phrases(rule, {
-    'Expiration/Days': (text) => `deletes objects after ${days(text)}`,
+    'Expiration/Days': (text) =>
+      `deletes objects${isWhole ? ' with all their versions' : ''} after ${days(text)}`,
+    'DelMarkerExpiration/Days': (text) => `deletes all versions of deleted objects after ${days(text)}`,
     'Expiration/Date': (text) => `deletes objects of any age from ${text.slice(0, 10)} on`,
     'Expiration/ExpiredObjectDeleteMarker': (text) =>
       text.trim().toLowerCase() === 'true' ? 'removes leftover delete markers' : '',
     'NoncurrentVersionExpiration/NoncurrentDays': (text) =>
       `deletes old versions after ${days(text)}${kept === undefined ? '' : ` except the newest ${kept}`}`,
+    'NoncurrentVersionExpiration/NewerNoncurrentVersions': (text) =>
+      textAt(rule, 'NoncurrentVersionExpiration/NoncurrentDays') === ''
+        ? `deletes old versions of any age except the newest ${text}`
+        : '',
     'AbortIncompleteMultipartUpload/DaysAfterInitiation': (text) =>
       `aborts unfinished uploads after ${days(text)}`,
   });

@@ -6,7 +6,7 @@ import { hrefOf } from '../ui/route.ts';
 import { Choice, Either, inside, Text } from './fields.tsx';
 import { Checkbox, Select } from './inputs.tsx';
 import { xmlSetting, type Change, type FormProps } from './setting.tsx';
-import { element, find, parseXml, textAt, withAt, withChildren, type Xml } from '../api/xml.ts';
+import { childrenOf, element, find, parseXml, textAt, withAt, withChildren, type Xml } from '../api/xml.ts';
 
 const states = new Map([
   ['Enabled', 'On: old versions are kept'],
@@ -20,17 +20,26 @@ export const versioning = xmlSetting({
   whenPaired: "Versioning is on, and can't be suspended while this store is paired with another site.",
   subresource: 'versioning',
   root: 'VersioningConfiguration',
-  summary: (root) => states.get(textAt(root, 'Status')) ?? 'Off',
+  summary: (root) =>
+    [states.get(textAt(root, 'Status')) ?? 'Off', exclusionsOf(root)]
+      .filter((text) => text !== '')
+      .join(', except for '),
   Fields: (at) => {
     const status = textAt(at.value, 'Status');
     return (
       <>
         <Choice
-          at={at}
+          at={{
+            ...at,
+            onInput: (next) => at.onInput(withChildren(next, ['ExcludedPrefixes', 'ExcludeFolders'], [])),
+          }}
           path="Status"
           label="State"
           options={status === '' ? [['', 'Off'], ...states] : [...states]}
         />
+        {exclusionsOf(at.value) !== '' && (
+          <p class="notice warn">No versions are kept for {exclusionsOf(at.value)}.</p>
+        )}
         {status === 'Suspended' ? (
           <p class="notice warn">
             Existing versions stay. Objects that are written from now on are lost when they are overwritten or
@@ -52,6 +61,11 @@ export const versioning = xmlSetting({
     );
   },
 });
+
+function exclusionsOf(root: Xml): string {
+  const prefixes = childrenOf(root, 'ExcludedPrefixes').map((one) => `${textAt(one, 'Prefix')}*`);
+  return [...prefixes, ...(textAt(root, 'ExcludeFolders') === 'true' ? ['folders'] : [])].join(', ');
+}
 
 const retentionPath = 'Rule/DefaultRetention';
 

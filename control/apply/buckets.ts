@@ -175,16 +175,16 @@ class BucketPlan {
       if (setting.key === 'policy' && put?.body !== undefined && isSameDocument(before, put.body)) return;
       const headers = { ...wanted.headers, ...(this.#options.prune && setting.merging?.replacing) };
       const request = { ...wanted, headers, bucket, subresource: setting.subresource };
+      const shownBefore = before === undefined ? undefined : setting.show(before, found);
       await run(this.#call, request).catch((error: unknown) => {
         throw withPlace(error, { ...setting, place });
       });
-      const after = (await this.#rehearsal.find(bucket))?.settings.get(setting.stored);
+      const changed = await this.#rehearsal.find(bucket);
+      const after = changed?.settings.get(setting.stored);
       if (after !== undefined && put?.body !== undefined)
         for (const part of setting.merging?.kept(after, put.body) ?? [])
           this.leftovers.push({ place: below(place, ...part) });
-      const shown = (text: string | undefined): unknown =>
-        text === undefined ? undefined : setting.show(text);
-      const fields = difference(shown(before), shown(after));
+      const fields = difference(shownBefore, after === undefined ? undefined : setting.show(after, changed));
       const action = before === undefined ? 'create' : after === undefined ? 'delete' : 'change';
       if (fields.length > 0) this.steps.push({ change: { action, place, fields }, request });
     });

@@ -140,7 +140,9 @@ describe('carrySettings', () => {
     );
     const { settings, notes } = await (await open({ lifecycle })).carry();
     expect(notes.map((note) => /rule (\d)/.exec(note)?.[1])).toEqual(['1', '3', '4', '5', '6']);
-    expect(notes[0]).toBe("lifecycle: rule 1 ('all') is left out (s3d has no ExpiredObjectAllVersions)");
+    expect(notes[0]).toBe(
+      "lifecycle: rule 1 ('all') is left out (ExpiredObjectAllVersions needs the dialect minio)",
+    );
     expect(JSON.parse(settings.get('lifecycle')!)).toMatchObject([{ filter: { prefix: ' a&<' } }]);
   });
 

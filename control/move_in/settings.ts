@@ -92,7 +92,7 @@ export async function carrySettings(
       if (!('skipped' in migration)) await attempt({ ...migration, setting }, migration.read);
       continue;
     }
-    const { subresource, put: operation, header, migration } = declared;
+    const { subresource, put: operation, header, companion, migration } = declared;
     if ('skipped' in migration) continue;
     const { protects, adapt = (text: string): string => text } = migration;
     const put = (body: string, headers: Record<string, string> = {}): ReturnType<typeof rehearse> =>
@@ -103,7 +103,9 @@ export async function carrySettings(
       const value = header && theirs?.headers[header.name];
       const isSet = header !== undefined && value !== undefined && value !== header.fallback;
       const headers = isSet ? { [header.name]: value } : {};
-      return body === undefined ? undefined : (await put(body, headers))?.get(setting);
+      const stored = body === undefined ? undefined : await put(body, headers);
+      for (const [name, text] of stored ?? []) if (name === companion) settings.set(name, text);
+      return stored?.get(setting);
     };
     await attempt({ setting, protects }, read, (body) => put(body).then(() => undefined, describeProblem));
   }

@@ -264,7 +264,9 @@ export function ruleObstacle(bucket: Listed, remote: string): string | undefined
 }
 
 function alignment(bucket: Listed, pair: Pair): Changes {
-  if (pair.isEnding === true) return isPaired(bucket) ? { site: undefined, replication: undefined } : {};
+  // Exclusions from versioning have no effect in a pair, and must not come back unnoticed.
+  if (pair.isEnding === true)
+    return isPaired(bucket) ? { site: undefined, replication: undefined, unversioned: undefined } : {};
   const obstacle = ruleObstacle(bucket, pair.remote);
   if (obstacle !== undefined) throw new BackendError('InvalidBucketState', obstacle);
   const wanted = settingsOfPair(pair, bucket.name);

@@ -15,18 +15,25 @@ import { malformedXml, type XmlElement } from '../xml/read.ts';
 
 const maxRules = 1000;
 const maxIdLength = 255;
-const maxNewerVersions = 100;
+const maxNewerVersions = { s3: 100, minio: 1000 };
 const dayMs = 24 * 60 * 60 * 1000;
 const iso8601 = /^\d{4}-\d{2}-\d{2}(?:T\d{2}:\d{2}:\d{2}(?:\.\d{1,9})?(?:Z|[+-]\d{2}:\d{2}))?$/;
 
+interface Reading {
+  /** Days of a transition that has no time. Default: it must have one. */
+  readonly defaultDays?: number | undefined;
+  /** Whether the rules may have MinIO's forms, and get its meaning. */
+  readonly isMinio?: boolean;
+}
+
 /**
  * Parses a `<LifecycleConfiguration>`.
- * @param defaultDays days of a transition that has no time. Default: it must have one.
  * @returns the text that is stored in the bucket's settings.
  * @throws S3Error MalformedXML, InvalidArgument, InvalidRequest
  */
-export function readLifecycleConfiguration(document: XmlElement, defaultDays?: number): string {
-  const rules = document.each('Rule', (rule) => readRule(rule, defaultDays));
+export function readLifecycleConfiguration(document: XmlElement, reading: Reading = {}): string {
+  if (reading.isMinio !== true) refuseExtension(document, 'ExpiryUpdatedAt');
+  const rules = document.each('Rule', (rule) => readRule(rule, reading));
   if (rules.length === 0 || rules.length > maxRules) {
     throw malformedXml(`LifecycleConfiguration must have 1 to ${maxRules} Rules`);
   }
@@ -36,13 +43,27 @@ export function readLifecycleConfiguration(document: XmlElement, defaultDays?: n
   return encodeLifecycle(rules);
 }
 
-function readRule(rule: XmlElement, defaultDays: number | undefined): LifecycleRule {
+function refuseExtension(parent: XmlElement | undefined, name: string): void {
+  if (parent?.names.includes(name) === true) throw malformedXml(`${name} needs the dialect minio`);
+}
+
+function readRule(rule: XmlElement, { defaultDays, isMinio = false }: Reading): LifecycleRule {
+  if (!isMinio) {
+    refuseExtension(rule, 'DelMarkerExpiration');
+    refuseExtension(one(rule, 'Expiration'), 'ExpiredObjectAllVersions');
+    refuseExtension(one(rule, 'NoncurrentVersionExpiration'), 'MaxNoncurrentVersions');
+  }
   const id = rule.text('ID') ?? '';
   if (id.length > maxIdLength) throw invalid('ID length should not exceed allowed limit of 255');
   const status = rule.choice('Status', ['Enabled', 'Disabled']);
-  const filter = readFilter(rule);
+  const filter = readFilter(rule, isMinio);
   const expiration = readExpiration(one(rule, 'Expiration'));
-  const noncurrentExpiration = readNoncurrent(one(rule, 'NoncurrentVersionExpiration'));
+  const noncurrentExpiration = (isMinio ? readMinioNoncurrent : readNoncurrent)(
+    one(rule, 'NoncurrentVersionExpiration'),
+  );
+  const deletedKey = one(rule, 'DelMarkerExpiration');
+  const deletedKeyDays =
+    deletedKey && positive(deletedKey.requiredText('Days'), "'Days' for DelMarkerExpiration action");
   const abort = one(rule, 'AbortIncompleteMultipartUpload');
   const abortDays =
     abort === undefined
@@ -51,15 +72,23 @@ function readRule(rule: XmlElement, defaultDays: number | undefined): LifecycleR
           abort.requiredText('DaysAfterInitiation'),
           "'DaysAfterInitiation' for AbortIncompleteMultipartUpload action",
         );
+  // MinIO doesn't compare transitions with expirations.
   const transitions = checkedSteps(
     rule.all('Transition').map((step) => readTransition(step, defaultDays)),
-    { expiration, kind: '' },
+    { expiration: isMinio ? undefined : expiration, kind: '' },
   );
   const noncurrentTransitions = checkedSteps(
-    rule.all('NoncurrentVersionTransition').map(readNoncurrentTransition),
-    { expiration: noncurrentExpiration, kind: 'NoncurrentVersion' },
+    rule.all('NoncurrentVersionTransition').map((step) => readNoncurrentTransition(step, isMinio)),
+    { expiration: isMinio ? undefined : noncurrentExpiration, kind: 'NoncurrentVersion' },
   );
-  const actions = given({ expiration, noncurrentExpiration, abortDays, transitions, noncurrentTransitions });
+  const actions = given({
+    expiration,
+    noncurrentExpiration,
+    abortDays,
+    transitions,
+    noncurrentTransitions,
+    deletedKeyDays,
+  });
   if (Object.keys(actions).length === 0) {
     throw new S3Error('InvalidRequest', 'At least one action needs to be specified in a rule');
   }
@@ -71,7 +100,9 @@ function readRule(rule: XmlElement, defaultDays: number | undefined): LifecycleR
       'AbortIncompleteMultipartUpload cannot be specified with Tags or object sizes.',
     );
   }
-  if (expiration !== undefined && 'deleteMarker' in expiration && (byTags || bySize)) {
+  if (deletedKeyDays !== undefined && byTags)
+    throw invalid('DelMarkerExpiration cannot be specified with Tags.');
+  if (!isMinio && expiration !== undefined && 'deleteMarker' in expiration && (byTags || bySize)) {
     throw new S3Error(
       'InvalidRequest',
       'ExpiredObjectDeleteMarker cannot be specified with Tags or object sizes.',
@@ -82,40 +113,45 @@ function readRule(rule: XmlElement, defaultDays: number | undefined): LifecycleR
     enabled: status === 'Enabled',
     filter,
     ...actions,
+    ...(isMinio && { isMinio }),
   };
 }
 
 /**
  * Reads a rule's filter, or the prefix that older clients put directly into the rule. S3 allows either one condition in
  * a filter or several in an `And`. If a filter has both, all conditions must hold, so that nothing is deleted that any
- * of them excludes.
+ * of them excludes. For MinIO, a rule needs no filter, and an empty tag or a size of 0 is no condition.
  */
-function readFilter(rule: XmlElement): LifecycleFilter {
+function readFilter(rule: XmlElement, isMinio: boolean): LifecycleFilter {
   const filter = one(rule, 'Filter');
   const prefix = rule.text('Prefix');
-  if ((filter === undefined) === (prefix === undefined))
+  if (!isMinio && (filter === undefined) === (prefix === undefined))
     throw malformedXml('a rule needs either a Filter or a Prefix');
   if (filter === undefined) return { form: 'prefix', ...given({ prefix }) };
   const and = one(filter, 'And');
   const parts = and === undefined ? [filter] : [filter, and];
   if (parts.some((part) => part !== and && part.all('Tag').length > 1)) throw new S3Error('MalformedXML');
-  const tags = parts.flatMap((part) => part.all('Tag')).map(readTag);
+  const tags = parts
+    .flatMap((part) => part.all('Tag'))
+    .filter((tag) => !isMinio || (tag.text('Key') ?? '') + (tag.text('Value') ?? '') !== '')
+    .map((tag) => readTag(tag, isMinio));
   if (new Set(tags.map(([key]) => key)).size < tags.length) {
     throw new S3Error('InvalidRequest', 'Duplicate Tag Keys are not allowed.');
   }
-  const largerThan = bytesOf(parts, 'ObjectSizeGreaterThan');
-  const smallerThan = bytesOf(parts, 'ObjectSizeLessThan');
-  if (largerThan !== undefined && smallerThan !== undefined && largerThan + 1 >= smallerThan) {
+  const [largerThan, smallerThan] = ['ObjectSizeGreaterThan', 'ObjectSizeLessThan']
+    .map((name) => bytesOf(parts, name))
+    .map((bytes) => (isMinio && bytes === 0 ? undefined : bytes));
+  if (!isMinio && largerThan !== undefined && smallerThan !== undefined && largerThan + 1 >= smallerThan) {
     throw new S3Error(
       'InvalidRequest',
       "'ObjectSizeGreaterThan' must be at least two bytes less than 'ObjectSizeLessThan'",
     );
   }
-  const isAnd = and !== undefined || filter.names.length > 1;
+  const isAnd = and !== undefined || filter.names.length + (prefix === undefined ? 0 : 1) > 1;
   return {
     form: isAnd ? 'and' : 'filter',
     ...given({
-      prefix: narrowest(parts.flatMap((part) => part.text('Prefix') ?? [])),
+      prefix: narrowest([rule, ...parts].flatMap((part) => part.text('Prefix') ?? [])),
       tags: tags.length === 0 ? undefined : tags,
       largerThan,
       smallerThan,
@@ -131,9 +167,9 @@ function narrowest(prefixes: readonly string[]): string | undefined {
   return longest;
 }
 
-function readTag(tag: XmlElement): [string, string] {
+function readTag(tag: XmlElement, isMinio: boolean): [string, string] {
   const key = tag.requiredText('Key');
-  const value = tag.requiredText('Value');
+  const value = isMinio ? (tag.text('Value') ?? '') : tag.requiredText('Value');
   if (key === '' || Array.from(key).length > 128) throw invalid('The TagKey you have provided is invalid');
   if (Array.from(value).length > 256) throw invalid('The TagValue you have provided is invalid');
   return [key, value];
@@ -155,7 +191,12 @@ function readExpiration(expiration: XmlElement | undefined): Expiration | undefi
   if ([days, date, marker].filter((text) => text !== undefined).length !== 1) {
     throw malformedXml('Expiration needs exactly one of Days, Date and ExpiredObjectDeleteMarker');
   }
-  if (days !== undefined) return { days: positive(days, "'Days' for Expiration action") };
+  const allVersions = expiration.names.includes('ExpiredObjectAllVersions')
+    ? expiration.choice('ExpiredObjectAllVersions', ['true', 'false']) === 'true'
+    : undefined;
+  if (days !== undefined)
+    return { days: positive(days, "'Days' for Expiration action"), ...given({ allVersions }) };
+  if (allVersions !== undefined) throw invalid('ExpiredObjectAllVersions needs Days');
   if (date !== undefined) return { dateMs: midnight(date) };
   if (marker !== 'true' && marker !== 'false')
     throw malformedXml('ExpiredObjectDeleteMarker must be true or false');
@@ -171,12 +212,26 @@ function readNoncurrent(expiration: XmlElement | undefined): NoncurrentExpiratio
   return { days, ...readNewer(expiration, action) };
 }
 
+/** MinIO needs only one of the days and the number, and has an older name for the number. */
+function readMinioNoncurrent(expiration: XmlElement | undefined): NoncurrentExpiration | undefined {
+  if (expiration === undefined) return undefined;
+  const count = (name: string): number => notNegative(expiration.text(name) ?? '0', `'${name}'`);
+  const newer = count('MaxNoncurrentVersions') || count('NewerNoncurrentVersions');
+  const text = expiration.text('NoncurrentDays');
+  const days = text === undefined ? 0 : positive(text, "'NoncurrentDays'");
+  if (days + newer === 0)
+    throw invalid('NoncurrentVersionExpiration needs NoncurrentDays or NewerNoncurrentVersions');
+  if (newer > maxNewerVersions.minio)
+    throw invalid(`'NewerNoncurrentVersions' must be at most ${maxNewerVersions.minio}`);
+  return newer === 0 ? { days } : { days, newer };
+}
+
 function readNewer(parent: XmlElement, action: string): { readonly newer?: number } {
   const text = parent.text('NewerNoncurrentVersions');
   if (text === undefined) return {};
   const newer = positive(text, `'NewerNoncurrentVersions' for ${action}`);
-  if (newer > maxNewerVersions) {
-    throw invalid(`'NewerNoncurrentVersions' for ${action} must be at most ${maxNewerVersions}`);
+  if (newer > maxNewerVersions.s3) {
+    throw invalid(`'NewerNoncurrentVersions' for ${action} must be at most ${maxNewerVersions.s3}`);
   }
   return { newer };
 }
@@ -195,11 +250,14 @@ function readTransition(transition: XmlElement, defaultDays: number | undefined)
   return { storageClass, dateMs: midnight(date) };
 }
 
-function readNoncurrentTransition(transition: XmlElement): NoncurrentTransition {
+function readNoncurrentTransition(transition: XmlElement, isMinio: boolean): NoncurrentTransition {
   const action = 'NoncurrentVersionTransition action';
   return {
     storageClass: transition.requiredText('StorageClass').trim(),
-    days: notNegative(transition.requiredText('NoncurrentDays'), `'NoncurrentDays' in ${action}`),
+    days:
+      isMinio && !transition.names.includes('NoncurrentDays')
+        ? 0
+        : notNegative(transition.requiredText('NoncurrentDays'), `'NoncurrentDays' in ${action}`),
     ...readNewer(transition, action),
   };
 }

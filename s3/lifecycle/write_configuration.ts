@@ -30,11 +30,14 @@ function ruleElement(rule: LifecycleRule): string {
       ),
     ),
     rule.expiration === undefined ? '' : parent('Expiration', timeElement(rule.expiration)),
+    rule.deletedKeyDays === undefined
+      ? ''
+      : parent('DelMarkerExpiration', element('Days', rule.deletedKeyDays)),
     noncurrent === undefined
       ? ''
       : parent(
           'NoncurrentVersionExpiration',
-          element('NoncurrentDays', noncurrent.days),
+          element('NoncurrentDays', noncurrent.days === 0 ? undefined : noncurrent.days),
           element('NewerNoncurrentVersions', noncurrent.newer),
         ),
     abortDays === undefined
@@ -56,7 +59,8 @@ function filterElement(filter: LifecycleFilter): string {
 }
 
 function timeElement(expiration: Expiration): string {
-  if ('days' in expiration) return element('Days', expiration.days);
+  if ('days' in expiration)
+    return element('Days', expiration.days) + element('ExpiredObjectAllVersions', expiration.allVersions);
   if ('dateMs' in expiration) return element('Date', new Date(expiration.dateMs).toISOString());
   return element('ExpiredObjectDeleteMarker', expiration.deleteMarker);
 }

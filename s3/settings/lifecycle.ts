@@ -1,4 +1,10 @@
-import { decodeLifecycle, encodeLifecycle, withMinimumSize } from '../../backend/lifecycle/rules.ts';
+import {
+  areMinioRules,
+  decodeLifecycle,
+  deletesAllVersions,
+  encodeLifecycle,
+  withMinimumSize,
+} from '../../backend/lifecycle/rules.ts';
 import { minimumSizeHeader, readMinimumSize } from '../lifecycle/minimum_size.ts';
 import { readLifecycleConfiguration } from '../lifecycle/read_configuration.ts';
 import { lifecycleConfigurationXml } from '../lifecycle/write_configuration.ts';
@@ -10,6 +16,9 @@ import { itemsOfBoth, withIds } from './decisions.ts';
 import { documentSetting } from './operations.ts';
 import { acceptedParts, partsOf, xmlOf, type XmlPart } from './parts.ts';
 import type { MigrationSource } from './setting.ts';
+import type { Bucket } from '../../backend/backend.ts';
+import type { Dialect } from '../../base/dialect/dialect.ts';
+import { S3Error } from '../errors.ts';
 
 const conditions: Elements = {
   Prefix: 'text',
@@ -25,11 +34,17 @@ export const lifecycle = documentSetting({
   delete: ['DeleteBucketLifecycle', 's3:PutLifecycleConfiguration'],
   // Enough for the 1,000 rules that a configuration can have.
   maxBytes: 1024 * 1024,
-  read(document, call) {
-    const { headers } = call;
+  read: (document, call) => (bucket) => {
+    const isMinio = takesMinioRules(bucket, call.services.dialect());
     // mc leaves out `Days` if it is 0.
-    const rules = decodeLifecycle(readLifecycleConfiguration(document, isMinioClient(call) ? 0 : undefined));
-    return (bucket) => encodeLifecycle(withMinimumSize(rules, readMinimumSize(headers, bucket)));
+    const defaultDays = isMinio || isMinioClient(call) ? 0 : undefined;
+    const rules = decodeLifecycle(readLifecycleConfiguration(document, { defaultDays, isMinio }));
+    if (bucket.settings.has('object-lock') && rules.some(deletesAllVersions))
+      throw new S3Error(
+        'InvalidArgument',
+        "A bucket with Object Lock can't have rules that delete all versions.",
+      );
+    return encodeLifecycle(withMinimumSize(rules, readMinimumSize(call.headers, bucket)));
   },
   write: lifecycleConfigurationXml,
   header: minimumSizeHeader,
@@ -38,6 +53,7 @@ export const lifecycle = documentSetting({
     root: 'LifecycleConfiguration',
     otherRoot: 'BucketLifecycleConfiguration',
     elements: {
+      ExpiryUpdatedAt: 'text',
       'Rule*': {
         ID: 'text',
         Status: 'text',
@@ -47,8 +63,18 @@ export const lifecycle = documentSetting({
           Tag: { Key: 'text', Value: 'text' },
           And: { ...conditions, ...tags },
         },
-        Expiration: { Days: 'text', Date: 'text', ExpiredObjectDeleteMarker: 'text' },
-        NoncurrentVersionExpiration: { NoncurrentDays: 'text', NewerNoncurrentVersions: 'text' },
+        Expiration: {
+          Days: 'text',
+          Date: 'text',
+          ExpiredObjectDeleteMarker: 'text',
+          ExpiredObjectAllVersions: 'text',
+        },
+        DelMarkerExpiration: { Days: 'text' },
+        NoncurrentVersionExpiration: {
+          NoncurrentDays: 'text',
+          NewerNoncurrentVersions: 'text',
+          MaxNoncurrentVersions: 'text',
+        },
         AbortIncompleteMultipartUpload: { DaysAfterInitiation: 'text' },
         'Transition*': { Days: 'text', Date: 'text', StorageClass: 'text' },
         'NoncurrentVersionTransition*': {
@@ -65,9 +91,14 @@ export const lifecycle = documentSetting({
   pair: { protects: true, rank: 7, stricter: itemsOfBoth },
 });
 
+/** An edit of one rule must not change the meaning of the others, so MinIO's stay such after a change of the dialect. */
+export function takesMinioRules({ settings }: Bucket, dialect: Dialect): boolean {
+  return dialect.minioLifecycle || areMinioRules(decodeLifecycle(settings.get('lifecycle') ?? '[]'));
+}
+
 const transitions = ['Transition', 'NoncurrentVersionTransition'];
 
-/** Rules act independently, so the others delete no more if one is left out. */
+/** Leaves out the rules that this store refuses, so that the others delete no more than at the source. */
 async function carriedRules(text: string, source: MigrationSource): Promise<string | undefined> {
   const { root, otherRoot } = lifecycle.document;
   const theirs = readXml(Buffer.from(text), root, { otherRoot });
@@ -75,7 +106,14 @@ async function carriedRules(text: string, source: MigrationSource): Promise<stri
   const rest = theirs.contentXml('Rule', 'ExpiryUpdatedAt');
   const documentOf = (rules: readonly XmlPart[]): string => parent(root, rest, xmlOf(rules));
   const rules = partsOf(theirs, 'Rule').flatMap((rule) => withoutTransitions(rule, source) ?? []);
-  const kept = await acceptedParts(rules, documentOf, source);
+  const accepted = await acceptedParts(rules, documentOf, source);
+  // In MinIO, the first rule that keeps a number of versions shields its keys from later ones.
+  const counting = rules.filter(({ xml }) => xml.includes('NoncurrentVersions>'));
+  const lost = counting.findIndex((rule) => !accepted.includes(rule));
+  const unshielded = lost < 0 ? [] : counting.slice(lost).filter((rule) => accepted.includes(rule));
+  for (const { name } of unshielded)
+    source.note(`${name} is left out (it could delete versions that an earlier rule kept)`);
+  const kept = accepted.filter((rule) => !unshielded.includes(rule));
   return kept.length === 0 ? undefined : documentOf(kept);
 }
 

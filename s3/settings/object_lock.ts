@@ -9,6 +9,8 @@ import { malformedXml, type XmlElement } from '../xml/read.ts';
 import { element, parent, root } from '../xml/write.ts';
 import { documentSetting } from './operations.ts';
 import { noEventHolds } from '../request/unsupported.ts';
+import { decodeLifecycle, deletesAllVersions } from '../../backend/lifecycle/rules.ts';
+import { unversionedKeysOf } from '../../backend/unversioned_keys.ts';
 
 const units = ['Days', 'Years'] as const;
 const longest = { Days: 36_500, Years: 100 } as const;
@@ -57,6 +59,15 @@ function readLockConfiguration(configuration: XmlElement): (bucket: Bucket) => s
       throw new S3Error(
         'InvalidBucketState',
         "Versioning must be 'Enabled' on the bucket to apply a Object Lock configuration",
+      );
+    }
+    const dropsVersions =
+      unversionedKeysOf({ settings }) !== undefined ||
+      decodeLifecycle(settings.get('lifecycle') ?? '[]').some(deletesAllVersions);
+    if (dropsVersions && !settings.has('object-lock')) {
+      throw new S3Error(
+        'InvalidBucketState',
+        "Object Lock can't be combined with exclusions from versioning, or with lifecycle rules that delete all versions.",
       );
     }
     return text;

@@ -31,7 +31,7 @@ describe('the decision about paired sites', () => {
   it('is that of earlier releases, with which this one pairs', () => {
     const all = Object.values(settingTable);
     const own = all.filter(({ pair }) => 'skipped' in pair).map(({ name }) => name);
-    expect(own.sort()).toEqual(['migration', 'replication', 'site', 'versioning', 'watch']);
+    expect(own.sort()).toEqual(['migration', 'replication', 'site', 'unversioned', 'versioning', 'watch']);
     expect(all.flatMap(({ name, pair }) => ('rank' in pair ? `${pair.rank} ${name}` : [])).sort()).toEqual([
       '1 policy',
       '2 acl',

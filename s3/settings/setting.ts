@@ -1,5 +1,5 @@
 /** What each bucket setting declares. */
-import type { BucketSetting } from '../../backend/backend.ts';
+import type { Bucket, BucketSetting } from '../../backend/backend.ts';
 import type { Table } from '../../base/text/declaration_problems.ts';
 import type { Operation } from '../operation.ts';
 import type { XmlDocument } from '../xml/documents.ts';
@@ -37,6 +37,8 @@ export interface ServedSetting {
   /** Absent if the document isn't XML. */
   readonly document?: XmlDocument;
   readonly header?: SettingHeader;
+  /** Another setting in which `put` stores a part of the document. */
+  readonly companion?: BucketSetting;
   readonly get: SettingOperation;
   readonly put: SettingOperation;
   /** Undefined if S3 has no operation that deletes the setting. */
@@ -91,7 +93,7 @@ export interface Applied {
     readonly replacing: Readonly<Record<string, string>>;
   };
   /** Converts the stored text to the form of a declaration. */
-  readonly show: (text: string) => unknown;
+  readonly show: (text: string, bucket?: Pick<Bucket, 'settings'>) => unknown;
 }
 
 /** What migration does with a setting: it reads the source's document and gives it to the setting's `put`. */

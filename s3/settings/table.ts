@@ -14,6 +14,7 @@ import { quota } from './quota.ts';
 import { replication } from './replication.ts';
 import { requestPayment } from './request_payment.ts';
 import { tagging } from './tagging.ts';
+import { unversioned } from './unversioned.ts';
 import { noMfaDelete, versioning } from './versioning.ts';
 import { website } from './website.ts';
 import type { LocalSetting, ServedSetting } from './setting.ts';
@@ -33,6 +34,7 @@ export const settingTable: Readonly<Record<BucketSetting, ServedSetting | LocalS
   tagging,
   website,
   versioning,
+  unversioned,
   'no-mfa-delete': noMfaDelete,
   acl: bucketAcl,
   policy,

@@ -3,17 +3,23 @@ import { S3Error } from '../errors.ts';
 import { emptyReply, xmlReply } from '../http/reply.ts';
 import { describedVersion } from '../replication/describe_version.ts';
 import { readXmlBody } from '../request/xml_body.ts';
-import { toXml } from '../xml/aws_json.ts';
+import { fromXml, toXml } from '../xml/aws_json.ts';
 import { readDocument, type XmlDocument } from '../xml/documents.ts';
 import { readXml } from '../xml/read.ts';
 import { element, root } from '../xml/write.ts';
 import { bucketRequest } from '../request/bucket_request.ts';
 import { isTable } from '../../base/text/declaration_problems.ts';
 import type { LocalSetting, ServedSetting, SettingOperation } from './setting.ts';
+import { exclusionsXml, readExclusions } from './unversioned.ts';
 
 const document: XmlDocument = {
   root: 'VersioningConfiguration',
-  elements: { Status: 'text', MfaDelete: 'text' },
+  elements: {
+    Status: 'text',
+    MfaDelete: 'text',
+    'ExcludedPrefixes*': { Prefix: 'text' },
+    ExcludeFolders: 'text',
+  },
 };
 const maxXmlBytes = 64 * 1024;
 const statuses: readonly string[] = ['Enabled', 'Suspended'];
@@ -37,7 +43,8 @@ const getBucketVersioning: SettingOperation = {
         headers[DELETIONS_HEADER] = '1';
       },
     });
-    return xmlReply(versioningXml(settings.get('versioning'), settings.get('no-mfa-delete')), { headers });
+    const more = element('MfaDelete', settings.get('no-mfa-delete')) + exclusionsXml({ settings });
+    return xmlReply(versioningXml(settings.get('versioning'), more), { headers });
   },
 };
 
@@ -63,7 +70,9 @@ const putBucketVersioning: SettingOperation = {
     const status = configuration.choice('Status', statuses);
     await call.services.backend.updateBucketSettings({
       ...bucketRequest(call, putBucketVersioning.action),
-      change: ({ settings }) => {
+      change: (bucket) => {
+        const { settings } = bucket;
+        const unversioned = readExclusions(configuration, { call, bucket });
         if (status === 'Suspended' && settings.has('object-lock')) {
           throw new S3Error(
             'InvalidBucketState',
@@ -76,7 +85,11 @@ const putBucketVersioning: SettingOperation = {
             'A replication configuration is present on this bucket, so the versioning state cannot be changed. Delete it first.',
           );
         }
-        return { versioning: status, ...(mfaDelete !== undefined && { 'no-mfa-delete': mfaDelete }) };
+        return {
+          versioning: status,
+          unversioned,
+          ...(mfaDelete !== undefined && { 'no-mfa-delete': mfaDelete }),
+        };
       },
     });
     return emptyReply(200);
@@ -87,6 +100,7 @@ export const versioning: ServedSetting = {
   name: 'versioning',
   subresource: 'versioning',
   document,
+  companion: 'unversioned',
   get: getBucketVersioning,
   put: putBucketVersioning,
   apply: {
@@ -96,20 +110,26 @@ export const versioning: ServedSetting = {
       isTable(value)
         ? { method: 'PUT', operation: putBucketVersioning, body: toXml(value, { document, place }) }
         : undefined,
-    show: (text) => text,
+    show(text, bucket) {
+      const exclusions = bucket === undefined ? '' : exclusionsXml(bucket);
+      return exclusions === '' ? text : fromXml(versioningXml(text, exclusions), document);
+    },
   },
   migration: {
     protects: true,
-    adapt(text, { note }) {
+    async adapt(text, { note, problemOf }) {
       const theirs = readXml(Buffer.from(text), document.root);
       if (theirs.text('MfaDelete') === 'Enabled') note('MFA delete is not carried over');
-      if (theirs.names.some((name) => name.startsWith('Exclude')))
-        note('the excluded prefixes and folders get versions here');
       const status = theirs.text('Status') ?? '';
+      if (theirs.names.some((name) => name.startsWith('Exclude'))) {
+        const whole = root(document.root, theirs.contentXml('MfaDelete'));
+        if ((await problemOf(whole)) === undefined) return whole;
+        note('the excluded prefixes and folders get versions here');
+      }
       return status === '' ? undefined : versioningXml(status);
     },
   },
-  export: { leftOut: 'suspension of versioning', inUse: /Suspended/ },
+  export: { leftOut: 'suspension of versioning', inUse: /Suspended|<Exclude/ },
   pair: { skipped: 'The pair turns it on at each site.' },
 };
 
@@ -127,6 +147,6 @@ export const noMfaDelete: LocalSetting = {
   pair: { protects: false },
 };
 
-function versioningXml(status: string | undefined, mfaDelete?: string): string {
-  return root(document.root, element('Status', status), element('MfaDelete', mfaDelete));
+function versioningXml(status: string | undefined, more = ''): string {
+  return root(document.root, element('Status', status), more);
 }

@@ -8,6 +8,7 @@ import { below, isTable, refuse, unknownKey, type Table } from '../../base/text/
 const otherNames: Readonly<Record<string, string>> = {
   'CloudFunctionConfiguration*': 'LambdaFunctionConfigurations',
   'EncryptionType*': 'EncryptionType',
+  'ExcludedPrefixes*': 'ExcludedPrefixes',
   CloudFunction: 'LambdaFunctionArn',
   Queue: 'QueueArn',
   Topic: 'TopicArn',

@@ -318,6 +318,14 @@ export const configSchema = z.strictObject({
       transition_rate: rateFrom('1MiB')
         .default('auto')
         .describe('Read rate of transitions and recalls on each gateway; `auto` is 64 MiB/s'),
+      stale_upload_expiry: duration
+        .refine((ms) => ms >= 1000, 'expected at least 1s')
+        .optional()
+        .describe('In the dialect `minio`, idle time after which an upload is aborted; by default a day'),
+      stale_upload_interval: duration
+        .refine((ms) => ms >= 1000, 'expected at least 1s')
+        .optional()
+        .describe('Time between two searches for such uploads; by default 6 hours'),
       debug_day: duration.optional().describe('For tests: length of a day'),
     })
     .prefault({}),

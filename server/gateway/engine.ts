@@ -26,7 +26,12 @@ export async function openGatewayEngine<Opened extends { readonly engine: Engine
       holder,
       dialect: () => settings.dialect,
       maxObjectBytes: () => settings.current.objects.max_object_size,
-      lifecycle: { debugDayMs: config.lifecycle.debug_day, transitionRate: config.lifecycle.transition_rate },
+      lifecycle: {
+        debugDayMs: config.lifecycle.debug_day,
+        transitionRate: config.lifecycle.transition_rate,
+        staleUploadMs: config.lifecycle.stale_upload_expiry,
+        staleUploadIntervalMs: config.lifecycle.stale_upload_interval,
+      },
       storageClasses: config.storage_classes.map(({ name }) => name),
       onJob: jobs.add,
       ...contentOptions(context),

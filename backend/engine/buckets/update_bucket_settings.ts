@@ -7,7 +7,7 @@ import { refuse, type EngineContext } from '../context.ts';
 import { encodeBucket } from '../rows/bucket_row.ts';
 import { bucketUnchanged, readBucket, sourceOf } from '../read_bucket.ts';
 import { restartRoutes } from '../versions/replication_queue.ts';
-import { decodeLifecycle, encodeLifecycle } from '../../lifecycle/rules.ts';
+import { areMinioRules, decodeLifecycle, encodeLifecycle } from '../../lifecycle/rules.ts';
 import { checkEncryptionFormat } from '../content/blocked_encryption.ts';
 import { checkTransitions, resolveAliases } from './check_transitions.ts';
 
@@ -43,6 +43,7 @@ export async function updateBucketSettings(
     if (replication !== undefined)
       await sourceOf(context, bucket.row)?.checkReplication?.(bucket.row, replication);
     const written = decodeLifecycle(texts.get('lifecycle') ?? '[]');
+    if (texts.get('unversioned') !== undefined || areMinioRules(written)) await context.requireFormat(10);
     const rules = await resolveAliases(context, written);
     if (rules !== written) texts.set('lifecycle', encodeLifecycle(rules));
     const tiersExist = await checkTransitions(context, rules);

@@ -30,6 +30,8 @@ export interface NewerVersions {
    * delete the evaluated version only while these exist.
    */
   readonly kept: readonly Uint8Array[];
+  /** The key's newest version, on which a purge depends. */
+  readonly newest?: ReadRow<VersionRow> | undefined;
 }
 
 /** Version for which a lifecycle action is due, as it was when the rules were evaluated. */
@@ -62,6 +64,7 @@ export function changeFor(due: DueVersion): Change<boolean> {
     const newest = headOf(target)?.row;
     if ((newest?.versionId === versionId) !== due.newest) return nothing;
     if (due.newest && (await hidesInserted(context, target, version))) return nothing;
+    if (due.action === 'purge' && !(await mayPurge(context, target, due))) return nothing;
     const { next, kept = [] } = due.newer ?? {};
     const newer = next === undefined ? kept : [next, ...kept];
     if (newest !== undefined) {
@@ -102,6 +105,20 @@ export function changeFor(due: DueVersion): Change<boolean> {
   return { object: due.key, attempt };
 }
 
+/**
+ * Older versions go only while the newest one is as it was evaluated. That one goes last, so that no older one ever
+ * becomes current. The batch requires the head to be unchanged.
+ */
+async function mayPurge(context: EngineContext, target: VersionTarget, due: DueVersion): Promise<boolean> {
+  if (target.bucket.row.settings.has('object-lock')) return false;
+  if (due.newest) return (await versionBefore(context, target, due.version)) === undefined;
+  const [head, newest] = [headOf(target)?.row, due.newer?.newest];
+  if (head === undefined || newest === undefined) return false;
+  const bytes = await context.state.get('versions', versionKey(due.bucket, { ...head, key: due.key }));
+  if (bytes === undefined || Buffer.compare(bytes, newest.bytes) !== 0) return false;
+  return !(await awaitsReplication(context, target, head));
+}
+
 /** Returns whether a replica has arrived below a delete marker that was the key's only version when it was evaluated. */
 async function hidesInserted(
   context: EngineContext,
@@ -123,7 +140,7 @@ async function changeOf(
   evaluated: { readonly due: DueVersion; readonly version: ReadRow<VersionRow> },
 ): Promise<VersionChange> {
   const { due, version } = evaluated;
-  if (due.action === 'remove') {
+  if (due.action !== 'hide') {
     const removal = await removeVersion(context, target, version);
     if (due.newest) return removal;
     const note = await noteOvertaken(context, target, version);

@@ -1,5 +1,6 @@
 /** Evaluation of lifecycle rules on rows, which the job and the preview share. */
 import {
+  actionOf,
   classesOf,
   type ClassKinds,
   type LifecycleAction,
@@ -16,6 +17,7 @@ import type { ReadRow } from '../read_bucket.ts';
 import type { VersionRow } from '../rows/version_row.ts';
 import { isLocked } from '../versions/object_lock.ts';
 import type { NewerVersions } from './lifecycle_actions.ts';
+import type { Bucket } from '../../backend.ts';
 
 export function ruleTime(context: EngineContext, debugDayMs: number | undefined): RuleTime {
   // Nothing counts as old while the store's time isn't known.
@@ -59,6 +61,12 @@ export function ruledVersion(
   };
 }
 
+/** Like `actionOf`. A migration or a paired site can bring rules that purge into a bucket with Object Lock, where they don't. */
+export function actionIn(bucket: Bucket, ...asked: Parameters<typeof actionOf>): LifecycleAction | undefined {
+  const action = actionOf(...asked);
+  return action === 'purge' && bucket.settings.has('object-lock') ? undefined : action;
+}
+
 /** Returns whether no expiration takes the version away, so that transitions apply. A lock can keep it for years. */
 export function staysInPlace(
   context: EngineContext,
@@ -80,12 +88,15 @@ export interface Evaluated {
   readonly oldest: MakingTime;
   /** Number of noncurrent versions that no rule deletes, at most `mostKept`. */
   readonly kept: number;
+  readonly isPurged: boolean;
 }
 
 interface EvaluationOptions<Due> {
   /** Largest number of noncurrent versions that any rule keeps. */
   readonly mostKept: number;
   readonly dueOf: (version: ReadRow<VersionRow>, place: Place) => Due | undefined;
+  /** Returns the action for a version, without side effects. */
+  readonly actionOf: (version: ReturnType<typeof ruledVersion>) => LifecycleAction | undefined;
   /** Continues after the newest version. `Place.newer` then has no real row keys, so this is only for previews. */
   readonly after?: Evaluated | undefined;
 }
@@ -102,19 +113,21 @@ export class KeyEvaluation<Due> {
   #kept: readonly Uint8Array[] = [];
   #newer: MakingTime = { mtimeMs: Infinity };
   #seen = 0;
+  #isPurged = false;
 
   constructor(key: string, options: EvaluationOptions<Due>) {
     this.key = key;
     this.#options = options;
     if (options.after === undefined) return;
     this.#seen = 1;
+    this.#isPurged = options.after.isPurged;
     this.#newer = options.after.oldest;
     this.#kept = Array.from({ length: Math.min(options.after.kept, options.mostKept) }, () => this.#next);
   }
 
   get evaluated(): Evaluated {
     const { mtimeMs, storedMs } = this.#newer;
-    return { oldest: { mtimeMs, storedMs }, kept: this.#kept.length };
+    return { oldest: { mtimeMs, storedMs }, kept: this.#kept.length, isPurged: this.#isPurged };
   }
 
   take(version: ReadRow<VersionRow>): void {
@@ -123,6 +136,10 @@ export class KeyEvaluation<Due> {
       this.#newest = version;
       this.#next = version.key;
     } else {
+      if (this.#seen === 1 && this.#newest !== undefined) {
+        const newest = ruledVersion(this.key, this.#newest.row, { newest: true, alone: false });
+        this.#isPurged = this.#options.actionOf(newest) === 'purge';
+      }
       this.#noncurrent(version);
     }
     this.#seen += 1;
@@ -151,8 +168,13 @@ export class KeyEvaluation<Due> {
     const { mostKept, dueOf } = this.#options;
     const kept = this.#kept;
     const due = dueOf(version, {
-      position: { newest: false, noncurrentSince: this.#newer, newerNoncurrent: kept.length },
-      newer: { next: this.#next, kept },
+      position: {
+        newest: false,
+        noncurrentSince: this.#newer,
+        newerNoncurrent: kept.length,
+        isPurged: this.#isPurged,
+      },
+      newer: { next: this.#next, kept, newest: this.#newest },
     });
     if (due !== undefined) {
       this.#due.push(due);

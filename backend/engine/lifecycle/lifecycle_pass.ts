@@ -6,7 +6,6 @@ import { BackendError } from '../../errors.ts';
 import type { Authorize } from '../../backend.ts';
 import {
   abortsUpload,
-  actionOf,
   classesOf,
   mostKept,
   prefixesOf,
@@ -24,6 +23,7 @@ import { holdsBackRules } from '../versions/replication_queue.ts';
 import { changeFor, type DueVersion } from './lifecycle_actions.ts';
 import type { PassPlace } from './lifecycle_progress.ts';
 import {
+  actionIn,
   classesFor,
   KeyEvaluation,
   ruledVersion,
@@ -169,6 +169,7 @@ export class LifecyclePass {
         finish();
         evaluation = new KeyEvaluation(key, {
           mostKept: this.#mostKept,
+          actionOf: (version) => actionIn(bucket, this.#rules, version, this.#now()),
           dueOf: (version, place) => this.#dueOf(key, version, place),
         });
       }
@@ -206,7 +207,7 @@ export class LifecyclePass {
     const { kinds, tiers } = this.#classes;
     const ruled = ruledVersion(key, row, position);
     const now = this.#now();
-    const action = actionOf(this.#rules, ruled, now);
+    const action = actionIn(this.#options.bucket, this.#rules, ruled, now);
     const storageClass = transitionOf(this.#rules, ruled, { now, kinds });
     if (storageClass !== undefined && staysInPlace(this.#context, { action, row })) {
       const { versionId, contentId } = row;

@@ -4,7 +4,6 @@ import { given } from '../../../base/given.ts';
 import type { LifecycleEffect, LifecyclePreview, LifecyclePreviewRequest } from '../../backend.ts';
 import {
   abortsUpload,
-  actionOf,
   mostKept,
   prefixesOf,
   transitionOf,
@@ -19,9 +18,10 @@ import { decodeUpload } from '../rows/upload_rows.ts';
 import { decodeVersion, type VersionRow } from '../rows/version_row.ts';
 import { isLocked } from '../versions/object_lock.ts';
 import { existingObject } from '../versions/targets.ts';
-import { NULL_VERSION, versioningOf } from '../versions/versioning.ts';
+import { NULL_VERSION, versioningOfKey } from '../versions/versioning.ts';
 import { checkTransitions, resolveAliases } from '../buckets/check_transitions.ts';
 import {
+  actionIn,
   classesFor,
   KeyEvaluation,
   ruledVersion,
@@ -69,8 +69,11 @@ export async function previewLifecycle(
     ...prefixesOf(
       rules.filter(
         (rule) =>
-          (rule.expiration ?? rule.noncurrentExpiration ?? rule.transitions ?? rule.noncurrentTransitions) !==
-          undefined,
+          (rule.expiration ??
+            rule.deletedKeyDays ??
+            rule.noncurrentExpiration ??
+            rule.transitions ??
+            rule.noncurrentTransitions) !== undefined,
       ),
     ).map((prefix) => ({ table: 'versions', prefix: orderedPrefix(bucket.name, prefix) }) as const),
     ...prefixesOf(rules.filter((rule) => rule.abortDays !== undefined)).map(
@@ -173,7 +176,7 @@ class Tally {
     let nullVersion: VersionRow | undefined;
     const dueOf = ({ row }: { readonly row: VersionRow }, { position }: Place): VersionRow | undefined => {
       const ruled = ruledVersion(key, row, position);
-      const action = actionOf(request.rules, ruled, now);
+      const action = actionIn(bucket, request.rules, ruled, now);
       if (
         staysInPlace(this.#context, { action, row }) &&
         transitionOf(request.rules, ruled, this.#options) !== undefined
@@ -184,7 +187,7 @@ class Tally {
         return undefined;
       }
       // Unless versioning is enabled, a delete marker takes the place of the `null` version.
-      const isEnabled = versioningOf(bucket) === 'Enabled';
+      const isEnabled = versioningOfKey(bucket, key) === 'Enabled';
       if (action === 'hide' && (isEnabled || row.versionId !== NULL_VERSION)) {
         replacesNull = !isEnabled;
         this.#add('hidden', key, row.sizeBytes);
@@ -194,6 +197,7 @@ class Tally {
     const evaluation = new KeyEvaluation(key, {
       mostKept: mostKept(request.rules),
       after: from.evaluated,
+      actionOf: (version) => actionIn(bucket, request.rules, version, now),
       dueOf,
     });
     for (const { key: rowKey, value } of rows) {
@@ -233,6 +237,7 @@ function encodeMarker({ range, after, evaluated, replacesNull }: Marker): string
     after,
     ...evaluated?.oldest,
     kept: evaluated?.kept,
+    isPurged: evaluated?.isPurged === true ? 1 : undefined,
     replacesNull: replacesNull === true ? 1 : 0,
   };
   return Buffer.from(encodeRecord(markerVersion, given(fields))).toString('base64url');
@@ -247,7 +252,11 @@ function decodeMarker(text: string, ranges: readonly { readonly prefix: Uint8Arr
     const evaluated =
       mtimeMs === undefined
         ? undefined
-        : { oldest: { mtimeMs, storedMs: fields.optionalInteger('storedMs') }, kept: fields.integer('kept') };
+        : {
+            oldest: { mtimeMs, storedMs: fields.optionalInteger('storedMs') },
+            kept: fields.integer('kept'),
+            isPurged: fields.has('isPurged'),
+          };
     const prefix = ranges[range]?.prefix;
     if (prefix !== undefined && startsWith(after ?? prefix, prefix))
       return { range, after, evaluated, replacesNull: fields.integer('replacesNull') === 1 };

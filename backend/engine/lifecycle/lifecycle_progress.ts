@@ -17,7 +17,7 @@ export interface PassPlace {
 export interface Progress {
   /** Digest of the rules. If they have changed, the work starts again. */
   readonly rules: Uint8Array;
-  /** Time up to which the rules were executed: midnight (UTC), or any time with a debug day. */
+  /** Time up to which the rules were executed: midnight (UTC), or any time with a debug day or a rule without days. */
   readonly roundMs: number;
   /** Position of an unfinished pass. Undefined if it was completed. */
   readonly place: PassPlace | undefined;

@@ -20,8 +20,11 @@ import { decodeBucket } from '../rows/bucket_row.ts';
 import type { LoadedBucket } from '../bucket_settings.ts';
 import { findBucket } from '../read_bucket.ts';
 import type { Mover, MoverOptions } from '../tiers/mover.ts';
+import { abortStaleUploads } from './stale_uploads.ts';
 
 const defaultTickMs = 60_000;
+/** Pause between two passes, for each row that a pass reads, if a rule limits only the number of versions. */
+const pausePerRowMs = 100;
 const bucketsPerScan = 1000;
 const defaultRowsPerPage = 500;
 
@@ -30,6 +33,10 @@ export interface LifecycleOptions extends MoverOptions {
   readonly tickMs?: number | undefined;
   /** Number of rows per page. After each page, the progress is stored and the worker pauses. */
   readonly rowsPerPage?: number | undefined;
+  /** See `EngineContext`. Default: a day. */
+  readonly staleUploadMs?: number | undefined;
+  /** Interval between two searches for such uploads. Default: a quarter of a day. */
+  readonly staleUploadIntervalMs?: number | undefined;
 }
 
 /**
@@ -42,14 +49,20 @@ export class LifecycleWorker extends EngineJob {
   readonly #debugDayMs: number | undefined;
   readonly #round: RoundOptions;
   readonly #shared: SharedTasks;
+  readonly #sweepEveryMs: number;
+  #sweptMs = -Infinity;
 
   constructor(
     context: EngineContext,
     options: LifecycleOptions & { readonly leaseMs: number; readonly mover: Mover },
   ) {
     const { debugDayMs, tickMs, leaseMs, mover } = options;
+    const sweepEveryMs = options.staleUploadIntervalMs ?? (debugDayMs ?? dayMs) / 4;
     const pauseMs =
-      tickMs ?? (debugDayMs === undefined ? defaultTickMs : Math.max(10, Math.floor(debugDayMs / 8)));
+      tickMs ??
+      (debugDayMs === undefined
+        ? Math.min(defaultTickMs, sweepEveryMs)
+        : Math.max(10, Math.floor(debugDayMs / 8)));
     super(context, {
       key: 'engine:lifecycle:lease',
       leaseMs,
@@ -73,12 +86,13 @@ export class LifecycleWorker extends EngineJob {
       job: this.job,
     };
     this.#debugDayMs = debugDayMs;
+    this.#sweepEveryMs = sweepEveryMs;
     this.#shared = new SharedTasks(context, {
       job: 'lifecycle',
       leaseMs: leaseMs / 2,
       askForHelp: (wantsHelp) => this.askForHelp(wantsHelp),
       // Before the round's midnight it would find nothing due, and the range would count as done for that day.
-      canHelp: (order) => (this.#roundMs() ?? -Infinity) >= order.integer('roundMs'),
+      canHelp: (order) => (this.#roundMs(1) ?? -Infinity) >= order.integer('roundMs'),
       work: (order, run) => doLifecycleTask(context, { ...this.#round, order, run }),
     });
   }
@@ -121,17 +135,34 @@ export class LifecycleWorker extends EngineJob {
       }
     }
     await this.#deleteOldProgress(present);
+    if (!(await this.#sweepUploads(run))) return false;
     return new LifecycleRound(this.#context, { ...this.#round, due }).run(run, this.#shared);
+  }
+
+  async #sweepUploads(run: LeasedRun): Promise<boolean> {
+    const nowMs = this.#context.monotonicMs();
+    if (!this.#context.dialect().staleUploads || nowMs - this.#sweptMs < this.#sweepEveryMs) return true;
+    if (this.#context.state.timeMs() === undefined) return true;
+    // A sweep that fails waits for its next time, so that it can't hold up the rules.
+    this.#sweptMs = nowMs;
+    await abortStaleUploads(this.#context, () => mayWork(run));
+    return mayWork(run);
   }
 
   /** Returns where the bucket's pass begins or continues. Undefined if none is due. */
   async #dueFrom(bucket: LoadedBucket): Promise<DueBucket['progress'] | undefined> {
     const { state } = this.#context;
     const rules = digestOfRules(bucket);
-    const roundMs = this.#roundMs();
-    if (roundMs === undefined) return undefined;
     const stored = await lifecycleProgress.at(bucket.id).read(state);
     const before = stored !== undefined && bytesEqual(stored.rules, rules) ? stored : undefined;
+    // Versions beyond a number are due at once, so such rules run as often as the bucket's size allows.
+    const isByNumber = this.#context.lifecycleRules
+      .of(bucket)
+      .some(({ enabled, noncurrentExpiration }) => enabled && noncurrentExpiration?.days === 0);
+    const roundMs = this.#roundMs(
+      isByNumber ? Math.max(defaultTickMs, pausePerRowMs * (before?.expectedRows ?? 0)) : dayMs,
+    );
+    if (roundMs === undefined) return undefined;
     // Ignore a time far in the future: it was stored by a gateway with a wrong clock.
     const isDone = before !== undefined && before.place === undefined && before.roundMs >= roundMs;
     if (isDone && before.roundMs < roundMs + 2 * dayMs) return undefined;
@@ -144,12 +175,13 @@ export class LifecycleWorker extends EngineJob {
   /**
    * Returns the last midnight (UTC) that both the wall clock and the store's time have passed, because actions become
    * due only at midnight. Undefined if the store's time isn't known.
+   * @param stepMs returns the last multiple of this after that midnight instead
    */
-  #roundMs(): number | undefined {
+  #roundMs(stepMs: number): number | undefined {
     const storeMs = this.#context.state.timeMs();
     if (storeMs === undefined) return undefined;
-    const nowMs = Math.min(storeMs, this.#context.clock());
-    return this.#debugDayMs === undefined ? Math.floor(nowMs / dayMs) * dayMs : Math.floor(nowMs);
+    const nowMs = Math.floor(Math.min(storeMs, this.#context.clock()));
+    return this.#debugDayMs === undefined ? nowMs - ((nowMs % dayMs) % stepMs) : nowMs;
   }
 
   /** Deletes the progress of buckets that no longer exist or have no rules. */

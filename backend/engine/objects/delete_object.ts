@@ -9,7 +9,7 @@ import type { Operation } from '../../../s3db/database.ts';
 import { listedDamage } from '../content/damage_list.ts';
 import type { VersionRow } from '../rows/version_row.ts';
 import { refuse, type EngineContext } from '../context.ts';
-import { markDeleted, shownVersionId } from '../versions/current_version.ts';
+import { isPlainFolder, markDeleted, shownVersionId } from '../versions/current_version.ts';
 import { removesCurrent, type VersionChange } from '../versions/version_change.ts';
 import { checkKey } from '../object_keys.ts';
 import { isDeletedVersion, putTombstone, queueDeletion } from '../versions/deleted_versions.ts';
@@ -17,8 +17,17 @@ import { checkIdentity } from '../versions/insert_version.ts';
 import { checkRemovable, isLocked } from '../versions/object_lock.ts';
 import { checkDeletePreconditions } from './preconditions.ts';
 import { removeOnly, removeVersion } from '../versions/remove_version.ts';
-import { headOf, readTarget, readVersionTarget, unchanged, type Target } from '../versions/targets.ts';
+import {
+  headOf,
+  readRow,
+  readTarget,
+  readVersionTarget,
+  unchanged,
+  type Target,
+} from '../versions/targets.ts';
 import { NULL_VERSION, versioningOf } from '../versions/versioning.ts';
+import { isUnversioned, unversionedKeysOf } from '../../unversioned_keys.ts';
+import { versionKey } from '../rows/row_keys.ts';
 
 const nothing = { conditions: [], operations: [] };
 
@@ -80,14 +89,46 @@ async function hide(context: EngineContext, request: DeleteObjectRequest): Promi
   const isMissing = request.preconditions?.ifMatch !== undefined && target.current === undefined;
   checkDeletePreconditions(request.preconditions, isMissing ? undefined : head?.row);
   if (head === undefined && request.preconditions !== undefined) return { ...nothing, result: {} };
+  const unmarked = request.foreign === undefined ? await withoutMarker(context, request, target) : undefined;
+  if (unmarked !== undefined) return unmarked;
   const change = await markDeleted(context, target, request);
-  const shown = { versionId: NULL_VERSION, ...shownVersionId(change.row) };
   return {
     ...change,
     changes: [told(context, { request, target, change }, 'ObjectRemoved:DeleteMarkerCreated')],
     // A marker that hides and replaces nothing only adds a row, and there is no limit to their number.
     freesSpace: target.current !== undefined || change.growth.versions < 0,
-    result: { ...shown, deleteMarker: true },
+    result: answerOf(context, change.row),
+  };
+}
+
+/** Returns the deletion of a key in a versioned bucket, if it is one for which MinIO adds no marker. */
+async function withoutMarker(
+  context: EngineContext,
+  request: DeleteObjectRequest,
+  target: Target,
+): Promise<Proposal<ObjectDeleted> | undefined> {
+  const { current, marker } = target;
+  const bucket = target.bucket.row;
+  const hasNoMarkers =
+    isUnversioned(unversionedKeysOf(bucket), request.key) || isPlainFolder(context, target);
+  if (current === undefined) {
+    // In a pair, the object may be on its way from the other site, and only a marker would hide it.
+    if (!hasNoMarkers && (!context.dialect().noNeedlessMarkers || isPaired(bucket))) return undefined;
+    return { ...nothing, result: marker === undefined ? {} : answerOf(context, marker.row) };
+  }
+  if (!hasNoMarkers) return undefined;
+  if (current.row.versionId !== NULL_VERSION) return { ...nothing, result: {} };
+  // If the row is gone, the head has changed too, so the batch fails and all is read again.
+  const key = versionKey(bucket.name, { ...current.row, key: request.key });
+  const version = (await readRow(context, { table: 'versions', key })) ?? { ...current, key };
+  const change = await removeVersion(context, target, version);
+  return { ...change, changes: [told(context, { request, target, change })], freesSpace: true, result: {} };
+}
+
+function answerOf(context: EngineContext, row: VersionRow): ObjectDeleted {
+  return {
+    ...(context.dialect().terseDeletions ? shownVersionId(row) : { versionId: row.versionId }),
+    ...given({ deleteMarker: row.deleteMarker }),
   };
 }
 
@@ -97,22 +138,22 @@ async function remove(
 ): Promise<Proposal<ObjectDeleted>> {
   const target = await readVersionTarget(context, request);
   const { version } = target;
-  const answer = { versionId: request.versionId };
   checkDeletePreconditions(request.preconditions, version?.row);
-  if (version === undefined) return { ...nothing, result: answer };
+  if (version === undefined)
+    return { ...nothing, result: context.dialect().terseDeletions ? {} : { versionId: request.versionId } };
   checkRemovable(
     context,
     { key: request.key, row: version.row, bucket: target.bucket.row },
     request.bypassGovernance,
   );
   const change = await removeVersion(context, target, version);
-  const wasMarker = version.row.deleteMarker === true;
+  const staysHere = request.isForced === true && !isPaired(target.bucket.row);
   return {
     ...change,
-    operations: [...change.operations, ...(await deletionsOf(context, target, version.row))],
+    operations: [...change.operations, ...(staysHere ? [] : await deletionsOf(context, target, version.row))],
     changes: [told(context, { request, target, change })],
     freesSpace: true,
-    result: wasMarker ? { ...answer, deleteMarker: true } : answer,
+    result: answerOf(context, version.row),
   };
 }
 

@@ -41,6 +41,8 @@ export interface UploadRow {
   readonly storedMs?: number;
   /** Time of the key's newest version or delete marker when the upload began; 0 if there was none. */
   readonly newestMs?: number;
+  /** Whether replication or a migration writes the upload. They end it themselves, so it never counts as stale. */
+  readonly isForeign?: true;
   readonly storageClass: string;
   /** Checksum algorithm and type of the final object, chosen by the client or by default. */
   readonly checksum: { readonly algorithm: ChecksumAlgorithm; readonly type: ChecksumType };
@@ -114,6 +116,7 @@ export function decodeUpload(bytes: Uint8Array): UploadRow {
     metadata: metadataOf(fields.map('metadata')),
     initiatedMs: fields.integer('initiatedMs'),
     ...given({ storedMs, newestMs: fields.optionalInteger('newestMs') }),
+    ...(fields.has('isForeign') ? { isForeign: true } : {}),
     storageClass: fields.text('storageClass'),
     checksum: { algorithm: algorithmOf(checksum), type: typeOf(checksum) },
     checksumChosen: fields.boolean('checksumChosen'),

@@ -50,6 +50,7 @@ export async function createMultipartUpload(
       initiatedMs,
       ...storedAt(context, initiatedMs),
       newestMs: newest?.row.mtimeMs ?? 0,
+      ...(request.foreign === undefined ? {} : { isForeign: true }),
       storageClass,
       checksum,
       checksumChosen: request.checksum !== undefined,

@@ -15,7 +15,7 @@ import { dropVersion, type NewHead, type VersionChange, type VersionFields } fro
 import { headOf, readNull, unchanged, type Target } from './targets.ts';
 import { rowUnchanged } from '../read_bucket.ts';
 import { storedAt } from '../store_time.ts';
-import { NULL_VERSION, versioningOf } from './versioning.ts';
+import { NULL_VERSION, versioningOfKey } from './versioning.ts';
 
 export const STANDARD = 'STANDARD';
 
@@ -95,7 +95,10 @@ export async function replaceCurrent(
  */
 export async function keepDeleted(context: EngineContext, target: Target, change: NewHead): Promise<NewHead> {
   // Unless versioning is enabled, a marker would replace the `null` version.
-  if (change.head.versionId !== change.row.versionId || versioningOf(target.bucket.row) !== 'Enabled')
+  if (
+    change.head.versionId !== change.row.versionId ||
+    versioningOfKey(target.bucket.row, target.key) !== 'Enabled'
+  )
     return change;
   // A gateway of an earlier release would leave a newer replica below the marker.
   await context.requireFormat(5);
@@ -145,10 +148,13 @@ async function putOnTop(
   const nowMs = Math.floor(context.clock());
   const mtimeMs = newest === undefined ? nowMs : Math.max(nowMs, newest.mtimeMs + 1);
   const { id: bucketId, name: bucket } = target.bucket.row;
-  const enabled = versioningOf(target.bucket.row) === 'Enabled';
+  const fields = versionAt(mtimeMs);
+  const enabled =
+    versioningOfKey(target.bucket.row, target.key) === 'Enabled' &&
+    (fields.deleteMarker === true || !isPlainFolder(context, target));
   const replaced = enabled ? noVersion : await nullVersion(context, target);
   const { row, operations: entries } = queueNew(context, target, {
-    ...versionAt(mtimeMs),
+    ...fields,
     bucketId,
     mtimeMs,
     ...storedAt(context, mtimeMs),
@@ -172,6 +178,14 @@ async function putOnTop(
       ...entries,
     ],
   };
+}
+
+/** Returns whether the key is a folder that has only a `null` version, as in MinIO. One that has a history keeps it up. */
+export function isPlainFolder(context: EngineContext, target: Target): boolean {
+  if (!target.key.endsWith('/') || !context.dialect().unversionedFolders) return false;
+  const { settings } = target.bucket.row;
+  if (settings.has('object-lock') || settings.has('replication')) return false;
+  return (headOf(target)?.row.versionId ?? NULL_VERSION) === NULL_VERSION;
 }
 
 const noVersion = { conditions: [], operations: [], growth: { bytes: 0, versions: 0 } };

@@ -1,4 +1,5 @@
 import type { Bucket } from '../../backend.ts';
+import { isUnversioned, unversionedKeysOf } from '../../unversioned_keys.ts';
 
 /** S3's ID for a version that was written while versioning was not enabled. */
 export const NULL_VERSION = 'null';
@@ -14,4 +15,9 @@ export function versioningOf(bucket: Pick<Bucket, 'settings'>): Versioning {
   if (text === undefined) return 'Never';
   if (text === 'Enabled' || text === 'Suspended') return text;
   throw new Error(`a bucket's versioning is neither Enabled nor Suspended but ${text}`);
+}
+
+/** Returns the state by which a key is written: versioning is suspended for the keys that the bucket excludes. */
+export function versioningOfKey(bucket: Pick<Bucket, 'settings'>, key: string): Versioning {
+  return isUnversioned(unversionedKeysOf(bucket), key) ? 'Suspended' : versioningOf(bucket);
 }

@@ -29,6 +29,16 @@ test('a flag goes before the name with S3D_, and that before the one with MINIO_
   expect(read({ MINIO_BROWSER: 'off' }).consoleAddress.host).toBe('127.0.0.1');
 });
 
+test("the times for stale uploads are durations of Go, and 0 is MinIO's default", () => {
+  expect(
+    read({ MINIO_API_STALE_UPLOADS_EXPIRY: '0s', MINIO_API_STALE_UPLOADS_CLEANUP_INTERVAL: '1h0.5m1ms' }),
+  ).toMatchObject({
+    extra: { lifecycle: { stale_upload_expiry: '24h', stale_upload_interval: '3631s' } },
+    notices: [],
+  });
+  expect(() => read({ MINIO_API_STALE_UPLOADS_EXPIRY: '7d1h' })).toThrow('is no duration');
+});
+
 test('volumes are ranges of folders or of URLs, and the variable goes before the arguments', () => {
   expect(read({ MINIO_VOLUMES: '/a{1...2} /b' })).toMatchObject({
     volumes: { kind: 'folders', paths: ['/a1', '/a2', '/b'] },

@@ -19,6 +19,7 @@ import { readExtraConfig } from './extra_config.ts';
 import { withBrokers } from './notify_variables.ts';
 import { otherVariables } from './other_variables.ts';
 import { readPasswords } from './root_key.ts';
+import { withUploadExpiry } from './upload_variables.ts';
 import { isOff, Variables } from './variables.ts';
 
 /** Everything that the command line and the variables of `s3d server` say. */
@@ -67,7 +68,10 @@ export function readSettings(line: Line): ServerSettings {
       noRoom: variables.isOn('ACCEPT_NO_ROOM'),
       missingDisks: variables.isOn('ACCEPT_MISSING_DISKS'),
     },
-    extra: withBrokers(readExtraConfig(variables.get('EXTRA_CONFIG')), { variables, notices }),
+    extra: withBrokers(withUploadExpiry(readExtraConfig(variables.get('EXTRA_CONFIG')), variables), {
+      variables,
+      notices,
+    }),
     allowsSystemDisk: variables.isOn('ALLOW_SYSTEM_DISK'),
     logLevel: variables.get('LOG_LEVEL')?.value,
   };

@@ -16,6 +16,7 @@ import { readDocument } from '../../xml/documents.ts';
 import type { XmlElement } from '../../xml/read.ts';
 import { grantsOf } from '../../settings/acl.ts';
 import { checkAclGoesWith } from '../../settings/ownership.ts';
+import { isForced } from '../../minio/forced_deletion.ts';
 
 const maxXmlBytes = 64 * 1024;
 
@@ -36,14 +37,15 @@ export const createBucket: Operation = {
     const settings = await headerSettings(call, owner);
     if (requestTags !== undefined) settings.set('tagging', JSON.stringify([...requestTags]));
     const { backend, region } = call.services;
+    const mayExist = isForced(call, 'x-minio-force-create') || region === 'us-east-1';
     try {
       await backend.createBucket({ bucket: call.bucket, owner, region, settings });
     } catch (error) {
       // In us-east-1, S3 accepts the creation of a bucket that the caller already owns.
       const again = error instanceof BackendError && error.code === 'BucketAlreadyOwnedByYou';
-      if (!again || region !== 'us-east-1') throw error;
+      if (!again || !mayExist) throw error;
     }
-    if (region === 'us-east-1' && settings.has('object-lock')) await requireLock(call);
+    if (mayExist && settings.has('object-lock')) await requireLock(call);
     return emptyReply(200, { location: `/${encodeURIComponent(call.bucket)}` });
   },
 };

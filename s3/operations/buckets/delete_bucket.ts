@@ -1,12 +1,14 @@
 import { emptyReply } from '../../http/reply.ts';
 import type { Operation } from '../../operation.ts';
 import { bucketRequest } from '../../request/bucket_request.ts';
+import { forceDeleteBucket, isForced } from '../../minio/forced_deletion.ts';
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_DeleteBucket.html */
 export const deleteBucket: Operation = {
   name: 'DeleteBucket',
   async handle(call) {
-    await call.services.backend.deleteBucket(bucketRequest(call, 's3:DeleteBucket'));
+    if (isForced(call, 'x-minio-force-delete')) await forceDeleteBucket(call);
+    else await call.services.backend.deleteBucket(bucketRequest(call, 's3:DeleteBucket'));
     return emptyReply(204);
   },
 };

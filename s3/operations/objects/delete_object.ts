@@ -11,6 +11,7 @@ import { bypass, checkingBypass } from './object_lock.ts';
 import { originOf } from '../../request/origin.ts';
 import { numberHeader, versionId } from '../../request/parameters.ts';
 import { httpDate, writePreconditions } from '../../request/preconditions.ts';
+import { forceDeleteObject, isForced, refuseForceUnderLock } from '../../minio/forced_deletion.ts';
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_DeleteObject.html */
 export const deleteObject: Operation = {
@@ -28,17 +29,29 @@ export const deleteObject: Operation = {
     }
     const mayDelete = authorize(call, version === undefined ? 's3:DeleteObject' : 's3:DeleteObjectVersion');
     const check = checkingBypass(call, authorizeConditional(call, mayDelete, { preconditions }));
+    const replica = replicaRequest(call, { authorize: check });
+    if (isForced(call, 'x-minio-force-delete')) {
+      if (version === undefined) {
+        if (preconditions !== undefined || replica !== undefined)
+          throw new S3Error('NotImplemented', "A forced deletion can't have conditions or be a replica.");
+        await forceDeleteObject(call);
+        return emptyReply(204);
+      }
+      if (call.services.dialect().strictForcedDeletions)
+        refuseForceUnderLock(await call.services.backend.headBucket({ ...request, authorize: mayDelete }));
+    }
     const deleted = await call.services.backend.deleteObject({
       ...request,
       authorize: check,
-      ...replicaRequest(call, { authorize: check }),
+      ...replica,
       ...given({ versionId: version }),
       ...bypass(call),
       ...given({ preconditions }),
     });
     const headers: Record<string, string> = {};
     if (deleted.versionId !== undefined) headers['x-amz-version-id'] = deleted.versionId;
-    if (deleted.deleteMarker === true) headers['x-amz-delete-marker'] = 'true';
+    if (deleted.deleteMarker === true && deleted.versionId !== undefined)
+      headers['x-amz-delete-marker'] = 'true';
     return emptyReply(204, headers);
   },
 };

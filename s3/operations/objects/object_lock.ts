@@ -91,7 +91,7 @@ export function bypass(call: Call, subject: AccessSubject = {}) {
  * send the header to all of them.
  */
 export function checkingBypass(call: Call, check: Authorize): Authorize {
-  if (!asksForBypass(call.headers)) return check;
+  if (!asksForBypass(call.headers) || call.services.dialect().idleBypass) return check;
   return (bucket, object, upload) => {
     check(bucket, object, upload);
     if (lockConfigurationOf(bucket) !== undefined) return;
