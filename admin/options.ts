@@ -8,6 +8,7 @@ import type { PayloadCheck } from '../auth/request.ts';
 import type { Backend, Owner } from '../backend/backend.ts';
 import type { Tiers } from '../backend/engine/tiers/tiers.ts';
 import type { Usage } from '../backend/state/usage_rows.ts';
+import type { Dialect } from '../base/dialect/dialect.ts';
 import type { Logger } from '../base/logger.ts';
 import type { LoginThrottle } from '../base/http/login_throttle.ts';
 import type { Directory } from '../iam/store/directory.ts';
@@ -44,6 +45,8 @@ export interface AdminOptions {
   readonly allowsExampleKeys?: boolean | undefined;
   /** Returns the present providers and their claims, for warnings about policies. */
   readonly signIn?: (() => SignInFacts) | undefined;
+  /** Returns the store's dialect. Default: `aws`. */
+  readonly dialect?: (() => Dialect) | undefined;
   readonly policySurvey?: PolicySurvey | undefined;
   /** Overview, background work, usage and inspection. If absent, there are no routes for them. */
   readonly maintenance?: Maintenance | undefined;
@@ -131,6 +134,7 @@ export type AdminEnv = {
   Variables: {
     owner: Owner;
     credential: Credential;
+    dialect: Dialect | undefined;
     /** Time of the request's signature. Undefined for Basic credentials and sessions. */
     signedAtMs: number | undefined;
     payload: PayloadCheck;

@@ -21,6 +21,8 @@ export interface Credential {
   readonly isOfAdmin?: boolean;
   /** True if everybody knows the secret, so that it proves something only from private networks. */
   readonly isPrivateOnly?: true;
+  /** Present for a service-account key. It belongs to a user, or to a key of the config. */
+  readonly serviceKeyOf?: 'user' | 'config';
   /** True for the key of the other site of a pair. */
   readonly isSite?: true;
   /** Default: the user `displayName` of the account, without a path. */

@@ -1,5 +1,5 @@
 /** The port through which the S3 listener hands over the calls of MinIO's admin API. All is plain data, so it can pass between threads. */
-import type { TlsSession } from '../base/http/request_client.ts';
+import type { TlsSession, RequestClient } from '../base/http/request_client.ts';
 import type { Credential } from './credentials.ts';
 import type { SignedRequest } from './request.ts';
 
@@ -8,6 +8,7 @@ export interface MinioAdminRequest extends Omit<SignedRequest, 'headers'> {
   readonly headers: readonly (readonly [name: string, values: readonly string[]])[];
   /** Address of the client, if it is known. */
   readonly client: string | undefined;
+  readonly claimedAddresses?: RequestClient['claimedAddresses'];
   /** Whether it is known to come from a private network. */
   readonly isPrivate?: boolean;
   /** Whether the client uses TLS, to this server or to a trusted proxy. */

@@ -1,4 +1,5 @@
 /** The port through which the S3 listener hands over the calls of IAM and STS, which use AWS's Query protocol. */
+import type { RequestClient } from '../base/http/request_client.ts';
 import type { PrivateCheck } from './example_keys.ts';
 import type { Authenticated, SignedRequest } from './request.ts';
 
@@ -6,6 +7,7 @@ export interface QueryRequest extends SignedRequest {
   readonly requestId: string;
   /** Address of the client, if it is known. */
   readonly client: string | undefined;
+  readonly claimedAddresses?: RequestClient['claimedAddresses'];
   readonly isPrivate?: PrivateCheck | undefined;
   /** Whether the client uses TLS, to this server or to a trusted proxy. */
   readonly isSecure: boolean;

@@ -13,6 +13,7 @@ import type { RateLimiter } from '../backend/rate_limits/rate_limiter.ts';
 import { endOfTurn } from '../base/async/end_of_turn.ts';
 import { refuseBeforeBody } from './access/early_refusal.ts';
 import { accessPolicies } from './access/condition_keys.ts';
+import { hidingMissingBucket } from './access/missing_bucket.ts';
 import { CorsRules } from './cors/rules.ts';
 import type { Call, Exchange, S3Env, RequestLog, Services } from './exchange.ts';
 import { Query } from './http/query.ts';
@@ -211,12 +212,19 @@ export function createS3App(options: S3AppOptions): S3App {
     });
     const isOwn = c.env.isSignedHere === true || c.env.translated !== undefined;
     const call = callOf(exchange, { services, reserveMemory, isOwn });
-    await refuseBeforeBody(call);
-    refuseUnsupportedFeatures(call);
-    refuseMissingExtensions(call);
-    // An archive is read and written at once, and may be far larger than its body.
-    await (isSnowball(call) ? reserveMemory('copy', Infinity) : reserveForRequest(exchange, call));
-    return answerer.answer(c, pacedReply(exchange, await (extensionOf(call) ?? operation.handle)(call)));
+    try {
+      await refuseBeforeBody(call);
+      refuseUnsupportedFeatures(call);
+      refuseMissingExtensions(call);
+      // An archive is read and written at once, and may be far larger than its body.
+      await (isSnowball(call) ? reserveMemory('copy', Infinity) : reserveForRequest(exchange, call));
+      return await answerer.answer(
+        c,
+        pacedReply(exchange, await (extensionOf(call) ?? operation.handle)(call)),
+      );
+    } catch (error) {
+      throw hidingMissingBucket(call, error);
+    }
   });
   app.onError((error, c) => answerer.answerError(c, error));
   return app;
@@ -246,6 +254,7 @@ function callOf(
     scheme: exchange.scheme,
     tls: exchange.tls,
     remoteAddress: exchange.remoteAddress,
+    claimedAddresses: exchange.claimedAddresses,
     isPrivate: exchange.isPrivate,
     headers: exchange.headers,
     query,

@@ -21,7 +21,8 @@ import { hasDocuments, isUnrestricted } from '../auth/policy/reach.ts';
 import { grantsPermission } from './access/acl.ts';
 import { bucketAcl, hasAcls } from './access/bucket_access.ts';
 import { conditionValues, type BucketFacts } from './access/condition_keys.ts';
-import { decide, type Decision } from './access/decide.ts';
+import { decide, type Decision, answerOf, type AccessQuestion } from './access/decide.ts';
+import { withMinioView } from './access/minio_view.ts';
 import { isOtherSite, refuseIfFenced } from './access/paired_sites.ts';
 import { policySteps } from './access/policy_steps.ts';
 import { S3Error } from './errors.ts';
@@ -49,41 +50,58 @@ export interface AccessSubject {
   readonly ifMatch?: string | undefined;
 }
 
-function decisionOn(
+interface Where {
+  readonly bucket: Bucket;
+  readonly object: ExistingObject | undefined;
+  readonly upload?: ExistingUpload | undefined;
+  readonly subject: AccessSubject;
+}
+
+function decisionOn(call: AccessCall, action: string, where: Where): Decision {
+  return decide(questionOf(call, action, where), call.services.policies);
+}
+
+function questionOf(
   call: AccessCall,
   action: string,
-  where: {
-    readonly bucket: Bucket;
-    readonly object: ExistingObject | undefined;
-    readonly upload?: ExistingUpload | undefined;
-    readonly subject: AccessSubject;
-  },
-): Decision {
+  { bucket, object, upload, subject }: Where,
+): AccessQuestion {
   const { caller, services } = call;
-  const { bucket, object, upload, subject } = where;
-  return decide(
-    {
-      credential: caller.kind === 'signed' ? caller.credential : undefined,
-      action,
-      bucket,
-      key: subject.key ?? call.key,
-      object,
-      isNew: subject.isNew,
-      steps: policySteps(call.access),
-      values: conditionValues(call, {
-        action,
-        bucket,
-        object,
-        versionId: 'versionId' in subject ? subject.versionId : call.query.get('versionId'),
-        prefix: subject.prefix ?? call.query.get('prefix'),
-        requestTags: subject.requestTags ?? upload?.tags,
-        requestLock: subject.requestLock ?? upload?.lock,
-        ifMatch: 'ifMatch' in subject ? subject.ifMatch : call.headers.get('if-match'),
-        upload,
-      }),
-    },
-    services.policies,
-  );
+  const dialect = services.dialect();
+  const usual = conditionValues(call, {
+    action,
+    bucket,
+    object,
+    versionId: 'versionId' in subject ? subject.versionId : call.query.get('versionId'),
+    prefix: subject.prefix ?? call.query.get('prefix'),
+    requestTags: subject.requestTags ?? upload?.tags,
+    requestLock: subject.requestLock ?? upload?.lock,
+    ifMatch: 'ifMatch' in subject ? subject.ifMatch : call.headers.get('if-match'),
+    upload,
+  });
+  const [values, minioView] = dialect.policyMeaning ? withMinioView(call, usual) : [usual];
+  return {
+    credential: caller.kind === 'signed' ? caller.credential : undefined,
+    action,
+    bucket,
+    key: subject.key ?? call.key,
+    object,
+    isNew: subject.isNew,
+    steps: policySteps(call.access),
+    values,
+    minioView,
+    dialect,
+  };
+}
+
+/** Returns whether a Deny forbids an action on a bucket. */
+export function isDenied(
+  call: AccessCall,
+  action: string,
+  where: Pick<Where, 'bucket' | 'subject'>,
+): boolean {
+  const question = questionOf(call, action, { ...where, object: undefined });
+  return answerOf(question, call.services.policies).decision === 'explicitDeny';
 }
 
 /**
@@ -177,6 +195,7 @@ export function authorizeConditional(
 ): Authorize {
   const { ifMatch = [], ifNoneMatch = [] } = write.preconditions ?? {};
   if ([...ifMatch, ...ifNoneMatch].every((etag) => etag === '*')) return check;
+  if (call.services.dialect().plainWriteRights) return check;
   const { subject = {} } = write;
   const version = 'versionId' in subject ? subject.versionId : call.query.get('versionId');
   const mayRead = authorize(call, version === undefined ? 's3:GetObject' : 's3:GetObjectVersion', subject);
@@ -198,6 +217,8 @@ function authorizing(
   const { action, subject } = asked;
   const expectedOwner = call.headers.get(asked.ownerHeader);
   const isSite = isOtherSite(call.caller);
+  call.access[asked.ownerHeader === sourceOwnerHeader ? 'allowsSource' : 'allowsTarget'] ??= (bucket) =>
+    isPermitted(call, action, [bucket], subject);
   return (bucket, object, upload) => {
     if (asked.ownerHeader === sourceOwnerHeader) {
       call.access.source = { bucket, key: subject.key ?? '', versionId: subject.versionId };
@@ -226,12 +247,9 @@ export async function readingObject<T extends object>(
   read: (authorize: Authorize) => Promise<T>,
 ): Promise<T> {
   const checks = actions.map((action) => authorize(call, action));
+  const { missingThings } = call.services.dialect();
   const mayList = (bucket: Bucket): boolean =>
-    decisionOn(call, 's3:ListBucket', {
-      bucket,
-      object: undefined,
-      subject: { key: '', prefix: call.key },
-    }) !== 'refused';
+    isPermitted(call, 's3:ListBucket', [bucket], { key: '', prefix: call.key });
   let seen: Bucket | undefined;
   let denied: S3Error | undefined;
   try {
@@ -241,7 +259,7 @@ export async function readingObject<T extends object>(
       try {
         for (const check of checks) check(bucket, object);
       } catch (error) {
-        if (object !== undefined || !isAccessDenied(error) || !mayList(bucket)) throw error;
+        if (missingThings || object !== undefined || !isAccessDenied(error) || !mayList(bucket)) throw error;
         // The object seems to be missing, and this caller may know that. The backend will report it.
         denied = error;
       }
@@ -250,9 +268,10 @@ export async function readingObject<T extends object>(
     if ('body' in answer) await endStream(answer.body as AsyncIterable<Uint8Array>);
   } catch (error) {
     const missing = isMissing(error);
-    // A website tells visitors that a page is missing if they could have read it.
-    const isWebsite = call.operation === 'WebsiteGetObject';
-    if (missing && !isWebsite && seen !== undefined && !mayList(seen)) throw accessDenied();
+    // A website tells visitors that a page is missing if they could have read it, and so does MinIO.
+    const tellsReaders =
+      call.operation === 'WebsiteGetObject' || (missingThings && call.operation !== 'GetObjectAttributes');
+    if (missing && !tellsReaders && seen !== undefined && !mayList(seen)) throw accessDenied();
     if (missing || denied === undefined) throw error;
   }
   throw denied;
@@ -267,7 +286,7 @@ export async function copyingObject<T>(call: Call, copying: Promise<T>): Promise
     return await copying;
   } catch (error) {
     const { source } = call.access;
-    if (source === undefined || !isMissing(error)) throw error;
+    if (source === undefined || !isMissing(error) || call.services.dialect().missingThings) throw error;
     const subject = { key: '', versionId: undefined, prefix: source.key };
     const mayList = decisionOn(call, 's3:ListBucket', { bucket: source.bucket, object: undefined, subject });
     throw mayList === 'refused' ? accessDenied() : error;
@@ -292,7 +311,7 @@ export function requireGrant(call: AccessCall, action: string, bucket: string): 
  * Returns whether the caller's own policies allow an action on a resource that has no policy.
  * @throws S3Error AccessDenied for an anonymous caller
  */
-function hasOwnRight(call: AccessCall, action: string, resource: string): boolean {
+export function hasOwnRight(call: AccessCall, action: string, resource: string): boolean {
   return ownDecision(call, { action, resource, owner: signedOwner(call) }) === 'allowed';
 }
 
@@ -315,6 +334,7 @@ export function ownDecision(
     action,
     resource,
     resourceAccount: owner.id,
+    dialect: call.services.dialect(),
     steps: policySteps(call.access),
     values: minioAction === undefined ? values : (key) => keyValues({ minioAction })(key) ?? values(key),
   }).decision;

@@ -103,6 +103,7 @@ export interface Call {
   readonly tls: TlsSession | undefined;
   /** Address of the client; undefined if the app is called in process, or if a trusted proxy doesn't know it. */
   readonly remoteAddress: string | undefined;
+  readonly claimedAddresses?: RequestClient['claimedAddresses'];
   readonly isPrivate?: PrivateCheck | undefined;
   readonly headers: RequestHeaders;
   readonly query: Query;
@@ -137,12 +138,13 @@ export type AccessCall = Pick<
   | 'scheme'
   | 'tls'
   | 'remoteAddress'
+  | 'claimedAddresses'
   | 'headers'
   | 'query'
   | 'key'
   | 'caller'
   | 'access'
-> & { readonly services: Pick<Services, 'policies' | 'region' | 'clock'> };
+> & { readonly services: Pick<Services, 'policies' | 'region' | 'clock' | 'dialect'> };
 
 /** The rate limits of tenants, for one request. */
 export interface RequestRates {
@@ -175,6 +177,9 @@ export interface AccessNotes {
   rates?: RequestRates;
   /** Bucket of the request, as it was when access was decided. */
   bucket?: Bucket;
+  /** The first checks for the request's bucket and for the source of a copy, in case that bucket is missing. */
+  allowsTarget?: (bucket: Bucket) => boolean;
+  allowsSource?: (bucket: Bucket) => boolean;
   /** Whether only an ACL allowed the request. */
   aclRequired?: boolean;
   /** Key and signer of a form, which has them in its body. */
@@ -199,6 +204,7 @@ export interface Exchange {
   readonly scheme: string;
   readonly tls: TlsSession | undefined;
   readonly remoteAddress: string | undefined;
+  readonly claimedAddresses?: RequestClient['claimedAddresses'];
   readonly isPrivate?: PrivateCheck | undefined;
   headers: RequestHeaders;
   readonly body: ClientBody;

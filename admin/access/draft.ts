@@ -1,6 +1,7 @@
 import type { Credential } from '../../auth/credentials.ts';
 import { PolicyError } from '../../auth/errors.ts';
 import { checkDocument, type Simulation } from '../../auth/policy/access.ts';
+import type { Dialect } from '../../base/dialect/dialect.ts';
 import { invalidParameter } from '../http/validation.ts';
 import type { Draft } from './api.ts';
 
@@ -8,10 +9,11 @@ import type { Draft } from './api.ts';
 export function withDraft(
   credential: Credential,
   draft: Draft | undefined,
+  dialect: Dialect | undefined,
 ): Pick<Simulation, 'credential' | 'bucketPolicy'> {
   if (draft?.kind !== 'identity') return { credential, bucketPolicy: draft?.document };
   try {
-    checkDocument(draft.document, 'identity');
+    checkDocument(draft.document, 'identity', dialect);
   } catch (error) {
     throw error instanceof PolicyError ? invalidParameter('draft', error.message) : error;
   }

@@ -15,6 +15,8 @@ const bucketsAtOnce = 8;
 const cacheBytes = 32 * 1024 ** 2;
 /** Time after which the analysis lets requests have the thread. */
 const turnMs = 5;
+/** Stands among the cached parts of a policy for `needsProxy`. */
+const onAddress: IdlePart = { message: '', opensAccess: false };
 
 interface IdlePolicies {
   count: number;
@@ -27,6 +29,8 @@ export interface Survey {
   readonly open: IdlePolicies;
   /** Policies that have only other parts without effect. */
   readonly harmless: IdlePolicies;
+  /** Whether a policy tests addresses that no trusted proxy confirms. */
+  needsProxy?: true;
   /** Number of the buckets and documents that it had to read. */
   reads: number;
 }
@@ -102,7 +106,9 @@ export class PolicySurvey {
       await nextTurn();
       this.#turnEndMs = performance.now() + turnMs;
     }
-    const parts = idleParts(text, use);
+    const { dialect, trustsProxies = false } = use.signIn ?? {};
+    const needsProxy = dialect?.forwardedAddresses === true && !trustsProxies && /"aws:SourceIp"/i.test(text);
+    const parts = [...idleParts(text, use), ...(needsProxy ? [onAddress] : [])];
     this.#parts.set(key, parts);
     return parts;
   }
@@ -112,7 +118,9 @@ function cacheKey(content: string | Uint8Array, use: PolicyUse): string {
   return hash('sha256', JSON.stringify(use) + hash('sha256', content), 'base64');
 }
 
-function add(survey: Survey, source: string, parts: readonly IdlePart[]): void {
+function add(survey: Survey, source: string, found: readonly IdlePart[]): void {
+  if (found.includes(onAddress)) survey.needsProxy = true;
+  const parts = found.filter((part) => part !== onAddress);
   if (parts.length === 0) return;
   const policies = parts.some(({ opensAccess }) => opensAccess) ? survey.open : survey.harmless;
   policies.count += 1;

@@ -27,6 +27,7 @@ export function accessRoutes({
   backend,
   region,
   policySurvey,
+  dialect,
 }: AdminOptions): Hono<AdminEnv> {
   const router = new Router(api);
   router.serve('POST /access/check', async ({ body: { mend, marker } }, c) => {
@@ -48,7 +49,7 @@ export function accessRoutes({
   });
   if (access === undefined || directory === undefined) return router;
   const { configured, clock } = access;
-  const explain = accessExplainer({ backend, region, clock });
+  const explain = accessExplainer({ backend, region, clock, dialect });
 
   router.serve('POST /access/explain', async ({ body }, c) => {
     const action = body.action.toLowerCase();
@@ -67,7 +68,7 @@ export function accessRoutes({
     );
     const resourceAccount = /^arn:aws:(?:iam|sts)::([^:]+):/.exec(resource)?.[1];
     const explanation = await explain({
-      ...withDraft(credential, body.draft),
+      ...withDraft(credential, body.draft, c.var.dialect),
       ...{ action, resource, trustPolicy, withUnmetConditions: true },
       resourceAccount:
         resourceAccount === undefined || resourceAccount === 'aws' ? credential.accountId : resourceAccount,

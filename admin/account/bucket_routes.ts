@@ -33,7 +33,13 @@ export function accountBucketRoutes(options: AdminOptions): Hono<AdminEnv> {
     const after = query.marker === undefined ? undefined : bucketOfMarker(query.marker, sealer);
     const view = new BucketView(c, { ...options, amounts: await readAmounts() });
     const buckets: AccountBucket[] = [];
-    const page = { buckets, may_create: mayBeGrantedAnywhere(c.var.credential, 's3:createbucket') };
+    const page = {
+      buckets,
+      may_create: mayBeGrantedAnywhere(c.var.credential, {
+        action: 's3:createbucket',
+        dialect: c.var.dialect,
+      }),
+    };
     const endMs = performance.now() + pageMs;
     let pauseMs = 0;
     let last: string | undefined;

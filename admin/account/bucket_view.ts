@@ -10,7 +10,9 @@ import { bucketPolicies, CallerRights } from './caller_rights.ts';
 import { placeAt, PlaceFinder } from './places.ts';
 
 export type Amounts = ReadonlyMap<string, { readonly bytes: number; readonly versions: number }>;
-type Options = Pick<AdminOptions, 'region' | 'access' | 'maintenance'> & { readonly amounts: Amounts };
+type Options = Pick<AdminOptions, 'region' | 'access' | 'dialect' | 'maintenance'> & {
+  readonly amounts: Amounts;
+};
 
 const objectActions = ['s3:listbucket', 's3:getobject', 's3:putobject'];
 const settingActions = ['s3:GetBucketVersioning', 's3:GetBucketPolicy'];
@@ -26,7 +28,7 @@ export class BucketView {
   constructor(c: Context<AdminEnv>, options: Options) {
     this.#c = c;
     this.#options = options;
-    this.#finder = new PlaceFinder(c.var.credential);
+    this.#finder = new PlaceFinder(c.var.credential, c.var.dialect);
     this.#listsAll = new CallerRights(c, options).mayListAllBuckets();
   }
 
@@ -51,14 +53,14 @@ export class BucketView {
   }
 
   #accessTo(bucket: Bucket): Access {
-    const { credential } = this.#c.var;
+    const { credential, dialect } = this.#c.var;
     const rights = new CallerRights(this.#c, this.#options);
     try {
       const places = this.#finder.find(bucket, rights);
       const seesSettings =
         places.length > 0 || settingActions.some((action) => rights.allows(action, bucket));
       const isGranted = objectActions.some((action) =>
-        mayBeGranted(credential, { action, bucket: bucket.name }),
+        mayBeGranted(credential, { action, bucket: bucket.name, dialect }),
       );
       const exceedsPublic = (): boolean => {
         const anonymous = this.#anonymous();
@@ -103,7 +105,7 @@ export class BucketView {
     const isServed = maintenance?.servedBuckets.includes(name) === true;
     const { bytes = 0, versions = 0 } = amounts.get(name) ?? {};
     const versioning = settings.get('versioning');
-    const isPublic = access.seesSettings && isPublicBucket(bucket, bucketPolicies);
+    const isPublic = access.seesSettings && isPublicBucket(bucket, bucketPolicies, this.#c.var.dialect);
     return {
       name,
       created: new Date(bucket.createdMs).toISOString(),

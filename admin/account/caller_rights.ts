@@ -1,7 +1,9 @@
 import type { Context } from 'hono';
 import type { Authorize, Bucket } from '../../backend/backend.ts';
 import { BackendError } from '../../backend/errors.ts';
-import { requestClient, type RequestClient } from '../../base/http/request_client.ts';
+import { dialects } from '../../base/dialect/dialect.ts';
+import { claimingClient } from '../../base/http/proxy/claimed_addresses.ts';
+import type { RequestClient } from '../../base/http/request_client.ts';
 import { accessPolicies } from '../../s3/access/condition_keys.ts';
 import { isPermitted, requireGrant, type AccessSubject } from '../../s3/authorization.ts';
 import { S3Error } from '../../s3/errors.ts';
@@ -23,7 +25,7 @@ interface Asker extends Pick<AdminEnv['Variables'], 'credential' | 'owner' | 'si
 
 function askerOf(c: Context<AdminEnv>): Asker {
   const { credential, owner, signedAtMs } = c.var;
-  const client = requestClient(c.env.incoming);
+  const client = claimingClient(c.env.incoming);
   return {
     credential,
     owner,
@@ -44,13 +46,13 @@ export class CallerRights {
   /** @param options.isAnonymous decides as if the same client had sent no credentials */
   constructor(
     c: Context<AdminEnv> | Asker,
-    options: Pick<AdminOptions, 'region' | 'access'> & { readonly isAnonymous?: true },
+    options: Pick<AdminOptions, 'region' | 'access' | 'dialect'> & { readonly isAnonymous?: true },
   ) {
-    const { region, access, isAnonymous = false } = options;
+    const { region, access, isAnonymous = false, dialect = () => dialects.aws } = options;
     const clock = access?.clock ?? Date.now;
     const asker = 'credential' in c ? c : askerOf(c);
     const { credential, owner, signedAtMs = clock(), method } = asker;
-    const { address, scheme, tls } = asker.client;
+    const { address, claimedAddresses, scheme, tls } = asker.client;
     // Headers of S3 have no effect on these routes, so they must not meet a condition.
     const headers = ['user-agent', 'referer'].flatMap((name) => {
       const value = asker.header(name);
@@ -58,11 +60,11 @@ export class CallerRights {
     });
     this.#call = {
       ...{ operation: '', method, key: '', query: Query.empty, access: {} },
-      ...{ scheme, tls, remoteAddress: address, headers: RequestHeaders.fromRaw(headers) },
+      ...{ scheme, tls, remoteAddress: address, claimedAddresses, headers: RequestHeaders.fromRaw(headers) },
       caller: isAnonymous
         ? { kind: 'anonymous' }
         : { kind: 'signed', credential, owner, presigned: false, authType: 'REST-HEADER', signedAtMs },
-      services: { policies: bucketPolicies, region, clock },
+      services: { policies: bucketPolicies, region, clock, dialect },
     };
   }
 

@@ -8,6 +8,7 @@ import { principalOf } from '../../auth/policy/identity.ts';
 import { s3Arn } from '../../auth/policy/own_rights.ts';
 import { literalParts } from '../../auth/policy/pattern.ts';
 import type { Bucket } from '../../backend/backend.ts';
+import type { Dialect } from '../../base/dialect/dialect.ts';
 import type { BucketPlace } from './buckets_api.ts';
 import { bucketPolicies, type CallerRights } from './caller_rights.ts';
 
@@ -28,11 +29,13 @@ export class PlaceFinder {
   readonly #credential: Credential;
   readonly #own: readonly Candidate[];
 
-  constructor(credential: Credential) {
+  constructor(credential: Credential, dialect?: Dialect) {
     const { policies = [], limits = [] } = credential;
     this.#credential = credential;
     this.#own = [...policies, ...limits.flatMap((limit) => limit.policies)].flatMap(({ rights }) =>
-      typeof rights === 'string' ? candidatesOf(compiledDocument(rights, 'identity'), credential) : [],
+      typeof rights === 'string'
+        ? candidatesOf(compiledDocument(rights, 'identity', dialect), credential)
+        : [],
     );
   }
 

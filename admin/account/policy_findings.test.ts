@@ -38,7 +38,7 @@ test("a bucket policy's mistakes are named, and a public statement gets a warnin
   const open = { ...read, Principal: '*' };
   const wrong = [{ Action: ['s3:GetObjct'] }, { Resource: 'arn:aws:s3:::other/*' }, {}];
   expect(found(documentOf(...wrong.map((part) => ({ ...open, ...part }))), 'bucket')).toEqual([
-    expect.stringMatching(/^error at "s3:GetObjct" Policy has invalid action: .*did you mean/),
+    expect.stringMatching(/^error at "s3:GetObjct" Policy has invalid action - s3:GetObjct: .*did you mean/),
     expect.stringMatching(/^error at "Resource": .* it must be arn:aws:s3:::photos /),
     expect.stringMatching(/^warning at "Principal": .* public/),
   ]);

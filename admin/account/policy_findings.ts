@@ -18,7 +18,7 @@ type Fields = Readonly<Record<string, unknown>>;
 
 export function policyFindings(draft: PolicyDraft, signIn?: SignInFacts): PolicyFinding[] {
   const { document } = draft;
-  const refusal = refusalOf(draft);
+  const refusal = refusalOf(draft, signIn);
   if (refusal !== undefined && Buffer.byteLength(document) > maxPolicyBytes)
     return [{ severity: 'error', line: 1, message: refusal }];
   const lines = document.split('\n');
@@ -39,7 +39,7 @@ export function policyFindings(draft: PolicyDraft, signIn?: SignInFacts): Policy
     .flatMap((statement, at) => {
       const range = { from: spans[at]?.start.line ?? 1, to: spans[at]?.end.line ?? lines.length };
       const version = Version === '2012-10-17' ? { Version } : {};
-      const alone = { ...draft, document: JSON.stringify({ ...version, Statement: statement }) };
+      const alone = { ...draft, document: JSON.stringify({ ...version, Statement: [statement] }) };
       return Iterator.from(remarksOn(statement, alone, signIn)).map((remark) => ({
         ...remark,
         line: lineOf(remark.message, { lines, ...range }),
@@ -57,10 +57,13 @@ export function policyFindings(draft: PolicyDraft, signIn?: SignInFacts): Policy
   return findings.sort((a, b) => a.line - b.line);
 }
 
-function refusalOf({ kind, document, bucket = '' }: PolicyDraft): string | undefined {
+function refusalOf(
+  { kind, document, bucket = '' }: PolicyDraft,
+  signIn: SignInFacts | undefined,
+): string | undefined {
   try {
-    if (kind === 'bucket') accessPolicies().read(document, bucket);
-    else checkDocument(document, kind);
+    if (kind === 'bucket') accessPolicies().read(document, bucket, signIn?.dialect);
+    else checkDocument(document, kind, signIn?.dialect);
     return undefined;
   } catch (error) {
     if (!(error instanceof PolicyError)) throw error;
@@ -75,13 +78,14 @@ function withoutPlace(message: string): string {
 /** @param alone a policy that has only this statement */
 function remarksOn(statement: Fields, alone: PolicyDraft, signIn: SignInFacts | undefined): Remark[] {
   const { kind, document, bucket = '' } = alone;
-  const refusal = refusalOf(alone);
+  const refusal = refusalOf(alone, signIn);
   if (refusal !== undefined) {
     const advice = kind === 'bucket' ? bucketAdvice(refusal, { statement, bucket }) : undefined;
     const message = withoutPlace(refusal);
     return [{ severity: 'error', message: advice === undefined ? message : `${message}: ${advice}` }];
   }
-  const isPublic = kind === 'bucket' && isPublicPolicy(accessPolicies().read(document, bucket));
+  const isPublic =
+    kind === 'bucket' && isPublicPolicy(accessPolicies().read(document, bucket, signIn?.dialect));
   return [
     ...(isPublic
       ? ['This Principal makes the bucket public: the statement allows everybody, even without a key']
@@ -99,10 +103,10 @@ function bucketAdvice(
 ): string | undefined {
   const arn = `arn:aws:s3:::${bucket}`;
   if (refusal.startsWith('Invalid effect')) return 'write "Allow" or "Deny", in this spelling';
-  if (refusal.endsWith('invalid resource')) return `it must be ${arn} or begin with ${arn}/`;
+  if (refusal.includes('has invalid resource')) return `it must be ${arn} or begin with ${arn}/`;
   if (refusal.startsWith('Action does not apply'))
     return `objects need a resource such as ${arn}/*, and the bucket itself needs ${arn}`;
-  if (!refusal.endsWith('invalid action')) return undefined;
+  if (!refusal.includes('has invalid action')) return undefined;
   return [statement['Action'] ?? statement['NotAction']]
     .flat()
     .values()

@@ -1,6 +1,6 @@
 import type { Hono } from 'hono';
 import type { StoredRateLimits } from '../../backend/rate_limits/rows.ts';
-import { requestClient } from '../../base/http/request_client.ts';
+import { claimingClient } from '../../base/http/proxy/claimed_addresses.ts';
 import { adminActor } from '../http/actor.ts';
 import { Router } from '../http/router.ts';
 import { HttpError } from '../http/errors.ts';
@@ -23,7 +23,7 @@ export function applyRoutes(options: AdminOptions, rateLimits: StoredRateLimits)
 
   router.serve('POST /apply', async ({ body: { declaration: content, dry_run: isDryRun, prune } }, c) => {
     const { credential, confirmKey } = c.var;
-    const client = requestClient(c.env.incoming);
+    const client = claimingClient(c.env.incoming);
     try {
       const declaration = parseDeclaration(content);
       const { account_id: accountId = credential.accountId } = declaration;

@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { auditedAs } from '../../auth/policy/identity.ts';
 import { signedRequest } from '../../auth/request.ts';
 import type { LoginThrottle } from '../../base/http/login_throttle.ts';
+import { claimedAddresses } from '../../base/http/proxy/claimed_addresses.ts';
 import { requestClient } from '../../base/http/request_client.ts';
 import { isoTime } from '../../base/time/iso_time.ts';
 import { OwnAccess } from '../../iam/login/own_access.ts';
@@ -43,6 +44,7 @@ export function ownRoutes(options: RouteOptions, throttle: LoginThrottle): Hono<
     const client = clientOf(incoming);
     const request = {
       client,
+      claimedAddresses: claimedAddresses(incoming),
       isSecure: requestClient(incoming).scheme === 'https',
       headers: signedRequest(incoming).headers,
     };
@@ -52,7 +54,7 @@ export function ownRoutes(options: RouteOptions, throttle: LoginThrottle): Hono<
       person: source.kind === 'external' ? source : undefined,
       client,
       nowMs,
-      values: requestValues(request, { nowMs, region }),
+      values: requestValues(request, { nowMs, region, dialect: options.dialect?.() }),
     });
     c.res = c.json((await work(own)) ?? {});
     if (c.req.method !== 'GET') auditAction(logger, c, { client, ...auditedAs(credential) });

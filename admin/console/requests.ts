@@ -9,7 +9,7 @@ import { noSession } from '../http/session_proof.ts';
 import type { Session } from '../http/sessions.ts';
 
 export type RouteOptions = ConsoleOptions &
-  Pick<AdminOptions, 'region' | 'logger' | 'view' | 'registry' | 'onFailedLogin'>;
+  Pick<AdminOptions, 'region' | 'logger' | 'view' | 'registry' | 'onFailedLogin' | 'dialect'>;
 
 const statuses = {
   InvalidArgument: 400,

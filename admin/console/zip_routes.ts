@@ -5,7 +5,7 @@ import { z } from 'zod';
 import { principalArn } from '../../auth/policy/access.ts';
 import { BackendError } from '../../backend/errors.ts';
 import { given } from '../../base/given.ts';
-import { requestClient } from '../../base/http/request_client.ts';
+import { claimingClient } from '../../base/http/proxy/claimed_addresses.ts';
 import { ClientGoneError, writeReply } from '../../s3/http/send.ts';
 import { defaultLimits } from '../../s3/limits.ts';
 import { proofOf } from '../http/session_proof.ts';
@@ -112,7 +112,7 @@ async function answer(
     bucket,
     signal,
     signer: () => ({ credential: session.credential, region, nowMs: call.clock() }),
-    client: requestClient(incoming),
+    client: claimingClient(incoming),
     headers: given({ 'user-agent': incoming.headers['user-agent'], referer: incoming.headers.referer }),
   });
   const folders = objects.length + folder.length === 0 ? [''] : folder;

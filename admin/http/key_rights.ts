@@ -9,7 +9,11 @@ import type { AdminEnv } from '../options.ts';
  */
 export function keyGrants(c: Context<AdminEnv>, action: string): boolean {
   const bucket = c.req.param('bucket') ?? '*';
-  return isGrantedThroughout(c.var.credential, { action: action.toLowerCase(), bucket });
+  return isGrantedThroughout(c.var.credential, {
+    action: action.toLowerCase(),
+    bucket,
+    dialect: c.var.dialect,
+  });
 }
 
 /** @throws BackendError AccessDenied unless the policy of the administrator's key grants all the actions */

@@ -67,6 +67,7 @@ export function adminLogin(
     if (sessions === undefined) throttle.succeeded(login);
     c.set('owner', caller.owner);
     c.set('credential', caller.credential);
+    c.set('dialect', options.dialect?.());
     c.set('signedAtMs', caller.signedAtMs);
     c.set('payload', caller.payload);
     c.set('confirmKey', caller.confirmKey);

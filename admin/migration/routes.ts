@@ -4,7 +4,7 @@ import { decodeLifecycle } from '../../backend/lifecycle/rules.ts';
 import type { MigrationStatus } from '../../backend/migration/control.ts';
 import { refuseState } from '../../backend/migration/start_plan.ts';
 import { mapConcurrently } from '../../base/async/concurrently.ts';
-import { requestClient } from '../../base/http/request_client.ts';
+import { claimingClient } from '../../base/http/proxy/claimed_addresses.ts';
 import { invalid } from '../../control/refused_error.ts';
 import { requireGrants } from '../http/key_rights.ts';
 import { Router } from '../http/router.ts';
@@ -34,7 +34,7 @@ export function migrationRoutes(
     const owner = body.account_id === undefined ? c.var.owner : await findAccount(body.account_id);
     const names = [...new Set(body.buckets ?? (await remotes.listBuckets(remote)))];
     c.set('subject', { remote, buckets: names, accountId: owner.id, without, isDryRun, continues });
-    const caller = { s3, credential: c.var.credential, client: requestClient(c.env.incoming) };
+    const caller = { s3, credential: c.var.credential, client: claimingClient(c.env.incoming) };
     const options = { ...ports, caller, remote, owner, without, isDryRun, continues };
     return {
       account_id: owner.id,

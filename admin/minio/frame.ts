@@ -85,7 +85,10 @@ class Frame {
     const { route, name } = findRoute(request);
     const nowMs = options.clock();
     const { region } = options;
-    const values = requestValues({ ...request, headers: new Map(request.headers) }, { nowMs, region });
+    const values = requestValues(
+      { ...request, headers: new Map(request.headers) },
+      { nowMs, region, dialect: options.dialect?.() },
+    );
     const asked = { credential, action: route.action, values };
     requireRight(route, asked, options);
     if (route.body !== undefined && request.body === undefined) return { maxBytes: maxBodyBytes };

@@ -3,6 +3,7 @@
  * and ACLs to the same parts.
  * https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_evaluation-logic.html
  */
+import type { Dialect } from '../../base/dialect/dialect.ts';
 import type { Credential } from '../credentials.ts';
 import { StepBudget } from '../step_budget.ts';
 import { allowedBy, deniedBy, refusedBy, type AccessAnswer, type Decider } from './answer.ts';
@@ -13,6 +14,7 @@ import { evaluatePolicy, maxPolicySteps } from './evaluate.ts';
 import { principalOf } from './identity.ts';
 import { isEnoughInAccount, noRights, ownRights, splitS3Arn } from './own_rights.ts';
 import type { Principal } from './principal.ts';
+import { forEachAddress } from './readings.ts';
 
 export { describeAnswer } from './answer.ts';
 export { principalArn, principalId } from './identity.ts';
@@ -35,6 +37,8 @@ export interface AccessRequest {
   readonly trustPolicy?: string | undefined;
   /** Steps that are left for the request. Default: those for one evaluation. */
   readonly steps?: StepBudget | undefined;
+  /** Needed for actions of S3. Default: `aws`. */
+  readonly dialect?: Dialect | undefined;
 }
 
 const foreign: Decider = { kind: 'rule', source: 'the resource belongs to another account' };
@@ -45,6 +49,11 @@ const untrusted: Decider = { kind: 'rule', source: "the role's trust policy does
  * @throws StepsExceededError
  */
 export function evaluateAccess(request: AccessRequest): AccessAnswer {
+  const { steps = new StepBudget(maxPolicySteps) } = request;
+  return forEachAddress(request.values, (values) => evaluateOnce({ ...request, values, steps }));
+}
+
+function evaluateOnce(request: AccessRequest): AccessAnswer {
   const { credential, federated, resource, trustPolicy } = request;
   const principal: Principal =
     credential === undefined && federated !== undefined
@@ -58,7 +67,8 @@ export function evaluateAccess(request: AccessRequest): AccessAnswer {
     resource,
     bucket: splitS3Arn(resource).bucket,
     values: (key: string) => request.values(key) ?? usual(key),
-    steps: request.steps ?? new StepBudget(maxPolicySteps),
+    steps: request.steps,
+    dialect: request.dialect,
   };
   const own = credential === undefined ? noRights : ownRights(credential, question);
   if (own.denied !== undefined) return deniedBy(own.denied);

@@ -101,5 +101,5 @@ export const awsActions: readonly string[] = [
 export const pseudoActions: readonly string[] = namesIn('s3', [
   'CompleteMultipartUpload CopyObject CreateMultipartUpload DeleteObjects HeadBucket HeadObject ListBuckets',
   'ListMultipartUploads ListObjects ListObjectsV2 ListObjectVersions ListParts UploadPart UploadPartCopy',
-  'DeleteBucketCors ForceDeleteBucket ListenBucketNotification ListenNotification',
+  'DeleteBucketCors',
 ]);

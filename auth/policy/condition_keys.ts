@@ -9,6 +9,7 @@ import { awsActions } from './aws_actions.ts';
 import { matchesWildcard } from './grants.ts';
 import { isRoot, principalArn, principalId } from './identity.ts';
 import type { ConditionValues, KeyFacts, TagPairs } from './key_facts.ts';
+import { minioValues } from './minio/key_values.ts';
 
 /** The names that AWS's reference gives the types. */
 export type KeyType =
@@ -145,7 +146,7 @@ const providerClaim: KeyWithValue = {
 export const conditionKeys: readonly ConditionKey[] = [
   ...keys(
     all,
-    ['aws:SourceIp', 'IPAddress', "the client's address", (f) => f.address],
+    ['aws:SourceIp', 'IPAddress', "the client's address", addresses],
     ['aws:SecureTransport', 'Bool', 'whether the client uses TLS', (f) => f.isSecure],
     ['aws:Referer', 'String', 'the header', (f) => f.headers?.get('referer')],
     ['aws:UserAgent', 'String', 'the header', (f) => f.headers?.get('user-agent')],
@@ -459,6 +460,7 @@ function entryOf(key: string): ConditionKey {
 export function keyValues(facts: KeyFacts): ConditionValues {
   const action = facts.action?.toLowerCase();
   return (key) => {
+    if (key.startsWith('minio:') && key !== 'minio:action') return minioValues(facts, key);
     const entry = entryOf(key);
     if ('whyNone' in entry) return undefined;
     if (action === undefined ? key.startsWith('s3:') : !entry.actions.has(action)) return undefined;
@@ -518,6 +520,13 @@ export function whyNoValue(
 function decides(kind: PolicyKind, action: string): boolean {
   if (kind === 'bucket') return knownActions.has(action) && action !== 's3:createbucket';
   return kind === 'trust' ? action.startsWith('sts:') : action !== 'sts:assumerolewithwebidentity';
+}
+
+/** `forEachAddress` decides for each of them alone. One that is unknown lies in no range. */
+function addresses({ address, claimedAddresses = [] }: KeyFacts): string | string[] | undefined {
+  return claimedAddresses.length === 0
+    ? address
+    : [address, ...claimedAddresses].map((one) => one ?? 'unknown');
 }
 
 /** As in AWS, all sessions of a role have the ARN of the role here. */

@@ -43,7 +43,13 @@ export function compileConditions(
     for (const [key, value] of entriesOf(keys)) {
       const lower = key.toLowerCase();
       if (!options.knownKey(lower)) throw new PolicyError(`Policy has an invalid condition key - ${key}`);
-      conditions.push(compileCondition(name, { key: lower, values: valuesOf(value) }, options));
+      try {
+        conditions.push(compileCondition(name, { key: lower, values: valuesOf(value) }, options));
+      } catch (error) {
+        throw error instanceof PolicyError
+          ? new PolicyError(`${error.message} - ${key.slice(0, 64)}`)
+          : error;
+      }
     }
   }
   if (conditions.length > maxConditions) {

@@ -62,6 +62,8 @@ export interface Policy {
   readonly statements: readonly Statement[];
   /** Whether its version has policy variables. */
   readonly variables: boolean;
+  /** Present if it has MinIO's meaning: the same text with AWS's, or null if it has none. */
+  readonly asAws?: Policy | null;
   /** Cache of the statements that apply to an action. */
   readonly byAction: Map<string, readonly Statement[]>;
 }
@@ -73,14 +75,7 @@ export interface Policy {
  * @throws PolicyError with the reason.
  */
 export function parsePolicy(text: string, rules: PolicyRules | DocumentKind): Policy {
-  if (Buffer.byteLength(text) > maxPolicyBytes) {
-    throw new PolicyError(`Policies must not be larger than ${maxPolicyBytes} bytes`);
-  }
-  // A client that reads the file as Windows-1252 sends the mark as three characters.
-  if (typeof rules === 'string' && /^(?:\uFEFF|ï»¿)/.test(text)) {
-    throw new PolicyError('The policy begins with a byte order mark; save its file as UTF-8 without BOM');
-  }
-  const document = objectOf(parseJson(text), "Policies must be valid JSON and the first byte must be '{'");
+  const document = policyJson(text);
   onlyMembers(document, ['Version', 'Id', 'Statement']);
   const version = document['Version'] ?? '2008-10-17';
   if (version !== '2008-10-17' && version !== '2012-10-17') {
@@ -111,6 +106,18 @@ export function parsePolicy(text: string, rules: PolicyRules | DocumentKind): Po
     }
   });
   return { statements, variables, byAction: new Map() };
+}
+
+/** @throws PolicyError unless the text is an object of JSON within the limit of size. */
+export function policyJson(text: string): Readonly<Record<string, unknown>> {
+  if (Buffer.byteLength(text) > maxPolicyBytes) {
+    throw new PolicyError(`Policies must not be larger than ${maxPolicyBytes} bytes`);
+  }
+  // A client that reads the file as Windows-1252 sends the mark as three characters.
+  if (/^(?:\uFEFF|ï»¿)/.test(text)) {
+    throw new PolicyError('The policy begins with a byte order mark; save its file as UTF-8 without BOM');
+  }
+  return objectOf(parseJson(text), "Policies must be valid JSON and the first byte must be '{'");
 }
 
 /** Returns whether the statements of an IAM document, as parsed JSON, exceed the limit on actions with wildcards. */
@@ -165,8 +172,8 @@ function compileStatement(
   }
   const what = oneOf(statement, 'Action', 'NotAction');
   const where = resourcesOf(statement, rules);
-  const actionPatterns = patternsOf(what.value);
-  const resourcePatterns = patternsOf(where.value);
+  const actionPatterns = patternsOf(what.value, 'Action');
+  const resourcePatterns = patternsOf(where.value, 'Resource');
   const isGranting = effect === 'Allow' && !what.negated;
   const actions = actionPatterns.map((pattern) => compileAction(pattern, { rules, isGranting }));
   const isIam = typeof rules === 'string';
@@ -242,13 +249,13 @@ function oneOf(statement: Readonly<Record<string, unknown>>, name: string, oppos
   return value === undefined ? { value: other, negated: true } : { value, negated: false };
 }
 
-function patternsOf(value: unknown): string[] {
+function patternsOf(value: unknown, field: string): string[] {
   const list = listOf(value);
   if (list.length === 0 || list.length > maxPatterns) {
-    throw new PolicyError(`A list of actions or resources must have 1 to ${maxPatterns} members`);
+    throw new PolicyError(`A list of actions or resources must have 1 to ${maxPatterns} members - ${field}`);
   }
   return list.map((item) => {
-    if (typeof item !== 'string') throw new PolicyError('Policy has an invalid member');
+    if (typeof item !== 'string') throw new PolicyError(`Policy has an invalid member - ${field}`);
     return item;
   });
 }
@@ -269,7 +276,7 @@ function compileAction(
   }
   // A pattern that matches no action is probably a typing error. In a `Deny`, it would never take effect.
   if (![...rules.actions].some((action) => test(action, noVariables()))) {
-    throw new PolicyError('Policy has invalid action');
+    throw new PolicyError(`Policy has invalid action - ${source.slice(0, 64)}`);
   }
   return test;
 }
@@ -297,7 +304,7 @@ function compileResource(
   } catch (error) {
     if (!(error instanceof RangeError)) throw error;
   }
-  throw new PolicyError('Policy has invalid resource');
+  throw new PolicyError(`Policy has invalid resource - ${source.slice(0, 128)}`);
 }
 
 function listOf(value: unknown): unknown[] {

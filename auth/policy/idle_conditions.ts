@@ -1,4 +1,5 @@
 /** Finds the condition keys that never have a value, and the values of a condition that no request can match. */
+import type { Dialect } from '../../base/dialect/dialect.ts';
 import { normalDn } from '../../base/text/normal_dn.ts';
 import { choicesOfKey, typeOfKey, whyNoValue, type KeyType } from './condition_keys.ts';
 import type { Condition } from './conditions.ts';
@@ -7,12 +8,15 @@ import { wildcardMatcher } from './grants.ts';
 import { replaceVariables, variablesOf } from './pattern.ts';
 import type { WrittenPrincipal } from './principal.ts';
 
-/** What the config says about the people who sign in. */
+/** What the config says about the people who sign in, and about how their requests are read. */
 export interface SignInFacts {
   /** Names of the providers. */
   readonly providers: readonly string[];
   /** Claims that at least one provider passes on as `jwt:CLAIM`, in lower case. */
   readonly claims: readonly string[];
+  /** Default: `aws`. */
+  readonly dialect?: Dialect | undefined;
+  readonly trustsProxies?: boolean;
 }
 
 /** The requests that a statement is about. */

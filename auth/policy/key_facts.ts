@@ -24,6 +24,8 @@ interface AllFacts {
   nowMs: number;
   region: string;
   address: string;
+  /** Further addresses, for each of which the request must be allowed too. */
+  claimedAddresses: readonly (string | undefined)[];
   isSecure: boolean;
   tlsVersion: string;
   headers: Fields;

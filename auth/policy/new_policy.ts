@@ -1,8 +1,13 @@
+import { isDeepStrictEqual } from 'node:util';
+import type { Dialect } from '../../base/dialect/dialect.ts';
 import { parseDate } from '../../base/time/parse_date.ts';
 import { repeatedName } from '../../base/text/repeated_name.ts';
 import { PolicyError } from '../errors.ts';
-import { parsePolicy, type DocumentKind, type Policy, type Statement } from './document.ts';
+import { parsePolicy, type DocumentKind, type Policy, type Statement, policyJson } from './document.ts';
 import { idleActionsOf } from './idle_actions.ts';
+import { minioMistake, withUsualNames } from './minio/acceptance.ts';
+import { ownTextId } from './minio/documents.ts';
+import { policyInForce } from './minio/meaning.ts';
 import { variablesOf } from './pattern.ts';
 import { errorAt } from './places.ts';
 import { isIdentityKey } from './vocabulary.ts';
@@ -22,10 +27,40 @@ export function checkNewPolicy(policy: Policy, text: string): void {
 }
 
 /**
- * Checks a new identity, session or trust policy.
+ * Checks a new identity, session or trust policy. The dialect `minio` also takes those that only MinIO accepts.
  * @throws PolicyError that names the statement and its line.
  */
-export function checkDocument(text: string, kind: DocumentKind): void {
+export function checkDocument(text: string, kind: DocumentKind, dialect?: Dialect): void {
+  const json = policyJson(text);
+  const isOfMinio =
+    json['Id'] === ownTextId || (dialect?.acceptedPolicies === true && minioMistake(json) === undefined);
+  if (kind === 'trust' || !isOfMinio) {
+    checkAsAws(text, kind);
+    return;
+  }
+  refuseRepeatedName(text);
+  policyInForce(text, { rules: 'identity', dialect });
+}
+
+/** @throws PolicyError if MinIO refuses the policy. */
+export function refuseAsMinio(text: string, bucket?: string): void {
+  const mistake = minioMistake(policyJson(text), bucket);
+  if (mistake !== undefined) throw new PolicyError(mistake);
+  refuseRepeatedName(text);
+}
+
+/**
+ * Returns the text to store for a policy that was written for MinIO: the same, unless its fields have another case.
+ * @throws PolicyError
+ */
+export function usualText(text: string): string {
+  const json = policyJson(text);
+  refuseRepeatedName(text);
+  const usual = withUsualNames(json);
+  return isDeepStrictEqual(usual, json) ? text : JSON.stringify(usual);
+}
+
+function checkAsAws(text: string, kind: DocumentKind): void {
   const policy = parsePolicy(text, kind);
   refuseRepeatedName(text);
   const sids = new Set<string>();

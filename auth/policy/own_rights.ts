@@ -1,4 +1,5 @@
 /** The caller's side of a decision: its grants, its identity policies and its limits. */
+import type { Dialect } from '../../base/dialect/dialect.ts';
 import type { Credential, NamedPolicy } from '../credentials.ts';
 import type { Decider } from './answer.ts';
 import { compiledDocument } from './compiled.ts';
@@ -23,6 +24,8 @@ export function splitS3Arn(arn: string): { readonly bucket: string; readonly key
 interface OwnQuestion extends PolicyQuestion {
   /** The bucket of the resource. Grants see nothing else of it. */
   readonly bucket: string;
+  /** Default: `aws`. */
+  readonly dialect?: Dialect | undefined;
 }
 
 export interface OwnRights {
@@ -64,7 +67,10 @@ function weigh(policies: readonly NamedPolicy[], question: OwnQuestion): OwnRigh
       if (isGranted(rights, question.action, question.bucket)) allowed ??= { kind: 'grant', source };
       continue;
     }
-    const { denied, statement } = evaluatePolicy(compiledDocument(rights, 'identity'), question);
+    const { denied, statement } = evaluatePolicy(
+      compiledDocument(rights, 'identity', question.dialect),
+      question,
+    );
     if (statement === undefined) continue;
     const by = { kind: 'statement', source, statement: statement.place } as const;
     if (denied) return { denied: by };

@@ -1,4 +1,5 @@
 /** Questions about all requests of a credential at once. Each answer errs only to the side that is safe for its use. */
+import type { Dialect } from '../../base/dialect/dialect.ts';
 import { knownObjectActions } from '../actions.ts';
 import type { Credential, NamedPolicy, Rights } from '../credentials.ts';
 import { compiledDocument } from './compiled.ts';
@@ -12,6 +13,8 @@ import { replaceVariables } from './pattern.ts';
 interface Scope {
   readonly action: string;
   readonly bucket: string;
+  /** Default: `aws`. */
+  readonly dialect?: Dialect | undefined;
 }
 
 /** Returns whether the credential has no limit and no `Deny`, so that all its grants count. */
@@ -44,14 +47,14 @@ export function mayBeGranted(credential: Credential, scope: Scope): boolean {
 }
 
 /** Like `mayBeGranted`, for an action on a bucket of any name. The credential's limits must allow it somewhere too. */
-export function mayBeGrantedAnywhere(credential: Credential, action: string): boolean {
+export function mayBeGrantedAnywhere(credential: Credential, scope: Omit<Scope, 'bucket'>): boolean {
   const namesBucket = ({ effect, notResources, resourcePatterns }: Statement): boolean =>
     effect === 'Allow' &&
     (notResources || resourcePatterns.some((pattern) => !replaceVariables(pattern, () => '').includes('/')));
   const mayAllow = (rights: Rights): boolean =>
     typeof rights === 'string'
-      ? statementsOf(rights, action).some(namesBucket)
-      : rights.some((grant) => isGranted([{ ...grant, bucket: '*' }], action, ''));
+      ? statementsOf(rights, scope).some(namesBucket)
+      : rights.some((grant) => isGranted([{ ...grant, bucket: '*' }], scope.action, ''));
   const limits = (credential.limits ?? []).map(({ policies }) => rightsOf(policies));
   return [identityOf(credential), ...limits].every((list) => list.some(mayAllow));
 }
@@ -76,7 +79,7 @@ export function isGrantedThroughout(credential: Credential, scope: Scope): boole
     resourcePatterns.some((pattern) => coversPattern(pattern, all));
   const mayDeny = (rights: Rights): boolean =>
     typeof rights === 'string' &&
-    statementsOf(rights, action).some(
+    statementsOf(rights, scope).some(
       (statement) => statement.effect === 'Deny' && mayConcern(statement, scope),
     );
   const limits = (credential.limits ?? []).map(({ policies }) => rightsOf(policies));
@@ -93,8 +96,8 @@ function rightsOf(policies: readonly NamedPolicy[]): Rights[] {
   return policies.map(({ rights }) => rights);
 }
 
-function statementsOf(document: string, action: string): readonly Statement[] {
-  return statementsAbout(compiledDocument(document, 'identity'), action);
+function statementsOf(document: string, { action, dialect }: Omit<Scope, 'bucket'>): readonly Statement[] {
+  return statementsAbout(compiledDocument(document, 'identity', dialect), action);
 }
 
 function allows(
@@ -102,9 +105,7 @@ function allows(
   { scope, by }: { readonly scope: Scope; readonly by: (statement: Statement) => boolean },
 ): boolean {
   if (typeof rights !== 'string') return isGranted(rights, scope.action, scope.bucket);
-  return statementsOf(rights, scope.action).some(
-    (statement) => statement.effect === 'Allow' && by(statement),
-  );
+  return statementsOf(rights, scope).some((statement) => statement.effect === 'Allow' && by(statement));
 }
 
 /** Returns false only if no resource of the statement can be the bucket or, for an action on objects, one of its objects. */

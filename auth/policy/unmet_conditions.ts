@@ -1,8 +1,10 @@
+import type { Dialect } from '../../base/dialect/dialect.ts';
 import type { Credential } from '../credentials.ts';
 import { compiledDocument } from './compiled.ts';
 import { whyNoValue } from './condition_keys.ts';
 import type { Policy, Statement } from './document.ts';
 import { evaluatePolicy, statementsAbout, type PolicyQuestion } from './evaluate.ts';
+import { usualKey } from './minio/key_values.ts';
 import { describePlace } from './places.ts';
 
 const maxNamed = 10;
@@ -13,13 +15,13 @@ const maxNamed = 10;
  * @throws StepsExceededError
  */
 export function unmetConditions(
-  question: PolicyQuestion & { readonly credential: Credential },
+  question: PolicyQuestion & { readonly credential: Credential; readonly dialect?: Dialect | undefined },
   ofResource: { readonly source: string; readonly policy: Policy | undefined },
 ): string[] {
   const { policies = [], limits = [] } = question.credential;
   const own = [...policies, ...limits.flatMap((limit) => limit.policies)].map(({ source, rights }) => ({
     source,
-    policy: typeof rights === 'string' ? compiledDocument(rights, 'identity') : undefined,
+    policy: typeof rights === 'string' ? compiledDocument(rights, 'identity', question.dialect) : undefined,
   }));
   const allows = (statement: Statement): boolean =>
     evaluatePolicy({ statements: [statement], variables: true, byAction: new Map() }, question).allowed !==
@@ -33,10 +35,10 @@ export function unmetConditions(
       if (unmet === undefined) continue;
       const given = question.values(unmet.key) ?? [];
       const kind = question.action.startsWith('sts:') ? 'trust' : 'identity';
-      const why = whyNoValue(unmet.key, { kind, actions: [question.action] });
+      const why = whyNoValue(usualKey(unmet.key), { kind, actions: [question.action] });
       lines.push(
         `${describePlace(statement.place)} of ${source} covers the request, but its condition fails: ` +
-          `${unmet.key} ${given.length === 0 ? 'has no value' : `is ${quoted(given)}`}, ` +
+          `${usualKey(unmet.key)} ${given.length === 0 ? 'has no value' : `is ${quoted(given)}`}, ` +
           `which doesn't meet ${unmet.operator} ${quoted(unmet.values)}` +
           (why === undefined ? '' : `. No such request has this key, because ${why}`),
       );

@@ -3,6 +3,7 @@ import { actionAdvice } from '../actions.ts';
 import { awsActions, pseudoActions } from './aws_actions.ts';
 import { namedKey } from './condition_keys.ts';
 import { wildcardMatcher } from './grants.ts';
+import { isOnlyTheirs } from './minio/actions.ts';
 
 const ownServices = ['s3', 'iam', 'sts'];
 const ownKeyServices = [...ownServices, 'aws', 'jwt', 'ldap'];
@@ -61,7 +62,7 @@ const lowerPseudoActions: ReadonlySet<string> = new Set(pseudoActions.map((name)
 export function actionMistake(pattern: string, use: { readonly isGranting: boolean }): string | undefined {
   const lower = pattern.toLowerCase();
   if (lowerActions.has(lower) || (use.isGranting && lowerPseudoActions.has(lower))) return undefined;
-  if (isOfOtherService(lower, ownServices)) return undefined;
+  if (isOnlyTheirs(lower) || isOfOtherService(lower, ownServices)) return undefined;
   if (/[*?]/.test(lower) && [...lowerActions].some(wildcardMatcher(lower))) return undefined;
   return `'${pattern.slice(0, 64)}' is not an action of S3, IAM or STS${actionAdvice(pattern, awsActions)}`;
 }

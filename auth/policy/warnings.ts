@@ -7,7 +7,7 @@ import { StepBudget } from '../step_budget.ts';
 import { awsActions } from './aws_actions.ts';
 import { serviceFlags } from './condition_keys.ts';
 import type { Condition } from './conditions.ts';
-import { parsePolicy, type DocumentKind, type Policy, type Statement } from './document.ts';
+import { parsePolicy, type DocumentKind, type Policy, type Statement, policyJson } from './document.ts';
 import { wildcardMatcher } from './grants.ts';
 import { idleActionsOf } from './idle_actions.ts';
 import {
@@ -20,6 +20,8 @@ import {
 } from './idle_conditions.ts';
 import { isAwsService, whyNoCaller } from './idle_principals.ts';
 import { actionFilter, resourceFit, whyNoResource } from './idle_resources.ts';
+import { minioMistake } from './minio/acceptance.ts';
+import { policyInForce } from './minio/meaning.ts';
 import { describePlace } from './places.ts';
 import { actionMistake, isBucketKey } from './vocabulary.ts';
 
@@ -63,7 +65,19 @@ export function idleParts(text: string, { kind, bucket = '', signIn }: PolicyUse
   const rules = { bucket, actions: knownActions, objectActions: knownObjectActions, knownKey: isBucketKey };
   let policy: Policy;
   try {
-    policy = parsePolicy(text, kind === 'bucket' ? rules : kind);
+    const dialect = signIn?.dialect;
+    if (kind === 'trust') policy = parsePolicy(text, kind);
+    else {
+      policy = policyInForce(text, { rules: kind === 'bucket' ? rules : 'identity', dialect });
+      if (kind === 'bucket' && dialect?.bucketPolicies === true) return partsForUsers(policy);
+      // The analysis knows only AWS's meaning.
+      if (
+        policy.asAws === null ||
+        (dialect?.policyMeaning === true && minioMistake(policyJson(text)) === undefined)
+      )
+        return [];
+      policy = policy.asAws ?? policy;
+    }
   } catch (error) {
     if (!(error instanceof PolicyError)) throw error;
     const message = `this release can't read it, so it denies everything; replace it (${error.message})`;
@@ -86,6 +100,19 @@ export function idleParts(text: string, { kind, bucket = '', signIn }: PolicyUse
     })
     .sort((a, b) => Number(b.opensAccess) - Number(a.opensAccess))
     .slice(0, maxParts);
+}
+
+/** MinIO ignores these statements too, so they open nothing that it kept closed. */
+function partsForUsers({ statements }: Policy): IdlePart[] {
+  const places = statements
+    .filter(
+      ({ principals }) => !principals.everyone && !principals.written.some(({ type }) => type === 'Service'),
+    )
+    .map(({ place }) => place);
+  return [...new Set(places)].slice(0, maxParts).map((place) => ({
+    message: `${describePlace(place)} has no effect on users of the bucket's account in the dialect minio; put it into their own policies`,
+    opensAccess: false,
+  }));
 }
 
 /** Returns the warnings for somebody who stores a policy. */

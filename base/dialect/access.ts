@@ -2,6 +2,149 @@ import type { Subject } from './row.ts';
 
 export const access = {
   title: 'Access',
-  differences: {},
-  deviations: {},
+  differences: {
+    policyMeaning: {
+      request: 'A policy of a user, group, role, key, session or bucket',
+      aws: "It has AWS's meaning. One that came from MinIO's disks or by `mc admin` is translated",
+      minio:
+        "It has MinIO's meaning: `s3:GetObject`, `s3:DeleteObject` and `s3:ListBucket` also cover versions, and outside bucket policies `bucket/*` also covers the bucket. Actions and condition keys that MinIO lacks keep AWS's meaning, but `s3:*` doesn't allow such actions",
+    },
+    acceptedPolicies: {
+      request: 'A new policy',
+      aws: "AWS's rules decide whether it is valid",
+      minio:
+        "MinIO's rules decide, so a `Principal` in a user's policy is ignored. The IAM API and the console also take what AWS accepts for users, groups and roles",
+    },
+    bucketPolicies: {
+      request: "A user's request to a bucket of its account that has a policy",
+      aws: 'The bucket policy can allow or deny it',
+      minio:
+        "Only the user's own policies count. The bucket policy is for anonymous callers and other accounts",
+    },
+    idleAcls: {
+      request: 'An ACL',
+      aws: 'It grants access, and setting one needs a right of its own',
+      minio:
+        'No ACL grants anything. That of a new object or bucket is accepted and not stored. `?acl` always shows `private`, takes no other, and needs the rights for the bucket policy',
+    },
+    forwardedAddresses: {
+      request: '`aws:SourceIp`, if no proxy of `[proxy] trusted` names the client',
+      aws: "It is the peer's address",
+      minio:
+        'The request must be allowed for the peer, and for each address in `X-Forwarded-For`, `X-Real-IP` and `Forwarded`',
+    },
+    filteredBuckets: {
+      request: 'ListBuckets without `s3:ListAllMyBuckets`',
+      aws: '403',
+      minio:
+        'The buckets for which the caller has `s3:ListBucket` or `s3:GetBucketLocation`, or 403 if there are none',
+    },
+    missingThings: {
+      request: 'A request for a missing key or bucket',
+      aws: 'A key is 404 for those who may list the bucket, and a bucket for everybody',
+      minio: '404 if the request would be allowed, and otherwise 403',
+    },
+    plainWriteRights: {
+      request: 'An upload or a copy with tags, or a write with `If-Match`',
+      aws: 'It also needs the rights for tags, or the right to read',
+      minio: 'It needs no further right',
+    },
+    anonymousCallers: {
+      request: 'An anonymous form upload, PutObjectRetention or GetBucketPolicy',
+      aws: 'A bucket policy can allow the first two',
+      minio: 'A bucket policy can allow only the last',
+    },
+    policyStatus: {
+      request: 'GetBucketPolicyStatus',
+      aws: '`true` if anything is public',
+      minio: '`TRUE` if everybody may both list the bucket and write to it',
+    },
+    listenRights: {
+      request: '`mc watch`',
+      aws: 'It needs the right to list',
+      minio: 'It needs `s3:ListenBucketNotification`, or `s3:ListenNotification` for all buckets',
+    },
+    sessionsWithoutRole: {
+      request: 'AssumeRole with a `RoleArn` that names no role, or without one',
+      aws: 'The first is refused. The second gives any caller its own rights for up to a week',
+      minio:
+        'Both give the caller its own rights for up to 365 days. Service accounts and sessions are refused',
+    },
+  },
+  deviations: {
+    forgedAddress: {
+      request:
+        'A request that a policy allows for its first forwarded address, but not for the peer or a later one',
+      minio: 'Allowed',
+      s3d: '403, until `[proxy] trusted` names the proxies',
+      reason: 'Any client can send these headers',
+      isHole: true,
+    },
+    evadedDeny: {
+      request:
+        "A request that gets around a Deny: listing versions or watching if a listing is denied, the ACL or a version's attributes of a denied object, an anonymous deletion of a denied version, or a bucket that `*-old` names",
+      minio: 'Allowed',
+      s3d: '403',
+      reason: 'The Deny was meant to hold',
+      isHole: true,
+    },
+    evadedCondition: {
+      request:
+        'A request that meets a condition only by a header or parameter without effect, or hides a value from it: the tags of the source of a copy, or the versions in DeleteObjects',
+      minio: 'Allowed',
+      s3d: '403',
+      reason: 'A condition must also hold for what the request really does',
+      isHole: true,
+    },
+    ignoredResource: {
+      request: 'A request outside the `Resource` of an Allow whose action is `*`',
+      minio: 'Allowed',
+      s3d: '403',
+      reason: 'The statement names its resources',
+      isHole: true,
+    },
+    anonymousPolicyChange: {
+      request: 'An anonymous change of a bucket policy that allows `s3:*`',
+      minio: 'Allowed',
+      s3d: '403',
+      reason: 'A stranger could lift every Deny',
+      isHole: true,
+    },
+    lockWithoutRight: {
+      request:
+        'Setting a legal hold with an upload, or a retention with a bypass, without the right to set it',
+      minio: 'Allowed',
+      s3d: '403',
+      reason: 'Any writer could make objects undeletable',
+      isHole: true,
+    },
+    existenceBeforeRights: {
+      request: 'A request for the tags or the retention of a missing object, without the right',
+      minio: '404',
+      s3d: '403',
+      reason: 'Strangers could find out which keys exist',
+      isHole: true,
+    },
+    unknownPolicyField: {
+      request: 'A policy with an unknown field, such as `Conditon`, or with a field twice',
+      minio: 'The field is ignored',
+      s3d: 'Refused, with the name of the field',
+      reason: 'The policy would allow more than it says',
+      isHole: true,
+    },
+    lenientPolicies: {
+      request:
+        'A new policy with the resource `*`, an unknown `admin:` action, an impossible value in a condition, or a `Service` as principal; a session policy of 2 to 10 KiB',
+      minio: 'Refused',
+      s3d: 'Accepted',
+      reason: 'Later releases of MinIO accept some of these, and access logs need the principal',
+    },
+    inexactRights: {
+      request:
+        "A version's attributes, if two statements allow the two actions; an object's ACL, if the bucket's pattern has an inner wildcard; a condition on `s3:LocationConstraint`",
+      minio: 'Allowed',
+      s3d: '403',
+      reason: "s3d can't express these rights exactly, and then allows less",
+    },
+  },
 } satisfies Subject;

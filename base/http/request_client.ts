@@ -14,6 +14,8 @@ export interface TlsSession {
 export interface RequestClient {
   /** IP address. Undefined if the connection is closed, or if a proxy named something else. */
   readonly address: string | undefined;
+  /** Addresses for which the request claims to be forwarded. Only `claimingClient` sets them. */
+  readonly claimedAddresses?: readonly (string | undefined)[] | undefined;
   readonly scheme: 'http' | 'https';
   /** Undefined without TLS, and if a proxy ended TLS without describing it. */
   readonly tls: TlsSession | undefined;

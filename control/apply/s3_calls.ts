@@ -79,8 +79,15 @@ async function exchange<T>(
     operation: {
       name,
       async handle(call) {
-        const { address: remoteAddress, scheme, tls } = client;
-        outcome = work({ ...call, remoteAddress, scheme, tls, services: services(call.services) });
+        const { address: remoteAddress, claimedAddresses, scheme, tls } = client;
+        outcome = work({
+          ...call,
+          remoteAddress,
+          claimedAddresses,
+          scheme,
+          tls,
+          services: services(call.services),
+        });
         await outcome;
         return emptyReply(200);
       },

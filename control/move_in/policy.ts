@@ -1,6 +1,7 @@
 /** Translates the bucket policy of another store. The result opens nothing that the original kept closed. */
 import { z } from 'zod';
 import type { StatementJson } from '../../auth/policy/anonymous_only.ts';
+import type { Dialect } from '../../base/dialect/dialect.ts';
 import { S3Error } from '../../s3/errors.ts';
 import { acceptedParts } from '../../s3/settings/parts.ts';
 import type { MigrationSource } from '../../s3/settings/setting.ts';
@@ -26,6 +27,8 @@ const foreignKey =
 interface Origin extends Pick<MigrationSource, 'note' | 'problemOf'> {
   readonly product: Product;
   readonly bucket: string;
+  /** Default: `aws`. */
+  readonly dialect?: Dialect | undefined;
 }
 
 /**
@@ -35,13 +38,18 @@ interface Origin extends Pick<MigrationSource, 'note' | 'problemOf'> {
 export async function carriedPolicy(text: string, origin: Origin): Promise<string | undefined> {
   const { Statement: theirs, ...head } = parsePolicy(text);
   const isMinio = origin.product === 'minio';
-  const parts = (isMinio ? fromMinio(theirs, origin) : withoutForeign(theirs, origin))
+  const readsAsMinio = origin.dialect?.policyMeaning === true;
+  if (readsAsMinio && !isMinio) refuseOtherMeaning(theirs, origin);
+  const isTranslated = isMinio && !readsAsMinio;
+  const asTheyAre = (): StatementJson[][] =>
+    isMinio ? theirs.map((one) => [one]) : withoutForeign(theirs, origin);
+  const parts = (isTranslated ? fromMinio(theirs, origin) : asTheyAre())
     .map((statements, at) => ({ name: `statement ${at + 1}`, statements }))
     .filter(({ statements }) => statements.length > 0);
   const documentOf = (some: Readonly<typeof parts>): string => {
     const Statement = parts.filter((part) => some.includes(part)).flatMap(({ statements }) => statements);
     return JSON.stringify(
-      isMinio ? { Version: '2012-10-17', Statement: joined(Statement) } : { ...head, Statement },
+      isTranslated ? { Version: '2012-10-17', Statement: joined(Statement) } : { ...head, Statement },
     );
   };
   const denies = parts.filter(({ statements }) => statements[0]?.Effect === 'Deny');
@@ -56,7 +64,18 @@ export async function carriedPolicy(text: string, origin: Origin): Promise<strin
     ...(await acceptedParts(allows, (some) => documentOf([...denies, ...some]), origin)),
   ];
   if (kept.length === 0) return undefined;
-  return !isMinio && kept.length === theirs.length ? text : documentOf(kept);
+  return !isTranslated && kept.length === theirs.length ? text : documentOf(kept);
+}
+
+/** The policy of another product has AWS's meaning. */
+function refuseOtherMeaning(theirs: readonly Statement[], { note }: Origin): void {
+  const at = theirs.findIndex(({ Effect }) => Effect === 'Deny');
+  if (at >= 0)
+    throw new S3Error(
+      'MalformedPolicy',
+      `statement ${at + 1} denies, and would bind no users in the dialect minio`,
+    );
+  note('in the dialect minio, public access also covers old versions');
 }
 
 /** Returns a list for each statement, which is empty if it is left out. */

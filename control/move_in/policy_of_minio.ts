@@ -6,7 +6,7 @@ import {
   plainForm,
   type StatementJson,
 } from '../../auth/policy/anonymous_only.ts';
-import { translatePolicy } from '../../iam/minio/policy.ts';
+import { translatePolicy } from '../../auth/policy/minio/policy.ts';
 
 interface Options {
   readonly bucket: string;
@@ -61,7 +61,7 @@ function translate({ Principal, ...rest }: StatementJson, { bucket, note }: Opti
   }
   const { document, notes, hasDeny } = translatePolicy(
     { Statement: [rest] },
-    { hasOwnUsers: true, problemOf: () => undefined },
+    { hasOwnUsers: true, isOfBucket: true, problemOf: () => undefined },
   );
   // What can't be read is translated into a Deny of everything. An Allow needs no such caution.
   if (hasDeny && rest.Effect === 'Allow') {

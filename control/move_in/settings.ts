@@ -65,7 +65,13 @@ export async function carrySettings(
         note,
         problemOf,
         translatePolicy: (policy) =>
-          carriedPolicy(policy, { product: source.product, bucket: source.name, note, problemOf }),
+          carriedPolicy(policy, {
+            product: source.product,
+            bucket: source.name,
+            note,
+            problemOf,
+            dialect: call.services.dialect(),
+          }),
         quotaBytes: () => source.quotaBytes(),
       });
       if (text === undefined) return;

@@ -55,7 +55,7 @@ function withoutBuckets({ signed }: IamCall): ExplainAccess {
   return async (simulation) => {
     const { values, missing } = simulatedValues(simulation, facts);
     return {
-      ...evaluateAccess({ ...simulation, values }),
+      ...evaluateAccess({ ...simulation, values, dialect: signed.dialect }),
       missingKeys: [...missing],
       bucketAccount: undefined,
     };

@@ -6,7 +6,15 @@ import type { Credential, Limit, NamedPolicy } from '../../auth/credentials.ts';
 import { given } from '../../base/given.ts';
 import { arnOf } from '../store/arns.ts';
 import type { DirectoryView, KeyHolder } from '../store/directory.ts';
-import type { ExternalIdentity, Group, KeyTerms, ManagedPolicy, Role, User } from '../store/entities.ts';
+import {
+  type ExternalIdentity,
+  type Group,
+  type KeyTerms,
+  type ManagedPolicy,
+  type Role,
+  type User,
+  isOfConfigKey,
+} from '../store/entities.ts';
 import { defaultDocument } from '../store/policy_versions.ts';
 
 /** A credential without what proves it. */
@@ -23,7 +31,8 @@ export async function rightsOfKey(
   { user, key }: KeyHolder,
 ): Promise<CredentialRights | undefined> {
   const rights = key.disabled ? undefined : await rightsOfUser(view, user);
-  return rights && withTerms(rights, key.terms ?? {});
+  if (rights === undefined || key.terms === undefined) return rights;
+  return withTerms({ ...rights, serviceKeyOf: isOfConfigKey(user) ? 'config' : 'user' }, key.terms);
 }
 
 /** Returns the rights of a user, or undefined if it is disabled. */

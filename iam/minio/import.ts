@@ -69,6 +69,7 @@ export function importExport(source: MinioExport, options: MinioImportOptions): 
           rootUser,
           isRootOfConfig,
           withAdmin,
+          dialect: options.signIn?.dialect,
           allowsExampleKeys,
           nowMs: change.nowMs,
         })),

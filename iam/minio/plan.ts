@@ -3,15 +3,16 @@ import { createHash } from 'node:crypto';
 import { PolicyError } from '../../auth/errors.ts';
 import { isExampleKey } from '../../auth/example_keys.ts';
 import { checkDocument } from '../../auth/policy/access.ts';
+import type { Dialect } from '../../base/dialect/dialect.ts';
 import { given } from '../../base/given.ts';
 import { isValidName, limits } from '../store/checks.ts';
 import { ofConfigKeyPolicyName, type KeyTerms } from '../store/entities.ts';
 import type { NewKey } from '../store/key_pair.ts';
 import { importableKeyId, importableSecret, isDotSegment } from '../store/path_names.ts';
 import type { MinioExport, ServiceAccount } from './archive.ts';
-import { builtInPolicies, keepPolicy } from './documents.ts';
+import { builtInPolicies, keepPolicy } from '../../auth/policy/minio/documents.ts';
 import { ownKeysPolicy } from './own_keys.ts';
-import { deniesNewKeys, denyAll, translatePolicy, type Translation } from './policy.ts';
+import { deniesNewKeys, denyAll, translatePolicy, type Translation } from '../../auth/policy/minio/policy.ts';
 
 export interface PlannedKey extends NewKey {
   readonly disabled: boolean;
@@ -53,6 +54,8 @@ export interface PlanOptions {
   /** Whether that name is the ID of a key of the config. Then its service accounts end with that key. */
   readonly isRootOfConfig?: boolean | undefined;
   readonly nowMs: number;
+  /** Default: `aws`. */
+  readonly dialect?: Dialect | undefined;
   /** Whether policies are kept as MinIO's admin API keeps them: with their `admin:` actions and their originals. */
   readonly withAdmin?: boolean | undefined;
   /** Whether keys with well-known secrets are kept. */
@@ -126,7 +129,9 @@ class Planner {
 
   #translate(json: unknown, withheld?: string): Translation {
     const options = { hasOwnUsers: this.#source['users.json'].size > 0, withheld, problemOf };
-    return (this.#options.withAdmin === true ? keepPolicy : translatePolicy)(json, options);
+    const { withAdmin, dialect } = this.#options;
+    if (withAdmin !== true && dialect?.policyMeaning !== true) return translatePolicy(json, options);
+    return keepPolicy(json, { ...options, dialect });
   }
 
   #readPolicies(): void {
@@ -293,10 +298,11 @@ class Planner {
         own.loneListings.union(loneListings).size > 1
       ) {
         own = this.#translate(account.sessionPolicy, 's3:ListBucketVersions');
-        this.#note(
-          subject,
-          "can't list versions, because its policy and its user's allow that by different actions",
-        );
+        if (this.#options.dialect?.policyMeaning !== true)
+          this.#note(
+            subject,
+            "can't list versions, because its policy and its user's allow that by different actions",
+          );
       }
       this.#note(
         subject,

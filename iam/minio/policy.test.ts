@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { checkDocument, evaluateAccess } from '../../auth/policy/access.ts';
-import { denyAll, translatePolicy, type Translation } from './policy.ts';
+import { denyAll, translatePolicy, type Translation } from '../../auth/policy/minio/policy.ts';
 
 const arns = (names: string): string[] => names.split(' ').map((name) => `arn:aws:s3:::${name}`);
 const statement =

@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { ownText } from '../../base/files/text_file.ts';
 import { UserRefusedError } from '../store/user_refusals.ts';
 import { checkExport, type MinioExport } from './archive.ts';
-import { builtInPolicies } from './documents.ts';
+import { builtInPolicies } from '../../auth/policy/minio/documents.ts';
 
 const folder = 'config/iam/';
 const maxBytes = 64 * 1024 * 1024;

@@ -1,6 +1,7 @@
 /** The contract between the Query protocol and the actions of IAM and STS. */
 import type { Credential } from '../../auth/credentials.ts';
 import type { ConditionValues } from '../../auth/policy/conditions.ts';
+import type { Dialect } from '../../base/dialect/dialect.ts';
 import type { Parameters } from './parameters.ts';
 import type { Fields } from './xml.ts';
 
@@ -13,6 +14,8 @@ export interface UnsignedCall {
   readonly client: string | undefined;
   /** Values of the condition keys that depend on the request alone, such as `aws:sourceip`. */
   readonly values: ConditionValues;
+  /** Default: `aws`. */
+  readonly dialect?: Dialect | undefined;
 }
 
 export interface SignedCall extends UnsignedCall {

@@ -12,6 +12,7 @@ import { keyValues } from '../../auth/policy/condition_keys.ts';
 import type { ConditionValues } from '../../auth/policy/conditions.ts';
 import type { QueryAnswer, QueryApi, QueryRequest } from '../../auth/query_api.ts';
 import type { Authenticated } from '../../auth/request.ts';
+import type { Dialect } from '../../base/dialect/dialect.ts';
 import type { Logger } from '../../base/logger.ts';
 import { readWhole } from '../../base/bytes/read_whole.ts';
 import { UnverifiedBodies } from '../../base/http/unverified_bodies.ts';
@@ -37,6 +38,8 @@ interface QueryOptions extends Readonly<Record<Service, Actions>> {
   readonly credentials: CredentialStore;
   /** Value of `aws:RequestedRegion`. Signatures may name any region. */
   readonly region: string;
+  /** Returns the store's dialect. Default: `aws`. */
+  readonly dialect?: (() => Dialect) | undefined;
   readonly clock: () => number;
   readonly logger: Pick<Logger, 'warn' | 'error'>;
 }
@@ -102,8 +105,9 @@ async function run(parsed: Parsed, options: QueryOptions): Promise<Result> {
   const { request, action, parameters } = parsed;
   const { client } = request;
   const nowMs = options.clock();
-  const values = requestValues(request, { nowMs, region: options.region });
-  const call: UnsignedCall = { action: parsed.name, parameters, nowMs, client, values };
+  const dialect = options.dialect?.();
+  const values = requestValues(request, { nowMs, region: options.region, dialect });
+  const call: UnsignedCall = { action: parsed.name, parameters, nowMs, client, values, dialect };
   if (typeof action !== 'function') {
     admit(request, { kind: 'anonymous', payload: { kind: 'unsigned' } });
     return action.unsigned(call);
@@ -181,11 +185,21 @@ async function readInTime({ body }: QueryRequest): Promise<Buffer> {
 
 /** Returns the values of the condition keys that depend on the request alone. */
 export function requestValues(
-  { client, isSecure, headers }: Pick<QueryRequest, 'client' | 'isSecure' | 'headers'>,
-  { nowMs, region }: { readonly nowMs: number; readonly region: string },
+  {
+    client,
+    claimedAddresses,
+    isSecure,
+    headers,
+  }: Pick<QueryRequest, 'client' | 'claimedAddresses' | 'isSecure' | 'headers'>,
+  {
+    nowMs,
+    region,
+    dialect,
+  }: { readonly nowMs: number; readonly region: string; readonly dialect: Dialect | undefined },
 ): ConditionValues {
   return keyValues({
     address: client,
+    claimedAddresses: dialect?.forwardedAddresses === true ? claimedAddresses : undefined,
     isSecure,
     nowMs,
     region,

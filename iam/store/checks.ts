@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { PolicyError } from '../../auth/errors.ts';
 import { checkDocument } from '../../auth/policy/access.ts';
+import type { Dialect } from '../../base/dialect/dialect.ts';
 import type { Entities, Kind, ManagedPolicy, OidcProvider, User } from './entities.ts';
 import { importableKeyId, isDotSegment } from './path_names.ts';
 import { UserRefusedError } from './user_refusals.ts';
@@ -38,7 +39,7 @@ type AnyEntity = Partial<Omit<User, 'disabled'> & Entities['role'] & ManagedPoli
 /** @throws UserRefusedError InvalidArgument, MalformedPolicy, LimitExceeded, TooManyKeys */
 export function checkEntity(
   kind: Kind,
-  change: { before: Entities[Kind] | undefined; after: Entities[Kind] },
+  change: { before: Entities[Kind] | undefined; after: Entities[Kind]; dialect?: Dialect | undefined },
 ): void {
   const before: AnyEntity = change.before ?? {};
   const after: AnyEntity = change.after;
@@ -77,7 +78,8 @@ export function checkEntity(
 
   const checked = new Set(identityDocuments(before).map(({ document }) => document));
   for (const { document, place } of identityDocuments(after))
-    if (!checked.has(document)) checkPolicy(document, { type: 'identity', place: `${place} of ${subject}` });
+    if (!checked.has(document))
+      checkPolicy(document, { type: 'identity', place: `${place} of ${subject}`, dialect: change.dialect });
   const trust = changed('trustPolicy');
   if (trust !== undefined) checkPolicy(trust, { type: 'trust', place: `trust policy of ${subject}` });
 }
@@ -92,9 +94,12 @@ function identityDocuments({ inlinePolicies = [], versions = [], keys = [] }: An
   ];
 }
 
-function checkPolicy(text: string, { type, place }: { type: 'identity' | 'trust'; place: string }): void {
+function checkPolicy(
+  text: string,
+  { type, place, dialect }: { type: 'identity' | 'trust'; place: string; dialect?: Dialect | undefined },
+): void {
   try {
-    checkDocument(text, type);
+    checkDocument(text, type, dialect);
   } catch (error) {
     if (!(error instanceof PolicyError)) throw error;
     throw new UserRefusedError('MalformedPolicy', `${place}: ${error.message}`);

@@ -1,6 +1,7 @@
 import { setImmediate } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import type { Credential } from '../../auth/credentials.ts';
+import type { Dialect } from '../../base/dialect/dialect.ts';
 import type { Operation } from '../../s3db/database.ts';
 import { arnOf } from './arns.ts';
 import type { EntityChange } from './audit.ts';
@@ -44,6 +45,8 @@ export interface TransactionOptions {
   readonly configured: readonly Pick<Credential, 'accessKeyId' | 'accountId' | 'displayName'>[];
   /** Returns what the present sign-in rules name. Default: nothing. */
   readonly ruleNames?: (() => readonly RuleName[]) | undefined;
+  /** Returns the store's dialect. Default: `aws`. */
+  readonly dialect?: (() => Dialect) | undefined;
   readonly sealer: SecretSealer;
   readonly clock: () => number;
   readonly randomBytes: (length: number) => Uint8Array;
@@ -191,7 +194,8 @@ export class Transaction extends Reader implements DirectoryChange {
     const parsed = entitySchemas[kind].safeParse(asStored(draft));
     if (!parsed.success) invalid(`the ${kind} has an invalid ${parsed.error.issues[0]?.path.join('.')}`);
     const entity = parsed.data as Entities[K];
-    if (rules.isCopy !== true) checkEntity(kind, { before, after: entity });
+    if (rules.isCopy !== true)
+      checkEntity(kind, { before, after: entity, dialect: this.#options.dialect?.() });
     const { accountId, name } = entity;
     const isInPlace = before?.accountId === accountId;
     if (!isInPlace || before.name !== name)

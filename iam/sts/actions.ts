@@ -22,7 +22,7 @@ import {
   sessionNameRule,
   type StsServices,
 } from './requests.ts';
-import { assumeRole, type RoleRequest } from './roles.ts';
+import { assumeRole, type RoleRequest, findRole } from './roles.ts';
 import { belowLogin } from './sessions.ts';
 
 export function stsActions(services: StsServices): Actions {
@@ -34,8 +34,12 @@ export function stsActions(services: StsServices): Actions {
       Account: credential.accountId,
     }),
     GetSessionToken: (call) => getSessionToken(call, services),
-    AssumeRole: (call) => {
+    AssumeRole: async (call) => {
       refuseParameters(call, ['SerialNumber', 'TokenCode', 'ProvidedContexts']);
+      if (call.dialect?.sessionsWithoutRole === true) {
+        const role = await findRole(services.directory, roleArnOf(call.parameters) ?? '');
+        if (role === undefined) return assumeAsInMinio(call, services);
+      }
       const externalId = call.parameters.optional('ExternalId', {
         min: 2,
         max: 1224,
@@ -45,7 +49,10 @@ export function stsActions(services: StsServices): Actions {
       const values: SignedCall['values'] = (key) => asked(key) ?? call.values(key);
       const roleArn = roleArnOf(call.parameters);
       return roleArn === undefined
-        ? narrowOwnRights({ ...call, values }, services)
+        ? narrowOwnRights(
+            { ...call, values },
+            { ...services, durationS: durationOf(call.parameters), nameRule: sessionNameRule },
+          )
         : assumeNamedRole({ ...call, values }, { ...services, roleArn });
     },
   };
@@ -70,12 +77,33 @@ function getSessionToken(call: SignedCall, { sessions }: StsServices): Fields {
   );
 }
 
+const anyName = { min: 0, max: 2048 };
+
+/** MinIO has no roles, and ignores the parameters that clients must send for them. */
+async function assumeAsInMinio(call: SignedCall, services: StsServices): Promise<Fields> {
+  const { credential, parameters } = call;
+  if ((credential.temporary ?? credential.serviceKeyOf) !== undefined)
+    throw new QueryError(
+      'AccessDenied',
+      'A service account or a session can only assume a role that exists.',
+    );
+  const durationS = Number(parameters.optional('DurationSeconds', { min: 0 }) || hourS);
+  if (!Number.isInteger(durationS) || durationS < 900 || durationS > 365 * 24 * hourS)
+    throw new QueryError('InvalidParameterValue', 'DurationSeconds must be from 900 seconds to 365 days.');
+  const values: SignedCall['values'] = (key) => keyValues({ durationS })(key) ?? call.values(key);
+  return narrowOwnRights({ ...call, values }, { ...services, durationS, nameRule: anyName });
+}
+
 /**
  * Serves AssumeRole without a role. It needs no permission, because it gives no right, but a `Deny` forbids it. The
  * caller's limits and expiry carry over. Tags and names go only to the audit log: no trust policy has checked them, so
  * policies must not see them.
  */
-async function narrowOwnRights(call: SignedCall, { directory, sessions }: StsServices): Promise<Fields> {
+async function narrowOwnRights(
+  call: SignedCall,
+  options: StsServices & { readonly durationS: number; readonly nameRule: typeof anyName },
+): Promise<Fields> {
+  const { directory, sessions, durationS, nameRule } = options;
   const { credential, parameters, values } = call;
   const { accountId } = credential;
   const arn = principalArn(credential);
@@ -95,15 +123,15 @@ async function narrowOwnRights(call: SignedCall, { directory, sessions }: StsSer
     limits: [
       ...terms.limits,
       ...(credential.temporary?.isLogin === true ? [belowLogin] : []),
-      ...(await sessionLimitsOf(parameters, { directory, accountId })),
+      ...(await sessionLimitsOf(call, { directory, accountId })),
     ],
     // With a new time, a session would escape the Deny on `aws:TokenIssueTime` that has ended it.
     issuedMs: credential.temporary?.issuedMs,
-    durationS: durationOf(parameters),
+    durationS,
     notAfterMs: credential.expiresMs,
     actor: actorOf(call),
     notes: {
-      sessionName: parameters.optional('RoleSessionName', sessionNameRule),
+      sessionName: parameters.optional('RoleSessionName', nameRule),
       sourceIdentity: parameters.optional('SourceIdentity', sessionNameRule),
       tags: tagsOf(parameters),
     },

@@ -3,6 +3,7 @@ import { compiledDocument } from '../../auth/policy/compiled.ts';
 import { keyValues } from '../../auth/policy/condition_keys.ts';
 import { evaluatePolicy } from '../../auth/policy/evaluate.ts';
 import { principalArn, principalOf } from '../../auth/policy/identity.ts';
+import { forEachAddress } from '../../auth/policy/readings.ts';
 import type { UnsignedCall } from '../query/actions.ts';
 import { QueryError } from '../query/errors.ts';
 
@@ -16,24 +17,27 @@ export function refuseDeniedDuration(
   { credential, durationS }: { readonly credential: Credential; readonly durationS: number },
 ): void {
   const { policies = [], limits = [], accountId: resourceAccount } = credential;
+  const action = `sts:${call.action}`;
+  // MinIO also obeys a Deny that names the sign-in.
+  const heedsNames = call.dialect?.policyMeaning === true;
   const statements = [...policies, ...limits.flatMap((limit) => limit.policies)]
     .flatMap(({ rights }) =>
-      typeof rights === 'string' ? compiledDocument(rights, 'identity').statements : [],
+      typeof rights === 'string' ? compiledDocument(rights, 'identity', call.dialect).statements : [],
     )
-    .filter(({ conditions }) => conditions.some(({ key }) => key === 'sts:durationseconds'));
-  const action = `sts:${call.action}`;
+    .filter(
+      ({ conditions, namedActions }) =>
+        (heedsNames && namedActions.includes(action)) ||
+        conditions.some(({ key }) => key === 'sts:durationseconds'),
+    );
   const resource = principalArn(credential);
   const own = keyValues({ credential, durationS, resourceAccount });
-  const { denied } = evaluatePolicy(
-    { statements, variables: true, byAction: new Map() },
-    {
-      principal: principalOf(credential),
-      action: action.toLowerCase(),
-      resource,
-      values: (key) => own(key) ?? call.values(key),
-    },
-  );
-  if (!denied) return;
+  const policy = { statements, variables: true, byAction: new Map() };
+  const asked = { principal: principalOf(credential), action: action.toLowerCase(), resource };
+  const { decision } = forEachAddress(call.values, (ofCall) => {
+    const { denied } = evaluatePolicy(policy, { ...asked, values: (key) => own(key) ?? ofCall(key) });
+    return { decision: denied ? 'explicitDeny' : 'allowed', by: undefined };
+  });
+  if (decision === 'allowed') return;
   throw new QueryError(
     'AccessDenied',
     `A policy denies ${action} for ${durationS} seconds to ${resource}. Ask for another DurationSeconds.`,

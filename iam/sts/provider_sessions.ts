@@ -65,7 +65,7 @@ export async function personSession(
   const session = sessions.issue({
     source: { kind: 'external', accountId, identity },
     durationS,
-    limits: await sessionLimitsOf(call.parameters, { directory, accountId }),
+    limits: await sessionLimitsOf(call, { directory, accountId }),
     actor: { principal: who.arn, client: call.client, action: call.action },
     notes: {
       admin: identity.admin,

@@ -1,5 +1,8 @@
 /** Parameters and answers that the actions of STS share. */
+import { PolicyError } from '../../auth/errors.ts';
 import { checkDocument } from '../../auth/policy/access.ts';
+import { sessionId, withId } from '../../auth/policy/minio/documents.ts';
+import { refuseAsMinio, usualText } from '../../auth/policy/new_policy.ts';
 import { given } from '../../base/given.ts';
 import { maxTokenLength, type Session, type SessionLimit } from '../credentials/tokens.ts';
 import type { UnsignedCall } from '../query/actions.ts';
@@ -38,7 +41,7 @@ export function durationOf(parameters: Parameters, { defaultS = hourS, maxS = ma
  * @throws PolicyError, QueryError
  */
 export async function sessionLimitsOf(
-  parameters: Parameters,
+  call: UnsignedCall,
   options: {
     readonly directory: DirectoryView;
     readonly accountId: string;
@@ -46,8 +49,8 @@ export async function sessionLimitsOf(
   },
 ): Promise<SessionLimit[]> {
   const { directory, accountId, kind = 'key' } = options;
-  const policy = parameters.optional('Policy', { max: maxPolicyLength });
-  if (policy !== undefined) checkDocument(policy, 'session');
+  const { parameters } = call;
+  const policy = sessionPolicyOf(call, kind);
   const arns = parameters
     .members('PolicyArns', maxPolicyArns)
     .map((member) => parameters.required(`${member}.arn`, { max: 2048, pattern: /^arn:[\x21-\x7e]+$/ }));
@@ -57,6 +60,28 @@ export async function sessionLimitsOf(
     }
   }
   return policy === undefined && arns.length === 0 ? [] : [{ kind, ...given({ policy }), arns }];
+}
+
+function sessionPolicyOf(
+  { parameters, dialect }: UnsignedCall,
+  kind: SessionLimit['kind'],
+): string | undefined {
+  const isAsMinio = dialect?.acceptedPolicies === true;
+  const sent = parameters.optional('Policy', { min: isAsMinio ? 0 : 1, max: maxPolicyLength }) ?? '';
+  if (sent === '') return undefined;
+  if (!isAsMinio) {
+    checkDocument(sent, 'session');
+    return sent;
+  }
+  try {
+    const policy = withId(JSON.parse(usualText(sent)), sessionId);
+    // MinIO has no roles, so their sessions may also use what only AWS has.
+    if (kind === 'key') refuseAsMinio(policy);
+    checkDocument(policy, 'session', dialect);
+    return policy;
+  } catch (error) {
+    throw error instanceof PolicyError ? new QueryError('InvalidParameterValue', error.message) : error;
+  }
 }
 
 /**

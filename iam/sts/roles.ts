@@ -21,6 +21,7 @@ import { refuseLockedOut } from './provider_sessions.ts';
 import { assumedAnswer, durationOf, hourS, sessionLimitsOf, type StsServices } from './requests.ts';
 
 const maxEarlierRoles = 8;
+const roleArnForm = /^arn:aws:iam::([^\s:]{1,255}):role(\/(?:[!-~]*\/)?)([\w+=,.@-]{1,64})$/;
 
 export interface RoleRequest {
   readonly roleArn: string;
@@ -44,13 +45,19 @@ export interface RoleRequest {
  * @throws QueryError ValidationError
  */
 export function parseRoleArn(arn: string): { accountId: string; path: string; name: string } {
-  const [, accountId, path, name] =
-    /^arn:aws:iam::([^\s:]{1,255}):role(\/(?:[!-~]*\/)?)([\w+=,.@-]{1,64})$/.exec(arn) ?? [];
+  const [, accountId, path, name] = roleArnForm.exec(arn) ?? [];
   if (accountId !== undefined && path !== undefined && name !== undefined) return { accountId, path, name };
   throw new QueryError(
     'ValidationError',
     'The parameter RoleArn must have the form arn:aws:iam::ACCOUNT:role/NAME.',
   );
+}
+
+/** Finds the role of an ARN, whatever its path. */
+export async function findRole(directory: StsServices['directory'], arn: string): Promise<Role | undefined> {
+  if (!roleArnForm.test(arn)) return undefined;
+  const { accountId, name } = parseRoleArn(arn);
+  return directory.find({ kind: 'role', accountId, name });
 }
 
 /**
@@ -72,7 +79,7 @@ export async function assumeRole(call: UnsignedCall, request: RoleRequest & StsS
     source: { kind: 'role', role: refOf(role), sessionName, origin, earlierRoles },
     durationS: durationOf(call.parameters, { maxS: earlierRoles.length > 0 ? hourS : role.maxSessionS }),
     notAfterMs: 'credential' in caller ? caller.credential.expiresMs : undefined,
-    limits: await sessionLimitsOf(call.parameters, { directory, accountId, kind: 'session' }),
+    limits: await sessionLimitsOf(call, { directory, accountId, kind: 'session' }),
     tags,
     context: {
       ...request.context,

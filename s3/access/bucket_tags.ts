@@ -22,9 +22,10 @@ const olderActions = {
 type TagAction = keyof typeof olderActions;
 
 /** Returns whether the caller's own policies may allow an action whose conditions depend on a body that isn't read yet. */
-export function mayHaveRight({ caller, bucket }: Call, action: string): boolean {
+export function mayHaveRight({ caller, bucket, services }: Call, action: string): boolean {
   return (
-    caller.kind === 'signed' && mayBeGranted(caller.credential, { action: action.toLowerCase(), bucket })
+    caller.kind === 'signed' &&
+    mayBeGranted(caller.credential, { action: action.toLowerCase(), bucket, dialect: services.dialect() })
   );
 }
 
@@ -79,7 +80,7 @@ function eitherDecision(
 
 function bucketDenies(call: Call, bucket: Bucket, action: string): boolean {
   const text = bucket.settings.get('policy');
-  if (text === undefined) return false;
+  if (text === undefined || call.services.dialect().bucketPolicies) return false;
   return evaluatePolicy(call.services.policies.of(text, bucket.name), {
     principal: principalOf(call.caller.kind === 'signed' ? call.caller.credential : undefined),
     action: action.toLowerCase(),

@@ -1,3 +1,5 @@
+import { isGranted } from '../../auth/policy/grants.ts';
+import { forBoth, forEachAddress } from '../../auth/policy/readings.ts';
 import type { StepBudget } from '../../auth/step_budget.ts';
 import type { ConditionValues } from '../../auth/policy/conditions.ts';
 import { isPublicPolicy } from '../../auth/policy/public_policy.ts';
@@ -7,6 +9,7 @@ import { evaluatePolicy } from '../../auth/policy/evaluate.ts';
 import { isRoot, principalOf } from '../../auth/policy/identity.ts';
 import { isEnoughInAccount, noRights, ownRights, s3Arn } from '../../auth/policy/own_rights.ts';
 import type { Bucket, ExistingObject } from '../../backend/backend.ts';
+import { dialects, type Dialect } from '../../base/dialect/dialect.ts';
 import { decodeAcl, grantsPermission, isPublicGrant, type Acl, type Permission } from './acl.ts';
 import { belongsToObjectOwner, policyActions } from '../../auth/actions.ts';
 import { bucketAcl, hasAcls, isBlocked } from './bucket_access.ts';
@@ -26,6 +29,10 @@ export interface AccessQuestion {
   /** Whether the request creates the object. An ACL that allows this also allows choosing the object's ACL. */
   readonly isNew?: boolean | undefined;
   readonly values: ConditionValues;
+  /** The values that MinIO would see. The request must be allowed with them too. */
+  readonly minioView?: ConditionValues | undefined;
+  /** Default: `aws`. */
+  readonly dialect?: Dialect | undefined;
   /** Steps that are left for evaluating policies. Default: those for one evaluation. */
   readonly steps?: StepBudget | undefined;
 }
@@ -46,6 +53,8 @@ export interface AccessQuestion {
  * Everything else is refused, except that everybody may list and read a bucket that the server's configuration makes
  * public. The bucket's public access block can remove any public access. The caller's limits must allow the request too,
  * but a bucket policy that names the very user or session is bound only by the limit of a key.
+ *
+ * In the dialect `minio`, ACLs allow nothing, and the bucket policy doesn't apply to the bucket's own account.
  */
 export function isAllowed(question: AccessQuestion, policies: Policies): boolean {
   return decide(question, policies) !== 'refused';
@@ -73,8 +82,31 @@ const restricted: Decider = {
 
 /** Decides like `isAllowed`, and tells which statement or rule decides. */
 export function answerOf(question: AccessQuestion, policies: Policies): AccessAnswer {
-  const { credential, action, bucket, object, values, steps } = question;
+  const { credential, action, bucket, values, minioView, dialect = dialects.aws } = question;
   if (credential?.isSite === true) return (isAllowedToSite(action, bucket) ? allowedBy : refusedBy)(byPair);
+  if (!dialect.policyMeaning) return answerOnce(question, policies);
+  const answerWith = (seen: ConditionValues): AccessAnswer =>
+    forEachAddress(seen, (one) => answerAsMinio({ ...question, values: one }, policies));
+  return minioView === undefined ? answerWith(values) : forBoth([values, minioView], answerWith);
+}
+
+/** Asks for the actions that MinIO checks in place of some. */
+function answerAsMinio(question: AccessQuestion, policies: Policies): AccessAnswer {
+  const { action, credential, bucket } = question;
+  if (/^s3:Put\w+Acl$/.test(action))
+    return answerOnce({ ...question, action: 's3:PutBucketPolicy', key: '' }, policies);
+  const answer = answerOnce(question, policies);
+  if (action !== 's3:ListBucketVersions' || answer.decision !== 'implicitDeny') return answer;
+  const ofListing = answerOnce({ ...question, action: 's3:ListBucket' }, policies);
+  // Grants and the config's public buckets are no policies of MinIO, and keep their meaning.
+  const isEnough =
+    ofListing.by?.kind === 'statement' ||
+    (ofListing.by?.kind === 'grant' && isGranted(credential?.policy ?? [], action, bucket.name));
+  return isEnough ? ofListing : answer;
+}
+
+function answerOnce(question: AccessQuestion, policies: Policies): AccessAnswer {
+  const { credential, action, bucket, object, values, steps, dialect = dialects.aws } = question;
   const asked = {
     principal: principalOf(credential),
     action: action.toLowerCase(),
@@ -82,19 +114,21 @@ export function answerOf(question: AccessQuestion, policies: Policies): AccessAn
     bucket: bucket.name,
     values,
     steps,
+    dialect,
   };
   const own = credential === undefined ? noRights : ownRights(credential, asked);
   if (own.denied !== undefined) return deniedBy(own.denied);
   if (own.beyond?.limit === 'key') return refusedBy(own.beyond);
   const inBucketAccount = credential?.accountId === bucket.owner.id;
   const granted = own.beyond === undefined ? own.allowed : undefined;
-  if (policyActions.has(action)) {
+  const mayBePublic = dialect.anonymousCallers && credential === undefined && action === 's3:GetBucketPolicy';
+  if (policyActions.has(action) && !mayBePublic) {
     if (!inBucketAccount) return refusedBy(foreignPolicy);
     if (granted !== undefined && isRoot(credential)) return allowedBy(granted);
   }
 
-  const text = bucket.settings.get('policy');
-  const policy = text === undefined ? undefined : policies.of(text, bucket.name);
+  const text = dialect.bucketPolicies && inBucketAccount ? undefined : bucket.settings.get('policy');
+  const policy = text === undefined ? undefined : policies.of(text, bucket.name, dialect);
   const answer = policy === undefined ? undefined : evaluatePolicy(policy, asked);
   const byPolicy: Decider = {
     kind: 'statement',
@@ -121,15 +155,17 @@ export function answerOf(question: AccessQuestion, policies: Policies): AccessAn
   }
   if (own.beyond !== undefined) return refusedBy(own.beyond);
   if (isPublicByConfiguration(question, ownerId)) return allowedBy(byConfig);
-  if (withAcls && aclAllows(question, { ownerId, granted: granted !== undefined })) return allowedBy(byAcl);
+  if (withAcls && !dialect.idleAcls && aclAllows(question, { ownerId, granted: granted !== undefined }))
+    return allowedBy(byAcl);
   return refusedBy(obstacle);
 }
 
 /** Returns whether a bucket's policy, its ACL or the configuration lets everybody in, and nothing blocks that. */
-export function isPublicBucket(bucket: Bucket, policies: Policies): boolean {
+export function isPublicBucket(bucket: Bucket, policies: Policies, dialect = dialects.aws): boolean {
   const text = bucket.settings.get('policy');
-  const byPolicy = text !== undefined && isPublicPolicy(policies.of(text, bucket.name));
-  const byGrant = bucket.public || (hasAcls(bucket) && bucketAcl(bucket).some(isPublicGrant));
+  const byPolicy = text !== undefined && isPublicPolicy(policies.of(text, bucket.name, dialect));
+  const byGrant =
+    bucket.public || (!dialect.idleAcls && hasAcls(bucket) && bucketAcl(bucket).some(isPublicGrant));
   return (
     (byPolicy && !isBlocked(bucket, 'RestrictPublicBuckets')) ||
     (byGrant && !isBlocked(bucket, 'IgnorePublicAcls'))

@@ -35,12 +35,20 @@ export async function refuseBeforeBody(call: Call): Promise<void> {
   // A PutObject parses nothing, and reads at most 4 KiB before it is authorized. A DeleteObjects tells the keys of the
   // bucket's account about each object that they may not delete.
   if (caller.kind === 'signed' && (operation === 'PutObject' || operation === 'DeleteObjects')) return;
+  if (
+    caller.kind === 'anonymous' &&
+    operation === 'PutObjectRetention' &&
+    call.services.dialect().anonymousCallers
+  )
+    throw new S3Error('AccessDenied');
+  const allows = (bucket: Bucket): boolean => actions.some((action) => mayBeAllowed(call, bucket, action));
+  call.access.allowsTarget = allows;
   await call.services.backend.headBucket({
     bucket: call.bucket,
     signal: call.signal,
     authorize: (bucket) => {
       call.access.bucket = bucket;
-      if (!actions.some((action) => mayBeAllowed(call, bucket, action))) throw new S3Error('AccessDenied');
+      if (!allows(bucket)) throw new S3Error('AccessDenied');
     },
   });
 }
@@ -48,15 +56,23 @@ export async function refuseBeforeBody(call: Call): Promise<void> {
 function mayBeAllowed({ caller, operation, services }: Call, bucket: Bucket, action: string): boolean {
   const credential = caller.kind === 'signed' ? caller.credential : undefined;
   if (credential?.isSite === true) return true;
-  if (credential?.accountId === bucket.owner.id && mayBeGranted(credential, { action, bucket: bucket.name }))
+  const dialect = services.dialect();
+  if (
+    credential?.accountId === bucket.owner.id &&
+    mayBeGranted(credential, { action, bucket: bucket.name, dialect })
+  )
     return true;
   if (
     byAcl.has(operation) &&
+    !dialect.idleAcls &&
     hasAcls(bucket) &&
     grantsPermission(bucketAcl(bucket), credential?.accountId, 'WRITE')
   )
     return true;
   const text = bucket.settings.get('policy');
   if (text === undefined) return false;
-  return mayAllow(services.policies.of(text, bucket.name), { action, principal: principalOf(credential) });
+  return mayAllow(services.policies.of(text, bucket.name, dialect), {
+    action,
+    principal: principalOf(credential),
+  });
 }

@@ -9,22 +9,27 @@ import { simulatedValues } from '../../auth/policy/simulated_values.ts';
 import { unmetConditions } from '../../auth/policy/unmet_conditions.ts';
 import type { Backend, Bucket, ExistingObject } from '../../backend/backend.ts';
 import { BackendError } from '../../backend/errors.ts';
+import type { Dialect } from '../../base/dialect/dialect.ts';
 import { accessPolicies } from './condition_keys.ts';
 import { answerOf } from './decide.ts';
 
 interface ExplainerOptions {
   readonly backend: Pick<Backend, 'headBucket' | 'headObject'>;
   readonly region: string;
+  /** Returns the store's dialect. Default: `aws`. */
+  readonly dialect?: (() => Dialect) | undefined;
   /** Returns the current time in milliseconds since 1970. */
   readonly clock: () => number;
 }
 
 /** Returns the function that decides imagined requests. A bucket that doesn't exist counts as a new, private one. */
-export function accessExplainer({ backend, region, clock }: ExplainerOptions): ExplainAccess {
+export function accessExplainer(options: ExplainerOptions): ExplainAccess {
+  const { backend, region, clock } = options;
   const policies = accessPolicies();
   return async (simulation) => {
     const { credential, resource, bucketPolicy, trustPolicy } = simulation;
     const { bucket: name, key } = splitS3Arn(resource);
+    const dialect = options.dialect?.();
     const lower = simulation.action.toLowerCase();
     const action = keyActions.find((known) => known.toLowerCase() === lower) ?? simulation.action;
     const isInBucket = name !== '' && knownActions.has(lower) && action !== 's3:CreateBucket';
@@ -44,7 +49,14 @@ export function accessExplainer({ backend, region, clock }: ExplainerOptions): E
       objectTags,
     });
     const explained = (answer: AccessAnswer, source: string, policy: Policy | undefined): Explanation => {
-      const question = { credential, principal: principalOf(credential), action: lower, resource, values };
+      const question = {
+        credential,
+        principal: principalOf(credential),
+        action: lower,
+        resource,
+        values,
+        dialect,
+      };
       const isWanted = simulation.withUnmetConditions === true && answer.decision === 'implicitDeny';
       return {
         ...{ ...answer, missingKeys: [...missing], bucketAccount },
@@ -53,7 +65,7 @@ export function accessExplainer({ backend, region, clock }: ExplainerOptions): E
     };
     if (!isInBucket) {
       const trust = trustPolicy === undefined ? undefined : compiledDocument(trustPolicy, 'trust');
-      return explained(evaluateAccess({ ...simulation, values }), 'the trust policy', trust);
+      return explained(evaluateAccess({ ...simulation, values, dialect }), 'the trust policy', trust);
     }
 
     const owner = { id: account, displayName: '' };
@@ -65,14 +77,22 @@ export function accessExplainer({ backend, region, clock }: ExplainerOptions): E
       public: false,
       settings: new Map(),
     };
-    if (bucketPolicy !== undefined) policies.read(bucketPolicy, name);
+    if (bucketPolicy !== undefined) policies.read(bucketPolicy, name, dialect);
     const bucket: Bucket =
       bucketPolicy === undefined
         ? stored
         : { ...stored, settings: new Map(stored.settings).set('policy', bucketPolicy) };
-    const answer = answerOf({ credential, action, bucket, key, object: found?.object, values }, policies);
-    const text = bucket.settings.get('policy');
-    return explained(answer, 'the bucket policy', text === undefined ? undefined : policies.of(text, name));
+    const answer = answerOf(
+      { credential, action, bucket, key, object: found?.object, values, dialect },
+      policies,
+    );
+    const isIgnored = dialect?.bucketPolicies === true && account === credential.accountId;
+    const text = isIgnored ? undefined : bucket.settings.get('policy');
+    return explained(
+      answer,
+      'the bucket policy',
+      text === undefined ? undefined : policies.of(text, name, dialect),
+    );
   };
 }
 

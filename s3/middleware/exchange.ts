@@ -1,6 +1,7 @@
 import type { MiddlewareHandler } from 'hono';
 import { randomBytes } from '../../base/bytes/random_bytes.ts';
 import { isPrivateAddress, isPrivateRequest } from '../../base/http/private_clients.ts';
+import { addressesInHeaders, claimedAddresses } from '../../base/http/proxy/claimed_addresses.ts';
 import { requestClient } from '../../base/http/request_client.ts';
 import type { Exchange, S3Env, Services } from '../exchange.ts';
 import { IncomingClientBody, WebClientBody } from '../http/client_body.ts';
@@ -43,6 +44,8 @@ export function beginExchange(options: ExchangeOptions): MiddlewareHandler<S3Env
         method: c.req.raw.method,
         target: splitTarget(c.env.target ?? url),
         remoteAddress: c.env.client?.address,
+        claimedAddresses:
+          c.env.client?.claimedAddresses ?? addressesInHeaders(Object.fromEntries(c.req.raw.headers)),
         isPrivate: () => isPrivateAddress(c.env.client?.address),
         scheme: c.env.client?.scheme ?? (url.startsWith('https:') ? 'https' : 'http'),
         tls: c.env.client?.tls,
@@ -61,6 +64,7 @@ export function beginExchange(options: ExchangeOptions): MiddlewareHandler<S3Env
         method: translated?.method ?? incoming.method ?? 'GET',
         target: splitTarget(c.env.target ?? incoming.url ?? '/'),
         remoteAddress: client.address,
+        claimedAddresses: claimedAddresses(incoming),
         isPrivate: () => isPrivateRequest(incoming),
         scheme: client.scheme,
         tls: client.tls,

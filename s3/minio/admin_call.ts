@@ -41,6 +41,7 @@ async function relay(exchange: Exchange, { api, limitInFlight }: MinioAdminPort)
     ...exchange.target,
     headers: [...exchange.headers.map],
     client: exchange.remoteAddress,
+    claimedAddresses: exchange.claimedAddresses,
     isPrivate: exchange.isPrivate?.() === true,
     isScrape: exchange.operation === 'MinioMetrics',
     isSecure: exchange.scheme === 'https',

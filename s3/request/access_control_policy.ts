@@ -4,6 +4,7 @@ import { groupUris, type Acl, type Grant } from '../access/acl.ts';
 import { S3Error } from '../errors.ts';
 import type { Call } from '../exchange.ts';
 import { headerAcl, xmlAcl, type AskedAcl } from '../access/acl_request.ts';
+import { readXml } from '../xml/read.ts';
 import { ownerElement } from './listing.ts';
 import { readXmlBody } from './xml_body.ts';
 import { element, parent, root } from '../xml/write.ts';
@@ -55,7 +56,8 @@ export interface AskedPut {
  *   `s3/access/acl_request.ts`.
  */
 export async function readAskedAcl(call: Call): Promise<AskedPut> {
-  const { accounts } = call.services;
+  const { accounts, dialect } = call.services;
+  if (dialect().idleAcls) return readIdleAcl(call);
   const fromHeaders = await headerAcl(call.headers, accounts);
   const bytes = await readXmlBody(call, { maxBytes: maxXmlBytes });
   if (fromHeaders !== undefined) {
@@ -65,4 +67,21 @@ export async function readAskedAcl(call: Call): Promise<AskedPut> {
   if (bytes.length === 0) throw new S3Error('MissingSecurityHeader');
   const { ownerId, grants } = await xmlAcl(bytes, { accounts });
   return { asked: { grants }, ownerId };
+}
+
+/** The ACL that MinIO shows for everything. */
+export const idleAcl = root(
+  'AccessControlPolicy',
+  parent('Owner', element('ID', ''), element('DisplayName', '')),
+  parent('AccessControlList', grantText('CanonicalUser', element('Type', 'CanonicalUser'), 'FULL_CONTROL')),
+);
+
+/** MinIO takes `private`, and any list that begins with full control. Both mean `private`. */
+async function readIdleAcl(call: Call): Promise<AskedPut> {
+  const bytes = await readXmlBody(call, { maxBytes: maxXmlBytes });
+  const canned = call.headers.get('x-amz-acl') ?? '';
+  const [list] = canned === '' ? readXml(bytes, 'AccessControlPolicy').all('AccessControlList') : [];
+  if (canned === 'private' || list?.all('Grant')[0]?.text('Permission') === 'FULL_CONTROL')
+    return { asked: { canned: 'private' } };
+  throw new S3Error('NotImplemented', 'ACLs grant nothing in the dialect minio. Use a bucket policy.');
 }

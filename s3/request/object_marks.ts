@@ -37,9 +37,12 @@ export async function objectMarks(
   const requestTags = options.ignoreTags === true ? undefined : taggingHeader(call.headers);
   const requestLock = lockHeaders(call.headers);
   const subject = { requestTags, requestLock };
+  const { idleAcls, plainWriteRights } = call.services.dialect();
   const actions = [
     's3:PutObject',
-    ...(requestTags === undefined || requestTags.size === 0 ? [] : ['s3:PutObjectTagging']),
+    ...(requestTags === undefined || requestTags.size === 0 || plainWriteRights
+      ? []
+      : ['s3:PutObjectTagging']),
     ...(requestLock?.retention === undefined ? [] : ['s3:PutObjectRetention']),
     ...(requestLock?.legalHold === undefined ? [] : ['s3:PutObjectLegalHold']),
   ];
@@ -56,9 +59,11 @@ export async function objectMarks(
     const { owner } = decideOwnership(call.caller, undefined)(bucket);
     checkAcl(bucket, newObject(call, { owner, replaced: object }));
   };
-  const asked = await refusedToTheAuthorized(call, mayNameGrantees, () =>
-    headerAcl(call.headers, call.services.accounts),
-  );
+  const asked = idleAcls
+    ? undefined
+    : await refusedToTheAuthorized(call, mayNameGrantees, () =>
+        headerAcl(call.headers, call.services.accounts),
+      );
   const ownership = decideOwnership(call.caller, asked);
   return {
     ownership,

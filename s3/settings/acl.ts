@@ -5,7 +5,7 @@ import type { Bucket, Owner } from '../../backend/backend.ts';
 import { S3Error } from '../errors.ts';
 import { emptyReply, xmlReply } from '../http/reply.ts';
 import type { AskedAcl } from '../access/acl_request.ts';
-import { accessControlPolicy, readAskedAcl } from '../request/access_control_policy.ts';
+import { accessControlPolicy, readAskedAcl, idleAcl } from '../request/access_control_policy.ts';
 import { bucketRequest } from '../request/bucket_request.ts';
 import { documentNamed } from '../xml/documents.ts';
 import { readXml } from '../xml/read.ts';
@@ -18,6 +18,7 @@ const getBucketAcl: SettingOperation = {
   action: 's3:GetBucketAcl',
   async handle(call) {
     const bucket = await call.services.backend.headBucket(bucketRequest(call, getBucketAcl.action));
+    if (call.services.dialect().idleAcls) return xmlReply(idleAcl);
     const { owner } = bucket;
     const acl = hasAcls(bucket) ? shownBucketAcl(bucket) : cannedAcl('private', { owner });
     return xmlReply(await accessControlPolicy(acl, { owner, accounts: call.services.accounts }));

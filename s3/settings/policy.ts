@@ -1,3 +1,5 @@
+import type { Policy } from '../../auth/policy/document.ts';
+import { usualText } from '../../auth/policy/new_policy.ts';
 import { strictUtf8 } from '../../base/text/strict_utf8.ts';
 import { PolicyError } from '../../auth/errors.ts';
 import { findMisedited, shownPolicy } from '../../auth/policy/anonymous_only.ts';
@@ -6,6 +8,7 @@ import { isPublicPolicy } from '../../auth/policy/public_policy.ts';
 import { documentWarnings } from '../../auth/policy/warnings.ts';
 import { isPublicAcl } from '../access/acl.ts';
 import { hasAcls, isBlocked, shownBucketAcl } from '../access/bucket_access.ts';
+import { isPermitted } from '../authorization.ts';
 import { S3Error } from '../errors.ts';
 import type { Call } from '../exchange.ts';
 import { xmlReply } from '../http/reply.ts';
@@ -43,9 +46,10 @@ const putBucketPolicy = putSetting({
   maxBytes: maxBodyBytes,
   status: 204,
   read: (body, call) => {
-    const text = strictUtf8(body);
-    if (text === undefined) throw new S3Error('MalformedPolicy', 'Policies must be UTF-8.');
-    const isPublic = isPublicPolicy(compile(call, text));
+    const sent = strictUtf8(body);
+    if (sent === undefined) throw new S3Error('MalformedPolicy', 'Policies must be UTF-8.');
+    const { text, compiled } = compile(call, sent);
+    const isPublic = isPublicPolicy(compiled);
     refuseMisedited(text);
     const { logger, signIn } = call.services;
     const warnings = documentWarnings(text, { kind: 'bucket', bucket: call.bucket, signIn: signIn?.() });
@@ -91,6 +95,13 @@ export const getBucketPolicyStatus: Operation = {
   async handle(call) {
     const { backend, policies } = call.services;
     const bucket = await backend.headBucket(bucketRequest(call, 's3:GetBucketPolicyStatus'));
+    if (call.services.dialect().policyStatus) {
+      const stranger = { ...call, caller: { kind: 'anonymous' } } as const;
+      const isOpen =
+        isPermitted(stranger, 's3:ListBucket', [bucket]) &&
+        isPermitted(stranger, 's3:PutObject', [bucket], { key: '*' });
+      return xmlReply(root('PolicyStatus', element('IsPublic', isOpen ? 'TRUE' : 'FALSE')));
+    }
     const text = bucket.settings.get(setting);
     const byPolicy =
       text !== undefined &&
@@ -112,9 +123,14 @@ function refuseMisedited(text: string): void {
   );
 }
 
-function compile(call: Call, text: string): ReturnType<Call['services']['policies']['read']> {
+function compile(
+  { services, bucket }: Call,
+  sent: string,
+): { readonly text: string; readonly compiled: Policy } {
+  const dialect = services.dialect();
   try {
-    return call.services.policies.read(text, call.bucket);
+    const text = dialect.acceptedPolicies ? usualText(sent) : sent;
+    return { text, compiled: services.policies.read(text, bucket, dialect) };
   } catch (error) {
     if (error instanceof PolicyError) throw new S3Error('MalformedPolicy', error.message);
     throw error;

@@ -79,7 +79,7 @@ export async function moveInAtStart(
   const work = {
     ...{ ...ports, users, logger, source: remotes.disks, state: engine.state, rootUser: root.access_key_id },
     caller: configCaller(ports.s3, { accountId: root.account_id, displayName: root.name }),
-    signIn: signInFacts(settings.current),
+    signIn: signInFacts(settings),
     withAdmin: config.minio.api,
     // A store with such a root key is open anyway, as those for development are.
     allowsExampleKeys:

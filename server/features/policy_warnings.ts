@@ -8,6 +8,7 @@ import { findBucket } from '../../backend/engine/read_bucket.ts';
 import { decodeBucket } from '../../backend/engine/rows/bucket_row.ts';
 import { scanPages } from '../../backend/state/state_rows.ts';
 import { mapConcurrently } from '../../base/async/concurrently.ts';
+import type { Dialect } from '../../base/dialect/dialect.ts';
 import type { Config } from '../config/config.ts';
 import { sharedReading } from '../metrics/reading.ts';
 import { healthReading } from './feature.ts';
@@ -20,9 +21,14 @@ const bucketsAtOnce = 8;
 /** The larger the store, the longer a survey is reused: ten seconds for 5,000 policies. */
 const surveyReading = { keepMs: ({ reads }: Survey): number => Math.min(2 * reads, 60_000), waitMs: 3000 };
 const maxNamed = 3;
+const proxyNote =
+  'a policy tests aws:SourceIp, so a request must be allowed for both its peer and its forwarded addresses; if clients come through a proxy, list it in [proxy] trusted';
 
-export function signInFacts({ oidc, ldap }: Pick<Config, 'oidc' | 'ldap'>): SignInFacts {
+export function signInFacts(settings: { readonly current: Config; readonly dialect: Dialect }): SignInFacts {
+  const { oidc, ldap, proxy } = settings.current;
   return {
+    dialect: settings.dialect,
+    trustsProxies: proxy.trusted.length > 0,
     providers: [...oidc.map(({ name }) => name), ...(ldap === undefined ? [] : ['ldap'])],
     claims: oidc
       .flatMap((table) => ['sub', 'iss', 'aud', ...table.context_claims])
@@ -46,7 +52,10 @@ export function idlePolicyLines(survey: PolicySurvey): NonNullable<ClusterView['
     return (
       found && {
         warnings: line(found.open, 'access may be wider than meant, because a restriction never applies'),
-        notes: line(found.harmless, 'a part has no effect, which opens no access but may deny too much,'),
+        notes: [
+          ...line(found.harmless, 'a part has no effect, which opens no access but may deny too much,'),
+          ...(found.needsProxy === true ? [proxyNote] : []),
+        ],
       }
     );
   };

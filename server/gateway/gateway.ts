@@ -77,7 +77,7 @@ export async function startGateway(
     ...served.view,
     obstacles: async () => [...(await served.view.obstacles()), ...backend.keyProblems()],
   };
-  const signIn = (): SignInFacts => signInFacts(context.settings.current);
+  const signIn = (): SignInFacts => signInFacts(context.settings);
   const policySurvey = new PolicySurvey({ engine, state, signIn });
   const view = {
     ...ofStore,
@@ -174,6 +174,7 @@ export async function startGateway(
     allowsExampleKeys: config.minio.well_known_keys,
     access: { configured: config.auth.map(toCredential), clock },
     signIn,
+    dialect: () => context.settings.dialect,
     policySurvey,
     clientTrust: trustOf,
     configuredBuckets: config.buckets,

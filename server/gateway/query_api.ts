@@ -1,5 +1,6 @@
 import type { QueryApi } from '../../auth/query_api.ts';
 import type { Backend } from '../../backend/backend.ts';
+import type { Dialect } from '../../base/dialect/dialect.ts';
 import { iamActions } from '../../iam/api/actions.ts';
 import type { Providers } from '../../iam/providers/providers.ts';
 import { queryProtocol } from '../../iam/query/protocol.ts';
@@ -23,7 +24,8 @@ export function openQueryApi(
   const { config, clock, logger } = context;
   const { identities, ldap = identities.providers } = gateway;
   const { credentials, directory, passwords, checkGuess } = identities;
-  const explain = accessExplainer({ backend: gateway.backend, region: config.region, clock });
+  const dialect = (): Dialect => context.settings.dialect;
+  const explain = accessExplainer({ backend: gateway.backend, region: config.region, clock, dialect });
   return queryProtocol({
     sts: {
       ...stsActions(identities),
@@ -34,6 +36,7 @@ export function openQueryApi(
     credentials,
     region: config.region,
     clock,
+    dialect,
     logger,
   });
 }

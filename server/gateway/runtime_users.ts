@@ -35,7 +35,7 @@ export function openUsers(context: ProcessContext, state: GlobalState): Identiti
     credentials.forget();
     Atomics.add(changes, 0, 1);
     // IAM's answers have no place for warnings.
-    const warnings = changeWarnings(changed, signInFacts(settings.current)).take(maxLoggedWarnings);
+    const warnings = changeWarnings(changed, signInFacts(settings)).take(maxLoggedWarnings);
     for (const { accountId, warning } of warnings) logger.warn({ accountId }, warning);
   };
   const configured = openCredentials(config);
@@ -46,6 +46,7 @@ export function openUsers(context: ProcessContext, state: GlobalState): Identiti
       displayName: auth.name,
     })),
     requireFormat: config.backend === 'distributed' ? formatGate(state, clock) : undefined,
+    dialect: () => settings.dialect,
     ruleNames: () => providers.ruleNames(),
     ...{ state, sealer, clock, randomBytes, logger, onChange },
   });

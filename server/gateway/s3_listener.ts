@@ -78,7 +78,7 @@ export function openS3App(
     region: config.region,
     anyRegion: config.any_region,
     corsOrigins: config.minio.cors_origins,
-    signIn: () => signInFacts(context.settings.current),
+    signIn: () => signInFacts(context.settings),
     olderSignatures: config.signature_v2,
     detectsContentType: config.objects.detect_content_type,
     domain: config.domain === '' ? undefined : config.domain,

@@ -23,6 +23,7 @@ async function accountInfo({ options, request, credential, query }: MinioCall): 
     ...{ credential, owner, signedAtMs: undefined, method: request.method },
     client: {
       address: request.client,
+      claimedAddresses: request.claimedAddresses,
       scheme: request.isSecure ? 'https' : 'http',
       tls: request.tls,
     } as const,

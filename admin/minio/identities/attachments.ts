@@ -1,7 +1,7 @@
 /** Which users and groups have which policies. */
 import { z } from 'zod';
 import { refuseProtectedUser } from '../../../iam/api/escalation.ts';
-import { builtInPolicies, keepPolicy } from '../../../iam/minio/documents.ts';
+import { builtInPolicies, keepPolicy } from '../../../auth/policy/minio/documents.ts';
 import { problemOf } from '../../../iam/minio/plan.ts';
 import type { DirectoryChange } from '../../../iam/store/directory.ts';
 import { nameOf, type Group } from '../../../iam/store/entities.ts';

@@ -5,7 +5,7 @@
 import type { Credential } from '../../../auth/credentials.ts';
 import { isOwnUser } from '../../../iam/api/escalation.ts';
 import { ownUser } from '../../../iam/credentials/rights.ts';
-import { builtInPolicies, keepPolicy } from '../../../iam/minio/documents.ts';
+import { builtInPolicies, keepPolicy } from '../../../auth/policy/minio/documents.ts';
 import { problemOf } from '../../../iam/minio/plan.ts';
 import type { DirectoryChange } from '../../../iam/store/directory.ts';
 import { isOfConfigKey, ofConfigKeyPolicyName, type User } from '../../../iam/store/entities.ts';

@@ -1,7 +1,7 @@
 /** The fields of a service account, as the terms of a key. */
 import { z } from 'zod';
 import type { NamedPolicy } from '../../../auth/credentials.ts';
-import { shownPolicy } from '../../../iam/minio/documents.ts';
+import { shownPolicy } from '../../../auth/policy/minio/documents.ts';
 import { unnamedKey } from '../../../iam/minio/plan.ts';
 import type { KeyTerms } from '../../../iam/store/entities.ts';
 import { invalidArgument, type MinioCall } from '../call.ts';

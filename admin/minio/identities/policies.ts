@@ -1,7 +1,14 @@
 /** MinIO's policies are managed policies of the caller's account. A built-in one is stored when it is first attached. */
 import { setImmediate } from 'node:timers/promises';
+import { PolicyError } from '../../../auth/errors.ts';
+import { minioMistake, withoutPrincipals, withUsualNames } from '../../../auth/policy/minio/acceptance.ts';
 import { refuseAwsName } from '../../../iam/api/escalation.ts';
-import { builtInPolicies, keepPolicy, shownPolicy, unknownAction } from '../../../iam/minio/documents.ts';
+import {
+  builtInPolicies,
+  keepPolicy,
+  shownPolicy,
+  unknownAction,
+} from '../../../auth/policy/minio/documents.ts';
 import { problemOf } from '../../../iam/minio/plan.ts';
 import { arnOf } from '../../../iam/store/arns.ts';
 import { nameOf, type ManagedPolicy } from '../../../iam/store/entities.ts';
@@ -49,10 +56,10 @@ export const policyRoutes: readonly MinioRoute[] = [
  * Returns the document for a policy that a call has sent. Parts that s3d can't express are logged.
  * @throws HttpError if it is no policy of MinIO
  */
-export function documentFor(call: MinioCall, json: unknown): string {
-  const malformed = (reason: string): Error =>
-    badRequest('XMinioMalformedIAMPolicy', `The policy is refused: ${reason}`);
-  const { document, notes, failure } = keepPolicy(json, { problemOf });
+export function documentFor(call: MinioCall, sent: unknown): string {
+  const dialect = call.options.dialect?.();
+  const json = dialect?.acceptedPolicies === true ? acceptedByMinio(sent) : sent;
+  const { document, notes, failure } = keepPolicy(json, { problemOf, dialect });
   if (failure !== undefined) throw malformed(failure);
   const action = unknownAction(json);
   if (action !== undefined) throw malformed(`MinIO has no action '${action.slice(0, 64)}'`);
@@ -64,6 +71,22 @@ export function documentFor(call: MinioCall, json: unknown): string {
     );
   }
   return document;
+}
+
+function acceptedByMinio(sent: unknown): unknown {
+  try {
+    const json = withUsualNames(sent) as { Version?: string } | null;
+    // The policy of a service account may lack the version.
+    const mistake = minioMistake({ ...json, Version: json?.Version || '2012-10-17' });
+    if (mistake !== undefined) throw malformed(mistake);
+    return withoutPrincipals(json);
+  } catch (error) {
+    throw error instanceof PolicyError ? malformed(error.message) : error;
+  }
+}
+
+function malformed(reason: string): Error {
+  return badRequest('XMinioMalformedIAMPolicy', `The policy is refused: ${reason}`);
 }
 
 async function putPolicy(call: MinioCall): Promise<void> {

@@ -50,7 +50,7 @@ export async function requireMetricsToken(
   }
   refusePublicUse(credential, () => request.isPrivate === true);
   throttle.succeeded(login);
-  const values = requestValues({ ...request, headers }, { nowMs, region });
+  const values = requestValues({ ...request, headers }, { nowMs, region, dialect: options.dialect?.() });
   if (!mayAdministerStore({ credential, action, values }, options)) throw accessDenied(action);
 }
 

@@ -1,5 +1,5 @@
 import type { IncomingMessage } from 'node:http';
-import { requestClient, socketClient } from '../request_client.ts';
+import { requestClient, socketClient, type RequestClient } from '../request_client.ts';
 import { addressOfHop, maxHops } from './forwarded_headers.ts';
 
 /**
@@ -11,6 +11,11 @@ export function claimedAddresses(request: IncomingMessage): (string | undefined)
   const claimed = addressesInHeaders(request.headers);
   if (claimed.length === 0) return claimed;
   return requestClient(request).address === socketClient(request.socket).address ? claimed : [];
+}
+
+/** Returns the client of a request for a decision about access. */
+export function claimingClient(request: IncomingMessage): RequestClient {
+  return { ...requestClient(request), claimedAddresses: claimedAddresses(request) };
 }
 
 /** Returns the distinct addresses in the three headers, as `claimedAddresses` does. */

@@ -10,6 +10,7 @@ import {
   renewCaller,
   requireGrant,
   type AccessSubject,
+  isDenied,
 } from '../../authorization.ts';
 import { S3Error } from '../../errors.ts';
 import type { Call } from '../../exchange.ts';
@@ -47,7 +48,7 @@ export class WatchAccess {
     await this.checkCaller();
     const { bucket: name, services, signal, access } = this.#call;
     if (name === '') return;
-    const mayList = authorize(this.#plainCall(), 's3:ListBucket', { prefix: this.#prefix });
+    const mayList = authorize(this.#plainCall(), this.#neededAction(), { prefix: this.#prefix });
     await services.backend.headBucket({
       bucket: name,
       signal,
@@ -70,7 +71,11 @@ export class WatchAccess {
     await renewCaller(this.#call);
     if (secret() !== signedWith) throw new S3Error('AccessDenied', 'The secret of the key has changed.');
     if (bucket !== '') return;
-    const owner = requireGrant(this.#plainCall(), 's3:ListAllMyBuckets', '*');
+    const owner = requireGrant(
+      this.#plainCall(),
+      services.dialect().listenRights ? 's3:ListenNotification' : 's3:ListAllMyBuckets',
+      '*',
+    );
     const asked = { action: 's3:ListenNotification', resource: s3Arn('*'), owner };
     if (ownDecision(this.#plainCall(), asked) === 'explicitDeny') throw new S3Error('AccessDenied');
   }
@@ -83,14 +88,20 @@ export class WatchAccess {
     const bucket = current ?? gone;
     const may = (action: string, subject: AccessSubject): boolean =>
       isPermitted(this.#plainCall(), action, [bucket], subject);
+    const { caller, services } = this.#call;
+    const isOwn = caller.kind === 'signed' && caller.owner.id === bucket.owner.id;
+    // The right to listen shows all keys whose listing isn't denied.
+    const listens = services.dialect().listenRights && (isOwn || this.#call.bucket !== '');
     // A listing shows all keys below its prefix. In a watch of all buckets, a longer prefix may be allowed instead.
     const lister = (action: string): ((key: string) => boolean) => {
+      if (listens) return (key) => !isDenied(this.#plainCall(), action, { bucket, subject: { prefix: key } });
       if (may(action, { prefix: this.#prefix })) return () => true;
       return (key) => may(action, { prefix: key });
     };
-    const isDenied = this.#isListenDenied(bucket);
+    const isForbidden = this.#isListenDenied(bucket);
     if (this.#call.bucket !== '' && current !== undefined) {
-      if (isDenied || !may('s3:ListBucket', { prefix: this.#prefix })) throw new S3Error('AccessDenied');
+      if (isForbidden || !may(this.#neededAction(), { prefix: this.#prefix }))
+        throw new S3Error('AccessDenied');
     }
     const [mayList, mayListVersions] = [lister('s3:ListBucket'), lister('s3:ListBucketVersions')];
     // Whoever may set up notifications can have the origin sent anywhere.
@@ -100,7 +111,7 @@ export class WatchAccess {
       if (key === '') return { version: false, origin: false, userAgent: false, metadata: undefined };
       // The policy of a deleted bucket is unknown, and may have had a Deny.
       if (current === undefined && change.hadPolicy && !controlsAccess(this.#call)(gone)) return undefined;
-      if (isDenied || !mayList(key)) return undefined;
+      if (isForbidden || !mayList(key)) return undefined;
       const version = change.versionId !== undefined && mayListVersions(key);
       if (change.isUnlisted === true && !version) return undefined;
       const metadata = current && (await this.#metadata(change));
@@ -140,6 +151,10 @@ export class WatchAccess {
       if (!(error instanceof BackendError && error.code === 'NoSuchBucket')) throw error;
     }
     return found;
+  }
+
+  #neededAction(): string {
+    return this.#call.services.dialect().listenRights ? 's3:ListenBucketNotification' : 's3:ListBucket';
   }
 
   /** Policies that were written for MinIO can deny a watch by MinIO's own action. */

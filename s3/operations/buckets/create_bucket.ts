@@ -72,6 +72,7 @@ export async function headerSettings(call: Call, owner: Owner): Promise<Map<Buck
  */
 async function accessSettings(call: Call, owner: Owner): Promise<Map<BucketSetting, string>> {
   const settings = new Map<BucketSetting, string>();
+  if (call.services.dialect().idleAcls) return settings;
   const mayHaveAcl = (): Owner => requireGrant(call, 's3:PutBucketAcl', call.bucket);
   // Only callers who may set an ACL learn which accounts exist.
   if (namesGrantees(call.headers)) mayHaveAcl();

@@ -95,12 +95,14 @@ function copyingTags(
   const { key, versionId } = source;
   const action = versionId === undefined ? 's3:GetObjectTagging' : 's3:GetObjectVersionTagging';
   const mayRead = authorizeSource(call, action, { key, versionId });
+  const needsRights = !call.services.dialect().plainWriteRights;
   let target: Parameters<Authorize> | undefined;
   let tags: Tags = new Map();
   const checkTarget = (): void => {
     if (target === undefined || tags.size === 0) return;
     const subject = { requestTags: tags, requestLock: lockHeaders(call.headers) };
-    for (const needed of ['s3:PutObject', 's3:PutObjectTagging']) authorize(call, needed, subject)(...target);
+    authorize(call, 's3:PutObject', subject)(...target);
+    if (needsRights) authorize(call, 's3:PutObjectTagging', subject)(...target);
   };
   return {
     // The backend asks for the target first, and again whenever its rows have changed.
@@ -114,7 +116,7 @@ function copyingTags(
       authorize: (bucket, object) => {
         source.authorize(bucket, object);
         tags = object?.tags ?? new Map();
-        if (tags.size > 0) mayRead(bucket, object);
+        if (tags.size > 0 && needsRights) mayRead(bucket, object);
         checkTarget();
       },
     },

@@ -8,7 +8,7 @@ import { S3Error } from '../../errors.ts';
 import { emptyReply, xmlReply } from '../../http/reply.ts';
 import type { Operation } from '../../operation.ts';
 import { versionId } from '../../request/parameters.ts';
-import { accessControlPolicy, readAskedAcl } from '../../request/access_control_policy.ts';
+import { accessControlPolicy, readAskedAcl, idleAcl } from '../../request/access_control_policy.ts';
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetObjectAcl.html */
 export const getObjectAcl: Operation = {
@@ -31,6 +31,7 @@ export const getObjectAcl: Operation = {
       }),
     );
     if (seen === undefined) throw new Error('The backend answered without asking for authorization.');
+    if (call.services.dialect().idleAcls) return xmlReply(idleAcl);
     const { bucket, object } = seen;
     const withAcl = object !== undefined && hasAcls(bucket);
     const owner = withAcl ? object.owner : bucket.owner;

@@ -126,6 +126,7 @@ async function upload(call: Call, form: Form): Promise<Reply> {
   const signed = await authenticateForm(form.fields, { credentials, region, anyRegion, olderSignatures });
   let range = { minBytes: 0, maxBytes: Infinity };
   let caller: Caller = { kind: 'anonymous' };
+  if (signed === undefined && call.services.dialect().anonymousCallers) throw new S3Error('AccessDenied');
   if (signed === undefined) await refuseBeforeBody({ ...call, operation: 'PutObject' });
   if (signed !== undefined) {
     refusePublicUse(signed.credential, call.isPrivate);

@@ -1,42 +1,18 @@
 /** Translates a policy of MinIO into one that allows the same requests in s3d, or fewer, but never more. */
-import { z } from 'zod';
-import { actionMatcher, ourActions, type Level } from './actions.ts';
+import { matchesWildcard } from '../grants.ts';
+import { actionMatcher, ourActions, type Level, isOnlyTheirs } from './actions.ts';
 import { adminStatements } from './admin_actions.ts';
 import {
   holdsWithoutValue,
   translateCondition,
   translateVariables,
   type ConditionLine,
-  type Dialect,
+  type Terms,
+  isOfAws,
 } from './conditions.ts';
 import { isPlain, ourPatterns } from './resources.ts';
+import { arnPrefix, linesOf, readStatements, type Source } from './source.ts';
 import type { ConditionBlock, Statement } from './statement.ts';
-
-const arnPrefix = 'arn:aws:s3:::';
-/** Larger documents are not read. MinIO accepts 20 KiB. */
-const maxSourceLength = 64 * 1024;
-
-const listOf = <T extends z.ZodType>(item: T): z.ZodType<z.output<T>[]> =>
-  z.preprocess(
-    (json) => (Array.isArray(json) ? (json as unknown[]) : json === null ? [] : [json]),
-    z.array(item),
-  );
-const texts = listOf(z.string()).default([]);
-
-/** A field that we don't know may take rights away, so it is refused. */
-const sourceStatement = z.strictObject({
-  Sid: z.string().optional(),
-  Effect: z.enum(['Allow', 'Deny']),
-  Action: texts,
-  NotAction: texts,
-  Resource: texts,
-  NotResource: texts,
-  Condition: z
-    .record(z.string(), z.record(z.string(), listOf(z.union([z.string(), z.number(), z.boolean()]))))
-    .default({}),
-});
-const sourceDocument = z.object({ Statement: listOf(sourceStatement) });
-type Source = z.output<typeof sourceStatement>;
 
 export interface Translation {
   /** Undefined if the policy neither allows nor denies anything in S3. */
@@ -50,24 +26,26 @@ export interface Translation {
   readonly failure?: string;
 }
 
-export interface TranslateOptions extends Dialect {
+export interface TranslateOptions extends Terms {
   /** Returns why the store would refuse a document, or undefined. */
   readonly problemOf: (document: string) => string | undefined;
   /** An action that the translation must not allow. */
   readonly withheld?: string | undefined;
   /** Whether `admin:` actions are translated, for MinIO's admin API. */
   readonly withAdmin?: boolean;
+  /** Whether the original is stored too. The actions that only MinIO has are then read from there. */
+  readonly keepsOriginal?: boolean;
 }
 
-interface Context extends TranslateOptions {
+interface Context extends Omit<TranslateOptions, 'problemOf'> {
   readonly note: (text: string) => void;
 }
 
 export const denyAll = documentOf([{ Effect: 'Deny', Action: ['s3:*'], Resource: ['*'] }]);
 
 export function translatePolicy(json: unknown, options: TranslateOptions): Translation {
-  const parsed = statementsOf(json);
-  if (parsed === undefined) return failed("it can't be read as a policy of MinIO", true);
+  const parsed = readStatements(json);
+  if (typeof parsed === 'string') return failed(`it can't be read as a policy of MinIO (${parsed})`, true);
   const notes = new Set<string>();
   const statements = merged(
     parsed.flatMap((source, i) => {
@@ -89,19 +67,33 @@ export function translatePolicy(json: unknown, options: TranslateOptions): Trans
   return { document, hasDeny, loneListings: new Set(loneListings.flat()), notes: [...notes] };
 }
 
+/** Translates a statement for the evaluator. The result isn't stored, so it can use keys and actions that documents can't. */
+export function statementsInForce(
+  source: Source,
+  options: Omit<Context, 'note' | 'hasOwnUsers'>,
+): Statement[] {
+  const context = { ...options, hasOwnUsers: true, isInForce: true, note: () => undefined };
+  return [
+    ...translateStatement(source, context),
+    ...translateAdmin(source, context),
+    ...signInDeny(source, context),
+  ];
+}
+
+function signInDeny({ Effect, Action, Condition }: Source, { withAdmin }: Context): Statement[] {
+  const action = 'sts:AssumeRoleWithWebIdentity';
+  const isDenied = withAdmin === true && Effect === 'Deny' && Action.includes(action);
+  return isDenied ? [{ Effect, Action: [action], Resource: ['*'], Condition }] : [];
+}
+
 /** Returns whether a policy may keep its holders from making service accounts, under any condition. */
 export function deniesNewKeys(json: unknown): boolean {
-  return statementsOf(json)?.some(isDenyOfNewKeys) ?? true;
+  const parsed = readStatements(json);
+  return typeof parsed === 'string' || parsed.some(isDenyOfNewKeys);
 }
 
 function isDenyOfNewKeys(source: Source): boolean {
   return source.Effect === 'Deny' && coverOf(source)('admin:CreateServiceAccount');
-}
-
-function statementsOf(json: unknown): Source[] | undefined {
-  return JSON.stringify(json).length > maxSourceLength
-    ? undefined
-    : sourceDocument.safeParse(json).data?.Statement;
 }
 
 /** A policy that may deny something can't simply be left out, because its holders would gain rights. */
@@ -130,8 +122,9 @@ function translateStatement(source: Source, context: Context): Statement[] {
   const { Effect } = source;
   const isDeny = Effect === 'Deny';
   const covers = coverOf(source);
-  const { actions, isAll } = ourActions(covers, isDeny);
-  noteActions(source, { ...context, isAll, isEmpty: actions.length === 0 });
+  const { actions, isAll } = ourActions(covers, { ...context, isDeny });
+  const isReadLater = context.keepsOriginal === true && source.Action.some(isOnlyTheirs);
+  noteActions(source, { ...context, isAll, isEmpty: actions.length === 0 && !isReadLater });
   const scope = actions.length === 0 ? undefined : scopeOf(source, context);
   if (scope === undefined) return [];
 
@@ -148,10 +141,11 @@ function translateStatement(source: Source, context: Context): Statement[] {
     ({ action, level }) => `${level} ${isOnTags && tagSource(action)}`,
   );
   const partOf = (Action: readonly string[], levels: readonly Level[]): Statement[] => {
-    const resources = resourcesOf(
-      !canShare && levels.includes('objectsOfBucket') ? everywhere : scope,
+    const resources = resourcesOf(!canShare && levels.includes('objectsOfBucket') ? everywhere : scope, {
+      ...context,
       levels,
-    );
+      isDeny,
+    });
     const condition = conditionOf(lines, { ...context, isDeny, tags: tagSource(Action[0] ?? '') });
     return resources === undefined || condition === undefined
       ? []
@@ -180,12 +174,6 @@ function translateAdmin(source: Source, context: Context): Statement[] {
     });
     return found && (found.Condition ?? {});
   });
-}
-
-function linesOf({ Condition }: Source): ConditionLine[] {
-  return Object.entries(Condition).flatMap(([operator, keys]) =>
-    Object.entries(keys).map(([key, values]) => ({ operator, key, values })),
-  );
 }
 
 function noteActions(
@@ -224,12 +212,15 @@ const everywhere: Scope = { patterns: ['*'], isNegated: false };
 
 function scopeOf({ Effect, Action, Resource, NotResource }: Source, context: Context): Scope | undefined {
   const isNegated = Resource.length === 0;
-  const patterns = (isNegated ? NotResource : Resource).map((arn) => {
-    if (arn === '*') return arn;
+  const patterns = (isNegated ? NotResource : Resource).map((written) => {
+    if (written === '*') return written;
+    const arn = context.keepsAwsKeys === true ? inS3(written) : written;
     return arn.startsWith(arnPrefix) ? translateVariables(arn.slice(arnPrefix.length), context) : undefined;
   });
   const isDeny = Effect === 'Deny';
-  if (Action.includes('*') && !(patterns.includes('*') && !isNegated)) {
+  // A statement with ARNs of other services wasn't written for MinIO.
+  const ignoresResources = context.isOfBucket !== true && Action.includes('*') && !patterns.includes(':');
+  if (ignoresResources && !(patterns.includes('*') && !isNegated)) {
     if (patterns.length === 0) return everywhere;
     const effect = isDeny ? 'denies everything' : 'allows only the resources that it names';
     context.note(`${effect}; MinIO ignores the resources of a statement whose action is *`);
@@ -243,12 +234,30 @@ function scopeOf({ Effect, Action, Resource, NotResource }: Source, context: Con
   return isDeny ? everywhere : undefined;
 }
 
+/** Returns the part of S3 that one of AWS's patterns covers. For an ARN of another service, that is no bucket. */
+function inS3(arn: string): string {
+  const parts = arn.split(':');
+  if (parts.length < 6) return arnPrefix + (matchesWildcard(arn, arnPrefix) ? '*' : ':');
+  return (
+    arnPrefix +
+    (matchesWildcard(`${parts.slice(0, 5).join(':')}:`, arnPrefix) ? parts.slice(5).join(':') : ':')
+  );
+}
+
 /** Returns undefined if the scope has no resource of these levels. */
 function resourcesOf(
   { patterns, isNegated }: Scope,
-  levels: readonly Level[],
+  {
+    levels,
+    isDeny,
+    isOfBucket,
+    isInForce,
+  }: Context & { readonly levels: readonly Level[]; readonly isDeny: boolean },
 ): Pick<Statement, 'Resource' | 'NotResource'> | undefined {
-  const ours = new Set(levels.flatMap((level) => patterns.flatMap((pattern) => ourPatterns(pattern, level))));
+  const options = { isOfBucket, isClosing: isInForce === true && isDeny !== isNegated };
+  const ours = new Set(
+    levels.flatMap((level) => patterns.flatMap((pattern) => ourPatterns(pattern, { ...options, level }))),
+  );
   if (ours.has('*')) return isNegated ? undefined : { Resource: ['*'] };
   if (ours.size === 0) return isNegated ? { Resource: ['*'] } : undefined;
   // MinIO exports lists in a random order, and a repeated import must find its documents unchanged.
@@ -278,15 +287,15 @@ function conditionOf(
   const { isDeny, note } = context;
   const block: ConditionBlock = {};
   for (const line of lines) {
-    const tags = isOnTag(line) ? context.tags : undefined;
+    const tags = isOnTag(line) && !isOfAws(line, context) ? context.tags : undefined;
     if (tags === 'none') {
       if (holdsWithoutValue(line)) continue;
       return undefined;
     }
-    const seenKey = line.key.replace(
-      /^s3:(?:Existing|Request)/,
-      tags === 'request' ? 's3:Request' : 's3:Existing',
-    );
+    const seenKey =
+      tags === undefined
+        ? line.key
+        : line.key.replace(/^s3:(?:Existing|Request)/, tags === 'request' ? 's3:Request' : 's3:Existing');
     const ours = translateCondition({ ...line, key: seenKey }, context);
     if (ours === 'never') return undefined;
     if (ours !== 'unknown' && ours.every(({ operator, key }) => block[operator]?.[key] === undefined)) {

@@ -1,22 +1,29 @@
 /**
  * Translates MinIO's resources, given without their ARN's beginning. MinIO matches a request for a bucket as `bucket/`,
  * so `bucket/*` covers the bucket too, and `*-old` covers none. A pattern also matches if it equals the path without a
- * slash at its end.
+ * slash at its end. Only a bucket policy sees the bucket without the slash.
  */
-import { wildcardMatcher } from '../../auth/policy/grants.ts';
+import { wildcardMatcher } from '../grants.ts';
 import type { Level } from './actions.ts';
 
 const wildcard = /[*?]/;
 
+interface Use {
+  readonly level: Level;
+  readonly isOfBucket: boolean | undefined;
+  /** Whether a match takes rights away. Then `*-old` covers the buckets that its author meant. */
+  readonly isClosing: boolean;
+}
+
 /** Returns the patterns that match in s3d what a pattern matches in MinIO, among the resources of one level. */
-export function ourPatterns(pattern: string, level: Level): string[] {
-  switch (level) {
+export function ourPatterns(pattern: string, use: Use): string[] {
+  switch (use.level) {
     case 'service':
       return wildcardMatcher(pattern)('/') ? ['*'] : [];
     case 'bucket':
-      return bucketPatterns(pattern);
+      return bucketPatterns(pattern, use);
     case 'objectsOfBucket':
-      return bucketPatterns(pattern).map((bucket) => `${bucket}/*`);
+      return bucketPatterns(pattern, use).map((bucket) => `${bucket}/*`);
     case 'object':
       if (wildcard.test(pattern)) return [pattern];
       if (!pattern.slice(0, -1).includes('/')) return [];
@@ -24,13 +31,14 @@ export function ourPatterns(pattern: string, level: Level): string[] {
   }
 }
 
-function bucketPatterns(pattern: string): string[] {
+function bucketPatterns(pattern: string, { isOfBucket, isClosing }: Use): string[] {
+  if (isOfBucket === true) return pattern.includes('/') ? [] : [pattern];
   let stem = pattern;
   while (stem.endsWith('*')) stem = stem.slice(0, -1);
   const slash = stem.indexOf('/');
   if (slash >= 0) return slash === stem.length - 1 ? [stem.slice(0, -1)] : [];
   return [
-    ...(stem !== pattern || !wildcard.test(pattern) ? [pattern] : []),
+    ...(isClosing || stem !== pattern || !wildcard.test(pattern) ? [pattern] : []),
     ...(stem.endsWith('?') ? [stem.slice(0, -1)] : []),
   ];
 }

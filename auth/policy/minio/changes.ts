@@ -1,0 +1,98 @@
+/** Tells what a change of the dialect does to a stored policy. */
+import { dialects, type Dialect } from '../../../base/dialect/dialect.ts';
+import { keyActions, knownActions, knownObjectActions } from '../../actions.ts';
+import { PolicyError } from '../../errors.ts';
+import type { Policy, Statement } from '../document.ts';
+import { isBucketKey } from '../vocabulary.ts';
+import { policyInForce } from './meaning.ts';
+
+const maxNamed = 4;
+/** Conditions that the two dialects can read differently. */
+const unlikeCondition =
+  /userid|groups|principaltype|ObjectTag|signatureAge|copy-source|For\w+:\w*Not|"Null"|(?:Numeric|Date)Not|Binary/i;
+
+/**
+ * Returns short lines on what a policy allows and denies in the dialect `target`, unlike in the other one.
+ * @param use.bucket the bucket of a bucket policy
+ */
+export function policyChanges(
+  text: string,
+  { bucket, target }: { readonly bucket?: string | undefined; readonly target: Dialect },
+): string[] {
+  const rules =
+    bucket === undefined
+      ? 'identity'
+      : { bucket, actions: knownActions, objectActions: knownObjectActions, knownKey: isBucketKey };
+  let before: Policy;
+  let after: Policy;
+  try {
+    const asAws = policyInForce(text, { rules, dialect: dialects.aws });
+    const asMinio = withVersionListing(policyInForce(text, { rules, dialect: dialects.minio }));
+    [before, after] = target.policyMeaning ? [asAws, asMinio] : [asMinio, asAws];
+  } catch (error) {
+    if (error instanceof PolicyError) return [`can't be read, so it denies everything (${error.message})`];
+    throw error;
+  }
+  return [
+    ...line('opens: it also allows', onlyIn([after, before], 'Allow')),
+    ...line('opens: it no longer denies', onlyIn([before, after], 'Deny')),
+    ...line('closes: it no longer allows', onlyIn([before, after], 'Allow')),
+    ...line('closes: it also denies', onlyIn([after, before], 'Deny')),
+    ...(bucket === undefined ? [] : changesForUsers(after, target)),
+    ...(unlikeCondition.test(text) && text.includes('s3:')
+      ? ['may open or close: its conditions are read differently']
+      : []),
+  ];
+}
+
+/** A decision with MinIO's meaning lets `s3:ListBucket` list versions too. */
+function withVersionListing(policy: Policy): Policy {
+  const statements = policy.statements.map((one) => ({
+    ...one,
+    coversAction: (action: string) =>
+      one.coversAction(action) || (action === 's3:listbucketversions' && one.coversAction('s3:listbucket')),
+  }));
+  return { ...policy, statements };
+}
+
+function changesForUsers({ statements }: Policy, { bucketPolicies }: Dialect): string[] {
+  return [...new Set(statements.map(({ effect }) => effect))].map(
+    (effect) =>
+      `${(effect === 'Deny') === bucketPolicies ? 'opens' : 'closes'}: ` +
+      `its ${effect} ${bucketPolicies ? 'no longer' : 'also'} applies to the users of the bucket's account`,
+  );
+}
+
+/** Returns the actions that have the effect on some resource only in the first policy. */
+function onlyIn([one, other]: readonly [Policy, Policy], effect: Statement['effect']): string[] {
+  return keyActions.filter((action) => {
+    const use = { effect, action: action.toLowerCase() };
+    const others = resourcesOf(other, use);
+    return !others.has('*') && !resourcesOf(one, use).isSubsetOf(others);
+  });
+}
+
+function resourcesOf(
+  { statements }: Policy,
+  { effect, action }: { readonly effect: string; readonly action: string },
+): Set<string> {
+  const fits = (path: string): boolean => {
+    if (!knownActions.has(action)) return path === '*';
+    return knownObjectActions.has(action) ? /[*/]/.test(path) : !path.includes('/');
+  };
+  return new Set(
+    statements
+      .filter((one) => one.effect === effect && one.coversAction(action))
+      .flatMap(({ resourcePatterns, notResources }) => {
+        const paths = resourcePatterns
+          .map((arn) => arn.replace('arn:aws:s3:::', '').replaceAll('${minio:', '${aws:'))
+          .filter(fits);
+        return notResources ? [`not ${paths.sort().join()}`] : paths;
+      }),
+  );
+}
+
+function line(start: string, actions: readonly string[]): string[] {
+  const more = actions.length > maxNamed ? ` and ${actions.length - maxNamed} more` : '';
+  return actions.length === 0 ? [] : [`${start} ${actions.slice(0, maxNamed).join(', ')}${more}`];
+}
