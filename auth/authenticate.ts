@@ -57,7 +57,14 @@ export interface AuthenticateOptions {
    * Accepts signature version 2 in presigned URLs, and with `inHeader` also in the `Authorization` header. `hostedBucket`
    * is the bucket that the Host header names, if any. Absent: that version is refused.
    */
-  readonly older?: { readonly hostedBucket: string | undefined; readonly inHeader?: boolean } | undefined;
+  readonly older?:
+    | {
+        readonly hostedBucket: string | undefined;
+        readonly inHeader?: boolean;
+        /** Sub-resources that a signature in the header may leave out. */
+        readonly mayOmit?: readonly string[];
+      }
+    | undefined;
 }
 
 /**
@@ -210,7 +217,11 @@ async function authenticateOlderHeader(
   if (claim === undefined) return undefined;
   const credential = await findCredential(request, claim, options);
   checkSkew(claim.timeMs, options.nowMs);
-  checkOlderSignature(request, claim, { credential, hostedBucket: options.older?.hostedBucket });
+  checkOlderSignature(request, claim, {
+    credential,
+    hostedBucket: options.older?.hostedBucket,
+    omitted: options.older?.mayOmit,
+  });
   const contentSha256 = single(request.headers, 'x-amz-content-sha256');
   const payload = payloadCheck(request.headers, { contentSha256 });
   return { kind: 'signed', credential, presigned: false, version: 2, signedAtMs: claim.timeMs, payload };

@@ -136,13 +136,21 @@ export function parseOlderHeader({ headers }: SignedRequest): OlderHeaderClaim |
 export function checkOlderSignature(
   request: SignedRequest,
   { signature, dateLine }: Pick<OlderHeaderClaim, 'signature' | 'dateLine'>,
-  options: { readonly credential: Credential; readonly hostedBucket: string | undefined },
+  options: {
+    readonly credential: Credential;
+    readonly hostedBucket: string | undefined;
+    readonly omitted?: readonly string[] | undefined;
+  },
 ): void {
-  const { credential, hostedBucket } = options;
+  const { credential, hostedBucket, omitted } = options;
   const path = hostedBucket === undefined ? request.rawPath : `/${hostedBucket}${request.rawPath}`;
   // botocore signs the path of a bucket with a slash at its end, which it doesn't send.
   const paths = /^\/[^/]+$/.test(path) ? [path, `${path}/`] : [path];
   const texts = paths.map((signedPath) => textToSign(request, dateLine, signedPath));
+  if (omitted !== undefined) {
+    const pairs = request.rawQuery.split('&').filter((pair) => !omitted.includes(pair.replace(/=$/, '')));
+    texts.push(textToSign({ ...request, rawQuery: pairs.join('&') }, dateLine, path));
+  }
   if (!texts.some((text) => equalInConstantTime(signOlder(credential, text), signature))) {
     const shown = (texts[0] ?? '').replace(/(?<=^x-amz-security-token:).*/m, 'REDACTED');
     throw wrongSignature({ StringToSign: shown });

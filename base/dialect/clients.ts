@@ -51,6 +51,14 @@ export const clients = {
     },
   },
   deviations: {
+    unsignedSubresources: {
+      request:
+        "Signature version 2 that doesn't cover a newer sub-resource, such as `?object-lock` or `?replication`",
+      minio: 'Accepted',
+      s3d: '403, except for a GET of `object-lock`, `attributes` or `policyStatus` that is signed in its header',
+      reason: 'Whoever holds the request could turn it into another operation',
+      isHole: true,
+    },
     hugeWrites: {
       request: 'One PUT, part or copy of more than 128 GiB',
       minio: 'Accepted up to 5 TiB',

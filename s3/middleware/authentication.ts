@@ -8,7 +8,7 @@ import { servedSettings } from '../settings/table.ts';
 
 type AuthenticationOptions = Pick<
   Services,
-  'credentials' | 'region' | 'anyRegion' | 'clock' | 'olderSignatures'
+  'credentials' | 'region' | 'anyRegion' | 'clock' | 'olderSignatures' | 'dialect'
 >;
 
 /** Identifies the caller. Permissions are checked later, when the bucket is known. */
@@ -45,7 +45,7 @@ export async function identifyCaller(
       region: options.region,
       anyRegion: options.anyRegion === true || asksForRegion(exchange),
       service: 's3',
-      older: olderOptions(exchange, options.olderSignatures()),
+      older: olderOptions(exchange, options),
     },
   );
   exchange.payload = authenticated.payload;
@@ -73,15 +73,20 @@ export function callerOf(authenticated: Authenticated): Caller {
  * objects: this version doesn't sign the parameters of listings, so whoever has the URL of one could change its prefix.
  */
 function olderOptions(
-  { resource }: Exchange,
-  accepted: ReturnType<Services['olderSignatures']>,
+  { method, resource }: Exchange,
+  { olderSignatures, dialect }: AuthenticationOptions,
 ): AuthenticateOptions['older'] {
+  const accepted = olderSignatures();
   if (accepted === 'off' || (accepted === 'presigned' && resource?.level !== 'object')) return undefined;
   return {
     hostedBucket: resource?.hosted === true ? resource.bucket : undefined,
     inHeader: accepted === 'all',
+    ...(method === 'GET' && dialect().signatureV2 ? { mayOmit: unsignedByMinio } : {}),
   };
 }
+
+/** MinIO's clients don't sign these in version 2. */
+const unsignedByMinio = ['object-lock', 'attributes', 'policyStatus'];
 
 /** Sub-resources that say who has access. */
 const accessResources = servedSettings.filter((of) => of.controlsAccess === true).map((of) => of.subresource);

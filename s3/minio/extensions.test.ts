@@ -101,6 +101,10 @@ test('signature version 2 follows the dialect, unless it is configured', async (
   const isAccepted = async (): Promise<boolean> =>
     (await send('GET /k', { as: null, headers })) === 'NoSuchKey';
   expect(await isAccepted()).toBe(true);
+  const authorization = `AWS ${alice.accessKeyId}:${signV2(`GET\n\n\n${date}\n/in-b`)}`;
+  const ofBucket = { as: null, headers: { date, authorization } };
+  expect(await send('GET ?object-lock=', ofBucket)).toBe('ObjectLockConfigurationNotFoundError');
+  expect(await send('GET ?policy=', ofBucket)).toBe('SignatureDoesNotMatch');
   dialect = 'aws';
   expect(await isAccepted()).toBe(false);
   s3 = createHarness({ backend: s3.backend, dialect: () => dialects.minio, olderSignatures: 'presigned' });

@@ -39,8 +39,9 @@ new Mocha({ grep: new RegExp(process.env.CASES), reporter: 'json', reporterOptio
 
 /** mc's script ends at the first failure, so each case gets a shell of its own. */
 const shellDriver = `
-cd "$TMPDIR" && ln -s "$mc" mc || exit
-MINT_DATA_DIR=$TMPDIR
+cd "$TMPDIR" && ln -s "$mc" mc && mkdir data || exit
+MINT_DATA_DIR=$TMPDIR/data
+object_name=left-by-an-earlier-case
 run_case() {
   [[ $1 =~ $CASES ]] || return 0
   if out=$("$1" 2>&1); then status=PASS; else status=FAIL; fi
