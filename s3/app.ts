@@ -27,6 +27,7 @@ import { crossOrigin } from './middleware/cors.ts';
 import { beginExchange } from './middleware/exchange.ts';
 import { inFlightLimit } from './middleware/in_flight_limit.ts';
 import { minioApi, type Health } from './minio/paths.ts';
+import { isOwnRequest, translateRequest } from './minio/translate_request.ts';
 import { answerQueryCall } from './middleware/query_call.ts';
 import { limitRates, pacedBody, pacedReply } from './middleware/rate_limit.ts';
 import { sampleBodies } from './middleware/request_log.ts';
@@ -63,6 +64,8 @@ export interface S3AppOptions {
   readonly bucketSpace?: Services['bucketSpace'];
   /** Whether the content type of an object that is sent without one is guessed. Default: false. */
   readonly detectsContentType?: boolean;
+  /** Default: a master key, and no storage classes. */
+  readonly configured?: Services['configured'];
   /** Domain for virtual-hosted-style requests (`bucket.domain`). Unset: only path-style requests. */
   readonly domain?: string | undefined;
   /** Domain for websites: `bucket.websiteDomain` serves a bucket that has a website configuration. */
@@ -136,6 +139,7 @@ export function createS3App(options: S3AppOptions): S3App {
     olderSignatures: () => options.olderSignatures ?? (services.dialect().signatureV2 ? 'all' : 'presigned'),
     bucketSpace: options.bucketSpace,
     detectsContentType: options.detectsContentType ?? false,
+    configured: options.configured ?? { hasMasterKey: true, storageClasses: [] },
     hostId: randomBytes(24).toString('base64'),
     domain: options.domain,
     clock: options.clock,
@@ -205,13 +209,13 @@ export function createS3App(options: S3AppOptions): S3App {
             dialect: services.dialect(),
           })));
     exchange.operation = operation.name;
+    exchange.isOwn = isOwnRequest(exchange, c.env);
     sampleBodies(exchange, services.requestLog());
     const reserveMemory = memoryReserver(exchange, {
       memory: options.transferMemory,
       outgoing: c.env.outgoing,
     });
-    const isOwn = c.env.isSignedHere === true || c.env.translated !== undefined;
-    const call = callOf(exchange, { services, reserveMemory, isOwn });
+    const call = await translateRequest(exchange, callOf(exchange, { services, reserveMemory }));
     try {
       await refuseBeforeBody(call);
       refuseUnsupportedFeatures(call);
@@ -233,7 +237,7 @@ export function createS3App(options: S3AppOptions): S3App {
 /** Combines what the middlewares found into one complete `Call`. */
 function callOf(
   exchange: Exchange,
-  { services, reserveMemory, isOwn }: Pick<Call, 'isOwn' | 'services' | 'reserveMemory'>,
+  { services, reserveMemory }: Pick<Call, 'services' | 'reserveMemory'>,
 ): Call {
   const { resource, query, caller, payload, takeSlot, operation } = exchange;
   if (
@@ -262,10 +266,10 @@ function callOf(
     key: resource.key,
     caller,
     payload,
+    isOwn: exchange.isOwn,
     body: pacedBody(exchange),
     access: exchange.access,
     takeSlot,
-    isOwn,
     reserveMemory,
     signal: exchange.signal,
   };

@@ -26,6 +26,8 @@ interface ErrorContext {
   readonly resource: string;
   readonly requestId: string;
   readonly hostId?: string;
+  /** Replaces the status and the code of the error's row. */
+  readonly renamed?: readonly [status: number, code: string] | undefined;
 }
 
 /** Returns the `<Error>` element. */
@@ -35,7 +37,7 @@ export function errorElement(refusal: Refusal, context: ErrorContext): string {
     .map(([name, value]) => element(name, value));
   return parent(
     'Error',
-    element('Code', wireCode(refusal.code)),
+    element('Code', context.renamed?.[1] ?? wireCode(refusal.code)),
     element('Message', refusal.message === '' ? errorTable[refusal.code].message : refusal.message),
     ...details,
     element('Resource', context.resource),
@@ -49,7 +51,7 @@ export function errorReply(
   refusal: Refusal,
   context: ErrorContext & { readonly head: boolean; readonly isControl?: boolean },
 ): Reply {
-  const { status } = errorTable[refusal.code];
+  const status = context.renamed?.[0] ?? errorTable[refusal.code].status;
   const headers: Record<string, string> = {};
   for (const [name, value] of Object.entries(refusal.details)) {
     const known = Object.hasOwn(headerDetails, name) ? headerDetails[name] : undefined;

@@ -287,6 +287,15 @@ const answers = {
     status: 400,
     message: "The provided 'x-amz-content-sha256' header does not match what was computed.",
   },
+  XMinioInvalidObjectName: {
+    status: 400,
+    message:
+      'In the dialect minio, no segment of a key may be empty, only one or two dots, or longer than 255 bytes.',
+  },
+  XMinioInvalidResourceName: {
+    status: 400,
+    message: "In the dialect minio, no segment of a key may be '.' or '..'.",
+  },
 } satisfies Record<BackendErrorCode | AuthErrorCode, ErrorAnswer> & Record<string, ErrorAnswer>;
 
 export const errorTable: Readonly<Record<S3ErrorCode, ErrorAnswer>> = answers;

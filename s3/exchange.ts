@@ -48,6 +48,8 @@ export interface Services {
   readonly bucketSpace?: BucketSpace | undefined;
   /** Whether an object that is sent without a content type gets one by its first bytes or its key. */
   readonly detectsContentType: boolean;
+  /** What the operator has set up. MinIO's dialect offers no more than that. */
+  readonly configured: { readonly hasMasterKey: boolean; readonly storageClasses: readonly string[] };
   /** Domain for virtual-hosted-style requests (`bucket.domain`). Undefined or empty: only path-style requests. */
   readonly domain?: string | undefined;
   /** Returns the current time in milliseconds since 1970. */
@@ -124,7 +126,7 @@ export interface Call {
    * @returns a promise if the request must wait, which may reject with SlowDown
    */
   readonly reserveMemory: (direction: Direction, sizeBytes: number) => Promise<void> | undefined;
-  /** Whether the console, the admin API or `apply` makes the call. They expect S3's forms in either dialect. */
+  /** Whether the console, the admin API, `apply` or replication makes the call. They expect S3's keys and forms in either dialect. */
   readonly isOwn?: boolean | undefined;
   /** Aborts when the client disconnects. */
   readonly signal: AbortSignal;
@@ -217,6 +219,7 @@ export interface Exchange {
   caller?: Caller;
   payload?: PayloadCheck;
   operation?: string;
+  isOwn?: boolean;
   /** Counts the request as one in progress. */
   takeSlot?: (caller: Caller | undefined) => void;
   /** Text of the `<Code>` element, if the answer is an error. */

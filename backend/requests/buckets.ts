@@ -170,4 +170,6 @@ export interface CreateBucketRequest {
   readonly owner: Owner;
   readonly region: string;
   readonly settings?: ReadonlyMap<BucketSetting, string>;
+  /** Whether the owner's existing bucket is an error in us-east-1 too. Default: false. */
+  readonly mustBeNew?: boolean;
 }

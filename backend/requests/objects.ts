@@ -89,6 +89,8 @@ export interface Preconditions {
   readonly ifNoneMatch?: readonly string[];
   readonly ifModifiedSinceMs?: number;
   readonly ifUnmodifiedSinceMs?: number;
+  /** Whether a condition on the time counts beside one on the ETag. Default: false. */
+  readonly mustAllHold?: boolean;
 }
 
 export interface PutObjectRequest extends BucketRequest {

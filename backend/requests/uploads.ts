@@ -111,6 +111,8 @@ export interface CompleteUploadRequest extends UploadRequest {
   readonly customerKey?: Uint8Array;
   /** Identity of the version, if another store created it. */
   readonly foreign?: ForeignVersion;
+  /** Whether an upload that is complete already counts as missing. Default: its answer is repeated. */
+  readonly refusesRepeat?: boolean;
 }
 
 export interface ListUploadsRequest extends BucketRequest {

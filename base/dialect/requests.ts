@@ -2,6 +2,198 @@ import type { Subject } from './row.ts';
 
 export const requests = {
   title: 'Requests and answers',
-  differences: {},
-  deviations: {},
+  differences: {
+    keyNames: {
+      request:
+        'A key with a leading slash, with `//`, or with a segment that is `.`, `..` or longer than 255 bytes',
+      aws: "It is a key like any other. In a copy's source, `+` is a space",
+      minio:
+        "Leading slashes are stripped, and the others get 400. Such a key that is stored already means itself. In a copy's source, `+` is a plus",
+    },
+    emptyVersionId: { request: 'An empty `versionId`', aws: '400', minio: 'It counts as absent' },
+    uuidVersionIds: {
+      request: 'An unknown UUID as `versionId`',
+      aws: '400, unless the bucket has moved in',
+      minio: 'The version is missing',
+    },
+    bucketExists: {
+      request: 'CreateBucket for a bucket that the caller has',
+      aws: '200 in the region `us-east-1`',
+      minio: '409 `BucketAlreadyOwnedByYou`',
+    },
+    awsSettings: {
+      request: "Setting a bucket's CORS rules, website, access log, payer, ownership or public access block",
+      aws: 'Allowed by policy',
+      minio:
+        '501. Administrators can set them in the console or with `s3d admin apply`, and those that are set apply',
+    },
+    unconfiguredFeatures: {
+      request: 'SSE-S3 without a master key; a storage class such as `STANDARD_IA` that the config lacks',
+      aws: 'Accepted',
+      minio: '501; 400, except for `REDUCED_REDUNDANCY`',
+    },
+    stricterInput: {
+      request:
+        "Tags that aren't ASCII; a range that ends before its start; a list in `If-Match`; a marker outside the prefix; PutObjectTagging with signature version 2; deleting replication rules that a bucket lacks; metadata above 2 KiB with each `x-amz-meta-` counted",
+      aws: 'Accepted',
+      minio: 'Refused',
+    },
+    sourceConditions: {
+      request: "Conditions on both the ETag and the time of a copy's source",
+      aws: 'The ETag decides',
+      minio: 'All must hold',
+    },
+    copies: {
+      request:
+        'A copy without a storage class; a copy onto itself that changes only tags, or repeats its class',
+      aws: 'It is `STANDARD`; 400 and 200',
+      minio: 'It keeps `REDUCED_REDUNDANCY`; 200 and 400',
+    },
+    endedUploads: {
+      request: 'Aborting an upload that has ended; completing one again',
+      aws: '404; 200',
+      minio: '204; 404',
+    },
+    longPartLists: {
+      request: 'A page of ListParts',
+      aws: 'It has up to 1,000 parts',
+      minio: 'It has up to 10,000',
+    },
+    formTypes: {
+      request: 'A form without a content type',
+      aws: '`binary/octet-stream`',
+      minio: "The type of the key's extension",
+    },
+    errorCodes: {
+      request: 'An error that MinIO names otherwise, such as a full quota',
+      aws: "AWS's status and code",
+      minio: "MinIO's",
+    },
+    answerFields: {
+      request: 'The headers and fields of answers',
+      aws: "AWS's",
+      minio:
+        'They have `nosniff`, HSTS, metadata in plain UTF-8, no version ID `null`, and `NextMarker` in each truncated listing',
+    },
+    defaultCors: {
+      request: 'A web page that `[minio] cors_origins` allows',
+      aws: 'It can use existing buckets. With `*`, it must send no credentials',
+      minio: 'It can send any request, also with credentials',
+    },
+  },
+  deviations: {
+    twoFaults: {
+      request: 'A request with two faults, such as a missing key and a bad header',
+      minio: 'It names one',
+      s3d: 'It can name the other',
+      reason: 'Both refuse it, and S3 defines no order',
+    },
+    generalCodes: {
+      request: 'Some malformed values and documents',
+      minio: '`InvalidArgument`, `InvalidRequest`, `MalformedXML` or 500',
+      s3d: '400, with any of these codes',
+      reason: 'They tell a client the same',
+    },
+    ignoredMistakes: {
+      request: 'An invalid legal hold or `encoding-type`; a form with too much metadata',
+      minio: 'Some are accepted',
+      s3d: '400',
+      reason: 'The client would believe that it was obeyed',
+    },
+    refusedNames: {
+      request: 'A key that PutObject refuses, in another operation',
+      minio: '400, 404 or success, by operation',
+      s3d: '400',
+      reason: 'One rule keeps such keys out',
+    },
+    unknownSettings: {
+      request: 'Changing a setting that MinIO lacks, such as the public access block',
+      minio: 'It takes most for CreateBucket or DeleteBucket',
+      s3d: '501. DeleteBucketWebsite works as in AWS',
+      reason: 'Deleting a setting must not delete the bucket',
+    },
+    matchOfMissing: {
+      request: 'A write with `If-Match` to a missing key',
+      minio: 'It writes',
+      s3d: '404',
+      reason: 'The condition is false, and the write would undo a deletion',
+    },
+    httpConditions: {
+      request:
+        '`If-Modified-Since` in the future or beside a condition on the ETag; a list in `If-None-Match`; a suffix of an empty object',
+      minio: '304; it never matches; 206',
+      s3d: 'As HTTP says',
+      reason: 'A cache must not keep old content',
+    },
+    copyOntoItself: {
+      request: 'A copy onto itself',
+      minio: 'It edits the metadata, and keeps the parts and their ETag',
+      s3d: 'It writes a new object, as any copy does',
+      reason: 'The content of stored versions is never shared or edited',
+    },
+    olderSignatureGaps: {
+      request: 'Signature version 2 with a newer sub-resource, such as `object-lock`',
+      minio: 'The signature leaves it out. A GET of a tagged object hides its lock',
+      s3d: 'It must be signed. The lock is shown',
+      reason: 'Whoever has a URL could turn it into another operation',
+      isHole: true,
+    },
+    encodedMetadata: {
+      request: 'Metadata in the encoding of RFC 2047',
+      minio: 'It comes back as sent',
+      s3d: 'It comes back as UTF-8',
+      reason: 'Both dialects store the decoded text',
+    },
+    moreFields: {
+      request:
+        'Fields of AWS, such as default checksums, regions, `Expires` of a copy, and headers of errors',
+      minio: 'Some are missing',
+      s3d: 'They are sent',
+      reason: 'Clients of S3 know them',
+    },
+    fewerFields: {
+      request:
+        "`X-XSS-Protection`, `x-minio-error-desc`, an object's headers with 304, 412 or 416, sizes of delete markers, attributes of parts without checksums",
+      minio: 'They are sent',
+      s3d: 'Those that AWS lacks are missing',
+      reason: 'No client of S3 needs them',
+    },
+    otherValues: {
+      request: 'Owners, messages, the spelling of `Location`, and the lists in CORS headers',
+      minio: 'Its own',
+      s3d: 'Its own',
+      reason: 's3d has accounts, and the rest means the same',
+    },
+    pageFields: {
+      request: 'Markers, page sizes and encodings in listings',
+      minio: 'Markers name its cache, and large page sizes are repeated',
+      s3d: 'As in AWS',
+      reason: 'Clients pass markers back unread',
+    },
+    deletedFolders: {
+      request: 'Listing a folder whose objects all have delete markers',
+      minio: 'It can still be listed',
+      s3d: 'It is gone',
+      reason: 'It holds nothing that can be read',
+    },
+    keysBelowObjects: {
+      request: 'Listing `a/b` while the object `a` exists',
+      minio: 'It is hidden',
+      s3d: 'It is listed',
+      reason: 'A backup would miss it',
+    },
+    listingShortcuts: {
+      request: 'A listing of one key whose prefix is a key, or with a marker inside a folder',
+      minio: 'It can skip names',
+      s3d: 'As in AWS',
+      reason: 'A listing must be complete',
+    },
+    uploadListings: {
+      request: 'ListMultipartUploads',
+      minio: 'The prefix must be a whole key. Without one, it lists the uploads of all buckets',
+      s3d: "It lists the bucket's uploads with that prefix",
+      reason: 'Keys of other buckets must stay secret',
+      isHole: true,
+    },
+  },
 } satisfies Subject;

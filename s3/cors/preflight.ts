@@ -25,7 +25,8 @@ export const preflight: Operation = {
     }
     const setting = await corsSetting(call);
     if (setting === undefined) throw forbidden(call, 'CORS is not enabled for this bucket.');
-    const headers = call.services.cors.answer(setting, asked);
+    const dialect = call.services.dialect();
+    const headers = call.services.cors.answer(setting, asked, dialect);
     if (headers === undefined) {
       throw forbidden(
         call,
@@ -33,12 +34,12 @@ export const preflight: Operation = {
           "Access-Control-Request-Method or Access-Control-Request-Headers are not whitelisted by the resource's CORS spec.",
       );
     }
-    return emptyReply(200, headers);
+    return emptyReply(dialect.defaultCors ? 204 : 200, headers);
   },
 };
 
 async function corsSetting(call: Call): Promise<string | undefined> {
-  if (call.bucket === '') throw forbidden(call, 'Bucket not found');
+  if (call.bucket === '') return withoutBucket(call);
   try {
     const bucket = await call.services.backend.headBucket({
       bucket: call.bucket,
@@ -47,10 +48,14 @@ async function corsSetting(call: Call): Promise<string | undefined> {
     });
     return bucket.settings.get('cors') ?? call.services.cors.defaultSetting;
   } catch (error) {
-    if (error instanceof BackendError && error.code === 'NoSuchBucket')
-      throw forbidden(call, 'Bucket not found');
+    if (error instanceof BackendError && error.code === 'NoSuchBucket') return withoutBucket(call);
     throw error;
   }
+}
+
+function withoutBucket(call: Call): string | undefined {
+  if (call.services.dialect().defaultCors) return call.services.cors.defaultSetting;
+  throw forbidden(call, 'Bucket not found');
 }
 
 function forbidden(call: Call, reason: string): S3Error {

@@ -30,18 +30,27 @@ export class CorsRules {
 
   /**
    * Returns the CORS response headers of the first rule that allows the origin, the method and all headers.
+   * With `defaultCors`, the default setting names the origin also for `*`, as browsers demand of requests with credentials.
    * @returns undefined if no rule does.
    * @throws StepsExceededError if the request names so many headers, and the rules so many patterns, that comparing them
    *   would take long.
    */
-  answer(setting: string, request: CrossOriginRequest): Record<string, string> | undefined {
+  answer(
+    setting: string,
+    request: CrossOriginRequest,
+    { defaultCors } = { defaultCors: false },
+  ): Record<string, string> | undefined {
     const budget = new StepBudget(maxComparisons);
     for (const rule of this.#of(setting)) {
       budget.spend(rule.allowedOrigins.length);
       const allowedOrigin = rule.allowedOrigins.find((pattern) => matches(pattern, request.origin));
       if (allowedOrigin === undefined || !rule.allowedMethods.includes(request.method)) continue;
       if (request.headers.every((header) => rule.allowsHeader(header, budget))) {
-        return answerHeaders(rule, request, allowedOrigin === '*');
+        return answerHeaders(
+          rule,
+          request,
+          allowedOrigin === '*' && !(defaultCors && setting === this.defaultSetting),
+        );
       }
     }
     return undefined;

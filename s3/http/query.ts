@@ -55,6 +55,11 @@ export class Query {
     return first === undefined ? [] : [first, ...others];
   }
 
+  /** Returns a copy without a parameter. */
+  without(name: string): Query {
+    return new Query(new Map([...this.#values].filter(([other]) => other !== name)), this.#repeated);
+  }
+
   get size(): number {
     return this.#values.size;
   }

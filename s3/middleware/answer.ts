@@ -10,6 +10,8 @@ import type { Exchange, S3Env, Services } from '../exchange.ts';
 import type { Reply, ReplyStream } from '../http/reply.ts';
 import { ClientGoneError, writeReply } from '../http/send.ts';
 import { discardRest } from '../http/linger.ts';
+import { useMinioHeaders } from '../minio/answer_headers.ts';
+import { minioError } from '../minio/error_codes.ts';
 import { makeSendable } from '../request/header_text.ts';
 import { sampledReply } from './request_log.ts';
 
@@ -33,6 +35,8 @@ export class Answerer {
     exchange.status = reply.status;
     exchange.answer = reply.headers;
     Object.assign(reply.headers, exchange.answerHeaders);
+    if (this.#services.dialect().answerFields && exchange.isOwn !== true)
+      useMinioHeaders(reply.headers, exchange);
     makeSendable(reply.headers);
     reply.headers['x-amz-request-id'] = exchange.requestId;
     reply.headers['x-amz-id-2'] = this.#services.hostId;
@@ -71,8 +75,10 @@ export class Answerer {
       return RESPONSE_ALREADY_SENT;
     }
     const refusal = refusalOf(error);
-    exchange.errorCode = wireCode(refusal.code);
+    const renamed = minioError(refusal, { ...exchange, services: this.#services });
+    exchange.errorCode = renamed?.[1] ?? wireCode(refusal.code);
     const reply = errorReply(refusal, {
+      renamed,
       resource: resourceText(exchange),
       requestId: exchange.requestId,
       hostId: this.#services.hostId,

@@ -2,11 +2,12 @@ import type { Backend } from '../../backend/backend.ts';
 import { BackendError } from '../../backend/errors.ts';
 import { crossOriginRequest } from '../cors/request.ts';
 import type { CorsRules } from '../cors/rules.ts';
-import type { Exchange } from '../exchange.ts';
+import type { Exchange, Services } from '../exchange.ts';
 
 interface CorsOptions {
   readonly backend: Pick<Backend, 'headBucket'>;
   readonly cors: CorsRules;
+  readonly dialect: Services['dialect'];
 }
 
 /**
@@ -16,10 +17,14 @@ interface CorsOptions {
 export async function crossOrigin(exchange: Exchange, options: CorsOptions): Promise<void> {
   const { resource, headers, method, signal } = exchange;
   const asked = crossOriginRequest(headers, method);
-  if (asked === undefined || resource === undefined || resource.level === 'service' || method === 'OPTIONS')
-    return;
-  const setting = await corsSetting(options, { bucket: resource.bucket, signal });
-  if (setting !== undefined) exchange.answerHeaders = options.cors.answer(setting, asked) ?? {};
+  if (asked === undefined || resource === undefined || method === 'OPTIONS') return;
+  const dialect = options.dialect();
+  const ofBucket =
+    resource.level === 'service'
+      ? undefined
+      : await corsSetting(options, { bucket: resource.bucket, signal });
+  const setting = ofBucket ?? (dialect.defaultCors ? options.cors.defaultSetting : undefined);
+  if (setting !== undefined) exchange.answerHeaders = options.cors.answer(setting, asked, dialect) ?? {};
 }
 
 /**

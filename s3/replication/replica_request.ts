@@ -21,6 +21,10 @@ const actionsOf: ReadonlyMap<string, string> = new Map([
   ['PutObjectTagging', 's3:ReplicateTags'],
 ]);
 
+export function canCarryReplica(operation: string): boolean {
+  return actionsOf.has(operation);
+}
+
 /**
  * Returns the version that another s3d sends with a write, and the permission check for it. The rights to replicate are
  * needed beside those of the plain write, so that a policy that denies writes or limits locks binds replicas too.

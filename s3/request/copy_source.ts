@@ -20,10 +20,12 @@ export function copySource(call: Call): ObjectSource {
     versionId === undefined ? 's3:GetObject' : 's3:GetObjectVersion',
     { key, versionId },
   );
-  const preconditions = readPreconditions(call.headers, {
-    nowMs: call.services.clock(),
+  const { sourceConditions } = call.services.dialect();
+  const read = readPreconditions(call.headers, {
+    nowMs: sourceConditions ? Infinity : call.services.clock(),
     prefix: 'x-amz-copy-source-',
   });
+  const preconditions = read && sourceConditions ? { ...read, mustAllHold: true } : read;
   const { rates } = call.access;
   return {
     bucket,
@@ -34,7 +36,12 @@ export function copySource(call: Call): ObjectSource {
   };
 }
 
-function parseCopySource(text: string): { bucket: string; key: string; versionId: string | undefined } {
+/** @throws S3Error InvalidArgument */
+export function parseCopySource(text: string): {
+  bucket: string;
+  key: string;
+  versionId: string | undefined;
+} {
   if (text.startsWith('arn:')) throw new S3Error('NotImplemented', '', { Header: 'x-amz-copy-source' });
   const { path, versionId } = splitCopySource(text);
   if (versionId === '') throw invalid('Version id cannot be the empty string');

@@ -6,12 +6,12 @@ import type { Query } from '../http/query.ts';
 const maxPageItems = 1000;
 
 /**
- * Reads a page size such as `max-keys`: 1,000 if it is absent, empty or greater.
+ * Reads a page size such as `max-keys`: `max` if it is absent, empty or greater.
  * @throws S3Error InvalidArgument unless it is an integer from 0 to 2^31-1.
  */
-export function pageSize(query: Query, name: string): number {
+export function pageSize(query: Query, name: string, { max = maxPageItems } = {}): number {
   const text = query.get(name);
-  if (text === undefined || text === '') return maxPageItems;
+  if (text === undefined || text === '') return max;
   const value = /^[+-]?\d{1,15}$/.test(text) ? Number(text) : NaN;
   if (Number.isNaN(value)) {
     throw invalidArgument(name, text, `Provided ${name} not an integer or within integer range`);
@@ -19,7 +19,7 @@ export function pageSize(query: Query, name: string): number {
   if (value < 0 || value > 2 ** 31 - 1) {
     throw invalidArgument(name, text, `Argument ${name} must be an integer between 0 and 2147483647`);
   }
-  return Math.min(value, maxPageItems);
+  return Math.min(value, max);
 }
 
 /** Maximum number of parts in one upload. */

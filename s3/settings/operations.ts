@@ -139,7 +139,7 @@ export function putSetting(replaced: ReplacedSetting<Uint8Array>): SettingOperat
   };
 }
 
-/** Returns the operation that deletes a setting. It also succeeds if the setting is missing. */
+/** Returns the operation that deletes a setting. As in S3, it also succeeds if the setting is missing. */
 export function deleteSetting(
   setting: BucketSetting,
   [name, action]: NameAndAction,
@@ -149,7 +149,12 @@ export function deleteSetting(
     name,
     action,
     async handle(call) {
-      await change(call, { setting, action, text: undefined });
+      const mustExist =
+        setting === 'replication' && call.services.dialect().stricterInput && call.isOwn !== true;
+      const text = ({ settings }: Bucket): undefined => {
+        if (mustExist && !settings.has(setting)) throw new S3Error('ReplicationConfigurationNotFoundError');
+      };
+      await change(call, { setting, action, text });
       return emptyReply(isMinioClient(call) ? minioStatus : 204);
     },
   };

@@ -5,6 +5,7 @@ import { parent } from '../xml/write.ts';
 import { documentSetting } from './operations.ts';
 import { acceptedParts, partsOf, xmlOf, type XmlPart } from './parts.ts';
 import type { MigrationSource } from './setting.ts';
+import { checkTagsAsMinio } from '../minio/refusals.ts';
 
 export const tagging = documentSetting({
   name: 'tagging',
@@ -12,8 +13,9 @@ export const tagging = documentSetting({
   get: ['GetBucketTagging', 's3:GetBucketTagging'],
   put: ['PutBucketTagging', 's3:PutBucketTagging'],
   delete: ['DeleteBucketTagging', 's3:PutBucketTagging'],
-  read: (document) => {
+  read: (document, call) => {
     const tags = readTagging(document, { maxTags: maxBucketTags });
+    checkTagsAsMinio(call, tags);
     return tags.size === 0 ? undefined : JSON.stringify([...tags]);
   },
   write: (text) => taggingXml(JSON.parse(text) as [string, string][]),

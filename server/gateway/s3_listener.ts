@@ -81,6 +81,13 @@ export function openS3App(
     signIn: () => signInFacts(context.settings),
     olderSignatures: config.signature_v2,
     detectsContentType: config.objects.detect_content_type,
+    configured: {
+      hasMasterKey:
+        config.encryption.key_file !== '' ||
+        config.encryption.key_command.length > 0 ||
+        config.minio.key_file !== '',
+      storageClasses: config.storage_classes.map(({ name }) => name),
+    },
     domain: config.domain === '' ? undefined : config.domain,
     websiteDomain: config.website.domain === '' ? undefined : config.website.domain,
     websiteHosts: new Set(config.website.hosts.map((host) => host.toLowerCase())),

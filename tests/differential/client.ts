@@ -83,7 +83,7 @@ function signed(step: Step, host: string): Wire {
   if (signing === 'form') return form(step);
   const path = encodePath(key === '' ? `/${bucket}` : `/${bucket}/${key}`);
   const wire: Wire = { method, path, body, query: { ...step.query }, headers: { ...step.headers, host } };
-  if (keys === undefined) return wire;
+  if (keys === undefined || method === 'OPTIONS') return wire;
   if (sealedOperations.has(step.operation)) wire.body = sealQuickly(Buffer.from(body), keys.secretAccessKey);
   const isPresigned = signing.startsWith('presigned');
   if (keys.sessionToken !== undefined) {
@@ -130,7 +130,9 @@ function signV4(
     });
   const lines = covered.map(([name, value]) => `${name}:${value}`);
   const canonical = [method, path, queryText(query), ...lines, '', names, digest].join('\n');
-  const signature = sign([algorithm, time, scope, hash('sha256', canonical)].join('\n'));
+  const signature = sign(
+    [algorithm, time, scope, hash('sha256', Buffer.from(canonical, 'latin1'))].join('\n'),
+  );
   if (isPresigned) query['X-Amz-Signature'] = signature;
   else
     headers['authorization'] =
@@ -151,7 +153,7 @@ function signV2(
     ...sorted(headers).flatMap(([name, value]) => (name.startsWith('x-amz-') ? `${name}:${value}` : [])),
     search === '' ? path : `${path}?${search}`,
   ].join('\n');
-  const signature = createHmac('sha1', keys.secretAccessKey).update(text).digest('base64');
+  const signature = createHmac('sha1', keys.secretAccessKey).update(text, 'latin1').digest('base64');
   if (isPresigned)
     Object.assign(query, { AWSAccessKeyId: keys.accessKeyId, Expires: date, Signature: signature });
   else Object.assign(headers, { date, authorization: `AWS ${keys.accessKeyId}:${signature}` });

@@ -1,5 +1,6 @@
 /** Reduces an answer to what a client can rely on. */
 import { hash } from 'node:crypto';
+import { unescape } from 'node:querystring';
 import { XMLParser } from 'fast-xml-parser';
 import { element, succeeded, type Answer, type Step, type World } from './step.ts';
 
@@ -16,7 +17,8 @@ const parser = new XMLParser({
   parseTagValue: false,
   ignoreDeclaration: true,
   trimValues: false,
-  htmlEntities: true,
+  tagValueProcessor: (_, text) =>
+    text.replace(/&#(\w+);/g, (_entity, code: string) => String.fromCodePoint(Number(`0${code}`))),
 });
 
 /** Returns the status, with the error's code if the answer has one. */
@@ -64,6 +66,10 @@ export function factsOf(answer: Answer, { step, world }: { step: Step; world: Wo
       ),
     );
   }
+  if (facts.get('xml:EncodingType') === 'url')
+    for (const [aspect, value] of facts)
+      if (/(?:Key|Prefix|Marker|StartAfter)$/.test(aspect))
+        facts.set(aspect, unescape(value.replaceAll('+', ' ')));
   // Tags are a set.
   for (const [aspect, value] of facts)
     if (aspect.startsWith('xml:TagSet')) facts.set(aspect, value.split('\n').sort().join('\n'));
@@ -72,6 +78,7 @@ export function factsOf(answer: Answer, { step, world }: { step: Step; world: Wo
 
 function canonical(aspect: string, value: string): string {
   if (ownValues.test(aspect)) return 'present';
+  if (aspect === 'header:vary') return String(value.includes('Origin'));
   // A default retention counts from each server's own time.
   if (/retain-?until-?date$/i.test(aspect))
     return `in ${Math.round((Date.parse(value) - Date.now()) / 86_400_000)} days`;

@@ -1,7 +1,7 @@
 import { access } from './deviations/access.ts';
 import { clients } from './deviations/clients.ts';
 import type { Difference, Exchange } from './deviations/difference.ts';
-import { requests } from './deviations/requests.ts';
+import { requestEffects, requests } from './deviations/requests.ts';
 import { retention } from './deviations/retention.ts';
 import { factsOf, outcomeOf } from './facts.ts';
 import { succeeded } from './step.ts';
@@ -20,8 +20,22 @@ const predicates = Object.entries<(difference: Difference) => boolean>({
   ...requests,
 });
 
-/** Returns the differences between two answers. If their outcomes differ, that is the only one. */
+const effects = Object.entries<(exchange: Exchange) => boolean>({ ...requestEffects });
+
 export function judge(exchange: Exchange): Finding[] {
+  const findings = compare(exchange);
+  const deviation = succeeded(exchange.answers.minio)
+    ? effects.find(([, applies]) => applies(exchange))?.[0]
+    : undefined;
+  if (deviation === undefined) return findings;
+  return [
+    ...findings,
+    { difference: { ...exchange, aspect: 'state', minio: '', s3d: '' }, isOpening: false, deviation },
+  ];
+}
+
+/** Returns the differences between two answers. If their outcomes differ, that is the only one. */
+function compare(exchange: Exchange): Finding[] {
   const { minio, s3d } = exchange.answers;
   const finding = (values: Omit<Difference, keyof Exchange>, isOpening: boolean): Finding => {
     const difference = { ...exchange, ...values };
@@ -62,5 +76,8 @@ export function judge(exchange: Exchange): Finding[] {
 /** Returns whether only one of the servers may have changed its state. */
 export function splitsStates({ difference: { step, aspect, answers } }: Finding): boolean {
   if (step.method === 'GET' || step.method === 'HEAD') return false;
-  return aspect === 'xml:Error.Key' || succeeded(answers.minio) !== succeeded(answers.s3d);
+  if (step.operation === 'DeleteBucketWebsite') return false;
+  return (
+    aspect === 'state' || aspect === 'xml:Error.Key' || succeeded(answers.minio) !== succeeded(answers.s3d)
+  );
 }

@@ -46,12 +46,15 @@ export async function playRound(
 
   if (phase === 'new') await s3d.start({ S3D_DIALECT: 'minio' });
   else {
-    const send = async (step: Step): Promise<Answer> => {
+    const send = async (step: Step, world: World): Promise<Answer> => {
       const answer = await theirs.send(step);
+      learn(world, { step, answer });
       trace?.(`${describe(step)} -> ${outcomeOf(answer)}`);
       return answer;
     };
-    await mapConcurrently(episodes, episodesAtOnce, ({ world }) => follow(fill(world), { world, send }));
+    await mapConcurrently(episodes, episodesAtOnce, ({ world }) =>
+      follow(fill(world), (step) => send(step, world)),
+    );
     await switchOver({ minio, s3d, paths, phase });
   }
 
@@ -63,7 +66,7 @@ export async function playRound(
         theirs.send(step),
         ours.send(aliases.forS3d(step)),
       ]).catch((cause: unknown) => {
-        throw new Error(`${replay}: no answer to ${describe(step)}`, { cause });
+        throw new Error(`${replay}: no answer to ${describe(step)}; s3d is ${s3d.url}`, { cause });
       });
       aliases.learn(step, { minio: expected, s3d: actual });
       const exchange = { step, world, phase, answers: { minio: expected, s3d: aliases.fromS3d(actual) } };
@@ -73,23 +76,24 @@ export async function playRound(
         deviation === undefined ? ` !${difference.aspect}` : [],
       );
       trace?.(`${describe(step)} -> ${outcomeOf(expected)} | ${outcomeOf(actual)}${unexplained.join('')}`);
+      learn(world, { step, answer: expected });
+      // Pages that differ have different successors.
+      if (findings.some(({ difference }) => /\.(?:Key|Prefix)$|IsTruncated|outcome/.test(difference.aspect)))
+        world.nextPage = undefined;
       return findings.some(splitsStates) ? undefined : expected;
     };
-    const isFilled = phase !== 'new' || (await follow(fill(world), { world, send }));
-    if (!isFilled || !(await follow(play(world), { world, send }))) report.endedEarly++;
+    const isFilled = phase !== 'new' || (await follow(fill(world), send));
+    if (!isFilled || !(await follow(play(world), send))) report.endedEarly++;
     report.episodes++;
   });
 }
 
 /** Sends a script's steps until one gets no answer to go on with. Returns whether it reached the end. */
-async function follow(
-  script: Script,
-  { world, send }: { world: World; send: (step: Step) => Promise<Answer | undefined> },
-): Promise<boolean> {
+async function follow(script: Script, send: (step: Step) => Promise<Answer | undefined>): Promise<boolean> {
   for (let next = script.next(); next.done !== true;) {
     const answer = await send(next.value);
     if (answer === undefined) return false;
-    learn(world, { step: next.value, answer });
+
     next = script.next(answer);
   }
   return true;

@@ -46,6 +46,7 @@ export interface Bucket {
   /** What it was made as. */
   readonly kind: 'plain' | 'versioned' | 'suspended' | 'locked';
   policy?: string;
+  wasDeleted?: true;
 }
 
 export interface Place {

@@ -116,7 +116,7 @@ function answerExisting(context: EngineContext, request: CreateBucketRequest, ro
       details,
     );
   }
-  if (context.region === forgivingRegion) return infoOf(row);
+  if (context.region === forgivingRegion && request.mustBeNew !== true) return infoOf(row);
   return refuse(
     'BucketAlreadyOwnedByYou',
     'Your previous request to create the named bucket succeeded and you already own it.',

@@ -26,15 +26,24 @@ import { maxWriteBytes } from '../../write_limits.ts';
 export async function copyObject(context: EngineContext, request: CopyObjectRequest): Promise<ObjectCopied> {
   checkKey(request.key);
   const { source } = request;
-  const storageClass = storageClassOf(context, request);
+  const askedClass = storageClassOf(context, request);
   const target = await readTarget(context, request);
   checkWritePreconditions(request.preconditions, target.current?.row);
   ownershipOf(request, target.bucket.row);
   checkLockAsked(context, request.lock, target.bucket.row);
   const asked = sourceRequest(source, request.signal);
   // A copy onto itself is a way to apply the bucket's encryption.
-  if (bucketEncryption(target.bucket.row) === undefined) refuseOntoItself(request);
-  const { sizeBytes } = (await findObject(context, asked, checkSourcePreconditions)).head;
+  const mustChange = bucketEncryption(target.bucket.row) === undefined;
+  const { copies } = context.dialect();
+  if (mustChange && !copies) refuseOntoItself(request);
+  const { sizeBytes, storageClass: oldClass } = (await findObject(context, asked, checkSourcePreconditions))
+    .head;
+  const storageClass =
+    copies && request.storageClass === undefined && oldClass === 'REDUCED_REDUNDANCY' ? oldClass : askedClass;
+  if (mustChange && copies && request.tags === undefined && storageClass === oldClass) {
+    const { storageClass: _class, websiteRedirectLocation: _location, ...rest } = request;
+    refuseOntoItself(rest);
+  }
   const maxBytes = maxWriteBytes(context.dialect());
   if (sizeBytes > maxBytes) {
     refuse(

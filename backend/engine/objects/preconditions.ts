@@ -96,16 +96,11 @@ function failedReadCondition(
   if (conditions === undefined) return undefined;
   const { ifMatch, ifNoneMatch, ifModifiedSinceMs, ifUnmodifiedSinceMs } = conditions;
   const modifiedMs = wholeSeconds(object.mtimeMs);
-  if (ifMatch !== undefined) {
-    if (!matches(ifMatch, object.etag)) return 'If-Match';
-  } else if (ifUnmodifiedSinceMs !== undefined && modifiedMs > ifUnmodifiedSinceMs) {
-    return 'If-Unmodified-Since';
-  }
-  if (ifNoneMatch !== undefined) {
-    if (matches(ifNoneMatch, object.etag)) return 'If-None-Match';
-  } else if (ifModifiedSinceMs !== undefined && modifiedMs <= ifModifiedSinceMs) {
-    return 'If-Modified-Since';
-  }
+  const timeCounts = (etags: unknown): boolean => etags === undefined || conditions.mustAllHold === true;
+  if (ifMatch !== undefined && !matches(ifMatch, object.etag)) return 'If-Match';
+  if (timeCounts(ifMatch) && modifiedMs > (ifUnmodifiedSinceMs ?? Infinity)) return 'If-Unmodified-Since';
+  if (ifNoneMatch !== undefined && matches(ifNoneMatch, object.etag)) return 'If-None-Match';
+  if (timeCounts(ifNoneMatch) && modifiedMs <= (ifModifiedSinceMs ?? -Infinity)) return 'If-Modified-Since';
   return undefined;
 }
 

@@ -32,6 +32,9 @@ export async function completeMultipartUpload(
 ): Promise<ObjectWritten> {
   checkKey(request.key);
   checkOrder(request);
+  // Not in `propose`, which can find the result of its own earlier attempt.
+  if (request.refusesRepeat === true && (await findUpload(context, request)).upload === undefined)
+    refuseUpload(request);
   const contentId = contentIdOf(request.bucket, request.key, mintId(context));
   const written = await commit(context, () => propose(context, request, contentId));
   context.wakeGarbage();

@@ -7,6 +7,7 @@ import { scanParts } from './read_parts.ts';
 import { readUpload } from './find_upload.ts';
 
 const maxPartsPerPage = 1000;
+const maxPartsPerLongPage = 10_000;
 
 export async function listParts(context: EngineContext, request: ListPartsRequest): Promise<PartPage> {
   checkKey(request.key);
@@ -24,7 +25,10 @@ export async function listParts(context: EngineContext, request: ListPartsReques
   // A checksum tells as much about the content as an MD5 does.
   const hidden = sse?.type === 'customer' && request.customerKey === undefined;
   if (request.maxParts < 1) return { ...answer, parts: [] };
-  const limit = Math.min(request.maxParts, maxPartsPerPage);
+  const limit = Math.min(
+    request.maxParts,
+    context.dialect().longPartLists ? maxPartsPerLongPage : maxPartsPerPage,
+  );
   const { parts, more } = await scanParts(context, uploadId, { after: request.partNumberMarker, limit });
   if (!(await isConfirmed(context, request, bucket))) {
     refuse('SlowDown', 'The bucket has changed. Please try again.');

@@ -66,7 +66,7 @@ async function findCached(
     return { bucket: { row: bucket }, version: current ?? refuseKey(key, version) };
   }
   request.authorize(bucket, existingObject(key, version));
-  checkVersionId(versionId, { bucket });
+  checkVersionId(versionId, { bucket, dialect: context.dialect() });
   return { bucket: { row: bucket }, version: objectOf(version && { row: version }, versionId).row };
 }
 

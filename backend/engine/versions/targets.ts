@@ -95,7 +95,7 @@ export async function readVersionTarget(
     bucketIds: ({ head, version }) => bucketIdsOf([headOf(head), version]),
     object: ({ version }) => existingObject(request.key, version?.row),
   });
-  if (!isForeign) checkVersionId(request.versionId, { bucket: bucket.row });
+  if (!isForeign) checkVersionId(request.versionId, { bucket: bucket.row, dialect: context.dialect() });
   return { bucket, ...namesOf(request), ...read.head, version: read.version };
 }
 
@@ -113,7 +113,7 @@ export async function readVersion(
     object: (version) => existingObject(request.key, version?.row),
     isAnswer: true,
   });
-  checkVersionId(request.versionId, { bucket: bucket.row });
+  checkVersionId(request.versionId, { bucket: bucket.row, dialect: context.dialect() });
   return { bucket, version: read };
 }
 

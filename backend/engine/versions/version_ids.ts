@@ -1,3 +1,4 @@
+import type { Dialect } from '../../../base/dialect/dialect.ts';
 import { refuse } from '../context.ts';
 import { timeOfVersionId } from '../ids.ts';
 import type { BucketRow } from '../rows/bucket_row.ts';
@@ -21,9 +22,15 @@ export function isPossibleId(versionId: string): boolean {
  */
 export function checkVersionId(
   versionId: string,
-  { bucket, argument = 'versionId' }: { readonly bucket?: BucketRow; readonly argument?: string } = {},
+  {
+    bucket,
+    dialect,
+    argument = 'versionId',
+  }: { readonly dialect?: Dialect; readonly bucket?: BucketRow; readonly argument?: string } = {},
 ): void {
   if (bucket?.hasForeignIds === true ? isPossibleId(versionId) : isOwnId(versionId)) return;
+  if (dialect?.uuidVersionIds === true && /^[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}$/i.test(versionId))
+    return;
   refuse('InvalidArgument', 'Invalid version id specified', {
     ArgumentName: argument,
     ArgumentValue: versionId,

@@ -95,7 +95,9 @@ test('stores nothing from a body with a wrong hash', async () => {
   const files = [entry('a', large), entry('b', large)];
   expect(await put(files, { 'x-amz-content-sha256': hash('sha256', '') })).toBe('XAmzContentSHA256Mismatch');
   for (const digest of [{ 'content-md5': hash('md5', '', 'base64') }, { 'x-amz-checksum-crc32': 'AAAAAA==' }])
-    expect(await put(files, { ...digest, 'x-amz-content-sha256': 'UNSIGNED-PAYLOAD' })).toBe('BadDigest');
+    expect(await put(files, { ...digest, 'x-amz-content-sha256': 'UNSIGNED-PAYLOAD' })).toBe(
+      'content-md5' in digest ? 'BadDigest' : 'XAmzContentChecksumMismatch',
+    );
   expect(await keys()).toEqual([]);
 });
 

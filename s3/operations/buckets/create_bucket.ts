@@ -37,9 +37,16 @@ export const createBucket: Operation = {
     const settings = await headerSettings(call, owner);
     if (requestTags !== undefined) settings.set('tagging', JSON.stringify([...requestTags]));
     const { backend, region } = call.services;
-    const mayExist = isForced(call, 'x-minio-force-create') || region === 'us-east-1';
+    const { bucketExists } = call.services.dialect();
+    const mayExist = isForced(call, 'x-minio-force-create') || (region === 'us-east-1' && !bucketExists);
     try {
-      await backend.createBucket({ bucket: call.bucket, owner, region, settings });
+      await backend.createBucket({
+        bucket: call.bucket,
+        owner,
+        region,
+        settings,
+        ...(bucketExists && { mustBeNew: true }),
+      });
     } catch (error) {
       // In us-east-1, S3 accepts the creation of a bucket that the caller already owns.
       const again = error instanceof BackendError && error.code === 'BucketAlreadyOwnedByYou';

@@ -71,6 +71,7 @@ export const copyObject: Operation = {
         ...encryptionHeaders(written.encryption, call.headers),
         ...given({ 'x-amz-version-id': written.versionId }),
         ...expirationHeader(written.expiration),
+        ...(call.services.dialect().answerFields && { etag: quoted(written.etag) }),
         ...given({ 'x-amz-copy-source-version-id': written.sourceVersionId }),
       },
       root: root(

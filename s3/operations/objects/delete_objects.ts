@@ -16,6 +16,8 @@ import { malformedXml, type XmlElement } from '../../xml/read.ts';
 import { element, parent, root } from '../../xml/write.ts';
 import { bypass } from './object_lock.ts';
 import { wireCode } from '../../error_reply.ts';
+import { meantKey } from '../../minio/key_names.ts';
+import { minioError } from '../../minio/error_codes.ts';
 
 /** Maximum size of the request's XML: enough for 1,000 keys of 1,024 bytes, some of them escaped. */
 const maxXmlBytes = 2 * 1024 ** 2;
@@ -27,7 +29,7 @@ interface Target {
   readonly preconditions?: NonNullable<DeleteObjectRequest['preconditions']>;
 }
 
-type Outcome = { readonly deleted: ObjectDeleted } | { readonly refusal: Refusal };
+type Outcome = { readonly deleted: ObjectDeleted } | { readonly refusal: Refusal; readonly code: string };
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_DeleteObjects.html */
 export const deleteObjects: Operation = {
@@ -90,13 +92,17 @@ function readTarget(object: XmlElement): Target {
   };
 }
 
-/** Returns the outcomes in the order of the targets. */
-async function deleteAll(call: Call, targets: readonly Target[]): Promise<Outcome[]> {
+/** Returns the outcomes in the order of the targets, whose keys it replaces by those that they mean. */
+async function deleteAll(call: Call, targets: Target[]): Promise<Outcome[]> {
   const outcomes: Outcome[] = [];
   const valid: { readonly at: number; readonly request: DeleteObjectRequest }[] = [];
   for (const [at, target] of targets.entries()) {
     try {
-      valid.push({ at, request: requestOf(call, target) });
+      if (target.key === '') throw new S3Error('MalformedXML');
+      checkKey(target.key);
+      const meant = { ...target, key: await meantKey(call, target) };
+      targets[at] = meant;
+      valid.push({ at, request: requestOf(call, meant) });
     } catch (error) {
       outcomes[at] = refused(call, { key: target.key, error });
     }
@@ -113,8 +119,6 @@ async function deleteAll(call: Call, targets: readonly Target[]): Promise<Outcom
 }
 
 function requestOf(call: Call, target: Target): DeleteObjectRequest {
-  if (target.key === '') throw new S3Error('MalformedXML');
-  checkKey(target.key);
   const { key, versionId, preconditions } = target;
   const subject = { key, versionId, ifMatch: preconditions?.ifMatch?.map(quoted).join(', ') };
   const action = versionId === undefined ? 's3:DeleteObject' : 's3:DeleteObjectVersion';
@@ -136,7 +140,8 @@ function refused(call: Call, { key, error }: { readonly key: string; readonly er
       'could not delete an object: unexpected error',
     );
   }
-  return { refusal: refusalOf(error) };
+  const refusal = refusalOf(error);
+  return { refusal, code: minioError(refusal, call)?.[1] ?? wireCode(refusal.code) };
 }
 
 function noteOf(target: Target, outcome: Outcome | undefined) {
@@ -157,7 +162,7 @@ function outcomeElement(target: Target, outcome: Outcome | undefined, quiet: boo
       'Error',
       element('Key', key),
       element('VersionId', versionId),
-      element('Code', wireCode(outcome.refusal.code)),
+      element('Code', outcome.code),
       element('Message', outcome.refusal.message),
     );
   }

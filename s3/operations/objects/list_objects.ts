@@ -38,7 +38,9 @@ export const listObjects: Operation = {
       element('Prefix', prefix),
       encoding.name('Marker', marker),
       // S3 returns NextMarker only with a delimiter. Without one, clients continue after the last key.
-      truncated && delimiter !== undefined ? encoding.name('NextMarker', page.next) : '',
+      truncated && (delimiter !== undefined || call.services.dialect().answerFields)
+        ? encoding.name('NextMarker', page.next)
+        : '',
       element('MaxKeys', maxKeys),
       encoding.name('Delimiter', delimiter),
       element('EncodingType', encoding.type),

@@ -9,6 +9,7 @@ import { versionId } from '../../request/parameters.ts';
 import { maxObjectTags, readTagging, taggingXml } from '../../request/tags.ts';
 import { readXmlBody } from '../../request/xml_body.ts';
 import { readDocument } from '../../xml/documents.ts';
+import { checkTagsAsMinio } from '../../minio/refusals.ts';
 
 const maxXmlBytes = 64 * 1024;
 
@@ -32,6 +33,7 @@ export const putObjectTagging: Operation = {
   async handle(call) {
     const xml = await readXmlBody(call, { maxBytes: maxXmlBytes });
     const tags = readTagging(readDocument(xml, 'Tagging'), { maxTags: maxObjectTags });
+    checkTagsAsMinio(call, tags);
     return emptyReply(200, await update(call, 'Put', tags));
   },
 };

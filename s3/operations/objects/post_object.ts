@@ -23,6 +23,8 @@ import { element, parent, xmlDeclaration } from '../../xml/write.ts';
 import { storeObject } from './put_object.ts';
 import { refuseUnsupportedFeatures } from '../../request/unsupported.ts';
 import { fanOut, fanOutField, isFanOutPolicy, maxFanOutBytes } from './fan_out.ts';
+import { meantKey } from '../../minio/key_names.ts';
+import { refuseAsMinio } from '../../minio/refusals.ts';
 
 /** Limit for all fields before the file, as in S3. */
 const maxFieldsBytes = 20 * 1024;
@@ -157,12 +159,15 @@ async function upload(call: Call, form: Form): Promise<Reply> {
   );
   const posted: Call = { ...call, key, caller, headers: objectHeaders(call.headers, fields) };
   refuseUnsupportedFeatures(posted);
+  refuseAsMinio(posted);
   if (list !== undefined) {
     const maxBytes = Math.min(range.maxBytes, maxFanOutBytes);
     return fanOut(posted, { list, body: formBody(posted, { stream: file.body, ...range, maxBytes }) });
   }
-  const stored = await storeObject(posted, () => formBody(posted, { stream: file.body, ...range }));
-  return answer(posted, fields, stored);
+  const named = { ...posted, key: await meantKey(call, { key, creates: true }) };
+  call.access.form = { key: named.key, caller };
+  const stored = await storeObject(named, () => formBody(named, { stream: file.body, ...range }));
+  return answer(named, fields, stored);
 }
 
 /** Replaces `${filename}` in every field with the file's name, without the directories that some clients send. */

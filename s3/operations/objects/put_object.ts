@@ -1,3 +1,4 @@
+import { typeOfName } from '../../../base/bytes/file_type.ts';
 import { given } from '../../../base/given.ts';
 import type { Authorize, IncomingBody, ObjectMetadata } from '../../../backend/backend.ts';
 import { writerOf } from '../../access/ownership.ts';
@@ -95,6 +96,8 @@ async function withContentType(
     ...metadata,
     system: { ...metadata.system, contentType },
   });
+  if (call.operation === 'PostObject' && call.services.dialect().formTypes)
+    return { metadata: typed(typeOfName(call.key) ?? 'application/octet-stream'), body };
   if (!call.services.detectsContentType) return { metadata: typed(defaultContentType), body };
   if (call.headers.has('expect')) {
     await call.services.backend.headBucket({

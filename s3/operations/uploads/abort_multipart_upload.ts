@@ -1,3 +1,4 @@
+import { BackendError } from '../../../backend/errors.ts';
 import { authorize, signedOwner } from '../../authorization.ts';
 import { emptyReply } from '../../http/reply.ts';
 import type { Operation } from '../../operation.ts';
@@ -8,13 +9,18 @@ export const abortMultipartUpload: Operation = {
   name: 'AbortMultipartUpload',
   async handle(call) {
     signedOwner(call);
-    await call.services.backend.abortMultipartUpload({
-      bucket: call.bucket,
-      key: call.key,
-      uploadId: uploadId(call.query),
-      authorize: authorize(call, 's3:AbortMultipartUpload'),
-      signal: call.signal,
-    });
+    await call.services.backend
+      .abortMultipartUpload({
+        bucket: call.bucket,
+        key: call.key,
+        uploadId: uploadId(call.query),
+        authorize: authorize(call, 's3:AbortMultipartUpload'),
+        signal: call.signal,
+      })
+      .catch((error: unknown) => {
+        const hasEnded = error instanceof BackendError && error.code === 'NoSuchUpload';
+        if (!hasEnded || !call.services.dialect().endedUploads) throw error;
+      });
     return emptyReply(204);
   },
 };

@@ -58,6 +58,7 @@ export const completeMultipartUpload: Operation = {
       bucket: call.bucket,
       key: call.key,
       uploadId: upload,
+      ...(call.services.dialect().endedUploads && call.isOwn !== true && { refusesRepeat: true }),
       parts,
       authorize: (...found) => {
         (replica?.authorize ?? mayWrite)(...found);
@@ -74,6 +75,7 @@ export const completeMultipartUpload: Operation = {
         ...encryptionHeaders(written.encryption, call.headers),
         ...given({ 'x-amz-version-id': written.versionId }),
         ...expirationHeader(written.expiration),
+        ...(call.services.dialect().answerFields && { etag: quoted(written.etag) }),
       },
       root: root(
         'CompleteMultipartUploadResult',

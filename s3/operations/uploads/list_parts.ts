@@ -7,7 +7,7 @@ import type { Operation } from '../../operation.ts';
 import { checksumElements } from '../../request/checksums.ts';
 import { refusedToTheAuthorized, requestKey } from '../../request/encryption.ts';
 import { nameEncoding, ownerElement } from '../../request/listing.ts';
-import { optional, pageSize, uploadId } from '../../request/parameters.ts';
+import { optional, maxPartNumber, pageSize, uploadId } from '../../request/parameters.ts';
 import { element, isoTime, parent, root } from '../../xml/write.ts';
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_ListParts.html */
@@ -16,7 +16,11 @@ export const listParts: Operation = {
   async handle(call) {
     const { query } = call;
     const encoding = nameEncoding(query);
-    const maxParts = pageSize(query, 'max-parts');
+    const maxParts = pageSize(
+      query,
+      'max-parts',
+      call.services.dialect().longPartLists ? { max: maxPartNumber } : {},
+    );
     const partNumberMarker = marker(optional(query, 'part-number-marker'));
     const upload = uploadId(query);
     const customerKey = await refusedToTheAuthorized(call, 's3:ListMultipartUploadParts', () =>

@@ -22,3 +22,6 @@ export interface Difference extends Exchange {
 
 /** Says for rows of the table which differences they explain. */
 export type Predicates = Readonly<Partial<Record<DeviationName, (difference: Difference) => boolean>>>;
+
+/** Says for rows of the table which writes leave different states, although both servers accept them. */
+export type Effects = Readonly<Partial<Record<DeviationName, (exchange: Exchange) => boolean>>>;

@@ -1,3 +1,100 @@
-import type { Predicates } from './difference.ts';
+import { succeeded, type Step } from '../step.ts';
+import type { Difference, Effects, Predicates } from './difference.ts';
+import { generalErrors, hasOddKey, hasTwoFaults } from './faults.ts';
+import { listings } from './listings.ts';
 
-export const requests: Predicates = {};
+function outcomes({ aspect, minio, s3d }: Difference, pattern: RegExp): boolean {
+  return aspect === 'outcome' && pattern.test(`${minio} -> ${s3d}`);
+}
+
+function copiesOntoItself({ operation, headers, bucket, key }: Step): boolean {
+  const segments = (path: string): string => path.split('/').filter(Boolean).join('/');
+  const [source = ''] = (headers['x-amz-copy-source'] ?? '').split('?');
+  return operation === 'CopyObject' && segments(decodeURIComponent(source)) === segments(`${bucket}/${key}`);
+}
+
+const awsFields =
+  /checksum-?(?:crc|sha|type|algorithm)|x-amz-(?:copy-source-version-id|bucket-region|access-point-alias|website-redirect|transition-default)|^header:expires$|Bucket(?:Region|Arn)$/i;
+const minioFields =
+  /^header:(?:x-xss-protection|x-minio-error-desc)$|^xml:(?:DeleteMarker\.(?:Size|StorageClass)$|ObjectParts\.)/;
+
+export const requests: Predicates = {
+  ...listings,
+  moreFields: ({ aspect, minio, answers, step }) =>
+    minio === '' &&
+    (awsFields.test(aspect) ||
+      (aspect.startsWith('header:') && (!succeeded(answers.minio) || step.method === 'OPTIONS')) ||
+      (aspect === 'header:x-amz-version-id' && /(?:Acl|Tagging)$/.test(step.operation)) ||
+      (aspect === 'header:x-amz-expiration' && step.signing === 'form')),
+  fewerFields: ({ aspect, minio, s3d, answers }) =>
+    s3d === '' &&
+    (minioFields.test(aspect) ||
+      (aspect.startsWith('header:') && (minio === 'null' || [304, 412, 416].includes(answers.minio.status)))),
+  otherValues: ({ aspect, minio, s3d }) =>
+    /(?:Owner|Initiator)\.(?:ID|DisplayName)$|Error\.Message$|access-control-(?:allow-methods|expose-headers)$/.test(
+      aspect,
+    ) ||
+    (/^(?:header:l|xml:L)ocation$/.test(aspect) &&
+      decodeURIComponent(minio) === decodeURIComponent(s3d).replace(/\/$/, '')),
+  httpConditions: (difference) => {
+    const { headers } = difference.step;
+    return (
+      (outcomes(difference, /^304 -> (?:20[06]|412)/) &&
+        ('if-modified-since' in headers ||
+          ('if-none-match' in headers && difference.s3d.startsWith('412')))) ||
+      (outcomes(difference, /^20[06] -> (?:304|412)/) &&
+        Object.entries(headers).some(
+          ([name, value]) => name.endsWith('if-none-match') && value.includes(','),
+        )) ||
+      (outcomes(difference, /^206 -> 200$/) && difference.answers.s3d.headers['content-length'] === '0')
+    );
+  },
+  matchOfMissing: (difference) =>
+    /^P/.test(difference.step.method) &&
+    outcomes(
+      difference,
+      difference.step.headers['if-match']?.includes(',') ? /^200 -> 412/ : /^200 -> 404 NoSuchKey$/,
+    ) &&
+    'if-match' in difference.step.headers,
+  ignoredMistakes: (difference) => {
+    const { operation, headers, query } = difference.step;
+    return (
+      outcomes(difference, /^20\d -> 400/) &&
+      (headers['x-amz-object-lock-legal-hold'] === 'MAYBE' ||
+        (operation === 'PostObject' && difference.s3d.endsWith('MetadataTooLarge')) ||
+        (operation === 'ListMultipartUploads' && query['encoding-type'] === 'hex'))
+    );
+  },
+  refusedNames: (difference) =>
+    (outcomes(difference, /-> 400(?: XMinioInvalid\w+Name| KeyTooLongError)?$/) && hasOddKey(difference)) ||
+    (outcomes(difference, /^40.* -> 400 (?:XMinioInvalid\w+Name|KeyTooLongError)$/) &&
+      'x-amz-copy-source' in difference.step.headers) ||
+    (difference.step.operation === 'DeleteObjects' &&
+      difference.aspect.startsWith('xml:Error.') &&
+      /XMinioInvalid|KeyTooLong/.test(difference.answers.s3d.body)),
+  unknownSettings: (difference) =>
+    /^(?:Put|Delete)Bucket(?:Website|Logging|Accelerate|RequestPayment|PublicAccessBlock|OwnershipControls)$/.test(
+      difference.step.operation,
+    ) &&
+    outcomes(
+      difference,
+      difference.step.operation === 'DeleteBucketWebsite'
+        ? /^200 -> (?:204|403|404)/
+        : /-> 501 NotImplemented$/,
+    ),
+  olderSignatureGaps: (difference) =>
+    difference.step.signing.endsWith('v2') &&
+    ((outcomes(difference, /-> 403 SignatureDoesNotMatch$/) &&
+      /Attributes|ObjectLock|Replication|PolicyStatus|Accelerate|PublicAccessBlock|OwnershipControls/.test(
+        difference.step.operation,
+      )) ||
+      (difference.aspect.startsWith('header:x-amz-object-lock') && difference.minio === '')),
+  copyOntoItself: ({ step, aspect }) => copiesOntoItself(step) && /checksum|etag/i.test(aspect),
+  generalCodes: ({ aspect, minio, s3d }) =>
+    aspect === 'outcome' && generalErrors.test(minio) && generalErrors.test(s3d) && s3d.startsWith('400'),
+  twoFaults: (difference) => difference.aspect === 'outcome' && hasTwoFaults(difference),
+};
+
+export const requestEffects: Effects = {
+  copyOntoItself: ({ step }) => copiesOntoItself(step),
+};

@@ -39,7 +39,7 @@ const metadata = {
   'content-type': ['text/plain', 'image/jpeg', 'text/html; charset=utf-8'],
   'cache-control': ['no-cache'],
   'content-disposition': ['attachment; filename="a b"'],
-  'x-amz-meta-color': ['red', 'a, b', odd, 'x'.repeat(2100)],
+  'x-amz-meta-color': ['red', 'a, b', Buffer.from('grün').toString('latin1'), odd, 'x'.repeat(2100)],
 };
 
 /** Scales the chance of an option that matters only to the subject `objects`. */
@@ -109,7 +109,8 @@ function readConditions(world: World, { prefix = '', ...place }: Place & { prefi
 }
 
 function writeConditions(world: World, place: Place): Fields {
-  return some(world, detail(world, 0.04), {
+  const isWritten = world.versions.some(({ bucket, key }) => bucket === place.bucket && key === place.key);
+  return some(world, detail(world, isWritten ? 0.06 : 0.005), {
     'if-match': etags(world, place),
     'if-none-match': ['*', odd, '"1"'],
   });
@@ -198,7 +199,12 @@ export const objectOperations: Operations = {
   CopyObject: [
     5,
     (world) => {
-      const place = anyPlace(world);
+      const source = copySource(world);
+      const drawn = anyPlace(world);
+      // A copy onto itself ends the episode, so it is rare.
+      const place = source['x-amz-copy-source']?.includes(`${drawn.bucket}/${drawn.key}`)
+        ? anyPlace(world)
+        : drawn;
       const directives = ['COPY', 'REPLACE', 'REPLACE', odd, 'MERGE'];
       const chosen = some(world, 0.25, {
         'x-amz-metadata-directive': directives,
@@ -207,7 +213,7 @@ export const objectOperations: Operations = {
       return {
         method: 'PUT',
         ...place,
-        headers: { ...copySource(world), ...newObjectHeaders(world, place), ...chosen },
+        headers: { ...source, ...newObjectHeaders(world, place), ...chosen },
       };
     },
   ],
@@ -235,6 +241,14 @@ export const objectOperations: Operations = {
       const body = xml('Delete', oneOf(world, ['', '', xml('Quiet', 'true')]), ...objects);
       return { method: 'POST', bucket, query: { delete: '' }, ...withMd5(body, some(world, 0.2, bypass)) };
     },
+  ],
+  Preflight: [
+    1,
+    (world) => ({
+      method: 'OPTIONS',
+      ...anyPlace(world),
+      headers: { origin: 'https://app.example', 'access-control-request-method': 'PUT' },
+    }),
   ],
   GetObjectAttributes: [
     1,

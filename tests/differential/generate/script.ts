@@ -261,6 +261,7 @@ export function learn(world: World, { step: sent, answer }: { step: Step; answer
       kind: sent.headers['x-amz-bucket-object-lock-enabled'] === 'true' ? 'locked' : 'plain',
     });
   if (known && /^(?:Put|Delete)BucketPolicy$/.test(operation)) known.policy = sent.body;
+  if (known && operation === 'DeleteBucket') known.wasDeleted = true;
   const token = element(answer, 'NextContinuationToken');
   if (token !== undefined) world.nextPage = { ...sent, query: { ...query, 'continuation-token': token } };
 }

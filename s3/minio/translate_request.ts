@@ -1,0 +1,70 @@
+/** Rewrites a request of MinIO's dialect into the one that means the same in AWS's. Access is decided on the result. */
+import { REPLICA_HEADER } from '../../backend/replication/protocol.ts';
+import { isOtherSite } from '../access/paired_sites.ts';
+import { S3Error } from '../errors.ts';
+import type { Call, Exchange, S3Env } from '../exchange.ts';
+import { canCarryReplica } from '../replication/replica_request.ts';
+import { parseCopySource } from '../request/copy_source.ts';
+import { firstKey, hasDotSegment, meantKey } from './key_names.ts';
+import { refuseAsMinio } from './refusals.ts';
+
+const creations: ReadonlySet<string> = new Set(['PutObject', 'CopyObject', 'CreateMultipartUpload']);
+const sourceHeader = 'x-amz-copy-source';
+
+/** Returns whether s3d itself has worded the request: the console, the admin API, `apply`, or another store's replication. */
+export function isOwnRequest({ caller, headers, operation = '' }: Exchange, env: S3Env['Bindings']): boolean {
+  if (env.isSignedHere === true || env.translated !== undefined) return true;
+  return (
+    (caller !== undefined && isOtherSite(caller)) ||
+    (headers.has(REPLICA_HEADER) && canCarryReplica(operation))
+  );
+}
+
+/** @throws S3Error for what MinIO refuses */
+export async function translateRequest(exchange: Exchange, asked: Call): Promise<Call> {
+  const { resource } = exchange;
+  if (
+    resource === undefined ||
+    resource.website === true ||
+    asked.method === 'OPTIONS' ||
+    isOtherSite(asked.caller)
+  )
+    return asked;
+  const { keyNames, emptyVersionId } = asked.services.dialect();
+  let call = asked;
+  if (emptyVersionId && call.isOwn !== true && call.query.get('versionId') === '')
+    call = { ...call, query: call.query.without('versionId') };
+  if (keyNames && resource.level === 'bucket' && call.isOwn !== true) await checkListedNames(call);
+  if (keyNames && resource.level === 'object') {
+    const key = await meantKey(call, { key: call.key, creates: creations.has(call.operation) });
+    exchange.resource = { ...resource, key };
+    call = { ...call, key };
+    if (call.operation.includes('Copy') && call.isOwn !== true) call = await withMeantSource(call);
+  }
+  refuseAsMinio(call);
+  return call;
+}
+
+async function checkListedNames(call: Call): Promise<void> {
+  for (const name of ['marker', 'key-marker', 'start-after', 'prefix']) {
+    const text = call.query.get(name) ?? '';
+    const hasDots = hasDotSegment(text);
+    if ((hasDots || (name === 'prefix' && text.includes('//'))) && (await firstKey(call, text)) === undefined)
+      throw new S3Error(hasDots ? 'XMinioInvalidResourceName' : 'XMinioInvalidObjectName');
+  }
+}
+
+/** Replaces the header, so that the operation and the conditions of policies see the same source. */
+async function withMeantSource(call: Call): Promise<Call> {
+  const text = (call.headers.get(sourceHeader) ?? '').replaceAll('+', '%2B').replace(/\?versionId=$/, '');
+  const { bucket, key, versionId } = parseCopySource(text);
+  const meant = await meantKey({ ...call, bucket }, { key });
+  // This is the one place where MinIO strips no slash.
+  if (meant !== key && call.operation === 'UploadPartCopy') throw new S3Error('XMinioInvalidObjectName');
+  const path = encodeURIComponent(`${bucket}/${meant}`);
+  const source = versionId === undefined ? path : `${path}?versionId=${encodeURIComponent(versionId)}`;
+  return {
+    ...call,
+    headers: call.headers.without([sourceHeader]).withDefaults(new Map([[sourceHeader, [source]]])),
+  };
+}
