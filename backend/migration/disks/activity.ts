@@ -57,7 +57,8 @@ export async function runningMinio(disks: readonly string[]): Promise<number | u
   for (const disk of disks) identities.add(await identityOf(disk));
   identities.delete(undefined);
   for (const id of (await ofProcess(readdir('/proc'))) ?? []) {
-    if (!/^\d+$/.test(id)) continue;
+    // s3d itself may run under the name `minio`.
+    if (!/^\d+$/.test(id) || Number(id) === process.pid) continue;
     const [program = '', ...args] =
       (await ofProcess(readFile(`/proc/${id}/cmdline`, 'utf8')))?.split('\0') ?? [];
     if (!basename(program).startsWith('minio') || !args.includes('server')) continue;
