@@ -3,6 +3,11 @@ import type { Subject } from './row.ts';
 export const clients = {
   title: "MinIO's clients",
   differences: {
+    bucketFolders: {
+      request: '`mkdir DIR/NAME` while `s3d server DIR` runs on one folder',
+      aws: "The bucket is made at the next start, unless the store was made on MinIO's disk",
+      minio: 'The bucket is made at once',
+    },
     signatureV2: {
       request: 'A request with signature version 2',
       aws: 'Only forms and presigned URLs are accepted, unless `signature_v2` is set',

@@ -20,7 +20,7 @@ const upload = {
 };
 
 /** The words of `mc anonymous set`, with the rights that it gives. */
-const policies: ReadonlyMap<string, readonly Rights[]> = new Map([
+export const anonymousRights: ReadonlyMap<string, readonly Rights[]> = new Map([
   ['none', []],
   ['private', []],
   ['download', [download]],
@@ -36,10 +36,10 @@ export function parseDefaultBuckets(given: Given | undefined): DefaultBucket[] {
   const items = given?.value.split(/[,;\s]+/).filter((item) => item !== '') ?? [];
   const buckets = items.map((item) => {
     const [name = '', policy = 'none', ...rest] = item.split(':');
-    const rights = policies.get(policy);
+    const rights = anonymousRights.get(policy);
     if (isBucketName(name) && rights !== undefined && rest.length === 0) return { name, rights };
     throw new UsageError(
-      `${given?.name}: '${item}' is not a bucket's name, with or without one of :${[...policies.keys()].join(', :')}`,
+      `${given?.name}: '${item}' is not a bucket's name, with or without one of :${[...anonymousRights.keys()].join(', :')}`,
     );
   });
   const twice = buckets.find(({ name }, at) => buckets.findIndex((other) => other.name === name) < at);

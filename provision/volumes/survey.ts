@@ -37,7 +37,7 @@ export interface Disk {
 /** Entries that `.s3d.sys` can have before the store file is written. */
 const beforeStoreFile = ['lock', 'tmp', `${storeFileName}.tmp`];
 
-const maxBucketFolders = 100;
+export const maxBucketFolders = 100;
 
 /**
  * Surveys the folders at once. One that fails or hangs is returned as such.
@@ -90,7 +90,8 @@ async function inspect(blank: Disk): Promise<Disk> {
   return { ...found, state: 'used', file, member, ...(isOfMinio && { bucketFolders: [] }) };
 }
 
-async function emptyFolders(path: string, names: readonly string[]): Promise<string[]> {
+/** Returns those of the names in `path` that are empty folders. */
+export async function emptyFolders(path: string, names: readonly string[]): Promise<string[]> {
   const empty: string[] = [];
   for (const name of names) {
     try {

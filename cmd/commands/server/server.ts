@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { visibleText } from '../../../base/text/visible_text.ts';
+import { watchBucketFolders } from '../../../provision/volumes/bucket_folders.ts';
 import { runFiles } from '../../../provision/volumes/generated_config.ts';
 import { Keeper } from '../../../provision/volumes/keeper.ts';
 import type { PreparedStore } from '../../../provision/volumes/prepared_store.ts';
@@ -15,7 +16,9 @@ import { UsageError } from '../../../server/errors.ts';
 import { knownPasswordWarning } from '../../../server/process/credentials.ts';
 import { describeFailure, exitCodeOfServer } from '../../../server/process/start_failure.ts';
 import type { Call } from '../../cli/call.ts';
+import { isNamedMinio } from '../../cli/minio_name.ts';
 import { serve } from '../serve.ts';
+import { announceAsMinio } from './minio_lines.ts';
 import { readSettings, type ServerSettings } from './settings.ts';
 
 /**
@@ -74,6 +77,8 @@ async function run({ env }: Call, { settings, store }: Start): Promise<number> {
     onStarted: async (context) => {
       if (store.count > 1) await store.lock.release();
       new Keeper(context, { store, run: folder, files, certificates: settings.certificates }).start();
+      await watchBucketFolders(context, store);
+      if (isNamedMinio(env)) announceAsMinio(context, store).forEach(say);
     },
   });
 }

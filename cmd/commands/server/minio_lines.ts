@@ -1,0 +1,25 @@
+import { formatAddress } from '../../../base/http/address.ts';
+import type { PreparedStore } from '../../../provision/volumes/prepared_store.ts';
+import { adminAddress, adminUsesTls } from '../../../server/config/roles.ts';
+import type { ProcessContext } from '../../../server/process/context.ts';
+
+/**
+ * Logs and returns the lines for which Testcontainers and scripts wait. Older releases of MinIO print them on the standard
+ * output, and newer ones on the standard error. Call it when clients are served.
+ */
+export function announceAsMinio(
+  { config, logger }: ProcessContext,
+  { disks, isFounding }: PreparedStore,
+): string[] {
+  const online = disks.filter(({ state }) => isFounding || state === 'used').length;
+  const consoleUrl = `${adminUsesTls(config) ? 'https' : 'http'}://${formatAddress(adminAddress(config))}`;
+  const lines = [
+    's3d, in place of MinIO Object Storage Server',
+    `Status:         ${online} Online, ${disks.length - online} Offline. These are this host's disks.`,
+    `API: ${config.tls ? 'https' : 'http'}://${formatAddress(config)}`,
+    `WebUI: ${consoleUrl}`,
+    `Console: ${consoleUrl}`,
+  ];
+  logger.info({ lines }, 'started under the name minio');
+  return lines;
+}
