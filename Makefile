@@ -194,8 +194,9 @@ deb: $(WASM) $(INSTALLED) ## the Debian package, in artifacts/; needs build-esse
 	node packaging/deb/run.ts artifacts
 
 .PHONY: image release release-check
-image: $(WASM) $(INSTALLED) ## the container image as an OCI archive, artifacts/s3d.oci.tar, without Docker (as root, on Debian 12)
+image: $(WASM) $(INSTALLED) ## both container images as OCI archives, artifacts/s3d.oci.tar and s3d-minio.oci.tar, without Docker (as root, on Debian 12)
 	node packaging/image/run.ts artifacts/s3d.oci.tar
+	node packaging/image/run.ts --target minio artifacts/s3d-minio.oci.tar
 
 release: $(WASM) $(INSTALLED) ## all files of a release page with their checksums, in artifacts/release; needs Helm and what deb and image need
 	node packaging/release/run.ts

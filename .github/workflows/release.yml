@@ -22,7 +22,7 @@ jobs:
     permissions:
       contents: read
     container:
-      # The image and the Debian package are made of Debian 12. The build of the image mounts file systems.
+      # Both images and the Debian package are made of Debian 12. The build of an image mounts file systems.
       image: node:24-bookworm
       options: --privileged --init
     defaults:

@@ -14,7 +14,8 @@ interface Descriptor {
 interface Image {
   readonly root: string;
   readonly settings: Settings;
-  readonly version: string;
+  /** Such as `s3d:1.2.3`. */
+  readonly names: readonly string[];
 }
 
 /** Podman ignores the health check of an image with OCI's own media types. An OCI layout may hold Docker's, too. */
@@ -25,11 +26,11 @@ const mediaTypes = {
 };
 
 /**
- * Writes an image of one layer, named `s3d:VERSION`, as a tar file with an OCI image layout.
+ * Writes an image of one layer as a tar file with an OCI image layout.
  * @param options.folder an empty folder for intermediate files
  */
 export function writeArchive(
-  { root, settings, version }: Image,
+  { root, settings, names }: Image,
   { file, folder }: { readonly file: string; readonly folder: string },
 ): void {
   const seconds = Number(process.env['SOURCE_DATE_EPOCH'] ?? Math.floor(Date.now() / 1000));
@@ -60,15 +61,18 @@ export function writeArchive(
     mediaTypes.manifest,
     JSON.stringify({ schemaVersion: 2, mediaType: mediaTypes.manifest, config, layers: [layer] }),
   );
-  const name = `s3d:${version}`;
   // containerd stores names as they are, and the kubelet looks for the long form of a short name.
-  const longName = `docker.io/library/${name}`;
-  const annotations = { 'io.containerd.image.name': longName, 'org.opencontainers.image.ref.name': longName };
+  const manifests = names
+    .map((name) => `docker.io/library/${name}`)
+    .map((name) => ({
+      ...manifest,
+      annotations: { 'io.containerd.image.name': name, 'org.opencontainers.image.ref.name': name },
+    }));
   const documents = {
     'oci-layout': { imageLayoutVersion: '1.0.0' },
-    'index.json': { schemaVersion: 2, manifests: [{ ...manifest, annotations }] },
+    'index.json': { schemaVersion: 2, manifests },
     // Docker's classic image store reads only this file.
-    'manifest.json': [{ Config: pathOf(config), RepoTags: [name], Layers: [pathOf(layer)] }],
+    'manifest.json': [{ Config: pathOf(config), RepoTags: names, Layers: [pathOf(layer)] }],
   };
   for (const [path, document] of Object.entries(documents))
     writeFileSync(join(folder, path), JSON.stringify(document));

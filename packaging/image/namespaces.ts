@@ -41,6 +41,7 @@ export const mountSystem = `
   mount -t proc proc "$root/proc"
   mount -t tmpfs -o mode=755 dev "$root/dev"
   for device in null zero random urandom; do cp -a /dev/$device "$root/dev/"; done
+  ln -s fd/0 "$root/dev/stdin"
   ln -s /proc/self/fd "$root/dev/fd"`;
 
 /**

@@ -15,6 +15,8 @@ import { mountMachineCopy, openNamespaces, type Namespaces } from './namespaces.
 
 interface Options {
   readonly checkout: string;
+  /** Name of the stage to build. Default: the last one. */
+  readonly target?: string | undefined;
   /** Commands of `RUN` steps that are skipped, each with the folder of the checkout that already holds its result. */
   readonly reused: Readonly<Record<string, string>>;
 }
@@ -40,18 +42,20 @@ export function machineProblems(): string[] {
   ];
 }
 
-/** Builds the last stage below `folder`, and returns the path of its files and its settings. */
+/** Builds a stage below `folder`, and returns the path of its files and its settings. */
 export async function runStages(
   folder: string,
   options: Options,
 ): Promise<{ readonly root: string; readonly settings: Settings }> {
-  const stages = parseStages(readFileSync(join(options.checkout, 'Dockerfile'), 'utf8'));
-  const last = stages.pop();
+  const all = parseStages(readFileSync(join(options.checkout, 'Dockerfile'), 'utf8'));
+  const last = options.target === undefined ? all.at(-1) : all.find(({ name }) => name === options.target);
+  if (last === undefined) throw new Error(`the Dockerfile has no stage '${options.target}'`);
+  const isSource = ({ name }: Stage): boolean =>
+    last.steps.some(({ rest }) => rest.startsWith(`--from=${name} `));
+  const stages = all.slice(0, all.findLastIndex(isSource) + 1);
   const isChain = stages.every(({ base }, at) => at === 0 || base === stages[at - 1]?.name);
-  if (last?.base !== 'scratch' || !isChain || !/^node:\d+-bookworm$/.test(stages[0]?.base ?? ''))
-    throw new Error(
-      'packaging/image supports only a chain of stages on Debian 12, and a last one from scratch',
-    );
+  if (last.base !== 'scratch' || !isChain || !/^node:\d+-bookworm$/.test(stages[0]?.base ?? ''))
+    throw new Error('packaging/image supports only a chain of stages on Debian 12, and targets from scratch');
   const settings = settingsOf(last);
   mkdirSync(join(folder, 'builder'));
   const namespaces = await openNamespaces({ network: false });

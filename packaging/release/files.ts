@@ -23,7 +23,7 @@ function step(name: string, build: (file: string, folder: string) => unknown): S
   return { names: [name], build: (folder) => void build(join(folder, name), folder) };
 }
 
-/** Returns the steps, with those first that fail soonest. The Debian package and the image are for this machine's processor. */
+/** Returns the steps, with those first that fail soonest. The Debian package and the images are for this machine's processor. */
 export function releaseSteps(version: string): Step[] {
   const node = process.execPath;
   const debianArch = process.arch === 'x64' ? 'amd64' : process.arch;
@@ -56,5 +56,8 @@ export function releaseSteps(version: string): Step[] {
       renameSync(run(node, 'packaging/deb/run.ts', folder), file);
     }),
     step(`s3d-${version}-linux-${process.arch}.oci.tar`, (file) => run(node, 'packaging/image/run.ts', file)),
+    step(`s3d-${version}-minio-linux-${process.arch}.oci.tar`, (file) =>
+      run(node, 'packaging/image/run.ts', '--target=minio', file),
+    ),
   ];
 }

@@ -46,6 +46,7 @@ export const slices: Readonly<Record<string, readonly string[]>> = {
   postgres: ['postgres/'],
   recovery: ['archive', 'archive_hold', 'recover', 'recover_hosts', 'recovery'],
   services: ['brokers/', 'monitoring/', 'proxies', 'redis_cache', 'vault/'],
+  setups: ['setups/'],
   sites: [
     'paired_reads',
     'remotes_and_full_disk',

@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
-import { mkdtemp } from 'node:fs/promises';
+import { mkdtemp, readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { hasCode } from '../../../base/system_errors.ts';
 import { ServerProcess } from '../../harness/server_process.ts';
 import type { Image } from './dockerfile.ts';
 import { below, mountSystem, openNamespaces, run, type Environment, type Namespaces } from './namespaces.ts';
@@ -20,6 +21,8 @@ interface ContainerOptions {
   readonly hosts?: readonly string[];
   /** Whether `/dev/shm` exists, with the limits that runtimes give it. The distributed backend and `s3d server` use it. */
   readonly hasSharedMemory?: boolean;
+  /** Whether the root can be written to. */
+  readonly isWritable?: boolean;
 }
 
 /** The image as a runtime presents it: a read-only root with mounts, a network of its own, and no privileges. */
@@ -28,6 +31,7 @@ export class Container {
   readonly #prefix: readonly string[];
   readonly #folder: string;
   readonly #servers: ServerProcess[] = [];
+  #booted: ServerProcess | undefined;
 
   private constructor(namespaces: Namespaces, at: { readonly folder: string; readonly prefix: string[] }) {
     this.namespaces = namespaces;
@@ -57,7 +61,7 @@ export class Container {
     }
     if (options.hasSharedMemory === true)
       await namespaces.shell('mount --mkdir -t tmpfs -o size=64m,noexec shm "$1/dev/shm"', root);
-    await namespaces.shell('mount -o remount,bind,ro "$1"', root);
+    if (options.isWritable !== true) await namespaces.shell('mount -o remount,bind,ro "$1"', root);
     const env = { ...image.env, HOME: '/nonexistent', ...options.env };
     const prefix = below(root, { user: options.user ?? image.user, cwd: image.cwd, env });
     return new Container(namespaces, { folder, prefix });
@@ -77,8 +81,35 @@ export class Container {
 
   /** Starts another program, without waiting for it. */
   spawn(...words: readonly string[]): ServerProcess {
-    const [command = '', ...args] = [...this.#prefix, ...words];
-    const server = ServerProcess.spawn({ name: words.join(' '), command, args, logFile: this.logFile });
+    return this.#spawn([...this.#prefix, ...words]);
+  }
+
+  /** Starts a program as process 1, without waiting for it. All that it starts ends with it. */
+  boot(...words: readonly string[]): ServerProcess {
+    const isolation = ['unshare', '--pid', '--kill-child', `--mount-proc=${this.#folder}/root/proc`];
+    this.#booted = this.#spawn([
+      ...this.#prefix.toSpliced(this.namespaces.prefix.length, 0, ...isolation),
+      ...words,
+    ]);
+    return this.#booted;
+  }
+
+  /** Sends a signal to the process of `boot`, and returns its exit code. */
+  async stop(signal: NodeJS.Signals): Promise<number | null | undefined> {
+    const outer = this.#booted;
+    try {
+      if (outer?.running === true) {
+        const first = Number(await readFile(`/proc/${outer.pid}/task/${outer.pid}/children`, 'utf8'));
+        process.kill(first || outer.pid, signal);
+      }
+    } catch (error) {
+      if (!hasCode(error, 'ENOENT', 'ESRCH')) throw error;
+    }
+    return (await outer?.exit())?.code;
+  }
+
+  #spawn([command = '', ...args]: readonly string[]): ServerProcess {
+    const server = ServerProcess.spawn({ name: args.join(' '), command, args, logFile: this.logFile });
     this.#servers.push(server);
     return server;
   }
@@ -88,6 +119,7 @@ export class Container {
   }
 
   async close(): Promise<void> {
+    await this.stop('SIGKILL');
     for (const server of this.#servers) await server.kill('SIGKILL');
     await this.namespaces.close();
   }

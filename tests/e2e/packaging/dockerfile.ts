@@ -2,7 +2,7 @@ import { runStages } from '../../../packaging/image/stages.ts';
 
 export { contextEntries } from '../../../packaging/image/dockerfile.ts';
 
-/** File system and settings of the last stage. */
+/** File system and settings of an image. */
 export interface Image {
   readonly root: string;
   readonly env: Record<string, string>;
@@ -14,9 +14,9 @@ export interface Image {
 }
 
 /** Builds the image below `folder`, as files. `node_modules` of this checkout replaces `npm ci`. */
-export async function buildImage(folder: string): Promise<Image> {
+export async function buildImage(folder: string, target?: 'minio'): Promise<Image> {
   const reused = { 'npm ci': 'node_modules' };
-  const { root, settings } = await runStages(folder, { checkout: '.', reused });
+  const { root, settings } = await runStages(folder, { checkout: '.', reused, target });
   return {
     root,
     env: Object.fromEntries(settings.Env.map((variable) => variable.split(/=(.*)/, 2) as [string, string])),

@@ -34,6 +34,7 @@ const files = {
   npm: join(release, `s3d-${version}.tgz`),
   debian: join(release, `s3d_${version}_amd64.deb`),
   image: join(release, `s3d-${version}-linux-x64.oci.tar`),
+  minioImage: join(release, `s3d-${version}-minio-linux-x64.oci.tar`),
   chart: join(release, `s3d-${version}-chart.tgz`),
   sbom: join(release, `s3d-${version}-sbom.cdx.json`),
 };
@@ -128,6 +129,12 @@ describe('a release', () => {
     const script =
       'tar -xOf "$1" "$2" | tar -xzC "$0"; unshare --root="$0" --mount-proc /usr/bin/s3d version';
     expect(await run(['sh', '-ec', script, root, files.image, Layers[0]])).toContain(`s3d ${version} `);
+  });
+
+  test('has the image s3d:minio', async () => {
+    expect(await jsonIn(files.minioImage, 'manifest.json')).toMatchObject([
+      { RepoTags: [`s3d:${version}-minio`, 's3d:minio'] },
+    ]);
   });
 
   test('names Node.js and the HTTP/3 library in its SBOM and its licences', async () => {

@@ -1,0 +1,65 @@
+/** The aliases, in the file and the variables that MinIO's client uses. */
+import { randomUUID } from 'node:crypto';
+import { mkdir, readdir, rename, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { readPemFile, readTextFile } from '../../base/files/text_file.ts';
+import { unlessMissing } from '../../base/system_errors.ts';
+import type { Call } from './command.ts';
+
+export interface Alias {
+  readonly url: string;
+  readonly accessKey: string;
+  readonly secretKey: string;
+}
+
+function folderOf(call: Call): string {
+  return call.text('config-dir') ?? process.env['MC_CONFIG_DIR'] ?? join(process.env['HOME'] ?? '/', '.mc');
+}
+
+export async function readAliases(call: Call): Promise<Map<string, Alias>> {
+  const text = await unlessMissing(readTextFile(join(folderOf(call), 'config.json')));
+  if (text === undefined)
+    return new Map([['local', { url: 'http://localhost:9000', accessKey: '', secretKey: '' }]]);
+  return new Map(Object.entries((JSON.parse(text) as { aliases?: Record<string, Alias> }).aliases ?? {}));
+}
+
+export async function writeAliases(call: Call, aliases: ReadonlyMap<string, Alias>): Promise<void> {
+  const folder = folderOf(call);
+  const next = join(folder, randomUUID());
+  const entries = [...aliases].map(
+    ([name, alias]) => [name, { api: 'S3v4', path: 'auto', ...alias }] as const,
+  );
+  await mkdir(folder, { recursive: true, mode: 0o700 });
+  await writeFile(next, JSON.stringify({ version: '10', aliases: Object.fromEntries(entries) }), {
+    mode: 0o600,
+  });
+  await rename(next, join(folder, 'config.json'));
+}
+
+/** Returns the alias with which a target begins, or undefined for a local path. */
+export async function findAlias(call: Call, target: string): Promise<Alias | undefined> {
+  const [name = ''] = target.split('/');
+  const variable = process.env[`MC_HOST_${name}`] ?? '';
+  if (variable === '') return (await readAliases(call)).get(name);
+  // The secret isn't percent-encoded, and may have any character.
+  const [, scheme, accessKey = '', secretKey = '', host] =
+    /^(https?:\/\/)(?:([^:]*):(.*)@)?([^@]+)$/.exec(variable) ?? [];
+  if (host === undefined) throw new Error(`MC_HOST_${name} must be http://KEY:SECRET@HOST:PORT`);
+  return { url: `${scheme}${host}`, accessKey, secretKey };
+}
+
+export async function requireAlias(call: Call, target: string): Promise<Alias> {
+  const alias = await findAlias(call, target);
+  if (alias === undefined)
+    throw new Error(`'${target}' doesn't begin with an alias; make one with 'mc alias set'`);
+  return alias;
+}
+
+/** Returns the certificates of the authorities that the user has added. */
+export async function readAuthorities(call: Call): Promise<string[]> {
+  const folder = join(folderOf(call), 'certs/CAs');
+  const names = (await unlessMissing(readdir(folder))) ?? [];
+  return Promise.all(
+    names.filter((name) => !name.startsWith('.')).map((name) => readPemFile(join(folder, name))),
+  );
+}
