@@ -10,7 +10,11 @@ export const requests = {
       minio:
         "Leading slashes are stripped, and the others get 400. Such a key that is stored already means itself. In a copy's source, `+` is a plus",
     },
-    emptyVersionId: { request: 'An empty `versionId`', aws: '400', minio: 'It counts as absent' },
+    ignoredVersionId: {
+      request: 'An empty `versionId`; one in a request for an ACL',
+      aws: '400; it names the version',
+      minio: 'It counts as absent',
+    },
     uuidVersionIds: {
       request: 'An unknown UUID as `versionId`',
       aws: '400, unless the bucket has moved in',

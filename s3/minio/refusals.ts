@@ -26,7 +26,7 @@ export function refuseAsMinio(call: Call): void {
   if (unconfiguredFeatures) refuseUnconfigured(call);
   if (!stricterInput) return;
   if (creations.test(operation)) checkNewObject(call);
-  if (operation === 'GetObject' || operation === 'HeadObject') checkRange(headers.get('range'));
+  if (operation === 'GetObject' || operation === 'HeadObject') checkRange(call);
   if (
     operation === 'ListObjects' ||
     operation === 'ListObjectVersions' ||
@@ -75,7 +75,11 @@ function checkNewObject(call: Call): void {
     checkTagsAsMinio(call, taggingHeader(headers));
 }
 
-function checkRange(text = ''): void {
+function checkRange({ headers, query }: Call): void {
+  const text = headers.get('range');
+  if (text === undefined) return;
+  if (query.has('partNumber'))
+    throw new S3Error('BadRequest', "A request can't have both a range and a part number.");
   const [, first, last] = /^bytes=(\d+)-(\d+)$/.exec(text) ?? [];
   if (text === 'bytes=-0' || Number(first) > Number(last)) throw new S3Error('InvalidRange');
 }

@@ -30,9 +30,10 @@ export async function translateRequest(exchange: Exchange, asked: Call): Promise
     isOtherSite(asked.caller)
   )
     return asked;
-  const { keyNames, emptyVersionId } = asked.services.dialect();
+  const { keyNames, ignoredVersionId } = asked.services.dialect();
   let call = asked;
-  if (emptyVersionId && call.isOwn !== true && call.query.get('versionId') === '')
+  const isIgnored = call.query.get('versionId') === '' || call.operation.endsWith('ObjectAcl');
+  if (ignoredVersionId && call.isOwn !== true && isIgnored)
     call = { ...call, query: call.query.without('versionId') };
   if (keyNames && resource.level === 'bucket' && call.isOwn !== true) await checkListedNames(call);
   if (keyNames && resource.level === 'object') {

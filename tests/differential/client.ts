@@ -20,8 +20,10 @@ const signedByV2 =
 export class Client implements AsyncDisposable {
   readonly #pool: Pool;
   readonly #host: string;
+  readonly #server: string;
 
-  constructor(url: string) {
+  constructor(url: string, server: 'minio' | 's3d') {
+    this.#server = server;
     this.#pool = new Pool(url, { headersTimeout: 120_000, bodyTimeout: 120_000 });
     this.#host = new URL(url).host;
   }
@@ -29,12 +31,16 @@ export class Client implements AsyncDisposable {
   async send(step: Step): Promise<Answer> {
     const { query, path, ...rest } = signed(step, this.#host);
     const search = queryText(query);
-    const answer = await this.#pool.request({
-      ...rest,
-      path: search === '' ? path : `${path}?${search}`,
-      // MinIO may close a connection without notice if it leaves a large body unread.
-      reset: rest.body.length > 2 ** 16,
-    });
+    const answer = await this.#pool
+      .request({
+        ...rest,
+        path: search === '' ? path : `${path}?${search}`,
+        // MinIO may close a connection without notice if it leaves a body unread.
+        reset: this.#server === 'minio' && rest.body.length > 0,
+      })
+      .catch((cause: unknown) => {
+        throw new Error(`${this.#server} broke the connection`, { cause });
+      });
     const neutral = (text: string): string => text.replaceAll(this.#host, 'HOST');
     return {
       status: answer.statusCode,

@@ -37,8 +37,8 @@ export async function playRound(
   const paths = minio.paths.map((path) => `${path}-s3d`);
   for (const path of paths) await mkdir(path);
   await using s3d = await ServerOnDisks.on(paths);
-  await using theirs = new Client(minio.url);
-  await using ours = new Client(s3d.url);
+  await using theirs = new Client(minio.url, 'minio');
+  await using ours = new Client(s3d.url, 's3d');
   const episodes = seeds.map((seed) => ({
     seed,
     world: newWorld(seed, subject ?? subjectCycle[seed % subjectCycle.length]!),
@@ -66,7 +66,7 @@ export async function playRound(
         theirs.send(step),
         ours.send(aliases.forS3d(step)),
       ]).catch((cause: unknown) => {
-        throw new Error(`${replay}: no answer to ${describe(step)}; s3d is ${s3d.url}`, { cause });
+        throw new Error(`${replay}: no answer to ${describe(step)}`, { cause });
       });
       aliases.learn(step, { minio: expected, s3d: actual });
       const exchange = { step, world, phase, answers: { minio: expected, s3d: aliases.fromS3d(actual) } };

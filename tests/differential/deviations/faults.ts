@@ -3,7 +3,7 @@ import { isMinioKey } from '../../../s3/minio/key_names.ts';
 import type { Difference } from './difference.ts';
 
 export const generalErrors =
-  /^(?:400 (?:InvalidArgument|InvalidRequest|MalformedXML|XMinioAdminInvalidArgument)|500 InternalError|[45]00)$/;
+  /^(?:400 (?:InvalidArgument|InvalidRequest|BadRequest|MalformedXML|XMinioAdminInvalidArgument)|500 InternalError|[45]00)$/;
 
 /** The outcomes of each fault, and what a request with that fault shows. */
 const faults: readonly (readonly [outcome: RegExp, evidence: RegExp])[] = [

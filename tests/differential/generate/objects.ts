@@ -238,7 +238,11 @@ export const objectOperations: Operations = {
           versionId === undefined ? '' : xml('VersionId', versionId),
         ),
       );
-      const body = xml('Delete', oneOf(world, ['', '', xml('Quiet', 'true')]), ...objects);
+      // A quiet answer doesn't tell the IDs of new markers, so they couldn't be paired.
+      const isQuiet =
+        world.buckets.some(({ name, kind }) => name === bucket && kind === 'plain') &&
+        world.random.chance(detail(world, 0.5));
+      const body = xml('Delete', isQuiet ? xml('Quiet', 'true') : '', ...objects);
       return { method: 'POST', bucket, query: { delete: '' }, ...withMd5(body, some(world, 0.2, bypass)) };
     },
   ],
