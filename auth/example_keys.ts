@@ -1,3 +1,4 @@
+import { isGarbled } from '../base/files/text_file.ts';
 import type { Credential } from './credentials.ts';
 import { AuthError } from './errors.ts';
 
@@ -39,8 +40,8 @@ const fillers = /^(?:\.+|x+|\*+|<.*>|your[-_ ].*)$/i;
 
 /**
  * Returns whether a key pair is useless because its secret is public: an example from documentation, a default of some
- * product, the access key id itself, or a placeholder that was never replaced. Such a pair is acceptable only on the
- * loopback interface.
+ * product, the access key id itself, a placeholder that was never replaced, or one that a wrong encoding has wiped out.
+ * Such a pair is acceptable only on the loopback interface.
  *
  * Only the secret matters: a well-known id with a private secret is safe.
  */
@@ -53,7 +54,8 @@ export function isExampleKey(pair: {
     knownSecrets.has(secret) ||
     secret === pair.accessKeyId.toLowerCase() ||
     secret.includes('examplekey') ||
-    fillers.test(secret)
+    fillers.test(secret) ||
+    (isGarbled(secret) && secret.replaceAll('\uFFFD', '').length < 8)
   );
 }
 

@@ -57,6 +57,7 @@ export interface ProcessOptions {
   /** Called when the roles have started, before the process says that it is ready. */
   readonly onStarted?: (context: ProcessContext) => Promise<void>;
   readonly onReady: (ready: Ready) => Promise<void>;
+  readonly onStopping?: () => void;
 }
 
 /**
@@ -157,6 +158,7 @@ export async function runProcess(flags: Flags, options: ProcessOptions): Promise
       ballast.keep();
     }
     const end = await ending.promise;
+    options.onStopping?.();
     reloads.close();
     // Waiting for other processes can end the start, or show a wrong setting only after it. Both are reported in one
     // line, like a start that fails at once.

@@ -198,3 +198,11 @@ test('a DN must be spelt as the keys have it', () => {
   expect(found(when('StringEqualsIgnoreCase', 'ldap:user', 'CN=Ann Lee,DC=x'))).toEqual([]);
   expect(found(when('StringLike', 'ldap:user', '*,ou=guests,dc=x'))).toEqual([]);
 });
+
+test('warns that a Deny with U+FFFD opens access', () => {
+  const Statement = [
+    { Effect: 'Deny', Action: 's3:GetObject', Resource: 'arn:aws:s3:::docs/Geh\uFFFDlter/*' },
+  ];
+  const [part] = idleParts(JSON.stringify({ Version: '2012-10-17', Statement }), { kind: 'identity' });
+  expect([part?.opensAccess, part?.message]).toEqual([true, expect.stringContaining('U+FFFD')]);
+});

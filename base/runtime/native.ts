@@ -1,6 +1,6 @@
 /**
- * The only module that uses `node:ffi`, which is experimental. Its calls save CPU time and memory, and every caller works
- * without them: on Node.js 24, on other systems than Linux with glibc, and with `S3D_NATIVE=off`.
+ * The only module that uses `node:ffi`, which is experimental. Its calls save CPU time and memory, and all but `Type=notify`
+ * works without them: on Node.js 24, on other systems than Linux with glibc, and with `S3D_NATIVE=off`.
  */
 import { constants, writeFileSync } from 'node:fs';
 import { udpOptions, type UdpOptions } from './udp_options.ts';
@@ -26,6 +26,8 @@ export interface Native extends UdpOptions {
   sealedFile(name: string, bytes: Uint8Array): number | undefined;
   /** Keeps a descriptor open when the process replaces its program. */
   keepOnExec(descriptor: number): void;
+  /** Sends a datagram to a Unix socket, which Node.js can't. Waits up to five seconds, and returns whether it was sent. */
+  sendDatagram(path: string, bytes: Uint8Array): boolean;
 }
 
 const signatures = {
@@ -39,6 +41,7 @@ const signatures = {
   malloc_trim: { arguments: ['u64'], return: 'i32' },
   memfd_create: { arguments: ['pointer', 'u32'], return: 'i32' },
   preadv2: { arguments: ['i32', 'pointer', 'i32', 'i64', 'i32'], return: 'i32' },
+  sendto: { arguments: ['i32', 'pointer', 'u64', 'i32', 'pointer', 'u32'], return: 'i32' },
   setsockopt: { arguments: ['i32', 'i32', 'i32', 'pointer', 'u32'], return: 'i32' },
   socket: { arguments: ['i32', 'i32', 'i32'], return: 'i32' },
   syscall: { arguments: ['i64', 'i32', 'pointer', 'pointer', 'u64'], return: 'i32' },
@@ -58,6 +61,7 @@ interface Ffi {
 // These are the same on x64 and arm64.
 const SYS_OPENAT2 = 437n;
 const SYS_CACHESTAT = 451n;
+const AF_UNIX = 1;
 const AT_FDCWD = -100;
 const F_ADD_SEALS = 1033;
 const F_SETFD = 2;
@@ -69,6 +73,9 @@ const MFD_ALLOW_SEALING = 2;
 const O_CLOEXEC = 0o2000000;
 const RESOLVE_CACHED = 0x20n;
 const RWF_NOWAIT = 8;
+const SO_SNDTIMEO = 21;
+const SOCK_DGRAM = 2;
+const SOL_SOCKET = 1;
 
 export const native: Native | undefined = load();
 
@@ -141,6 +148,18 @@ function callsOf(ffi: Ffi, libc: Libc): Native {
       return undefined;
     },
     keepOnExec: (descriptor) => void libc.fcntl(descriptor, F_SETFD, 0),
+    sendDatagram: (path, bytes) => {
+      const descriptor = libc.socket(AF_UNIX, SOCK_DGRAM | O_CLOEXEC, 0);
+      if (descriptor < 0) return false;
+      try {
+        const timeout = struct(2).fill(5n, 0, 1);
+        libc.setsockopt(descriptor, SOL_SOCKET, SO_SNDTIMEO, timeout, timeout.byteLength);
+        const address = Buffer.concat([Uint8Array.of(AF_UNIX, 0), Buffer.from(path)]);
+        return libc.sendto(descriptor, bytes, BigInt(bytes.length), 0, address, address.length) >= 0;
+      } finally {
+        libc.close(descriptor);
+      }
+    },
     ...udpOptions(libc, (bytes) => ffi.getRawPointer(bytes)),
   };
 }

@@ -28,7 +28,6 @@ export function pastedCharacter(text: string): string | undefined {
  */
 export function pastedInLine(text: string, line: number): string {
   const whole = text.split('\n')[line - 1] ?? '';
-  if (/\r(?!$)/.test(whole)) return `: line ${line} has a CR without an LF; save the file with LF or CRLF`;
   if (whole.startsWith('```')) return `: line ${line} has the \`\`\` of Markdown; remove it`;
   // A string that isn't closed stays, because its closing quote may be the typographic one.
   const syntax = whole.replace(/"[^"]*"|'[^']*'|#.*/g, '');

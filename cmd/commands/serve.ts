@@ -1,4 +1,5 @@
 import { resolve } from 'node:path';
+import { ServiceManager } from '../../server/process/service_manager.ts';
 import { runProcess, type ProcessOptions } from '../../server/run_process.ts';
 import { isExampleKey } from '../../auth/example_keys.ts';
 import { configFlag, s3dCommandAnywhere } from '../../server/config/command_line.ts';
@@ -12,6 +13,8 @@ import { isLoopback } from '../../server/config/roles.ts';
 interface ServeOptions extends Omit<ProcessOptions, 'onReady'> {
   /** Whether commands find the config without a flag. */
   readonly isConfigFound?: boolean;
+  /** For a start that has begun earlier. */
+  readonly manager?: ServiceManager;
 }
 
 /** Runs the server, and prints its addresses when it is ready. Returns the exit code. */
@@ -20,11 +23,14 @@ export function serve(
   print: (line: string) => void,
   options: ServeOptions = {},
 ): Promise<number> {
+  const { manager = ServiceManager.starting(print) } = options;
   return runProcess(flags, {
     ...options,
+    onStopping: () => manager.stopping(),
     onReady: async ({ config, roles, disks, url, lines }) => {
       [...startLines({ config, roles }, disks), ...lines].forEach(print);
       if (roles.gateway) (await firstSteps({ ...options, config, roles, flags }, url)).forEach(print);
+      manager.ready(url);
       print(`s3d ready ${url}`);
     },
   });

@@ -7,7 +7,7 @@ import { inTime } from '../../server/disks/state_copies.ts';
 import { UsageError } from '../../server/errors.ts';
 import { ownFolder } from '../plan/store_plan.ts';
 import type { Reporter } from '../reporter.ts';
-import { runFiles } from '../volumes/generated_config.ts';
+import { blamingExtraFile, runFiles } from '../volumes/generated_config.ts';
 import { renewCertificates } from '../volumes/renewal.ts';
 import { RunFolder } from '../volumes/run_folder.ts';
 import { runNames } from '../volumes/running.ts';
@@ -50,6 +50,8 @@ export async function withServerConfig<T>(
       // The hosts of a cluster need their certificates to meet.
       if (volumes.kind === 'hosts') await renewCertificates(await loadConfig(configFile), Date.now());
       return await recover(configFile);
+    } catch (error) {
+      throw blamingExtraFile(error, settings, join(folder.path, runNames.config));
     } finally {
       process.off('exit', removeSecrets);
       removeSecrets();

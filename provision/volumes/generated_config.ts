@@ -117,6 +117,18 @@ export function runFiles(
   };
 }
 
+/** Returns the error with the file of `S3D_EXTRA_CONFIG` in place of the generated config, which nobody can edit. */
+export function blamingExtraFile(error: unknown, { extraFile }: VolumeSettings, configFile: string): unknown {
+  if (!(error instanceof UsageError) || extraFile === undefined) return error;
+  const { name, value, keys } = extraFile;
+  const lines = error.message.split('\n').map((line) => {
+    const [key = ''] = /[\w-]+/.exec(line.split(configFile)[1] ?? '') ?? [];
+    const source = keys.includes(key) ? `${name}: ${value}` : `the variables or ${name} (${value})`;
+    return line.replaceAll(configFile, () => source);
+  });
+  return new UsageError(lines.join('\n'), { kind: error.kind, cause: error.cause });
+}
+
 function adminAddress({ address, consoleAddress: { host, port } }: VolumeSettings): Tables {
   return host === address.host ? { port } : { port, bind: host ?? allInterfaces() };
 }

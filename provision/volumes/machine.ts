@@ -10,7 +10,7 @@ import { chooseCode } from './generated_config.ts';
 import { checkMinioDisks } from './minio_check.ts';
 import type { PreparedStore } from './prepared_store.ts';
 import { recoverSecrets } from './recovery_key.ts';
-import { clusterFileName, makeSecretFiles, openSecrets, sealFor } from './secrets.ts';
+import { requireReadable, clusterFileName, makeSecretFiles, openSecrets, sealFor } from './secrets.ts';
 import type { VolumeSettings } from './settings.ts';
 import { openDisks, placeDisks } from './store.ts';
 
@@ -26,6 +26,7 @@ export async function prepareMachine(
   await checkMinioDisks(settings, { paths, code }, say);
   const { disks: found, files, isFounding, besideMinio, lock } = await openDisks(paths);
   try {
+    if (files.length === 0) requireReadable(settings.passwords);
     const secrets =
       files.length === 0
         ? await sealFor(await makeSecretFiles(), settings.passwords.root)

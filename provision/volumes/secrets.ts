@@ -6,6 +6,7 @@ import { formatSecret, parseSecret } from '../../server/certificates/cluster_sec
 import { UsageError } from '../../server/errors.ts';
 import { parseRecoveryKey } from '../../server/recovery_file/recovery_key.ts';
 import type { AccessKey } from '../plan/config_tables.ts';
+import { garbledForms } from './garbled_passwords.ts';
 import type { Passwords, RootKey } from './settings.ts';
 import { openSeal, sealSecrets, type Seal, type SecretFiles, type StoreFile } from './store_file.ts';
 
@@ -56,9 +57,10 @@ export async function sealFor(
  */
 export async function openSecrets(
   found: readonly StoreFile[],
-  { root, old }: Passwords,
+  passwords: Passwords,
   recover?: (key: string) => Promise<SecretFiles>,
 ): Promise<Secrets> {
+  const { root, old } = passwords;
   const generation = Math.max(...found.map(({ seal }) => seal.generation));
   const newest = found.filter(({ seal }) => seal.generation === generation);
   // Two changes that each reached other disks have the same generation.
@@ -68,9 +70,11 @@ export async function openSecrets(
     const key = seal.madeKey ?? root;
     const files = key && (await openSeal(file, key.password));
     if (key === undefined || files === undefined) continue;
+    if (seal.isDecoded === true || seal.madeKey !== undefined) requireReadable(passwords);
     if (root !== undefined && seal.madeKey !== undefined) return sealFor(files, root, generation + 1);
     return { clusterId, files, root: key, seal, isResealed: false };
   }
+  requireReadable(passwords);
   if (root === undefined)
     throw new UsageError(
       "the store's secrets are sealed under its password; set MINIO_ROOT_USER and MINIO_ROOT_PASSWORD as before",
@@ -81,11 +85,36 @@ export async function openSecrets(
   }
   if (old !== undefined && recover !== undefined && parseRecoveryKey(old) !== undefined)
     return sealFor(await recover(old), root, generation + 1);
+  for (const file of distinct.filter(({ seal }) => seal.isDecoded !== true)) {
+    const files = await openGarbled(file, passwords);
+    if (files !== undefined) return sealFor(files, root, generation + 1);
+  }
   throw new UsageError(
     old === undefined
       ? "the password doesn't open the store's secrets, and nothing was changed; to change the password, start once with the last one in MINIO_ROOT_PASSWORD_OLD"
       : "neither the password nor the old one opens the store's secrets, and nothing was changed",
   );
+}
+
+/** Refuses a garbled user or password. Call it before anything is sealed under them. */
+export function requireReadable({ unreadable }: Passwords): void {
+  if (unreadable !== undefined) throw new UsageError(unreadable);
+}
+
+async function openGarbled(
+  file: StoreFile,
+  { root, old, former }: Passwords,
+): Promise<SecretFiles | undefined> {
+  const given = [root?.password, old].filter((password) => password !== undefined);
+  const tried = new Set(given);
+  for (const forms of [former?.() ?? [], ...given.map(garbledForms)]) {
+    for (const form of forms) {
+      const files = tried.has(form) ? undefined : await openSeal(file, form);
+      if (files !== undefined) return files;
+      tried.add(form);
+    }
+  }
+  return undefined;
 }
 
 /** Returns the access key of the metadata database. It follows from the cluster secret, so all hosts have the same. */

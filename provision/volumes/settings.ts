@@ -1,6 +1,7 @@
 import type { Tables } from '../plan/config_tables.ts';
 import type { ClientCertificates } from './certs_dir.ts';
 import type { DefaultBucket } from './default_buckets.ts';
+import type { Given } from './given.ts';
 import type { Volumes } from './volumes.ts';
 
 /** The administrator's access key. Its password also seals the store's secrets. */
@@ -14,6 +15,10 @@ export interface Passwords {
   readonly root: RootKey | undefined;
   /** The password before a change. */
   readonly old: string | undefined;
+  /** Why `root` is garbled, if it is. It then only opens a store that is sealed under it already. */
+  readonly unreadable?: string | undefined;
+  /** Returns the passwords that releases before 0.17.0 read from the same variables. */
+  readonly former?: () => readonly string[];
   /** Whether the password is one that everybody knows. */
   readonly isWellKnown: boolean;
   /** Whether well-known secrets are accepted for private addresses, as under the name `minio`, and for all. */
@@ -57,6 +62,8 @@ export interface VolumeSettings {
   readonly accepts: Readonly<Record<'unreadable' | 'noRoom' | 'missingDisks', boolean>>;
   /** Tables that the operator adds to the config. */
   readonly extra: Tables;
+  /** The file of `S3D_EXTRA_CONFIG`, and its outermost keys. */
+  readonly extraFile?: (Given & { readonly keys: readonly string[] }) | undefined;
   /** Whether a host may rejoin its cluster with folders on the system disk. */
   readonly allowsSystemDisk: boolean;
 }

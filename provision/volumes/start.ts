@@ -6,6 +6,9 @@ import { inTime } from '../../server/disks/state_copies.ts';
 import { UsageError } from '../../server/errors.ts';
 import { isInside } from '../plan/lists.ts';
 import type { Reporter } from '../reporter.ts';
+import { hostsOfLine } from './cluster/line.ts';
+import { findOwnHost } from './cluster/own_host.ts';
+import { limitMs } from './cluster/waiting.ts';
 import { prepareMachine } from './machine.ts';
 import type { PreparedStore } from './prepared_store.ts';
 import type { VolumeSettings } from './settings.ts';
@@ -18,6 +21,17 @@ export async function prepareStore(
 ): Promise<PreparedStore> {
   const { volumes } = settings;
   if (volumes.kind === 'folders') return prepareMachine(settings, { paths: volumes.paths, say });
+  if (volumes.disks[0]?.scheme === 'https' && settings.certificates.folders.length === 0)
+    throw new UsageError(
+      'the URLs ask for HTTPS, but there is no certificate; name its folder with --certs-dir',
+    );
+  const [only, other] = hostsOfLine(volumes.disks, settings.address.port);
+  if (only !== undefined && other === undefined) {
+    // On any other machine, the line would make a second store.
+    const address = { ...settings.address, host: settings.address.host ?? '' };
+    const { disks: paths } = await findOwnHost([only], { address, limitMs, say });
+    return prepareMachine(settings, { paths, say });
+  }
   return import('./cluster/prepare_host.ts').then(({ prepareHost }) =>
     prepareHost(settings, { volumes: volumes.disks, say, mayJoin }),
   );

@@ -26,6 +26,8 @@ const sealSchema = z.object({
   generation: z.int(),
   slot: slotSchema,
   sealed: z.base64(),
+  /** Absent in seals of releases before 0.17.0, whose password may be garbled. */
+  isDecoded: z.literal(true).optional(),
   /** Only if the operator has given no password: the key that s3d made. It opens the slot. */
   madeKey: z.object({ user: z.string(), password: z.string() }).optional(),
 });
@@ -85,7 +87,13 @@ export async function sealSecrets(
   const key = randomBytes(32);
   const slot = makeSlot(await makeRecipient(isMade ? 'key' : 'admin', root.password), key);
   const sealed = encrypt(Buffer.from(JSON.stringify(files)), { key, header: `${clusterId} ${generation}` });
-  return { generation, slot, sealed: sealed.toString('base64'), ...(isMade && { madeKey: root }) };
+  return {
+    generation,
+    slot,
+    sealed: sealed.toString('base64'),
+    isDecoded: true,
+    ...(isMade && { madeKey: root }),
+  };
 }
 
 /** Returns the secrets, or undefined if they are sealed for another password. */

@@ -95,7 +95,6 @@ describe('loadConfig', () => {
     ['region = “eu”', 'line 2 has a typographic quote (U+201C); type " instead'],
     ['port ＝ 9000', 'line 2 has a full-width character (U+FF1D); type it in ASCII'],
     ['host = "localhost\u00a0"', `nor a host name; it has ${noBreak}`],
-    ['port = 1\rhost = "a"', 'line 2 has a CR without an LF'],
     ['```', 'line 2 has the ``` of Markdown'],
     ['backend = "filesystem\u00a0"', `the value has ${noBreak}`],
     ['[[auth]]\n"access–key" = "k"', 'it has a typographic dash (U+2013); type - instead'],

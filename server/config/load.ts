@@ -178,7 +178,8 @@ function checkPaths(
   if (lines.length > 0) throw new UsageError(lines.join('\n'));
 }
 
-function parseToml(file: string, text: string): Record<string, unknown> {
+/** @throws UsageError that names the line */
+export function parseToml(file: string, text: string): Record<string, unknown> {
   try {
     return parse(text);
   } catch (error) {

@@ -1,3 +1,4 @@
+import { isGarbled } from '../../base/files/text_file.ts';
 import { given } from '../../base/given.ts';
 import type { AccountDirectory, Credential, CredentialStore } from '../../auth/credentials.ts';
 import { isExampleKey, privateIfKnown } from '../../auth/example_keys.ts';
@@ -27,8 +28,12 @@ export function limitsKnownKeys(config: Config): boolean {
   return !isPublic && (accepts || !hasKnownKey(config));
 }
 
-/** Returns the note of `health` for a well-known password that private networks may use. */
+/** Returns the note of `health` for a root password that is garbled or well known. */
 export function knownKeyNotes(config: Config): string[] {
+  if (config.auth.some((key) => isGarbled(key.secret_access_key)))
+    return [
+      "the root password has U+FFFD in place of bytes that aren't UTF-8, which makes it easier to guess; save it as UTF-8, and start s3d again",
+    ];
   if (!config.minio.well_known_keys || !hasKnownKey(config)) return [];
   return [knownPasswordWarning({ isPublic: config.minio.well_known_in_public })];
 }

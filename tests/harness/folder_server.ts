@@ -17,6 +17,8 @@ export class FolderServer implements AsyncDisposable {
   readonly port: number;
   /** Variables of the server. Other commands don't get them. */
   env: Variables = { MINIO_ROOT_USER: rootKey.accessKeyId, MINIO_ROOT_PASSWORD: rootKey.secretAccessKey };
+  /** The program, if it isn't `bin/s3d`. */
+  command: string | undefined;
   #process: ServerProcess | undefined;
 
   private constructor(folder: string, port: number) {
@@ -86,6 +88,7 @@ export class FolderServer implements AsyncDisposable {
   #launcher(env: Variables): { cwd: string; env: Variables } {
     const cache = process.env['XDG_CACHE_HOME'] ?? join(process.env['HOME'] ?? this.folder, '.cache');
     return {
+      ...(this.command !== undefined && { command: this.command }),
       cwd: this.folder,
       env: { HOME: this.folder, XDG_CACHE_HOME: cache, S3D_RUNTIME_DIR: this.path('run'), ...env },
     };

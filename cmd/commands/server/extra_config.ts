@@ -1,8 +1,8 @@
 /** The file of `S3D_EXTRA_CONFIG`, which has the keys of the config that no flag or variable sets. */
-import { parse, TomlError } from 'smol-toml';
 import { isTable } from '../../../base/text/declaration_problems.ts';
 import type { Tables } from '../../../provision/plan/config_tables.ts';
 import { readText, type Given } from '../../../provision/volumes/given.ts';
+import { parseToml } from '../../../server/config/load.ts';
 import { UsageError } from '../../../server/errors.ts';
 
 /** Keys that say where the store is, or that belong to a flag or variable. */
@@ -15,7 +15,7 @@ const reservedKeys = [
 /** @throws UsageError */
 export function readExtraConfig(given: Given | undefined): Tables {
   if (given === undefined) return {};
-  const tables = parseTables(given);
+  const tables = parseToml(`${given.name}: ${given.value}`, readText(given));
   const keys = Object.entries(tables).flatMap(([key, value]) => [
     key,
     ...Object.keys(isTable(value) ? value : {}).map((inner) => `${key}.${inner}`),
@@ -25,13 +25,4 @@ export function readExtraConfig(given: Given | undefined): Tables {
   throw new UsageError(
     `${given.name}: ${given.value} must not set ${reserved.join(', ')}, which 's3d server' decides`,
   );
-}
-
-function parseTables(given: Given): Tables {
-  try {
-    return parse(readText(given));
-  } catch (error) {
-    if (!(error instanceof TomlError)) throw error;
-    throw new UsageError(`${given.name}: ${given.value}:${error.line}:${error.column}: not valid TOML`);
-  }
 }

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { visibleText } from '../../../base/text/visible_text.ts';
 import { watchBucketFolders } from '../../../provision/volumes/bucket_folders.ts';
-import { runFiles } from '../../../provision/volumes/generated_config.ts';
+import { blamingExtraFile, runFiles } from '../../../provision/volumes/generated_config.ts';
 import { Keeper } from '../../../provision/volumes/keeper.ts';
 import type { PreparedStore } from '../../../provision/volumes/prepared_store.ts';
 import { renewCertificates } from '../../../provision/volumes/renewal.ts';
@@ -14,6 +14,7 @@ import { parseFlags } from '../../../server/config/flags.ts';
 import { loadConfig } from '../../../server/config/load.ts';
 import { UsageError } from '../../../server/errors.ts';
 import { knownPasswordWarning } from '../../../server/process/credentials.ts';
+import { ServiceManager } from '../../../server/process/service_manager.ts';
 import { describeFailure, exitCodeOfServer } from '../../../server/process/start_failure.ts';
 import type { Call } from '../../cli/call.ts';
 import { isNamedMinio } from '../../cli/minio_name.ts';
@@ -26,12 +27,13 @@ import { readSettings, type ServerSettings } from './settings.ts';
  * @returns the exit code, which follows the rule of a server rather than that of a command
  */
 export async function server(call: Call): Promise<number> {
+  const manager = ServiceManager.starting(say);
   try {
     const settings = readSettings(call);
     for (const notice of settings.notices) say(`warning: ${notice}`);
     const store = await prepareStore(settings, { say });
     try {
-      return await run(call, { settings, store });
+      return await run(call, { manager, settings, store });
     } finally {
       await store.lock.release();
     }
@@ -47,7 +49,10 @@ interface Start {
   readonly store: PreparedStore;
 }
 
-async function run({ env }: Call, { settings, store }: Start): Promise<number> {
+async function run(
+  { env }: Call,
+  { settings, store, manager }: Start & { readonly manager: ServiceManager },
+): Promise<number> {
   const folder = RunFolder.create(env, store);
   // A second signal ends the process without unwinding.
   process.once('exit', () => folder.remove());
@@ -61,8 +66,11 @@ async function run({ env }: Call, { settings, store }: Start): Promise<number> {
     S3D_LOG_LEVEL: settings.logLevel,
     S3D_DIALECT: env['S3D_DIALECT'],
   });
+  const blame = (error: unknown): never => {
+    throw blamingExtraFile(error, settings, configFile);
+  };
   // A mistake in the settings shows here, before the disks are changed.
-  const config = await loadConfig(configFile, flags);
+  const config = await loadConfig(configFile, flags).catch(blame);
   for (const problem of await writeDisks(store, config)) say(`warning: ${problem}`);
   await confineTempFolder(store);
   await renewCertificates(config, Date.now());
@@ -73,6 +81,7 @@ async function run({ env }: Call, { settings, store }: Start): Promise<number> {
   startLines({ settings, store }).forEach(say);
   return serve(flags, print, {
     isConfigFound: true,
+    manager,
     allowsExampleKeys: settings.passwords.isWellKnown,
     onStarted: async (context) => {
       if (store.count > 1) await store.lock.release();
@@ -80,7 +89,7 @@ async function run({ env }: Call, { settings, store }: Start): Promise<number> {
       await watchBucketFolders(context, store);
       if (isNamedMinio(env)) announceAsMinio(context, store).forEach(say);
     },
-  });
+  }).catch(blame);
 }
 
 function startLines({ settings, store }: Start): string[] {
@@ -113,6 +122,8 @@ function startLines({ settings, store }: Start): string[] {
     certificates.folders.length === 0
       ? 'there is no certificate, so clients and the console use plain HTTP; for HTTPS, put public.crt and private.key into the folder of --certs-dir'
       : `clients use HTTPS with the certificates in ${certificates.folders.join(', ')}`,
+    passwords.unreadable !== undefined &&
+      `warning: ${passwords.unreadable}. Until then, the root key stays garbled as in earlier releases; the next start after that seals the store again`,
     passwords.isWellKnown &&
       `warning: ${knownPasswordWarning({ isPublic: passwords.allowsWellKnown.inPublic })}`,
     secrets.isResealed && "the store's secrets are now sealed under the new password",

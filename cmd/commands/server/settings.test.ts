@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
@@ -13,7 +13,7 @@ function read(env: Values, args = ['/data'], flags: Values = {}): ServerSettings
   return readSettings({ args, env, text: (flag) => flags[flag] });
 }
 
-function file(name: string, text: string): string {
+function file(name: string, text: string | Buffer): string {
   writeFileSync(join(folder, name), text);
   return join(folder, name);
 }
@@ -182,4 +182,17 @@ test("MinIO's variables for brokers become destinations, and one that can't be u
     "MINIO_NOTIFY_MQTT_ENABLE_WS has no effect: s3d can't use this destination's url",
     expect.stringContaining('MINIO_NOTIFY_AMQP_QUEUE_DIR_A has no effect'),
   ]);
+});
+
+test('a file of variables may have comments in any encoding, but no such values', () => {
+  const withFile = (text: string): ServerSettings =>
+    read({ MINIO_CONFIG_ENV_FILE: file('latin1', Buffer.from(text, 'latin1')) });
+  expect(withFile('# Köln\rMINIO_REGION=west\r').region).toBe('west');
+  expect(() => withFile('MINIO_VOLUMES=/Köln')).toThrow('MINIO_VOLUMES is not UTF-8');
+});
+
+test('a file of variables does not lead away from a store to empty folders', () => {
+  mkdirSync(join(folder, 'used/.s3d.sys'), { recursive: true });
+  const env = { MINIO_CONFIG_ENV_FILE: file('cr', `# disks\rMINIO_VOLUMES=${folder}/empty\r`) };
+  expect(() => read(env, [join(folder, 'used')])).toThrow('used has a store');
 });

@@ -1,8 +1,10 @@
+import { existsSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { join, resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { parseAddress } from '../../../base/http/address.ts';
 import { refusal } from '../../../provision/plan/lists.ts';
+import { ownFolder } from '../../../provision/plan/store_plan.ts';
 import {
   findCertificates,
   openKeyWarnings,
@@ -12,6 +14,7 @@ import { parseDefaultBuckets } from '../../../provision/volumes/default_buckets.
 import type { Given } from '../../../provision/volumes/given.ts';
 import type { ListenAddress, VolumeSettings } from '../../../provision/volumes/settings.ts';
 import { parseVolumes, type Volumes } from '../../../provision/volumes/volumes.ts';
+import { expandText } from '../../../server/config/ranges.ts';
 import { UsageError } from '../../../server/errors.ts';
 import type { Call } from '../../cli/call.ts';
 import { isNamedMinio } from '../../cli/minio_name.ts';
@@ -35,7 +38,7 @@ interface Line extends Pick<Call, 'args' | 'env' | 'text'> {
 }
 
 /**
- * Reads flags and variables, and the files that they name. Touches no disk of the store.
+ * Reads flags and variables, and the files that they name. Changes no disk of the store.
  * @throws UsageError
  */
 export function readSettings(line: Line): ServerSettings {
@@ -50,11 +53,17 @@ export function readSettings(line: Line): ServerSettings {
     64_535,
   );
   const certsDir = setting(line.text('S') === undefined ? 'certs-dir' : 'S', 'CERTS_DIR')?.value;
+  const ofEnvironment = Variables.withoutFile(line.env);
+  const extraFile = variables.get('EXTRA_CONFIG');
+  const ofExtraFile = readExtraConfig(extraFile);
   const settings = {
     volumes: readVolumes(line.args, { variables, notices }),
     address,
     consoleAddress: consoleAddress(setting('console-address', 'CONSOLE_ADDRESS'), { address, variables }),
-    passwords: readPasswords(variables, isNamedMinio(line.env) || line.isOffline === true),
+    passwords: readPasswords(variables, {
+      inPrivate: isNamedMinio(line.env) || line.isOffline === true,
+      ofEnvironment,
+    }),
     certificates: readCertificates(certsDir, { variables, notices, home: line.env['HOME'] }),
     region: variables.get('SITE_REGION', 'REGION', 'REGION_NAME')?.value,
     domain: parseDomain(variables.get('DOMAIN')),
@@ -68,13 +77,12 @@ export function readSettings(line: Line): ServerSettings {
       noRoom: variables.isOn('ACCEPT_NO_ROOM'),
       missingDisks: variables.isOn('ACCEPT_MISSING_DISKS'),
     },
-    extra: withBrokers(withUploadExpiry(readExtraConfig(variables.get('EXTRA_CONFIG')), variables), {
-      variables,
-      notices,
-    }),
+    extra: withBrokers(withUploadExpiry(ofExtraFile, variables), { variables, notices }),
+    extraFile: extraFile && { ...extraFile, keys: Object.keys(ofExtraFile) },
     allowsSystemDisk: variables.isOn('ALLOW_SYSTEM_DISK'),
     logLevel: variables.get('LOG_LEVEL')?.value,
   };
+  refuseHiddenStore(line.args, { variables, ofEnvironment });
   // MinIO's unit for systemd puts this variable on the command line. MinIO itself doesn't read it either.
   const options = variables.get('OPTS');
   const unused =
@@ -93,15 +101,37 @@ interface Reading {
   readonly notices: string[];
 }
 
+const volumeNames = ['ARGS', 'VOLUMES', 'ENDPOINTS'];
+
 /** As in MinIO, the variable goes before the arguments, which may be the default of an image. */
 function readVolumes(args: readonly string[], { variables, notices }: Reading): Volumes {
-  const given = variables.get('ARGS', 'VOLUMES', 'ENDPOINTS');
+  const given = variables.get(...volumeNames);
   const words = given?.value.split(/\s+/).filter((word) => word !== '') ?? args;
   if (words.length === 0)
     throw refusal("server: name a folder, as in 's3d server /data', or set S3D_VOLUMES");
   if (args.length > 0 && !isDeepStrictEqual(args, words))
     notices.push(`the folders on the command line are not used, because ${given?.name} is set`);
   return parseVolumes(words, given?.name ?? 'server');
+}
+
+/** A store that was made while the file of variables was overlooked must not be replaced by an empty one. */
+function refuseHiddenStore(
+  args: readonly string[],
+  { variables, ofEnvironment }: Readonly<Record<'variables' | 'ofEnvironment', Variables>>,
+): void {
+  const [given, hidden] = [variables, ofEnvironment].map((from) => from.get(...volumeNames));
+  if (given === undefined || given.value === hidden?.value) return;
+  const storeIn = (words: readonly string[]): string | undefined =>
+    words
+      .flatMap((word) => (word === '' ? [] : expandText(word, 'server')))
+      .map((item) => String(item).replace(/^https?:\/\/[^/]*/i, ''))
+      .find((path) => existsSync(join(path, ownFolder)));
+  const used = given.value.split(/\s+/);
+  const left = storeIn((hidden?.value.split(/\s+/) ?? args).filter((word) => !used.includes(word)));
+  if (left === undefined || storeIn(used) !== undefined) return;
+  throw new UsageError(
+    `${left} has a store, but ${given.name} in the file of CONFIG_ENV_FILE names folders without one, and nothing was changed; name the same folders in both places`,
+  );
 }
 
 function parseListenAddress({ name, value }: Given, maxPort: number): ListenAddress {

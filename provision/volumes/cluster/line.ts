@@ -37,7 +37,7 @@ export function hostsOfLine(volumes: readonly HostVolume[], defaultPort: number)
       return { host, port, disks: paths };
     },
   );
-  checkHosts(hosts);
+  if (hosts.length !== 1) checkHosts(hosts);
   return hosts;
 }
 

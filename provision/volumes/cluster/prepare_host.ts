@@ -12,7 +12,7 @@ import { markMembers } from '../../plan/create.ts';
 import { nodeCount, type ClusterChoice } from '../../plan/cluster_choice.ts';
 import { foldersOnDisk, ownMembers } from '../../plan/store_plan.ts';
 import type { PreparedStore } from '../prepared_store.ts';
-import { clusterFileName, makeSecretFiles, openSecrets, sealFor } from '../secrets.ts';
+import { requireReadable, clusterFileName, makeSecretFiles, openSecrets, sealFor } from '../secrets.ts';
 import type { RootKey, VolumeSettings } from '../settings.ts';
 import { openDisks, placeDisks, type ClaimedDisks } from '../store.ts';
 import { parseSecretFiles, type SecretFiles } from '../store_file.ts';
@@ -23,7 +23,7 @@ import { chooseCluster, describeCluster, layoutOf, positionsOf } from './layout.
 import { hostsOfLine, lineText, portsOf, type Host } from './line.ts';
 import { meet } from './meeting.ts';
 import { findOwnHost, type OwnHost } from './own_host.ts';
-import type { Patience } from './waiting.ts';
+import { limitMs, type Patience } from './waiting.ts';
 
 /** What the first host seals with the secrets. */
 const foundingSchema = z.object({
@@ -41,14 +41,12 @@ interface Start extends Patience {
   readonly mayJoin: boolean;
 }
 
-const limitMs = 10 * 60_000;
-
 /** @throws UsageError */
 export async function prepareHost(
   settings: VolumeSettings,
   { volumes, say, mayJoin }: Pick<Start, 'say' | 'mayJoin'> & { readonly volumes: readonly HostVolume[] },
 ): Promise<PreparedStore> {
-  const { address, passwords, certificates } = settings;
+  const { address, passwords } = settings;
   const hosts = hostsOfLine(volumes, address.port);
   const choice = chooseCluster(hosts, settings);
   const { root } = passwords;
@@ -57,10 +55,6 @@ export async function prepareHost(
       'the hosts of a cluster need the same MINIO_ROOT_USER and MINIO_ROOT_PASSWORD; set both',
     );
   if (!hasArgon2()) throw new UsageError(argon2Needed);
-  if (volumes[0]?.scheme === 'https' && certificates.folders.length === 0)
-    throw new UsageError(
-      'the URLs ask for HTTPS, but there is no certificate; name its folder with --certs-dir',
-    );
   // As the first process of a container, this one would ignore the signals while it waits.
   const stop = (): never => process.exit(mayJoin ? exitCodes.ok : exitCodes.failure);
   process.on('SIGTERM', stop).on('SIGINT', stop);
@@ -88,6 +82,7 @@ async function joinCluster(
     throw new UsageError(
       `${own.host} has no disk of the cluster; name it with -without on the other hosts, and start it afterwards`,
     );
+  if (files.length === 0) requireReadable(settings.passwords);
   const line = lineText(hosts);
   const sealed = files.length === 0 ? undefined : await openSecrets(files, settings.passwords);
   if (sealed !== undefined) requireLine(sealed.files, line);

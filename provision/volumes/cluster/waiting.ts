@@ -1,6 +1,9 @@
 import { sleep } from '../../../base/time/clock.ts';
 import { UsageError } from '../../../server/errors.ts';
 
+/** Time for which a start waits for names and for other hosts. */
+export const limitMs = 10 * 60_000;
+
 /** How a start waits for names and for other hosts. */
 export interface Patience {
   readonly limitMs: number;
