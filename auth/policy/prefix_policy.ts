@@ -66,6 +66,11 @@ export function prefixPolicy({ bucket, prefix = '', access }: PrefixAccess): str
   return JSON.stringify({ Version: '2012-10-17', Statement: statements }, undefined, 2);
 }
 
+/** Returns whether these are the actions on objects of the access `write`. */
+export function isWriteAccess(actions: readonly string[]): boolean {
+  return actions.join() === write.objects.join();
+}
+
 function fixOf(prefix: string): string {
   const folder = prefix.slice(0, 1024).replace(/^\/+|(?<![/*])[/*]+$/g, '');
   if (patternSyntax.test(folder)) return 'only a policy document can have a pattern';

@@ -7,13 +7,13 @@ export const access = {
       request: 'A policy of a user, group, role, key, session or bucket',
       aws: "It has AWS's meaning. One that came from MinIO's disks or by `mc admin` is translated",
       minio:
-        "It has MinIO's meaning: `s3:GetObject`, `s3:DeleteObject` and `s3:ListBucket` also cover versions, and outside bucket policies `bucket/*` also covers the bucket. Actions and condition keys that MinIO lacks keep AWS's meaning, but `s3:*` doesn't allow such actions",
+        "It has MinIO's meaning: `s3:GetObject`, `s3:DeleteObject` and `s3:ListBucket` also cover versions, and outside bucket policies `bucket/*` also covers the bucket. `aws:username` is also the name of a person of LDAP. Actions and condition keys that MinIO lacks keep AWS's meaning, but `s3:*` doesn't allow such actions",
     },
     acceptedPolicies: {
       request: 'A new policy',
       aws: "AWS's rules decide whether it is valid",
       minio:
-        "MinIO's rules decide, so a `Principal` in a user's policy is ignored. The IAM API and the console also take what AWS accepts for users, groups and roles",
+        "MinIO's rules decide, so a `Principal` in a user's policy is ignored. The IAM API and the console also take what AWS accepts for users, groups and roles, and `s3d apply` takes only that",
     },
     bucketPolicies: {
       request: "A user's request to a bucket of its account that has a policy",
@@ -82,7 +82,7 @@ export const access = {
     },
     evadedDeny: {
       request:
-        "A request that gets around a Deny: listing versions or watching if a listing is denied, the ACL or a version's attributes of a denied object, an anonymous deletion of a denied version, or a bucket that `*-old` names",
+        "A request that gets around a Deny: listing versions or watching if a listing is denied, a version's attributes of a denied object, an anonymous deletion of a denied version, or a bucket that `*-old` names",
       minio: 'Allowed',
       s3d: '403',
       reason: 'The Deny was meant to hold',
@@ -134,14 +134,32 @@ export const access = {
     },
     lenientPolicies: {
       request:
-        'A new policy with the resource `*`, an unknown `admin:` action, an impossible value in a condition, or a `Service` as principal; a session policy of 2 to 10 KiB',
+        'A new policy with the resource `*`, `NotAction`, a condition on the action `*`, an unknown `admin:` action, an impossible value in a condition, or a `Service` as principal; a session policy of 2 to 10 KiB',
       minio: 'Refused',
       s3d: 'Accepted',
       reason: 'Later releases of MinIO accept some of these, and access logs need the principal',
     },
+    earlyRefusal: {
+      request: 'An anonymous DeleteObjects where strangers may delete nothing, or a form without a signature',
+      minio: '200 with an error for each key; 400 for the form',
+      s3d: '403',
+      reason: "A stranger's body isn't read",
+    },
+    sessionAnswer: {
+      request: 'AssumeRole',
+      minio: 'The answer has only the credentials',
+      s3d: "It also has AWS's other fields and headers",
+      reason: "AWS's clients may read them",
+    },
+    sessionsAsAdmins: {
+      request: "A call of MinIO's admin API with the credentials of AssumeRole",
+      minio: "The user's `admin:` actions allow it",
+      s3d: '403',
+      reason: 'A session could make a key that never ends',
+    },
     inexactRights: {
       request:
-        "A version's attributes, if two statements allow the two actions; an object's ACL, if the bucket's pattern has an inner wildcard; a condition on `s3:LocationConstraint`",
+        "A version's attributes, if two statements allow the two actions; a condition on `s3:LocationConstraint`",
       minio: 'Allowed',
       s3d: '403',
       reason: "s3d can't express these rights exactly, and then allows less",

@@ -1,5 +1,7 @@
 /** The policy documents that entities hold, and the warnings about them. */
 import { compiledDocument } from '../../auth/policy/compiled.ts';
+import { isOnlyTheirs } from '../../auth/policy/minio/actions.ts';
+import { sessionId } from '../../auth/policy/minio/documents.ts';
 import { documentWarnings, type SignInFacts } from '../../auth/policy/warnings.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
 import { scanPages } from '../../backend/state/state_rows.ts';
@@ -52,6 +54,19 @@ export function hasOwnDeny(kind: Kind, holder: Holder): boolean {
   return documentsOf(kind, holder).some((held) =>
     compiledDocument(held.text, held.kind).statements.some(({ effect }) => effect === 'Deny'),
   );
+}
+
+/** Returns whether a change adds a policy that releases before format 10 refuse, or read with another meaning. */
+export function addsMinioTerms({ kind, before, after }: EntityChange): boolean {
+  const known = new Set(before && documentsOf(kind, before).map(({ text }) => text));
+  return (after === undefined ? [] : documentsOf(kind, after)).some(({ text, kind: as }) => {
+    if (known.has(text) || !/s3:(?:Listen|Force|PutObjectFan)|MinIO/i.test(text)) return false;
+    const policy = compiledDocument(text, as);
+    if (policy.asAws === null || text.includes(sessionId)) return true;
+    return (policy.asAws ?? policy).statements.some(({ effect, namedActions }) =>
+      namedActions.some((action) => (effect === 'Deny' ? isOnlyTheirs(action) : /FanOut$/i.test(action))),
+    );
+  });
 }
 
 function warningsOf({ source, kind, text }: HeldDocument, signIn: SignInFacts | undefined): string[] {

@@ -15,6 +15,7 @@ import type {
   KeyHolder,
   KeyUse,
 } from './directory.ts';
+import { addsMinioTerms } from './documents.ts';
 import type { Entities, EntityName, ExternalIdentity, Kind, ManagedPolicy, User } from './entities.ts';
 import { decodeUser, rowKeys } from './entity_rows.ts';
 import { KeyUses } from './key_uses.ts';
@@ -168,6 +169,7 @@ export class StoredDirectory implements Directory {
     }
     const parts = transaction.parts(options);
     if (parts.some(({ changes }) => changes.some(disablesGroup))) await this.#options.requireFormat?.(8);
+    if (parts.some(({ changes }) => changes.some(addsMinioTerms))) await this.#options.requireFormat?.(10);
     if (isDryRun || parts.length === 0) return (await isOutdated()) ? conflict : result;
     for (const [done, part] of parts.entries()) {
       try {

@@ -3,6 +3,7 @@ import type { Credential } from '../../auth/credentials.ts';
 import { staticAccounts, staticCredentials } from '../../auth/static_credentials.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
 import { MemoryState } from '../../backend/testing/memory_state.ts';
+import type { Dialect } from '../../base/dialect/dialect.ts';
 import { SiteKeys } from '../credentials/site_keys.ts';
 import { TokenSealer } from '../credentials/tokens.ts';
 import { UserCredentials } from '../credentials/user_credentials.ts';
@@ -22,6 +23,7 @@ interface MemoryDirectoryOptions {
   /** Returns whether the config has a provider. Default: it has all. */
   readonly hasProvider?: (name: string, accountId: string) => boolean;
   readonly requireFormat?: (version: number) => Promise<void>;
+  readonly dialect?: () => Dialect;
   readonly clusterSecret?: Uint8Array;
   readonly clock?: () => number;
   readonly randomBytes?: (length: number) => Buffer;
@@ -46,6 +48,7 @@ export function memoryDirectory(options: MemoryDirectoryOptions = {}) {
     ...{ state, configured, sealer, clock, randomBytes },
     logger,
     requireFormat: options.requireFormat,
+    dialect: options.dialect,
     onChange: () => credentials.forget(),
   });
   const siteKeys = new SiteKeys({ state, sealer, monotonicMs });

@@ -95,6 +95,8 @@ function answerAsMinio(question: AccessQuestion, policies: Policies): AccessAnsw
   const { action, credential, bucket } = question;
   if (/^s3:Put\w+Acl$/.test(action))
     return answerOnce({ ...question, action: 's3:PutBucketPolicy', key: '' }, policies);
+  if (/^s3:Get\w+Acl$/.test(action))
+    return answerOnce({ ...question, action: 's3:GetBucketAcl', key: '' }, policies);
   const answer = answerOnce(question, policies);
   if (action !== 's3:ListBucketVersions' || answer.decision !== 'implicitDeny') return answer;
   const ofListing = answerOnce({ ...question, action: 's3:ListBucket' }, policies);

@@ -34,7 +34,7 @@ function seenByMinio(
     const ofSource = /\?versionId=([^&]+)/.exec(headers.get('x-amz-copy-source') ?? '')?.[1];
     return values(key) ?? listOf(query.get('versionId') ?? ofSource);
   }
-  if (!/^(?:minio:\w+objecttag\/|s3:requestobjecttagkeys$)/.test(key) || !withoutStoredTags.test(operation))
+  if (!/^(?:minio:\w+objecttag|s3:requestobjecttagkeys$)/.test(key) || !withoutStoredTags.test(operation))
     return values(key);
   const tags = [...new URLSearchParams(headers.get('x-amz-tagging'))];
   return key.startsWith('s3:')

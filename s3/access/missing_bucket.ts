@@ -8,12 +8,13 @@ const lookingFirst =
 
 /** Returns the error to answer with. In MinIO, only a caller who would be allowed learns that a bucket is missing. */
 export function hidingMissingBucket(
-  { services, caller, operation, access, bucket }: Call,
+  { services, caller: sender, operation, access, bucket }: Call,
   error: unknown,
 ): unknown {
   const isMissing = error instanceof BackendError && error.code === 'NoSuchBucket';
   if (!isMissing || !services.dialect().missingThings || lookingFirst.test(operation)) return error;
-  const { allowsTarget, allowsSource } = access;
+  const { allowsTarget, allowsSource, form } = access;
+  const caller = form?.caller ?? sender;
   if (caller.kind === 'anonymous') return new S3Error('AccessDenied');
   if (caller.credential.isSite === true) return error;
   const name = error.details['BucketName'] ?? bucket;

@@ -56,6 +56,7 @@ export function minioMistake(json: unknown, bucket?: string): string | undefined
   const sources = readStatements(withoutPrincipals(json));
   if (typeof sources === 'string') return sources;
   for (const [at, source] of sources.entries()) {
+    if (JSON.stringify(written[at]?.['Condition']) === '{}') return `statement ${at + 1}: Condition is empty`;
     const principal = written[at]?.['Principal'];
     // Access logs need such a statement, and it lets no client in.
     if (bucket !== undefined && isTable(principal) && Object.keys(principal).join() === 'Service') continue;

@@ -9,7 +9,7 @@ import { policyInForce } from './meaning.ts';
 const maxNamed = 4;
 /** Conditions that the two dialects can read differently. */
 const unlikeCondition =
-  /userid|groups|principaltype|ObjectTag|signatureAge|copy-source|For\w+:\w*Not|"Null"|(?:Numeric|Date)Not|Binary/i;
+  /userid|groups|principaltype|ObjectTag(?!ging)|signatureAge|copy-source|For\w+:\w*Not|"Null"|(?:Numeric|Date)Not|Binary/i;
 
 /**
  * Returns short lines on what a policy allows and denies in the dialect `target`, unlike in the other one.

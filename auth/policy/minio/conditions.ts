@@ -1,6 +1,6 @@
 /** Translates MinIO's conditions and policy variables. */
 import { strictUtf8 } from '../../../base/text/strict_utf8.ts';
-import { exactTagKey } from './key_values.ts';
+import { exactTagKey, storedTagKeys } from './key_values.ts';
 import { commonKeys, isOperator, isS3Key } from './vocabulary.ts';
 
 type Value = string | number | boolean;
@@ -41,6 +41,7 @@ const operatorForm = /^(?:(ForAllValues|ForAnyValue):)?([A-Za-z]+)$/;
 
 function ourKey(key: string, { hasOwnUsers, isInForce }: Terms): string {
   if (isInForce === true) {
+    if (key === 's3:ExistingObjectTagKeys') return storedTagKeys;
     if (tagKey.test(key)) return exactTagKey(key);
     if (/:(?:username|groups|principaltype)$/.test(key)) return key.replace(/^\w+/, 'minio');
   }
@@ -69,7 +70,6 @@ export function translateVariables(text: string, terms: Terms): string | undefin
 }
 
 export function translateCondition(line: ConditionLine, terms: Terms): Translated {
-  if (isOfAws(line, terms)) return [line];
   if (terms.isInForce === true && line.operator.endsWith('BinaryEquals')) {
     const values = line.values.map((value) => strictUtf8(Buffer.from(String(value), 'base64')) ?? value);
     return translateCondition(
@@ -78,7 +78,8 @@ export function translateCondition(line: ConditionLine, terms: Terms): Translate
     );
   }
   const key = ourKey(line.key, terms);
-  if (!isS3Key(line.key) || unknownKeys.has(key) || /^s3:\w+ObjectTag$/.test(key)) return 'unknown';
+  if (!(isS3Key(line.key) || key === storedTagKeys) || unknownKeys.has(key) || /^s3:\w+ObjectTag$/.test(key))
+    return 'unknown';
   const isEmpty = neverAbsentKeys.has(key) || (terms.isOfBucket === true && ofSigner.test(key));
   const holdsWithout = holdsWithoutValue(line, isEmpty);
   const [, quantifier, name] = operatorForm.exec(line.operator) ?? [];

@@ -54,7 +54,7 @@ export function keepPolicy(
   const isInForce = dialect?.policyMeaning === true;
   // The original decides then, so these gaps of the stored translation don't matter.
   const notes = isInForce
-    ? both.notes.filter((note) => !/ on aws:(?:principaltype|groups)$/.test(note))
+    ? both.notes.filter((note) => !/ on aws:(?:principaltype|groups)$|the ACLs of objects/.test(note))
     : both.notes;
   if (both.failure === undefined && Buffer.byteLength(whole) <= maxPolicyBytes)
     return { ...both, notes, document: whole };

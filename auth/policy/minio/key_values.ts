@@ -2,6 +2,9 @@
 import { isRoot } from '../identity.ts';
 import type { KeyFacts } from '../key_facts.ts';
 
+/** In a read, MinIO gives `s3:RequestObjectTagKeys` the names of the object's tags. */
+export const storedTagKeys = 'minio:existingobjecttagkeys';
+
 /** Keys are compared in lower case, but MinIO minds the case of a tag's name. So capitals are escaped. */
 export function exactTagKey(key: string): string {
   const at = key.indexOf('/');
@@ -33,6 +36,8 @@ export function minioValues(facts: KeyFacts, key: string): readonly string[] | u
       return [
         isUser && (credential.temporary ?? credential.serviceKeyOf) === undefined ? 'User' : 'AssumedRole',
       ];
+    case storedTagKeys:
+      return [...new Map(facts.objectTags).keys()];
     default: {
       const kind = key.startsWith('minio:existing') ? 'Existing' : 'Request';
       const tags = [...((kind === 'Existing' ? facts.objectTags : facts.newObjectTags) ?? [])];

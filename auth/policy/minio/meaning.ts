@@ -6,6 +6,7 @@ import { parsePolicy, policyJson, type Policy, type PolicyRules, type Statement 
 import { matchesWildcard } from '../grants.ts';
 import { compilePattern } from '../pattern.ts';
 import { errorAt, statementSpans } from '../places.ts';
+import { isWriteAccess } from '../prefix_policy.ts';
 import { compilePrincipals, everybody, type PrincipalSet } from '../principal.ts';
 import { minioMistake, principalPatterns, withoutPrincipals } from './acceptance.ts';
 import { isOnlyTheirs, isTranslated, theirSpelling } from './actions.ts';
@@ -93,10 +94,14 @@ function asMinio(json: unknown, { text = '', bucket, ofAws }: Reading): Statemen
       principals: bucket === undefined ? everybody : principalsOf(written[at]?.Principal),
       notPrincipals: false,
     };
+    // s3d has written that statement, and promised that it deletes no versions.
+    const withheld =
+      ofAws !== undefined && isWriteAccess(source.Action) ? 's3:DeleteObjectVersion' : undefined;
     try {
-      return statementsInForce(ofAws === undefined ? source : inTheirSpelling(source), options).map((one) =>
-        compiled(one, { place, principals, notPrincipals }),
-      );
+      return statementsInForce(ofAws === undefined ? source : inTheirSpelling(source), {
+        ...options,
+        withheld,
+      }).map((one) => compiled(one, { place, principals, notPrincipals }));
     } catch (error) {
       throw error instanceof PolicyError ? errorAt(place, error.message) : error;
     }

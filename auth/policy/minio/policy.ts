@@ -53,7 +53,9 @@ export function translatePolicy(json: unknown, options: TranslateOptions): Trans
       return [...translateStatement(source, context), ...translateAdmin(source, context)];
     }),
   );
-  const hasDeny = statements.some(({ Effect }) => Effect === 'Deny');
+  const readLater =
+    options.keepsOriginal === true ? parsed.filter(({ Action }) => Action.some(isOnlyTheirs)) : [];
+  const hasDeny = [...statements, ...readLater].some(({ Effect }) => Effect === 'Deny');
   const document = statements.length === 0 ? undefined : documentOf(statements);
   const problem = document === undefined ? undefined : options.problemOf(document);
   if (problem !== undefined) return failed(`s3d refuses its translation (${problem})`, hasDeny);
@@ -296,7 +298,7 @@ function conditionOf(
       tags === undefined
         ? line.key
         : line.key.replace(/^s3:(?:Existing|Request)/, tags === 'request' ? 's3:Request' : 's3:Existing');
-    const ours = translateCondition({ ...line, key: seenKey }, context);
+    const ours = isOfAws(line, context) ? [line] : translateCondition({ ...line, key: seenKey }, context);
     if (ours === 'never') return undefined;
     if (ours !== 'unknown' && ours.every(({ operator, key }) => block[operator]?.[key] === undefined)) {
       for (const { operator, key, values } of ours)

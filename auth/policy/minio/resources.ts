@@ -4,6 +4,7 @@
  * slash at its end. Only a bucket policy sees the bucket without the slash.
  */
 import { wildcardMatcher } from '../grants.ts';
+import { replaceVariables } from '../pattern.ts';
 import type { Level } from './actions.ts';
 
 const wildcard = /[*?]/;
@@ -32,10 +33,11 @@ export function ourPatterns(pattern: string, use: Use): string[] {
 }
 
 function bucketPatterns(pattern: string, { isOfBucket, isClosing }: Use): string[] {
-  if (isOfBucket === true) return pattern.includes('/') ? [] : [pattern];
+  // The slash in the name of a variable separates nothing.
+  const slash = replaceVariables(pattern, (variable) => '_'.repeat(variable.length)).indexOf('/');
+  if (isOfBucket === true) return slash >= 0 ? [] : [pattern];
   let stem = pattern;
   while (stem.endsWith('*')) stem = stem.slice(0, -1);
-  const slash = stem.indexOf('/');
   if (slash >= 0) return slash === stem.length - 1 ? [stem.slice(0, -1)] : [];
   return [
     ...(isClosing || stem !== pattern || !wildcard.test(pattern) ? [pattern] : []),

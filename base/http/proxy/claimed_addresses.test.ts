@@ -4,7 +4,7 @@ import { setRequestClient } from '../request_client.ts';
 import { claimedAddresses } from './claimed_addresses.ts';
 
 function requestWith(headers: IncomingMessage['headers']): IncomingMessage {
-  return { headers, socket: { remoteAddress: '10.0.0.1' } } as IncomingMessage;
+  return { headers, socket: { remoteAddress: '10.0.0.1' } } as unknown as IncomingMessage;
 }
 
 test.each([

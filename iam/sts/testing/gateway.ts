@@ -1,6 +1,7 @@
 import type { Credential } from '../../../auth/credentials.ts';
 import { sha256Hex } from '../../../auth/signature.ts';
 import { MemoryState } from '../../../backend/testing/memory_state.ts';
+import { dialects } from '../../../base/dialect/dialect.ts';
 import { signedHeaders, type Signer } from '../../../s3/client/signing.ts';
 import { alice, bob, openHarness, region, textOf } from '../../../s3/testing/harness.ts';
 import { queryProtocol } from '../../query/protocol.ts';
@@ -34,18 +35,26 @@ export function trust(statement: object = {}): string {
  * Opens a gateway with S3 and STS in process, and the bucket `data`. Its clock stands still. `change` acts through another
  * gateway, so this one learns of it only when its caches expire.
  */
-export async function openGateway() {
+export async function openGateway(dialect = () => dialects.aws) {
   const time = { nowMs: Date.now() };
   const clock = (): number => time.nowMs;
   const providers = new Set(['corp']);
-  const shared = { state: new MemoryState(), configured: [alice, bob], clock };
+  const shared = { state: new MemoryState(), configured: [alice, bob], clock, dialect };
   const own = memoryDirectory({ ...shared, hasProvider: (name) => providers.has(name) });
   const other = memoryDirectory(shared);
   const { credentials } = own;
   const record = (fields: object): void => void own.log.push(fields);
   const logger = { warn: record, error: record };
-  const queryApi = queryProtocol({ iam: {}, sts: stsActions(own), credentials, region, clock, logger });
-  const harness = await openHarness({ credentials, clock, queryApi });
+  const queryApi = queryProtocol({
+    iam: {},
+    sts: stsActions(own),
+    credentials,
+    region,
+    clock,
+    logger,
+    dialect,
+  });
+  const harness = await openHarness({ credentials, clock, queryApi, dialect });
 
   /** Sends a line such as `GET /data/a`. `outcome` is the error code, or `ok`. */
   async function send(as: Keys, line: string, { body = '', service = 's3', headers = {} } = {}) {

@@ -9,6 +9,7 @@ import type { Credential } from '../../../auth/credentials.ts';
 import type { Engine } from '../../../backend/engine/engine.ts';
 import { openFixture } from '../../../backend/engine/testing/fixture.ts';
 import { readLines } from '../../../base/bytes/read_lines.ts';
+import { dialects, type Dialect } from '../../../base/dialect/dialect.ts';
 import { quietLogger } from '../../../base/testing/quiet_logger.ts';
 import { serveS3, type S3Server } from '../../server.ts';
 import { alice, bob, createHarness, region, type Harness } from '../../testing/harness.ts';
@@ -36,13 +37,16 @@ let server: S3Server;
 let keys: Map<string, Credential>;
 let inFlight: number;
 let aheadMs: number;
+let dialect: Dialect;
 
 beforeEach(async () => {
   stack = new AsyncDisposableStack();
   const { engine } = stack.adopt(await openFixture({ region }), (fixture) => fixture.close());
   keys = new Map([alice, bob].map((key) => [key.accessKeyId, key]));
   [inFlight, aheadMs] = [0, 0];
+  dialect = dialects.aws;
   harness = createHarness({
+    dialect: () => dialect,
     backend: engine,
     changes: engine.changes,
     credentials: { find: (id) => Promise.resolve(keys.get(id)) },
@@ -163,6 +167,16 @@ it('lets in only who may list the prefix in full', async () => {
   expect(await refusal(`/one?${events}&delimiter=%2F`, shallow)).toBe('AccessDenied');
   const denied = user({ Action: 's3:*' }, { Effect: 'Deny', Action: 's3:ListenBucketNotification' });
   expect(await refusal(`/one?${events}`, denied)).toBe('AccessDenied');
+});
+
+it('needs the right to listen in the dialect minio', async () => {
+  dialect = dialects.minio;
+  expect(await refusal(`/one?${events}`, user({ Action: 's3:ListBucket' }))).toBe('AccessDenied');
+  const listener = user({ Action: 's3:ListenBucketNotification' });
+  expect(await refusal(`/?${events}`, listener)).toBe('AccessDenied');
+  const stream = await watch(`/one?${events}`, listener);
+  await send('PUT', '/one/new', 'x');
+  expect((await stream.next()).s3.object.key).toBe('new');
 });
 
 it('shows metadata, versions and origins only to those who could get them otherwise', async () => {

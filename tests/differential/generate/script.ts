@@ -170,9 +170,9 @@ function* assumeRole(world: World): Script {
     Version: '2011-06-15',
     ...some(world, 0.7, { Policy: [drawIdentityPolicy(world)] }),
     ...some(world, 0.4, {
-      RoleArn: ['arn:xxx:xxx:xxx:xxxx'],
-      RoleSessionName: ['anything'],
-      DurationSeconds: ['3600', '86400'],
+      RoleArn: ['arn:xxx:xxx:xxx:xxxx', 'arn:aws:iam::123456789012:role/made-up', 'dummy'],
+      RoleSessionName: ['anything', 'a b'],
+      DurationSeconds: ['3600', '86400', '900', '31536000', '899', '31536001'],
     }),
   };
   const headers = { 'content-type': 'application/x-www-form-urlencoded' };
