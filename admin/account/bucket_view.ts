@@ -8,6 +8,7 @@ import type { AdminEnv, AdminOptions } from '../options.ts';
 import type { AccountBucket } from './buckets_api.ts';
 import { bucketPolicies, CallerRights } from './caller_rights.ts';
 import { placeAt, PlaceFinder } from './places.ts';
+import { unversionedKeysOf } from '../../backend/unversioned_keys.ts';
 
 export type Amounts = ReadonlyMap<string, { readonly bytes: number; readonly versions: number }>;
 type Options = Pick<AdminOptions, 'region' | 'access' | 'dialect' | 'maintenance'> & {
@@ -104,7 +105,10 @@ export class BucketView {
     const { amounts, maintenance } = this.#options;
     const isServed = maintenance?.servedBuckets.includes(name) === true;
     const { bytes = 0, versions = 0 } = amounts.get(name) ?? {};
-    const versioning = settings.get('versioning');
+    const status = settings.get('versioning');
+    const versioning = status === 'Enabled' || status === 'Suspended' ? status : 'Off';
+    // By `Enabled`, the console promises that deleted objects can be restored.
+    const dependsOnKey = (unversionedKeysOf(bucket)?.prefixes.length ?? 0) > 0;
     const isPublic = access.seesSettings && isPublicBucket(bucket, bucketPolicies, this.#c.var.dialect);
     return {
       name,
@@ -114,7 +118,7 @@ export class BucketView {
       may_delete: access.mayDelete && !isServed,
       ...(access.seesSettings
         ? {
-            versioning: versioning === 'Enabled' || versioning === 'Suspended' ? versioning : 'Off',
+            versioning: dependsOnKey ? null : versioning,
             object_lock: settings.has('object-lock'),
             ...(settings.has('replication') && { replicated: true }),
             ...(settings.has('migration') && { migrating: true }),

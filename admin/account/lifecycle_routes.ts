@@ -3,12 +3,13 @@ import type { Authorize } from '../../backend/backend.ts';
 import { prefixesOf } from '../../backend/lifecycle/due.ts';
 import { decodeLifecycle } from '../../backend/lifecycle/rules.ts';
 import { readLifecycleConfiguration } from '../../s3/lifecycle/read_configuration.ts';
-import { lifecycle } from '../../s3/settings/lifecycle.ts';
+import { lifecycle, takesMinioRules } from '../../s3/settings/lifecycle.ts';
 import { readDocument } from '../../s3/xml/documents.ts';
 import { Router } from '../http/router.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
 import { CallerRights } from './caller_rights.ts';
 import { lifecyclePreview } from './lifecycle_api.ts';
+import { dialects } from '../../base/dialect/dialect.ts';
 
 /** The route that tells what lifecycle rules would delete, to callers who could work it out from listings and tags. */
 export function lifecycleRoutes(options: AdminOptions): Hono<AdminEnv> {
@@ -16,7 +17,10 @@ export function lifecycleRoutes(options: AdminOptions): Hono<AdminEnv> {
   router.serve('POST /account/buckets/{bucket}/lifecycle-preview', async ({ path, body }, c) => {
     const rights = new CallerRights(c, options);
     const document = readDocument(Buffer.from(body.configuration), lifecycle.document);
-    const rules = decodeLifecycle(readLifecycleConfiguration(document));
+    // The rights depend on the rules, and are checked below.
+    const found = await options.backend.headBucket({ bucket: path.bucket, authorize: () => undefined });
+    const isMinio = takesMinioRules(found, c.var.dialect ?? dialects.aws);
+    const rules = decodeLifecycle(readLifecycleConfiguration(document, { isMinio }));
     const checks = [
       ...prefixesOf(rules).map((prefix) => rights.authorize('s3:ListBucketVersions', { prefix })),
       ...prefixesOf(rules.filter((rule) => rule.abortDays !== undefined)).map((prefix) =>

@@ -23,6 +23,16 @@ export function areMinioRules(rules: readonly LifecycleRule[]): boolean {
   return rules.some(({ isMinio }) => isMinio === true);
 }
 
+export function onlyAborts(rule: LifecycleRule): boolean {
+  return (
+    (rule.expiration ??
+      rule.deletedKeyDays ??
+      rule.noncurrentExpiration ??
+      rule.transitions ??
+      rule.noncurrentTransitions) === undefined
+  );
+}
+
 export function deletesAllVersions({ expiration, deletedKeyDays }: LifecycleRule): boolean {
   return deletedKeyDays !== undefined || expiresAllVersions(expiration);
 }

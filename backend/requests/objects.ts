@@ -97,6 +97,8 @@ export interface PutObjectRequest extends BucketRequest {
   readonly key: string;
   /** Whether a browser's form sends the object. Its event has another name. Default: false. */
   readonly isForm?: boolean;
+  /** Whether a folder gets a version like any other key, also in the dialect `minio`. */
+  readonly keepsHistory?: boolean;
   /** Writer of the object. They own it unless `ownership` decides otherwise. */
   readonly owner: Owner;
   readonly ownership?: DecideOwnership;
@@ -228,6 +230,8 @@ export interface DeleteObjectRequest extends BucketRequest {
    * this.
    */
   readonly bypassGovernance?: Authorize;
+  /** Whether a versioned bucket gets a delete marker also where MinIO adds none. */
+  readonly keepsHistory?: boolean;
   /** Whether this is part of a forced deletion. Only a pair of sites passes that on, and no replication rule. */
   readonly isForced?: boolean;
   /** Identity of the new delete marker, if another store created it. */

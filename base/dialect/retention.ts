@@ -40,6 +40,16 @@ export const retention = {
       minio:
         'It is checked like any [forced deletion](minio-api.md#forced-deletions). A missing bucket counts as deleted',
     },
+    fewerSettings: {
+      request: 'Turning on Object Lock for an existing bucket; a lifecycle rule that only aborts uploads',
+      aws: 'Accepted',
+      minio: 'Refused, except from the console, `s3d admin apply` and migrations',
+    },
+    lockHeadersInAnyCase: {
+      request: 'The mode or legal hold of a new object in lower case',
+      aws: '400',
+      minio: 'Accepted',
+    },
     idleBypass: {
       request: 'DeleteObject with `x-amz-bypass-governance-retention`, in a bucket without Object Lock',
       aws: '400',
@@ -82,7 +92,7 @@ export const retention = {
     protectedFolders: {
       request: 'A key that ends with `/`, in a bucket with Object Lock or replication',
       minio: 'It has one version, which a PUT replaces even under a legal hold',
-      s3d: 'It has versions like other keys',
+      s3d: 'It has versions like other keys. A locked one gets no delete marker',
       reason: 'Locks and replication need versions',
       isHole: true,
     },
@@ -92,11 +102,12 @@ export const retention = {
       s3d: 'Exclusions are refused, and pairing ends those that exist. Each deletion adds a marker',
       reason: 'Every object must reach the other site, and the deleted one may be on its way',
     },
-    laterLock: {
-      request: 'Turning on Object Lock for an existing bucket with versioning',
-      minio: '409 InvalidBucketState',
-      s3d: 'It works, unless the bucket has excluded prefixes, or rules that delete all versions',
-      reason: 'The console, `apply` and migrations set locks in this way',
+    governanceBypass: {
+      request: 'Shortening a retention in the mode GOVERNANCE, with the header that bypasses it',
+      minio: 'One of `s3:PutObjectRetention` and `s3:BypassGovernanceRetention` is enough',
+      s3d: 'It needs both',
+      reason: 'Whoever may lock objects could unlock them',
+      isHole: true,
     },
     activeUploads: {
       request: 'An upload that still gets parts after a day',
@@ -106,8 +117,8 @@ export const retention = {
     },
     lifecycleForms: {
       request: 'Lifecycle rules with `AbortIncompleteMultipartUpload`, or with only `DelMarkerExpiration`',
-      minio: 'They are refused or have no effect',
-      s3d: 'They work, like all rules that S3 accepts',
+      minio: 'These actions have no effect',
+      s3d: 'They work',
       reason: 'A rule must do what it says',
     },
     lifecycleLimits: {

@@ -4,7 +4,7 @@ import { decoded, s3Xml, type Entry, type ObjectName, type PageRequest } from '.
 import type { Session } from './session.ts';
 import { readBucket } from '../buckets/summary.ts';
 
-/** `Unknown` means that the person may not read the setting. */
+/** `Unknown` means that the person may not read the setting, or that it excludes prefixes. */
 export type Versioning = 'Never' | 'Enabled' | 'Suspended' | 'Unknown';
 
 /** ID of a version that was written while versioning was off or suspended. The next such write of its key replaces it. */
@@ -35,7 +35,10 @@ export interface Reading {
 
 export async function readVersioning(session: Session, reading: Reading): Promise<Versioning> {
   try {
-    const status = textOf(await s3Xml(session, { ...reading, query: { versioning: '' } }), 'Status');
+    const xml = await s3Xml(session, { ...reading, query: { versioning: '' } });
+    // With excluded prefixes it depends on the key, so no dialog may promise that nothing is lost.
+    if (xml.querySelector('ExcludedPrefixes') !== null) return 'Unknown';
+    const status = textOf(xml, 'Status');
     return status === 'Enabled' || status === 'Suspended' ? status : 'Never';
   } catch (error) {
     if (!isDenial(error)) throw error;
@@ -58,7 +61,7 @@ export async function requireVersioning(session: Session, reading: Reading): Pro
 
 export function wouldReplaceVersion(): Error {
   return new Error(
-    "Versioning is suspended, or you may not read whether it is. This would then destroy the file's version “null”. Turn versioning on first.",
+    "Versioning is suspended, or isn't known to be on for this file. This would then destroy the file's version “null”. Turn versioning on first.",
   );
 }
 

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { dialects } from '../../base/dialect/dialect.ts';
 import { alice, bob } from '../../s3/testing/harness.ts';
 import type { Applied } from './shapes.ts';
 import { openStore } from './testing/store.ts';
@@ -333,4 +334,16 @@ test('more new users than one batch holds arrive beside a changed group and what
   );
   await apply(`[groups.staff]\npolicies = ["AmazonS3ReadOnlyAccess"]\n${users.join('\n')}`, { prune: true });
   expect(await Array.fromAsync(directory.allUsers())).toHaveLength(16);
+});
+
+test("MinIO's rules and excluded prefixes can be declared, and a change of only those is seen", async () => {
+  const { apply } = await openStore({ dialect: () => dialects.minio });
+  const declared = (prefix: string): string => `
+buckets.locked.object_lock = { ObjectLockEnabled = "Enabled" }
+[buckets.photos]
+versioning = { Status = "Enabled", ExcludedPrefixes = [{ Prefix = "${prefix}" }] }
+lifecycle.Rules = [{ Status = "Enabled", DelMarkerExpiration.Days = 7, NoncurrentVersionExpiration.NewerNoncurrentVersions = 2 }]`;
+  await apply(declared('a/'));
+  expect(steps(await apply(declared('a/')))).toEqual([]);
+  expect(steps(await apply(declared('b/')))).toEqual(['change buckets.photos.versioning']);
 });

@@ -7,6 +7,7 @@ import { TransferError } from './errors.ts';
 import { covers, lockOf } from './locks.ts';
 import { stageObject } from './upload.ts';
 import { oldestFirst, versionsOfKey, type ListedVersion } from './versions.ts';
+import { historyHeader } from '../../s3/request/history.ts';
 
 /** `less locked`: the bucket has the version, but not all of its retention and legal hold. */
 type Outcome = 'imported' | 'present' | 'less locked' | 'conflict';
@@ -62,7 +63,11 @@ export class KeyImport {
     const client = this.#client;
     const etag = this.#last?.etag;
     const condition = etag === undefined ? { 'if-none-match': '*' } : { 'if-match': etag };
-    const headers = { ...call.headers, ...(call.method === 'DELETE' && etag === undefined ? {} : condition) };
+    const headers = {
+      ...call.headers,
+      [historyHeader]: 'true',
+      ...(call.method === 'DELETE' && etag === undefined ? {} : condition),
+    };
     await client.retrying(async (attempt) => {
       const wasApplied = attempt > 0 && (await this.#added()).length > 0;
       if (!wasApplied) await client.send({ ...call, headers });
@@ -71,7 +76,7 @@ export class KeyImport {
     const added = await this.#added();
     if (added.length !== 1) {
       throw new TransferError(
-        `${JSON.stringify(this.key)} was changed by another request during the import; check its versions`,
+        `${JSON.stringify(this.key)} was changed by another request during the import, or is excluded from versioning; check its versions`,
       );
     }
     [this.#last] = added;

@@ -52,6 +52,13 @@ test.each(['s3:DeleteObject', 's3:DeleteObjectVersion'])(
   },
 );
 
+test('a key of only slashes is not the whole bucket', async () => {
+  const { fill, send, contents } = await openMinioBucket();
+  await fill('a=1');
+  for (const path of ['//', '///', '/%2F', '/.']) await send(`DELETE ${path}`, forced);
+  expect(await contents()).toBe('a=1');
+});
+
 test('a presigned URL gains nothing by the header', async () => {
   const { fill, status, contents } = await openMinioBucket();
   await fill('a/1=x');

@@ -3,6 +3,7 @@ import { given } from '../../base/given.ts';
 import type { ObjectLock, Retention } from '../../backend/backend.ts';
 import { invalidArgument, S3Error } from '../errors.ts';
 import type { RequestHeaders } from '../http/headers.ts';
+import type { Dialect } from '../../base/dialect/dialect.ts';
 
 const modeHeader = 'x-amz-object-lock-mode';
 const untilHeader = 'x-amz-object-lock-retain-until-date';
@@ -14,10 +15,12 @@ const iso8601 = /^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}(?:\.\d{1,9})?(?:Z|[+-]\d{2
  * @returns undefined if the request has no lock headers.
  * @throws S3Error InvalidArgument
  */
-export function lockHeaders(headers: RequestHeaders): ObjectLock | undefined {
-  const modeText = headers.get(modeHeader);
+export function lockHeaders(headers: RequestHeaders, dialect?: Dialect): ObjectLock | undefined {
+  const word = (name: string): string | undefined =>
+    dialect?.lockHeadersInAnyCase === true ? headers.get(name)?.toUpperCase() : headers.get(name);
+  const modeText = word(modeHeader);
   const untilText = headers.get(untilHeader);
-  const holdText = headers.get(holdHeader);
+  const holdText = word(holdHeader);
   if (modeText === undefined && untilText === undefined && holdText === undefined) return undefined;
   if ((modeText === undefined) !== (untilText === undefined)) {
     throw new S3Error('InvalidArgument', `${untilHeader} and ${modeHeader} must both be supplied`);

@@ -35,7 +35,7 @@ export async function objectMarks(
   options: { readonly preconditions: Preconditions | undefined; readonly ignoreTags?: boolean },
 ): Promise<MarksRequest> {
   const requestTags = options.ignoreTags === true ? undefined : taggingHeader(call.headers);
-  const requestLock = lockHeaders(call.headers);
+  const requestLock = lockHeaders(call.headers, call.services.dialect());
   const subject = { requestTags, requestLock };
   const { idleAcls, plainWriteRights } = call.services.dialect();
   const actions = [

@@ -3,6 +3,7 @@ import {
   decodeLifecycle,
   deletesAllVersions,
   encodeLifecycle,
+  onlyAborts,
   withMinimumSize,
 } from '../../backend/lifecycle/rules.ts';
 import { minimumSizeHeader, readMinimumSize } from '../lifecycle/minimum_size.ts';
@@ -43,6 +44,12 @@ export const lifecycle = documentSetting({
       throw new S3Error(
         'InvalidArgument',
         "A bucket with Object Lock can't have rules that delete all versions.",
+      );
+    const hadSuch = decodeLifecycle(bucket.settings.get('lifecycle') ?? '[]').some(onlyAborts);
+    if (call.services.dialect().fewerSettings && call.isOwn !== true && !hadSuch && rules.some(onlyAborts))
+      throw new S3Error(
+        'InvalidArgument',
+        'In the dialect minio, a rule needs an expiration or a transition. Unfinished uploads expire without one.',
       );
     return encodeLifecycle(withMinimumSize(rules, readMinimumSize(call.headers, bucket)));
   },

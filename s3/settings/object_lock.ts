@@ -5,6 +5,7 @@ import {
   type DefaultRetention,
 } from '../../backend/object_lock_configuration.ts';
 import { S3Error } from '../errors.ts';
+import type { Call } from '../exchange.ts';
 import { malformedXml, type XmlElement } from '../xml/read.ts';
 import { element, parent, root } from '../xml/write.ts';
 import { documentSetting } from './operations.ts';
@@ -50,11 +51,16 @@ export const objectLock = documentSetting({
  * Converts the document with the default retention to the text that is stored in the bucket's settings. Storing this
  * text also enables object lock for the bucket, and object lock can't be disabled again.
  */
-function readLockConfiguration(configuration: XmlElement): (bucket: Bucket) => string {
+function readLockConfiguration(configuration: XmlElement, call: Call): (bucket: Bucket) => string {
   configuration.choice('ObjectLockEnabled', ['Enabled']);
   const defaultRetention = readRule(configuration.all('Rule'));
   const text = encodeLockConfiguration(defaultRetention === undefined ? {} : { defaultRetention });
   return ({ settings }) => {
+    if (call.services.dialect().fewerSettings && call.isOwn !== true && !settings.has('object-lock'))
+      throw new S3Error(
+        'InvalidBucketState',
+        "In the dialect minio, only the console and 's3d admin apply' turn on Object Lock for an existing bucket.",
+      );
     if (settings.get('versioning') !== 'Enabled') {
       throw new S3Error(
         'InvalidBucketState',

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { isUnversioned } from '../../backend/unversioned_keys.ts';
 import { dialects } from '../../base/dialect/dialect.ts';
+import { historyHeader } from '../request/history.ts';
 import { openMinioBucket } from '../testing/minio_bucket.ts';
 
 const exclusions =
@@ -44,8 +45,8 @@ test('excluded keys get no versions, markers or replicas, and keep their earlier
 test('exclusions and Object Lock refuse each other, and aws takes no new ones', async () => {
   const { status, chosen } = await openMinioBucket();
   await status('PUT ?versioning', enabled());
-  expect(await status('PUT ?object-lock', lock)).toBeGreaterThanOrEqual(400);
   chosen.dialect = dialects.aws;
+  expect(await status('PUT ?object-lock', lock)).toBe(409);
   for (const [more, expected] of [
     [exclusions, 200],
     ['', 200],
@@ -78,4 +79,23 @@ test('a missing key gets no marker, a deleted one no second, and a folder no ver
   await fill('a=1 d/=1 d/=2 e/=1');
   for (const key of ['a', 'a', 'missing', 'e/', 'old/']) await site.delete(key);
   expect(await contents()).toBe('a=(marker) a=1 d/=2 old/=(marker) old/=1');
+});
+
+test('a lock comes only with a new bucket, and refuses with the code of MinIO', async () => {
+  const { site, send, status } = await openMinioBucket();
+  expect(await status('PUT ?object-lock', lock)).toBe(409);
+  expect(await status('DELETE /a', { headers: { 'x-amz-bypass-governance-retention': 'true' } })).toBe(204);
+  await site.set({ 'object-lock': '{}' });
+  const { headers } = await send('PUT /a/', { headers: { 'x-amz-object-lock-legal-hold': 'on' } });
+  const id = headers.get('x-amz-version-id');
+  expect([await status(`DELETE /a/?versionId=${id}`), await status('DELETE /a/')]).toEqual([400, 400]);
+  const body = `<Delete><Object><Key>a/</Key><VersionId>${id}</VersionId></Object></Delete>`;
+  expect(await (await send('POST ?delete', { body })).text()).toContain('<Code>InvalidRequest</Code>');
+});
+
+test('an import gets each version and marker of a history', async () => {
+  const { send, contents } = await openMinioBucket();
+  for (const method of ['DELETE', 'DELETE', 'PUT', 'PUT'])
+    await send(`${method} /${method}/`, { headers: { [historyHeader]: 'true' } });
+  expect(await contents()).toBe('DELETE/=(marker) DELETE/=(marker) PUT/= PUT/=');
 });

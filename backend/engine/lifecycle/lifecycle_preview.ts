@@ -31,7 +31,7 @@ import {
   type Place,
 } from './lifecycle_evaluation.ts';
 import { startsWith } from '../../../s3db/key_bytes.ts';
-import { minimumSizeOf, withMinimumSize } from '../../lifecycle/rules.ts';
+import { minimumSizeOf, onlyAborts, withMinimumSize } from '../../lifecycle/rules.ts';
 
 const maxExamples = 5;
 const maxScans = 20;
@@ -66,16 +66,9 @@ export async function previewLifecycle(
   // Everything would count as young, and the answer would promise that nothing is deleted.
   if (now.storeMs === -Infinity) refuse('ServiceUnavailable', "The store's time isn't known yet.");
   const ranges = [
-    ...prefixesOf(
-      rules.filter(
-        (rule) =>
-          (rule.expiration ??
-            rule.deletedKeyDays ??
-            rule.noncurrentExpiration ??
-            rule.transitions ??
-            rule.noncurrentTransitions) !== undefined,
-      ),
-    ).map((prefix) => ({ table: 'versions', prefix: orderedPrefix(bucket.name, prefix) }) as const),
+    ...prefixesOf(rules.filter((rule) => !onlyAborts(rule))).map(
+      (prefix) => ({ table: 'versions', prefix: orderedPrefix(bucket.name, prefix) }) as const,
+    ),
     ...prefixesOf(rules.filter((rule) => rule.abortDays !== undefined)).map(
       (prefix) => ({ table: 'multipart', prefix: orderedPrefix(bucket.name, prefix) }) as const,
     ),

@@ -46,6 +46,7 @@ interface ContentToName extends TargetName {
   readonly tags?: Tags;
   readonly lock?: ObjectLock;
   readonly foreign?: ForeignVersion;
+  readonly keepsHistory?: boolean;
   readonly signal?: AbortSignal;
   readonly renewCaller?: () => Promise<boolean>;
   readonly content: IngestedContent;
@@ -182,6 +183,7 @@ async function propose(
     tags: request.tags,
     lock: request.lock,
     foreign: request.foreign,
+    keepsHistory: request.keepsHistory,
     ...given({ checksum: request.checksum }),
   });
   return {

@@ -89,7 +89,11 @@ async function hide(context: EngineContext, request: DeleteObjectRequest): Promi
   const isMissing = request.preconditions?.ifMatch !== undefined && target.current === undefined;
   checkDeletePreconditions(request.preconditions, isMissing ? undefined : head?.row);
   if (head === undefined && request.preconditions !== undefined) return { ...nothing, result: {} };
-  const unmarked = request.foreign === undefined ? await withoutMarker(context, request, target) : undefined;
+  const isPlain = request.foreign === undefined && request.keepsHistory !== true;
+  if (isPlain && head !== undefined && request.key.endsWith('/') && context.dialect().unversionedFolders)
+    // MinIO would remove the folder's version, so its lock refuses the request.
+    checkRemovable(context, { key: request.key, row: head.row, bucket }, request.bypassGovernance);
+  const unmarked = isPlain ? await withoutMarker(context, request, target) : undefined;
   if (unmarked !== undefined) return unmarked;
   const change = await markDeleted(context, target, request);
   return {

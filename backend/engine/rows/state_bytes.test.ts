@@ -18,6 +18,7 @@ import { deletedKey } from './row_keys.ts';
 import { changeTagEntries, tagBackfills } from './tag_rows.ts';
 import * as tiers from './tier_rows.ts';
 import { completedUploads, uploadCleanups } from './upload_rows.ts';
+import { uploadActivity } from '../uploads/upload_activity.ts';
 
 /** Each row is its key, a space, and its value in hexadecimal digits. Unprintable bytes of the key are written `%XX`. */
 const recorded: Readonly<Record<string, readonly string[]>> = {
@@ -29,6 +30,10 @@ const recorded: Readonly<Record<string, readonly string[]>> = {
   'a tag backfill': [
     'engine:tags:%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1 01a36670617373496450a1a1a1a1a1a1a1a1a1a1a1a1a1a1a1a1676f626a65637473006a6973436f6d706c657465f5',
     'engine:tags:%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1 01a4656166746572436200ff6670617373496450a1a1a1a1a1a1a1a1a1a1a1a1a1a1a1a1676f626a656374731901f46a6973436f6d706c657465f4',
+  ],
+  'the activity of an upload': [
+    'engine:upload-active:%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1 01a1676d74696d654d7301',
+    'engine:upload-active:%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1 01a2676d74696d654d73016873746f7265644d7302',
   ],
   'a cleanup': [
     'engine:upload-cleanup:%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1 01a0',
@@ -196,6 +201,8 @@ describe('the bytes', () => {
     { passId: id, objects: 0, isComplete: true },
     { passId: id, objects: 500, isComplete: false, after },
   ]);
+
+  codec('the activity of an upload', uploadActivity.at(id), [{ mtimeMs: 1 }, { mtimeMs: 1, storedMs: 2 }]);
 
   codec('a cleanup', uploadCleanups.at(id), [{}, { contentId }]);
 

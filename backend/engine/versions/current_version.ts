@@ -32,6 +32,7 @@ interface NewVersion {
   /** Fields of the content row that say where and how the bytes are stored. */
   readonly place: Pick<ContentRow, 'locator' | 'parts' | 'remote' | 'sealed' | 'sse'>;
   readonly foreign?: ForeignVersion | undefined;
+  readonly keepsHistory?: boolean | undefined;
   readonly tags?: Tags | undefined;
   readonly lock?: ObjectLock | undefined;
 }
@@ -70,7 +71,10 @@ export async function replaceCurrent(
     };
   };
   let change = await (foreign === undefined
-    ? putOnTop(context, target, lockedAt)
+    ? putOnTop(context, target, {
+        versionAt: lockedAt,
+        isNull: version.keepsHistory !== true && isPlainFolder(context, target),
+      })
     : insertVersion(context, target, { foreign, fields }));
   if (foreign?.standing === 'overtaken' && target.current === undefined)
     change = await keepDeleted(context, target, change);
@@ -126,7 +130,7 @@ export async function markDeleted(
     ...(request === undefined ? expiryOf(currentOf(target).row) : {}),
   };
   return foreign === undefined
-    ? putOnTop(context, target, () => fields)
+    ? putOnTop(context, target, { versionAt: () => fields, isNull: false })
     : insertVersion(context, target, { foreign, fields });
 }
 
@@ -142,19 +146,16 @@ function expiryOf({ versionId, mtimeMs, sequence }: VersionRow): Pick<VersionRow
 async function putOnTop(
   context: EngineContext,
   target: Target,
-  versionAt: (mtimeMs: number) => VersionFields,
+  { versionAt, isNull }: { readonly versionAt: (mtimeMs: number) => VersionFields; readonly isNull: boolean },
 ): Promise<NewHead> {
   const newest = headOf(target)?.row;
   const nowMs = Math.floor(context.clock());
   const mtimeMs = newest === undefined ? nowMs : Math.max(nowMs, newest.mtimeMs + 1);
   const { id: bucketId, name: bucket } = target.bucket.row;
-  const fields = versionAt(mtimeMs);
-  const enabled =
-    versioningOfKey(target.bucket.row, target.key) === 'Enabled' &&
-    (fields.deleteMarker === true || !isPlainFolder(context, target));
+  const enabled = versioningOfKey(target.bucket.row, target.key) === 'Enabled' && !isNull;
   const replaced = enabled ? noVersion : await nullVersion(context, target);
   const { row, operations: entries } = queueNew(context, target, {
-    ...fields,
+    ...versionAt(mtimeMs),
     bucketId,
     mtimeMs,
     ...storedAt(context, mtimeMs),

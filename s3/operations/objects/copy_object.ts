@@ -101,7 +101,7 @@ function copyingTags(
   let tags: Tags = new Map();
   const checkTarget = (): void => {
     if (target === undefined || tags.size === 0) return;
-    const subject = { requestTags: tags, requestLock: lockHeaders(call.headers) };
+    const subject = { requestTags: tags, requestLock: lockHeaders(call.headers, call.services.dialect()) };
     authorize(call, 's3:PutObject', subject)(...target);
     if (needsRights) authorize(call, 's3:PutObjectTagging', subject)(...target);
   };

@@ -12,6 +12,7 @@ import { originOf } from '../../request/origin.ts';
 import { numberHeader, versionId } from '../../request/parameters.ts';
 import { httpDate, writePreconditions } from '../../request/preconditions.ts';
 import { forceDeleteObject, isForced, refuseForceUnderLock } from '../../minio/forced_deletion.ts';
+import { historyRequest } from '../../request/history.ts';
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_DeleteObject.html */
 export const deleteObject: Operation = {
@@ -44,6 +45,7 @@ export const deleteObject: Operation = {
       ...request,
       authorize: check,
       ...replica,
+      ...historyRequest(call),
       ...given({ versionId: version }),
       ...bypass(call),
       ...given({ preconditions }),

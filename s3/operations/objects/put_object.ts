@@ -21,6 +21,7 @@ import { objectMarks } from '../../request/object_marks.ts';
 import { objectBody } from '../../request/object_body.ts';
 import { originOf } from '../../request/origin.ts';
 import { writePreconditions } from '../../request/preconditions.ts';
+import { historyRequest } from '../../request/history.ts';
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutObject.html */
 export const putObject: Operation = {
@@ -62,6 +63,7 @@ export async function storeObject(
     body,
     ...marks,
     ...replica,
+    ...historyRequest(call),
     origin: originOf(call),
     isForm: call.operation === 'PostObject',
     renewCaller: () => renewCaller(call),

@@ -46,9 +46,16 @@ export const listingOperations: Operations = {
   HeadBucket: [1, (world) => ({ method: 'HEAD', bucket: anyBucket(world) })],
 };
 
-export function versioning(status: string): string {
-  return xml('VersioningConfiguration', xml('Status', status));
+export function versioning(status: string, more = ''): string {
+  return xml('VersioningConfiguration', xml('Status', status), more);
 }
+
+const exclusions = [
+  '',
+  '',
+  xml('ExcludeFolders', 'true'),
+  ...['public/', '*/a'].map((prefix) => xml('ExcludedPrefixes', xml('Prefix', prefix))),
+];
 
 interface Setting {
   readonly document?: (world: World, bucket: string) => string;
@@ -63,7 +70,10 @@ const settings: Readonly<Record<string, Setting>> = {
   replication: { isDeletable: true },
   policy: { isDeletable: true, document: drawBucketPolicy },
   tagging: { isDeletable: true, document: tagDocument },
-  versioning: { document: (world) => versioning(oneOf(world, ['Enabled', 'Suspended', odd, 'Off'])) },
+  versioning: {
+    document: (world) =>
+      versioning(oneOf(world, ['Enabled', 'Suspended', odd, 'Off']), oneOf(world, exclusions)),
+  },
   'object-lock': {
     document: (world) => {
       const rule = xml(
@@ -80,13 +90,20 @@ const settings: Readonly<Record<string, Setting>> = {
       const action = oneOf(world, [
         xml('Expiration', xml('Days', days)),
         xml('NoncurrentVersionExpiration', xml('NoncurrentDays', days)),
+        xml('NoncurrentVersionExpiration', xml('NewerNoncurrentVersions', oneOf(world, ['200', odd, '0']))),
+        xml(
+          'Expiration',
+          xml('Days', days),
+          xml('ExpiredObjectAllVersions', oneOf(world, ['true', 'false'])),
+        ),
+        xml('DelMarkerExpiration', xml('Days', days)),
         odd,
         xml('AbortIncompleteMultipartUpload', xml('DaysAfterInitiation', days)),
       ]);
       const filter = xml('Filter', xml('Prefix', oneOf(world, ['', 'public/'])));
       return xml(
         'LifecycleConfiguration',
-        xml('Rule', xml('ID', 'rule'), xml('Status', 'Enabled'), filter, action),
+        xml('Rule', xml('ID', 'rule'), xml('Status', 'Enabled'), oneOf(world, [filter, odd, '']), action),
       );
     },
   },
