@@ -2,7 +2,7 @@ import { access } from './deviations/access.ts';
 import { clients } from './deviations/clients.ts';
 import type { Difference, Exchange } from './deviations/difference.ts';
 import { requestEffects, requests } from './deviations/requests.ts';
-import { retention } from './deviations/retention.ts';
+import { retention, retentionEffects } from './deviations/retention.ts';
 import { factsOf, outcomeOf } from './facts.ts';
 import { succeeded } from './step.ts';
 
@@ -20,7 +20,7 @@ const predicates = Object.entries<(difference: Difference) => boolean>({
   ...requests,
 });
 
-const effects = Object.entries<(exchange: Exchange) => boolean>({ ...requestEffects });
+const effects = Object.entries<(exchange: Exchange) => boolean>({ ...requestEffects, ...retentionEffects });
 
 export function judge(exchange: Exchange): Finding[] {
   const findings = compare(exchange);
