@@ -1,4 +1,4 @@
-import { refusePublicUse, type PrivateCheck } from './example_keys.ts';
+import { refusePublicUse, type PrivateCheck } from './private_use.ts';
 import {
   algorithmRefused,
   type PresignedClaim,

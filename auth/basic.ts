@@ -2,7 +2,7 @@ import { createHash, timingSafeEqual } from 'node:crypto';
 import { strictUtf8 } from '../base/text/strict_utf8.ts';
 import type { Credential, CredentialStore } from './credentials.ts';
 import { AuthError } from './errors.ts';
-import { refusePublicUse, type PrivateCheck } from './example_keys.ts';
+import { refusePublicUse, type PrivateCheck } from './private_use.ts';
 
 /** Maximum length of a header value in characters; longer ones are refused. */
 const maxValueLength = 4096;

@@ -1,7 +1,3 @@
-import { isGarbled } from '../base/files/text_file.ts';
-import type { Credential } from './credentials.ts';
-import { AuthError } from './errors.ts';
-
 /** Publicly known secrets in lower case: examples from documentation, defaults of object stores, and weak passwords. */
 const knownSecrets: ReadonlySet<string> = new Set([
   // Examples in AWS's documentation
@@ -55,27 +51,6 @@ export function isExampleKey(pair: {
     secret === pair.accessKeyId.toLowerCase() ||
     secret.includes('examplekey') ||
     fillers.test(secret) ||
-    (isGarbled(secret) && secret.replaceAll('\uFFFD', '').length < 8)
+    (secret.includes('\uFFFD') && secret.replaceAll('\uFFFD', '').length < 8)
   );
-}
-
-/** Returns whether a request comes from a private network. Few keys depend on that, so it is asked only for those. */
-export type PrivateCheck = () => boolean;
-
-export const publicUseRefusal =
-  'Access Denied. This password is well known, so it works only from private addresses, and this request comes from a public or unknown one. ' +
-  'Choose another password, or start the server with S3D_ALLOW_WELL_KNOWN_PASSWORD=on';
-
-/** Returns the credential, limited to private networks if everybody knows its secret. */
-export function privateIfKnown(credential: Credential): Credential {
-  return isExampleKey(credential) ? { ...credential, isPrivateOnly: true } : credential;
-}
-
-/**
- * Call this wherever a secret has been verified. Without a check, the request counts as public.
- * @throws AuthError AccessDenied
- */
-export function refusePublicUse(credential: Credential, isPrivate: PrivateCheck | undefined): void {
-  if (credential.isPrivateOnly === true && isPrivate?.() !== true)
-    throw new AuthError('AccessDenied', publicUseRefusal);
 }

@@ -1,6 +1,6 @@
 /** The port through which the S3 listener hands over the calls of IAM and STS, which use AWS's Query protocol. */
 import type { RequestClient } from '../base/http/request_client.ts';
-import type { PrivateCheck } from './example_keys.ts';
+import type { PrivateCheck } from './private_use.ts';
 import type { Authenticated, SignedRequest } from './request.ts';
 
 export interface QueryRequest extends SignedRequest {

@@ -1,4 +1,4 @@
-import type { PrivateCheck } from '../auth/example_keys.ts';
+import type { PrivateCheck } from '../auth/private_use.ts';
 import type { Dialect } from '../base/dialect/dialect.ts';
 import type { SignInFacts } from '../auth/policy/warnings.ts';
 import type { Logger } from '../base/logger.ts';

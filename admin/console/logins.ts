@@ -1,6 +1,6 @@
 import type { Context } from 'hono';
 import { z } from 'zod';
-import { publicUseRefusal } from '../../auth/example_keys.ts';
+import { publicUseRefusal } from '../../auth/private_use.ts';
 import { isPrivateRequest } from '../../base/http/private_clients.ts';
 import type { ExternalPerson } from '../../iam/store/people.ts';
 import { currentCredentials, type Credential } from '../../auth/credentials.ts';

@@ -9,6 +9,7 @@ import type { GlobalState, Table } from '../../backend/state/global_state.ts';
 import { stateKey } from '../../backend/state/keys.ts';
 import { scanPages, type Row } from '../../backend/state/state_rows.ts';
 import { dialects, type Dialect, type DialectName } from '../../base/dialect/dialect.ts';
+import { ownText } from '../../base/files/text_file.ts';
 import { allDocuments } from '../../iam/store/documents.ts';
 import { decodeAcl, isOwnersAlone, isPublicAcl } from '../../s3/access/acl.ts';
 import { hasAcls } from '../../s3/access/bucket_access.ts';
@@ -51,7 +52,7 @@ class Search {
     const { engine, state } = this.#store;
     for await (const document of allDocuments(state)) this.#checkPolicy(document);
     for await (const name of engine.state.listKeys('buckets', new Uint8Array())) {
-      const bucket = (await findBucket(engine, Buffer.from(name).toString()))?.row;
+      const bucket = (await findBucket(engine, ownText(name)))?.row;
       if (bucket === undefined) continue;
       this.#checkSettings(bucket);
       await this.#checkUploads(bucket);
@@ -96,7 +97,7 @@ class Search {
     // A bucket that serves a directory has an index of the keys that are no file names.
     const index = stateKey('tree:hidden:', `${bucket.name}\0`);
     for await (const { key } of this.#rows(bucket, ['state', index]))
-      this.#checkKey(bucket, Buffer.from(key.subarray(index.length)).toString());
+      this.#checkKey(bucket, ownText(key.subarray(index.length)));
   }
 
   #checkKey({ name }: Bucket, key: string): void {

@@ -1,5 +1,5 @@
 import type { Account, AccountDirectory, Credential, CredentialStore } from '../../auth/credentials.ts';
-import { privateIfKnown } from '../../auth/example_keys.ts';
+import { privateIfKnown } from '../../auth/private_use.ts';
 import { BackendError } from '../../backend/errors.ts';
 import { makeRoom } from '../../base/make_room.ts';
 import { UnavailableError } from '../../s3db/errors.ts';

@@ -1,7 +1,8 @@
+import { privateIfKnown } from '../../auth/private_use.ts';
 import { isGarbled } from '../../base/files/text_file.ts';
 import { given } from '../../base/given.ts';
 import type { AccountDirectory, Credential, CredentialStore } from '../../auth/credentials.ts';
-import { isExampleKey, privateIfKnown } from '../../auth/example_keys.ts';
+import { isExampleKey } from '../../auth/example_keys.ts';
 import { staticAccounts, staticCredentials } from '../../auth/static_credentials.ts';
 import type { Config } from '../config/config.ts';
 import { UsageError } from '../errors.ts';

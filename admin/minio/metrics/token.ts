@@ -1,7 +1,7 @@
 import { decodeJwt, errors, jwtVerify } from 'jose';
 import { currentCredentials, type Credential } from '../../../auth/credentials.ts';
 import { AuthError } from '../../../auth/errors.ts';
-import { refusePublicUse } from '../../../auth/example_keys.ts';
+import { refusePublicUse } from '../../../auth/private_use.ts';
 import type { MinioAdminRequest } from '../../../auth/minio_admin_api.ts';
 import { requestValues } from '../../../iam/query/protocol.ts';
 import { loggedKeyId } from '../../http/login.ts';

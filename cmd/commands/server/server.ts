@@ -64,7 +64,7 @@ async function run(
   const configFile = join(folder.path, runNames.config);
   const flags = parseFlags([`--config=${configFile}`, ...store.flags], {
     S3D_LOG_LEVEL: settings.logLevel,
-    S3D_DIALECT: env['S3D_DIALECT'],
+    S3D_DIALECT: settings.dialect,
   });
   const blame = (error: unknown): never => {
     throw blamingExtraFile(error, settings, configFile);

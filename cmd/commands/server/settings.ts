@@ -27,6 +27,7 @@ import { isOff, Variables } from './variables.ts';
 
 /** Everything that the command line and the variables of `s3d server` say. */
 export interface ServerSettings extends VolumeSettings {
+  readonly dialect: string | undefined;
   readonly logLevel: string | undefined;
   /** What has no effect or is unsafe, for the first lines of the log. */
   readonly notices: readonly string[];
@@ -80,6 +81,7 @@ export function readSettings(line: Line): ServerSettings {
     extra: withBrokers(withUploadExpiry(ofExtraFile, variables), { variables, notices }),
     extraFile: extraFile && { ...extraFile, keys: Object.keys(ofExtraFile) },
     allowsSystemDisk: variables.isOn('ALLOW_SYSTEM_DISK'),
+    dialect: variables.get('DIALECT')?.value,
     logLevel: variables.get('LOG_LEVEL')?.value,
   };
   refuseHiddenStore(line.args, { variables, ofEnvironment });

@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer';
-import { refusePublicUse } from '../../../auth/example_keys.ts';
+import { refusePublicUse } from '../../../auth/private_use.ts';
 import { isGarbled, ownText } from '../../../base/files/text_file.ts';
 import { given } from '../../../base/given.ts';
 import { authenticateForm, type FormFields } from '../../../auth/form.ts';
