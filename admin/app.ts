@@ -9,6 +9,7 @@ import { connectionRoutes } from './connections/routes.ts';
 import { consoleApplication } from './console/application.ts';
 import { consoleRoutes } from './console/routes.ts';
 import { diagnosticsRoutes } from './diagnostics/routes.ts';
+import { ticketedTraces } from './diagnostics/trace_tickets.ts';
 import { healthRoutes } from './cluster/health_routes.ts';
 import { jobRoutes } from './jobs/routes.ts';
 import { joinRoutes } from './cluster/join_routes.ts';
@@ -45,6 +46,7 @@ export function createAdminApp(options: AdminOptions): Hono<AdminEnv> {
   // A joining host has no administrator's key, so this route authenticates it by the cluster secret instead.
   app.route('/', joinRoutes(options.join, options.logger));
   app.route('/', consoleApplication(options, loginThrottle));
+  app.use('/diagnostics/trace/*', ticketedTraces(options));
   // A request that none of these routes answers goes on to the administrators' login.
   app.use('/account/*', adminLogin({ ...options, loginThrottle }, 'anybody'));
   app.route('/', storageClassRoutes(options));

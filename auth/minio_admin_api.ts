@@ -16,6 +16,8 @@ export interface MinioAdminRequest extends Omit<SignedRequest, 'headers'> {
   readonly tls?: TlsSession | undefined;
   /** Whether it asks for metrics, with a token instead of a signature. */
   readonly isScrape?: boolean;
+  /** Asks for the next part of an endless answer, or ends that. Only the listener sets it. */
+  readonly stream?: { readonly id: string; readonly ends: boolean };
   /** Absent until the API has asked for it. */
   readonly body?: Uint8Array;
 }
@@ -25,6 +27,8 @@ export interface MinioAdminAnswer {
   readonly headers: Record<string, string>;
   readonly body: Uint8Array;
   readonly errorCode?: string;
+  /** Present if the body is a part of an endless answer. */
+  readonly streamId?: string;
   /** Present once the signature is verified. */
   readonly signer?: { readonly credential: Credential; readonly signedAtMs: number } | undefined;
 }

@@ -36,6 +36,15 @@ export interface ObjectChange {
   readonly origin?: RequestOrigin;
 }
 
+/** Something that a rule can ask for: a change, or one of MinIO's events for a request that makes or removes no version. */
+export interface ReportedEvent extends Omit<ObjectChange, 'event' | 'bucket' | 'growth'> {
+  readonly event: string;
+  readonly bucket: Bucket;
+}
+
+/** Queues an event that belongs to no batch of a change. */
+export type EventReporter = (event: ReportedEvent) => Promise<void>;
+
 export interface Growth {
   readonly bytes: number;
   readonly versions: number;

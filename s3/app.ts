@@ -9,6 +9,7 @@ import { siteBucket, type SiteApi } from '../auth/site_calls.ts';
 import type { Backend } from '../backend/backend.ts';
 import type { ChangeFeed } from '../backend/change_feed.ts';
 import { Checksums } from '../backend/content/checksums/checksums.ts';
+import type { EventReporter } from '../backend/object_changes.ts';
 import type { RateLimiter } from '../backend/rate_limits/rate_limiter.ts';
 import { endOfTurn } from '../base/async/end_of_turn.ts';
 import { refuseBeforeBody } from './access/early_refusal.ts';
@@ -33,6 +34,7 @@ import { limitRates, pacedBody, pacedReply } from './middleware/rate_limit.ts';
 import { sampleBodies } from './middleware/request_log.ts';
 import { findResource } from './middleware/resource.ts';
 import type { S3Metrics } from './observe.ts';
+import { reportRequest } from './minio/request_events.ts';
 import { replicationReport } from './minio/replication_report.ts';
 import { siteCall } from './replication/site_call.ts';
 import { refuseUnsupportedFeatures } from './request/unsupported.ts';
@@ -97,6 +99,8 @@ export interface S3AppOptions {
   readonly customerKeysOverHttp?: boolean;
   /** Destinations for event notifications: maps each name to its type, such as `webhook`. Default: none. */
   readonly notifications?: ReadonlyMap<string, string>;
+  /** Queues MinIO's events for reads, tags and locks. Absent: there are none. */
+  readonly reportEvent?: EventReporter | undefined;
   /** Answers the health checks below `/minio/health/`. Absent: these paths are only keys. */
   readonly health?: Health;
   /** Turns on MinIO's forms of replication and lifecycle rules, and answers its reports. Default: off. */
@@ -222,10 +226,10 @@ export function createS3App(options: S3AppOptions): S3App {
       refuseMissingExtensions(call);
       // An archive is read and written at once, and may be far larger than its body.
       await (isSnowball(call) ? reserveMemory('copy', Infinity) : reserveForRequest(exchange, call));
-      return await answerer.answer(
-        c,
-        pacedReply(exchange, await (extensionOf(call) ?? operation.handle)(call)),
-      );
+      const reply = await (extensionOf(call) ?? operation.handle)(call);
+      if (call.access.bucket?.settings.has('notification') === true)
+        await reportRequest(call, { reply, report: options.reportEvent });
+      return await answerer.answer(c, pacedReply(exchange, reply));
     } catch (error) {
       throw hidingMissingBucket(call, error);
     }

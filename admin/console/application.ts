@@ -30,6 +30,11 @@ export function consoleApplication(admin: AdminOptions, throttle: LoginThrottle)
     c.header('Cache-Control', 'no-store');
     return c.redirect('/console/');
   });
+  // Providers that were set up for MinIO send browsers here.
+  app.use('/oauth_callback', async (c) => {
+    c.header('Cache-Control', 'no-store');
+    return c.redirect(`/console/callback${new URL(c.req.url).search}`);
+  });
   app.use('/console/*', (c, next) => {
     // The S3 app writes directly to the response of node:http, so the headers are set there.
     c.env.outgoing.setHeaders(securityHeaders);

@@ -65,7 +65,8 @@ export async function chooseGateways(
   };
 }
 
-async function* ask(
+/** Yields the lines that the admin listener of another gateway answers. */
+export async function* ask(
   url: string,
   { ca, ...request }: Omit<HttpRequest, 'origin'> & { readonly ca: string[] | undefined },
 ): AsyncGenerator<string> {

@@ -34,6 +34,7 @@ const operations = [
   ].map(({ name }) => name),
   ...[...awsActions].flatMap((action) => /(?<=^(?:iam|sts):).*/.exec(action) ?? []),
   'AssumeRoleWithLDAPIdentity',
+  'AssumeRoleWithClientGrants',
 ];
 
 /** Routes that show what this process does: its requests, its log, and a report for whoever helps with a problem. */

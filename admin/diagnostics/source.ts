@@ -4,7 +4,7 @@ import type { Grouping, LogEntry, LogLevel, LogPart } from './terms.ts';
 
 /** Kind and filter of the records that a feed collects. */
 export type Topic =
-  | { readonly kind: 'requests'; readonly filter: RequestFilter }
+  | { readonly kind: 'requests'; readonly filter: RequestFilter; readonly withDetails?: true }
   | { readonly kind: 'groups'; readonly filter: RequestFilter; readonly by: Grouping; readonly limit: number }
   /** Begins with the last `limit` lines that the process remembers. */
   | {

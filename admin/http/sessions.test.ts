@@ -83,3 +83,15 @@ test('without a quorum, a session is accepted only where a stale read is allowed
   await expect(gateway().verify(session)).rejects.toMatchObject({ code: 'ServiceUnavailable' });
   expect(await gateway().verify(session, { allowStale: true })).toBeDefined();
 });
+
+test('the config can shorten sessions', async () => {
+  const ports = {
+    clusterSecret: Buffer.from('ours'),
+    credentials: { find: async () => key },
+    state,
+    clock: () => 0,
+  };
+  expect(await new Sessions({ ...ports, lifetimeMs: 60_000 }).begin(key)).toMatchObject({
+    expiresMs: 60_000,
+  });
+});

@@ -48,6 +48,8 @@ interface SessionsOptions {
   readonly credentials: CredentialStore;
   readonly state: GlobalState;
   readonly clock: () => number;
+  /** At most `sessionLifetimeMs`, which is the default. */
+  readonly lifetimeMs?: number | undefined;
 }
 
 /**
@@ -76,7 +78,7 @@ export class Sessions {
     const { accessKeyId, secretAccessKey, temporary } = credential;
     const { epoch } = await this.#ended(keyless?.person ?? accessKeyId, true);
     const id = randomUUID();
-    const expiresMs = this.#options.clock() + sessionLifetimeMs;
+    const expiresMs = this.#options.clock() + (this.#options.lifetimeMs ?? sessionLifetimeMs);
     const binding = this.#mac('binding', id, epoch, secretAccessKey);
     const claims: Claims = { id, accessKeyId, expiresMs, binding, keyless };
     const text = Buffer.from(JSON.stringify(claims)).toString('base64url');

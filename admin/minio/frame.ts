@@ -27,6 +27,7 @@ import { accessDenied, mayAdministerStore, type AdminRequest } from './rights.ts
 import type { MinioRoute } from './route.ts';
 import { minioRoutes } from './routes.ts';
 import { SealedBodies } from './sealed_bodies.ts';
+import { Traces } from './traces.ts';
 
 const maxBodyBytes = 256 * 1024;
 const maxCalls = 64;
@@ -49,11 +50,13 @@ class Frame {
   readonly #options: MinioAdminOptions;
   readonly #bodies = new SealedBodies();
   readonly #metrics: ReturnType<typeof metricsPages>;
+  readonly #traces: Traces;
   #calls = 0;
 
   constructor(options: MinioAdminOptions) {
     this.#options = options;
     this.#metrics = metricsPages(options);
+    this.#traces = new Traces(options);
   }
 
   async answer(request: MinioAdminRequest): Promise<MinioAdminAnswer | BodyWanted> {
@@ -79,9 +82,12 @@ class Frame {
 
   async #serve(request: MinioAdminRequest, progress: Progress): Promise<MinioAdminAnswer | BodyWanted> {
     const options = this.#options;
+    if (request.stream !== undefined) return this.#traces.next(request.stream);
     if (request.isScrape === true) return this.#metrics(request);
     const { credential, signedAtMs, payload } = await logIn(request, options);
     progress.signer = { credential, signedAtMs };
+    if (request.method === 'GET' && /^\/minio\/admin\/v[34]\/trace$/.test(request.rawPath))
+      return this.#traces.open(request, () => this.#requireTracer(request, credential));
     const { route, name } = findRoute(request);
     const nowMs = options.clock();
     const { region } = options;
@@ -115,6 +121,16 @@ class Frame {
     } finally {
       this.#calls -= 1;
     }
+  }
+
+  async #requireTracer(request: MinioAdminRequest, signer: Credential): Promise<void> {
+    const { clock, region } = this.#options;
+    const values = requestValues(
+      { ...request, headers: new Map(request.headers) },
+      { nowMs: clock(), region, dialect: this.#options.dialect?.() },
+    );
+    const asked = { credential: await this.#findAgain(signer), action: 'admin:ServerTrace', values };
+    if (!mayAdministerStore(asked, this.#options)) throw accessDenied(asked.action);
   }
 
   async #findAgain(credential: Credential): Promise<Credential> {

@@ -10,6 +10,8 @@ import type { WrittenPrincipal } from './principal.ts';
 
 /** What the config says about the people who sign in, and about how their requests are read. */
 export interface SignInFacts {
+  /** Whether `[ldap]` acts as MinIO, so that DNs keep their case and can have policies. */
+  readonly hasMinioDirectory?: boolean;
   /** Names of the providers. */
   readonly providers: readonly string[];
   /** Claims that at least one provider passes on as `jwt:CLAIM`, in lower case. */
@@ -115,7 +117,7 @@ export function whyNoMatch(value: string, condition: Condition, use: StatementUs
     return `${operator} knows no networks; use ${not}IpAddress`;
   if (type === 'ARN' && isPlainWildcard) return `${operator} knows no wildcards; use Arn${not}Like`;
   const compared = operator.endsWith('IgnoreCase') ? value.toLowerCase() : value;
-  if (key === 'ldap:user' || key === 'ldap:groups') {
+  if ((key === 'ldap:user' || key === 'ldap:groups') && use.signIn?.hasMinioDirectory !== true) {
     const dn = normalDn(value);
     if (dn !== compared && !values.includes(dn))
       return `DNs are compared in lower case, without spaces around commas; write '${dn.slice(0, 160)}'`;

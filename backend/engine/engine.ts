@@ -56,7 +56,7 @@ import { listObjects } from './objects/list_objects.ts';
 import { listParts } from './uploads/list_parts.ts';
 import { listMultipartUploads } from './uploads/list_uploads.ts';
 import { listObjectVersions } from './objects/list_versions.ts';
-import type { ChangeObserver } from '../object_changes.ts';
+import type { ChangeObserver, EventReporter } from '../object_changes.ts';
 import { noRemotes, type Remotes } from '../remotes/remote.ts';
 import { putObject } from './objects/put_object.ts';
 import { Inspector } from './inspector.ts';
@@ -177,6 +177,7 @@ export interface EngineWorker {
   readonly migrationSource?: MigrationSource;
   readonly replication?: ReplicationReports;
   readonly otherSite?: OtherSite;
+  readonly reportEvent?: EventReporter;
   start(): void;
   close(): Promise<void>;
 }
@@ -216,6 +217,8 @@ export interface Engine extends api.Backend {
   describeVersion(request: api.DescribeVersionRequest): Promise<string>;
   /** Changes that any gateway commits. */
   readonly changes: ChangeFeed;
+  /** Undefined if no worker delivers events. */
+  readonly reportEvent?: EventReporter | undefined;
   /** Removes all garbage that is due. Resolves with false if another gateway is doing it. */
   collectGarbage(): Promise<boolean>;
   /** Executes the lifecycle rules that are due. Resolves with false if another gateway is doing it. */
@@ -424,6 +427,7 @@ class ObjectEngine implements Engine {
   readonly tiers: Tiers;
   readonly replication: ReplicationReports | undefined;
   readonly changes: Watches;
+  readonly reportEvent: EventReporter | undefined;
   readonly #context: EngineContext;
   readonly #cachingContext: EngineContext;
   readonly #garbage: GarbageWorker;
@@ -453,6 +457,7 @@ class ObjectEngine implements Engine {
     this.replication = behind.workers.find((worker) => worker.replication)?.replication;
     this.#otherSite = behind.workers.find((worker) => worker.otherSite)?.otherSite;
     this.changes = behind.watches;
+    this.reportEvent = behind.workers.find((worker) => worker.reportEvent)?.reportEvent;
     this.#context = context;
     this.#cachingContext = { ...context, versionCache: behind.versionCache };
     this.content = contentControl(this.#cachingContext);

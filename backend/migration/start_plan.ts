@@ -15,6 +15,7 @@ import { diskBuckets, type DiskBucket } from './disks/rows.ts';
 import { migrationRows, type MigrationRow } from './rows.ts';
 import { isSameBucket } from './source.ts';
 import { checkEncryptionFormat } from '../engine/content/blocked_encryption.ts';
+import { checkEventFormat } from '../engine/buckets/update_bucket_settings.ts';
 
 export interface StartPlace {
   readonly remote: string;
@@ -88,6 +89,7 @@ export async function readPlace(context: EngineContext, request: StartPlace): Pr
 
 export async function planStart(context: EngineContext, request: StartRequest): Promise<StartPlan> {
   const place = await readPlace(context, request);
+  await checkEventFormat(context, request.settings.get('notification'));
   const { bucket, migration, isContinued } = place;
   const { bucket: name, lifecycle, checked } = request;
   if (!isContinued) await checkEncryptionFormat(context, request.settings.get('encryption'));

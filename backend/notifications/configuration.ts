@@ -1,4 +1,4 @@
-import type { ObjectEvent } from '../object_changes.ts';
+import { minioEventName, nameWithType, passesFilter } from './minio_rules.ts';
 
 /** Rule of a bucket's `notification` setting, which is a JSON array of rules. */
 export interface NotificationRule {
@@ -12,6 +12,8 @@ export interface NotificationRule {
   readonly suffix: string;
   /** Names of the filters in the client's spelling and order. Earlier releases don't store them. */
   readonly filterNames?: readonly string[];
+  /** Whether it has MinIO's events, filters and messages, in either dialect. It needs format 10. */
+  readonly isMinio?: true;
 }
 
 export type NotificationKind = 'topic' | 'queue' | 'function';
@@ -47,8 +49,15 @@ export function notificationRulesOf(setting: string): readonly NotificationRule[
 /** Returns whether the rule matches this event on this key. */
 export function ruleMatches(
   rule: NotificationRule,
-  change: { readonly event: ObjectEvent; readonly key: string },
+  change: { readonly event: string; readonly key: string },
 ): boolean {
+  if (rule.isMinio === true) {
+    const names = [minioEventName(change.event), `s3:${change.event}`];
+    return (
+      rule.events.some((asked) => names.some((name) => eventMatches(asked, name))) &&
+      passesFilter(change.key, rule)
+    );
+  }
   return (
     rule.events.some((name) => eventMatches(name, `s3:${change.event}`)) &&
     change.key.startsWith(rule.prefix) &&
@@ -75,12 +84,25 @@ export const brokerTypes: readonly string[] = ['kafka', 'amqp', 'mqtt', 'redis',
 
 /**
  * Parses an ARN of the form `arn:s3d:sqs::NAME:TYPE`. Also accepts `sns` and `lambda` as the service, and any region,
- * because S3 clients accept them too. The ARN of a broker may begin with `arn:minio`, as in scripts for MinIO.
+ * because S3 clients accept them too. It may begin with `arn:minio`, as in scripts for MinIO.
  */
 export function destinationOfArn(arn: string): { readonly name: string; readonly type: string } | undefined {
-  const [, partition, name, type] =
-    /^arn:(s3d|minio):(?:sqs|sns|lambda):[a-z0-9-]*:([A-Za-z0-9_-]{1,64}):([a-z]+)$/.exec(arn) ?? [];
-  if (name === undefined || type === undefined) return undefined;
-  // Earlier releases have the other types, and would drop the events of a rule with such an ARN.
-  return partition === 's3d' || brokerTypes.includes(type) ? { name, type } : undefined;
+  const [, name, type] =
+    /^arn:(?:s3d|minio):(?:sqs|sns|lambda):[\w-]*:([A-Za-z0-9_-]{1,64}):([a-z]+)$/.exec(arn) ?? [];
+  return name === undefined || type === undefined ? undefined : { name, type };
+}
+
+/**
+ * Returns the name of the destination that gets a rule's events, or undefined if there is none.
+ * @param types type of each destination by its name
+ */
+export function findDestination(
+  { arn, isMinio }: NotificationRule,
+  types: ReadonlyMap<string, string>,
+): string | undefined {
+  const named = destinationOfArn(arn);
+  if (named === undefined) return undefined;
+  return [named.name, ...(isMinio === true ? [nameWithType(named)] : [])].find(
+    (name) => types.get(name) === named.type,
+  );
 }

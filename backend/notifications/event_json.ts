@@ -1,5 +1,5 @@
 import { given } from '../../base/given.ts';
-import type { ObjectChange } from '../object_changes.ts';
+import type { ReportedEvent } from '../object_changes.ts';
 import type { NotificationRule } from './configuration.ts';
 
 /** Principal and address of changes that no request caused. Parsers of events accept this name in place of an address. */
@@ -10,7 +10,7 @@ const lifecycleOrigin = 's3.amazonaws.com';
  * https://docs.aws.amazon.com/AmazonS3/latest/userguide/notification-content-structure.html
  */
 export function eventJson(
-  change: ObjectChange,
+  change: ReportedEvent,
   context: { readonly rule: NotificationRule; readonly region: string; readonly source?: string | undefined },
 ): string {
   const { bucket, key, made, origin, versionId } = change;

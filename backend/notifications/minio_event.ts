@@ -1,8 +1,9 @@
-/** Events as MinIO sends them to brokers. Its consumers read names and fields that S3's events don't have. */
+/** Events as MinIO sends them. Its consumers read names and fields that S3's events don't have. */
 import type { ObjectMetadata } from '../backend.ts';
-import type { ObjectChange, ObjectEvent } from '../object_changes.ts';
+import type { ReportedEvent } from '../object_changes.ts';
 import type { NotificationRule } from './configuration.ts';
 import { formEncoded, sequencer } from './event_json.ts';
+import { minioEventName } from './minio_rules.ts';
 
 /** The fields of a message that destinations read. */
 export interface MinioEvent {
@@ -14,9 +15,12 @@ export interface MinioEvent {
   ];
 }
 
-/** Returns MinIO's name of an event. It reports what a lifecycle rule removes like any other deletion. */
-export function minioEventName(event: ObjectEvent | `Bucket${string}`): string {
-  return `s3:${event.replace('LifecycleExpiration:', 'ObjectRemoved:')}`;
+/** The store, as MinIO describes itself in an event. */
+export interface MinioSite {
+  /** Empty if clients may sign for any region. */
+  readonly region: string;
+  readonly deploymentId: string;
+  readonly endpoint: string;
 }
 
 /** Returns whether the event removes its key in the format `namespace`. As in MinIO, a new delete marker doesn't. */
@@ -25,12 +29,19 @@ export function removesKey({ EventName }: MinioEvent): boolean {
 }
 
 export function minioEventJson(
-  change: ObjectChange,
-  { rule, region }: { readonly rule: NotificationRule; readonly region: string },
+  change: ReportedEvent,
+  context: {
+    readonly rule: NotificationRule;
+    readonly region: string;
+    readonly site?: MinioSite | undefined;
+  },
 ): string {
   const { bucket, key, made, origin } = change;
   const eventName = minioEventName(change.event);
-  const principalId = origin?.principalId ?? '';
+  const { id, isMinio = false } = context.rule;
+  const site = isMinio ? context.site : undefined;
+  const { region } = site ?? context;
+  const principalId = (isMinio ? origin?.userName : origin?.principalId) ?? '';
   const host = origin?.sourceAddress ?? '';
   const record = {
     eventVersion: '2.0',
@@ -40,10 +51,15 @@ export function minioEventJson(
     eventName,
     userIdentity: { principalId },
     requestParameters: { principalId, region, sourceIPAddress: host },
-    responseElements: { 'x-amz-id-2': origin?.hostId ?? '', 'x-amz-request-id': origin?.requestId ?? '' },
+    responseElements: {
+      'x-amz-id-2': origin?.hostId ?? '',
+      'x-amz-request-id': origin?.requestId ?? '',
+      'x-minio-deployment-id': site?.deploymentId,
+      'x-minio-origin-endpoint': site?.endpoint,
+    },
     s3: {
       s3SchemaVersion: '1.0',
-      configurationId: rule.id,
+      configurationId: isMinio ? 'Config' : id,
       bucket: {
         name: bucket.name,
         ownerIdentity: { principalId: bucket.owner.id },
@@ -55,7 +71,10 @@ export function minioEventJson(
         eTag: made?.etag,
         ...(made?.metadata && metadataFields(made.metadata)),
         versionId: change.versionId,
-        sequencer: sequencer(change.atMs),
+        // MinIO counts nanoseconds, and its consumers drop an event that seems older than the last one.
+        sequencer: isMinio
+          ? (BigInt(Math.floor(change.atMs)) * 1_000_000n).toString(16).toUpperCase()
+          : sequencer(change.atMs),
       },
     },
     source: { host, port: '', userAgent: origin?.userAgent ?? '' },

@@ -127,6 +127,8 @@ export interface RequestOrigin {
   readonly hostId?: string | undefined;
   /** Account of the caller, or `Anonymous`. */
   readonly principalId: string;
+  /** Name of the caller, as MinIO's events have it. */
+  readonly userName?: string | undefined;
   readonly sourceAddress: string;
   readonly userAgent?: string | undefined;
 }

@@ -2,6 +2,54 @@ import type { Subject } from './row.ts';
 
 export const services = {
   title: 'Events and sign-in',
-  differences: {},
-  deviations: {},
+  differences: {
+    minioEventRules: {
+      request: 'A new event rule that names a broker by `arn:minio:…`',
+      aws: "It has S3's events and filters",
+      minio:
+        "It has [MinIO's](minio-services.md#events), as such a rule for a webhook or NATS has in both dialects",
+    },
+  },
+  deviations: {
+    unsentEvents: {
+      request:
+        'A rule for transitions, restores, the scanner, late replication, or deletions of missing keys',
+      minio: 'These events are sent',
+      s3d: 'They are not. `health` warns if a rule names one',
+      reason: 's3d has no such events',
+    },
+    providerSessions: {
+      request: 'A login by OpenID or LDAP that asks for more than 12 hours',
+      minio: 'The session lasts up to a year',
+      s3d: 'It lasts 12 hours',
+      reason: "s3d doesn't learn when a provider removes a person",
+    },
+    providerServiceAccounts: {
+      request: 'A request with a service account of a person of OpenID or LDAP',
+      minio: 'It is served',
+      s3d: 'These keys are not carried over. The console makes keys for up to 30 days',
+      reason: "s3d doesn't learn when a provider removes a person",
+    },
+    refusedLogins: {
+      request: 'A login with a wrong token or password, or without a policy',
+      minio: '400 `InvalidParameterValue`',
+      s3d: '400 `InvalidIdentityToken`, or 403 `AccessDenied`',
+      reason: 'All providers share these answers',
+    },
+    foreignUserinfo: {
+      request:
+        "A login with one person's ID token and another's access token, or with a token that the client's secret has signed",
+      minio: 'It is accepted',
+      s3d: 'It is refused',
+      reason: 'Only the provider may say which claims a person has',
+      isHole: true,
+    },
+    tracedSecrets: {
+      request: '`mc admin trace -v`, and audit entries',
+      minio: 'They have signatures and session tokens, and a trace has bodies',
+      s3d: 'These are left out',
+      reason: 'A reader could repeat the requests',
+      isHole: true,
+    },
+  },
 } satisfies Subject;

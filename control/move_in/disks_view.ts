@@ -9,6 +9,8 @@ import type { GlobalState } from '../../backend/state/global_state.ts';
 import { counted } from '../../base/text/counted.ts';
 import type { MinioDisksView } from './shapes.ts';
 import type { MigrationPorts } from './ports.ts';
+import { decodeBucket } from '../../backend/engine/rows/bucket_row.ts';
+import { bucketKey } from '../../backend/engine/rows/row_keys.ts';
 
 interface ViewPorts extends Pick<MigrationPorts, 'control'> {
   readonly state: GlobalState;
@@ -65,6 +67,11 @@ export async function viewDisks(ports: ViewPorts): Promise<MinioDisksView | unde
       open.filter(({ lifecycle }) => lifecycle !== undefined),
       (count) => `the lifecycle rules of ${count} from MinIO delete nothing until 's3d admin migrate finish'`,
     ),
+    ...some(
+      await withLostEvents(state, moves),
+      (count) =>
+        `the event rules of ${count} from MinIO were not carried over, so no events are sent; see 's3d admin migrate report', and add them again`,
+    ),
     ...(imported?.failure === undefined ? [] : [`MinIO's users were not imported; ${status}`]),
     ...(source === undefined
       ? some(
@@ -90,6 +97,14 @@ export async function viewDisks(ports: ViewPorts): Promise<MinioDisksView | unde
             remedy: "export the users with MinIO, and run 's3d admin user import'",
           },
         ]),
+    ...(imported?.notes.some((note) => note.includes('who must make a new key')) === true
+      ? [
+          {
+            problem: 'the service accounts of people of OpenID or LDAP were not carried over',
+            remedy: "'s3d admin migrate report' names them; give their programs other keys",
+          },
+        ]
+      : []),
     ...store.notes.map((problem) => ({
       problem,
       remedy: 'set up what you need of it before you rely on this store',
@@ -114,6 +129,18 @@ export async function viewDisks(ports: ViewPorts): Promise<MinioDisksView | unde
     buckets: buckets.map(({ bucket, stage }) => ({ bucket, stage })),
     ...{ warnings, steps, notes: imported?.notes ?? [] },
   };
+}
+
+/** Returns the buckets that had event rules in MinIO, and have none here. Before 0.17, no rule was carried over. */
+async function withLostEvents(state: GlobalState, moves: readonly MigrationStatus[]): Promise<string[]> {
+  const lost: string[] = [];
+  for (const { bucket, notes } of moves) {
+    if (!notes.some((note) => note.startsWith('notification: ') && note.includes('not carried over')))
+      continue;
+    const row = await state.get('buckets', bucketKey(bucket));
+    if (row !== undefined && !decodeBucket(row).settingPlaces.has('notification')) lost.push(bucket);
+  }
+  return lost;
 }
 
 async function sourceWarnings(

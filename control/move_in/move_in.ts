@@ -32,6 +32,8 @@ export interface MoveIn extends MigrationPorts {
   /** Its account gets the buckets and the users. */
   readonly caller: S3Caller;
   readonly rootUser: string;
+  /** The subsystems of MinIO's config that this store has too. */
+  readonly carried?: readonly string[];
   /** Whether policies keep their `admin:` actions, for MinIO's admin API. Default: false. */
   readonly withAdmin?: boolean;
   /** Whether keys with well-known secrets are kept. Default: false. */
@@ -69,7 +71,7 @@ export async function moveIn(work: MoveIn): Promise<void> {
     if (stage === 'waiting' && !present.has(name)) await setWaiting(state, name);
   await moveUsers(work);
   if (store !== undefined) return;
-  const notes = await lostProtections(source.system).catch((error: unknown) => {
+  const notes = await lostProtections(source.system, work.carried).catch((error: unknown) => {
     if (!(error instanceof RemoteError)) throw error;
     return [`MinIO's config can't be read (${error.message}); check by hand whether it has a login provider`];
   });

@@ -2,7 +2,7 @@
 import type { Bucket, BucketSetting, Owner } from '../../backend/backend.ts';
 import { parseBucketEncryption } from '../../backend/content/encryption/bucket_encryption.ts';
 import { BackendError } from '../../backend/errors.ts';
-import { RemoteError } from '../../backend/remotes/remote.ts';
+import { disksRemote, RemoteError } from '../../backend/remotes/remote.ts';
 import { writerOf } from '../../s3/access/ownership.ts';
 import { S3Error } from '../../s3/errors.ts';
 import type { Call } from '../../s3/exchange.ts';
@@ -37,6 +37,7 @@ interface CarryOptions extends Pick<MigrationPorts, 'checkEncryption'> {
   /** The account that gets the bucket. */
   readonly owner: Owner;
   readonly without: readonly BucketSetting[];
+  readonly remote?: string;
 }
 
 /**
@@ -45,7 +46,7 @@ interface CarryOptions extends Pick<MigrationPorts, 'checkEncryption'> {
  */
 export async function carrySettings(
   source: SourceBucket,
-  { call, without, owner, checkEncryption }: CarryOptions,
+  { call, without, owner, checkEncryption, remote }: CarryOptions,
 ): Promise<CarriedSettings> {
   const settings = new Map<BucketSetting, string>();
   const notes: string[] = [];
@@ -105,6 +106,8 @@ export async function carrySettings(
       rehearse(call, { method: 'PUT', bucket: source.name, operation, body, headers, settings });
     const read = async (from: MigrationSource): Promise<string | undefined> => {
       const theirs = await source.document(subresource);
+      if (remote === disksRemote && migration.fromDisks !== undefined)
+        return theirs && migration.fromDisks(theirs.text);
       const body = theirs === undefined ? undefined : await adapt(theirs.text, from);
       const value = header && theirs?.headers[header.name];
       const isSet = header !== undefined && value !== undefined && value !== header.fallback;

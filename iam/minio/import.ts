@@ -9,6 +9,7 @@ import type { AccessKey, Entities, ManagedPolicy, User } from '../store/entities
 import { defaultDocument, withVersion } from '../store/policy_versions.ts';
 import { listProblems, UserRefusedError } from '../store/user_refusals.ts';
 import { readExport, type MinioExport } from './archive.ts';
+import { withDirectoryGroups } from './directory_groups.ts';
 import { ownKeysPolicyName } from './own_keys.ts';
 import { planImport, type Difference, type Plan, type PlannedKey, type PlannedUser } from './plan.ts';
 import { losesDeny, Revocations } from './revocations.ts';
@@ -60,12 +61,13 @@ export async function importMinio(zip: Uint8Array, options: MinioImportOptions):
 /** Does what `importMinio` does, with an export that has been read. */
 export function importExport(source: MinioExport, options: MinioImportOptions): Promise<MinioOutcome> {
   const { directory, actor, rootUser, isRootOfConfig, withAdmin, allowsExampleKeys, isDryRun } = options;
+  const whole = options.signIn?.hasMinioDirectory === true ? withDirectoryGroups(source) : source;
   let plan: Plan | undefined;
   return directory.change(
     actor,
     (change) =>
       new Importer(change, options).run(
-        (plan ??= planImport(source, {
+        (plan ??= planImport(whole, {
           rootUser,
           isRootOfConfig,
           withAdmin,

@@ -377,13 +377,18 @@ class Planner {
     return (name) => {
       const isValid = isValidName(kind, name) && !isDotSegment(name);
       if (isValid && alike.get(name.toLowerCase())?.length === 1) return name;
-      const hash = createHash('sha256').update(name).digest('hex').slice(0, 8);
-      const ours = `${name.slice(0, 100).replace(/[^\w.@+=,-]/g, '-')}-${hash}`;
+      const ours = substituteName(name);
       const rule = isValid ? 'names ignore case' : 'a name has 1 to 128 letters, digits and _.@+=,-';
       this.#note({ kind, name }, `is named '${ours}', because ${rule}`);
       return ours;
     };
   }
+}
+
+/** Returns the name of a policy or group that can't keep the one it had in MinIO. */
+export function substituteName(name: string): string {
+  const hash = createHash('sha256').update(name).digest('hex').slice(0, 8);
+  return `${name.slice(0, 100).replace(/[^\w.@+=,-]/g, '-')}-${hash}`;
 }
 
 /** MinIO ignores a policy without any field. One that has a version and no statements allows nothing. */

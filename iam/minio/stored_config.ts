@@ -1,4 +1,4 @@
-/** Names the settings in MinIO's stored config that protect something, because none of them is carried over. */
+/** Reads the config that `mc admin config set` and `mc idp` have stored on MinIO's disks. */
 import { z } from 'zod';
 import { ownText } from '../../base/files/text_file.ts';
 import type { SystemObjects } from './stored_users.ts';
@@ -20,14 +20,60 @@ const protections = [
 const settings = z.array(z.object({ key: z.string(), value: z.string() })).nullable();
 const config = z.record(z.string(), z.record(z.string(), settings).nullable());
 
-/** Returns a line for each such setting. No line has a value, which could be a secret. */
-export async function lostProtections(objects: Pick<SystemObjects, 'read'>): Promise<string[]> {
+/** The protections that `storedVariables` carries over. */
+export const carriedProtections: readonly string[] = ['identity_openid', 'identity_ldap', 'audit_webhook'];
+
+/** Single settings that are carried over: subsystem, key, MinIO's default, and variable. Of two for one variable, the last counts. */
+const singleSettings = [
+  ['api', 'cors_allow_origin', '*', 'API_CORS_ALLOW_ORIGIN'],
+  ['api', 'stale_uploads_expiry', '24h', 'API_STALE_UPLOADS_EXPIRY'],
+  ['api', 'stale_uploads_cleanup_interval', '6h', 'API_STALE_UPLOADS_CLEANUP_INTERVAL'],
+  ['region', 'name', '', 'REGION_NAME'],
+  ['site', 'region', '', 'REGION_NAME'],
+] as const;
+
+type Objects = Pick<SystemObjects, 'read'>;
+
+/** Returns undefined if the config has an unknown form. */
+async function readConfig(objects: Objects): Promise<z.output<typeof config> | undefined> {
   const bytes = await objects.read('config/config.json');
-  if (bytes === undefined) return [];
-  let stored: z.output<typeof config>;
   try {
-    stored = config.parse(JSON.parse(ownText(bytes)));
+    return bytes === undefined ? {} : config.parse(JSON.parse(ownText(bytes)));
   } catch {
+    // The parser's message can quote a secret.
+    return undefined;
+  }
+}
+
+/** Returns the settings that `s3d server` can use, as the variables that would set them. */
+export async function storedVariables(objects: Objects): Promise<Record<string, string>> {
+  const stored = (await readConfig(objects)) ?? {};
+  const variables: Record<string, string> = {};
+  for (const [subsystem, key, usual, name] of singleSettings) {
+    const value = stored[subsystem]?.['_']?.find((one) => one.key === key)?.value ?? '';
+    if (value !== '' && value !== usual) variables[`MINIO_${name}`] = value;
+  }
+  for (const [subsystem, targets] of Object.entries(stored)) {
+    if (!subsystem.startsWith('notify_') && !carriedProtections.includes(subsystem)) continue;
+    const mainKey = protections.find(([name]) => name === subsystem)?.[1];
+    for (const [target, list] of Object.entries(targets ?? {})) {
+      const given = list?.filter(({ value }) => value !== '') ?? [];
+      // MinIO stores each subsystem with its defaults.
+      if (!given.some(({ key, value }) => key === mainKey || (key === 'enable' && value !== 'off'))) continue;
+      for (const { key, value } of given)
+        variables[`MINIO_${subsystem}_${key}`.toUpperCase() + (target === '_' ? '' : `_${target}`)] = value;
+    }
+  }
+  return variables;
+}
+
+/**
+ * Returns a line for each setting that protects something and doesn't apply here. No line has a value, which could be a secret.
+ * @param carried the subsystems that do apply
+ */
+export async function lostProtections(objects: Objects, carried: readonly string[] = []): Promise<string[]> {
+  const stored = await readConfig(objects);
+  if (stored === undefined) {
     return [
       "MinIO's config is encrypted, or has an unknown form; check by hand whether it has a login provider",
     ];
@@ -37,6 +83,7 @@ export async function lostProtections(objects: Pick<SystemObjects, 'read'>): Pro
       (list) => new Map(list?.map(({ key, value }) => [key, value])),
     );
   const lines = protections
+    .filter(([subsystem]) => !carried.includes(subsystem))
     .filter(([subsystem, key]) =>
       targetsOf(subsystem).some((target) => (target.get(key) ?? '') !== '' && target.get('enable') !== 'off'),
     )

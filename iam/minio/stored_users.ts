@@ -72,7 +72,11 @@ export async function readStoredUsers(objects: SystemObjects): Promise<MinioExpo
 /** MinIO doesn't store the policies that it has from its start. */
 function withBuiltIn(stored: MinioExport): MinioExport {
   const policies = new Map(stored['policies.json']);
-  const attached = [...stored['user_mappings.json'].values(), ...stored['group_mappings.json'].values()];
+  const attached = [
+    ...stored['user_mappings.json'].values(),
+    ...stored['group_mappings.json'].values(),
+    ...stored['stsuser_mappings.json'].values(),
+  ];
   for (const name of attached.flat()) {
     if (!policies.has(name) && builtInPolicies.has(name)) policies.set(name, builtInPolicies.get(name));
   }

@@ -2,7 +2,8 @@
 import { lookup } from 'node:dns';
 import { isIP, type LookupFunction } from 'node:net';
 import type { Clock } from '../../base/time/clock.ts';
-import { ownText, readPemFile } from '../../base/files/text_file.ts';
+import { readAuthorities } from '../../base/files/authorities.ts';
+import { ownText } from '../../base/files/text_file.ts';
 import { httpSender } from '../../base/http/http_sender.ts';
 import { networkMatcher } from '../../base/http/networks.ts';
 import { readWhole } from '../../base/bytes/read_whole.ts';
@@ -69,7 +70,7 @@ export async function boundedFetch(url: URL, options: Fetch): Promise<Response> 
     const send = httpSender({
       idleMs: null,
       agent: false,
-      ca: from.caFile === undefined ? undefined : await readPemFile(from.caFile),
+      ca: from.caFile === undefined ? undefined : await readAuthorities(from.caFile),
       lookup: from.reach === 'public' ? publicLookup : undefined,
     });
     const length = body && { 'content-length': String(body.length) };

@@ -51,10 +51,12 @@ export class CodeFlow {
     this.#clock = parts.clock;
   }
 
-  async begin(redirectUri: string): Promise<{ url: string; pending: PendingLogin }> {
+  async begin(ownUri: string): Promise<{ url: string; pending: PendingLogin }> {
     const { buildAuthorizationUrl, calculatePKCECodeChallenge } = await import('openid-client');
     const random = (): string => randomBytes(32).toString('base64url');
-    const { name, client, reach } = this.#options;
+    const { name, client, reach, minio } = this.#options;
+    const redirectUri =
+      minio === undefined ? ownUri : (minio.redirectUri ?? new URL('/oauth_callback', ownUri).href);
     const pending = { provider: name, redirectUri, state: random(), nonce: random(), verifier: random() };
     try {
       const url = buildAuthorizationUrl(await this.#configuration(), {
@@ -80,16 +82,30 @@ export class CodeFlow {
       const code = /^[a-z_]{1,40}$/.test(refusal) ? ` (${refusal})` : '';
       throw new ProviderError('InvalidToken', `the identity provider refused the login${code}`);
     }
+    return this.#limited(() => this.#redeem(pending, query));
+  }
+
+  async #limited<T>(ask: () => Promise<T>): Promise<T> {
     if (this.#running >= maxRunning)
       throw new ProviderError('Unavailable', 'too many logins are running; try again');
     this.#running++;
     try {
-      return await this.#redeem(pending, query);
+      return await ask();
     } catch (error) {
       throw this.#failure(error);
     } finally {
       this.#running--;
     }
+  }
+
+  /** Adds the claims of the userinfo endpoint, which must be about the same person, to a token that a program has sent. */
+  async withUserinfo(token: VerifiedToken, accessToken: string | undefined): Promise<VerifiedToken> {
+    if (accessToken === undefined) throw invalid('this provider also needs WebIdentityAccessToken');
+    const { fetchUserInfo } = await import('openid-client');
+    const more = await this.#limited(async () =>
+      fetchUserInfo(await this.#configuration(), accessToken, token.subject),
+    );
+    return { ...token, claims: { ...more, ...token.claims } };
   }
 
   async #redeem(pending: PendingLogin, query: URLSearchParams): Promise<FinishedLogin> {
@@ -115,7 +131,8 @@ export class CodeFlow {
     if ((token.claims['azp'] ?? token.audience) !== token.audience) throw otherClient();
     // By the standard, the claims of scopes are at this endpoint, and many providers leave them out of the ID token.
     const more =
-      configuration.serverMetadata().userinfo_endpoint === undefined
+      configuration.serverMetadata().userinfo_endpoint === undefined ||
+      this.#options.minio?.usesUserinfo === false
         ? {}
         : await fetchUserInfo(configuration, tokens.access_token, token.subject).catch(explainLongToken);
     const known = { ...token, claims: { ...more, ...token.claims } };

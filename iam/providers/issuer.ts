@@ -41,7 +41,9 @@ export interface Ports {
  * Reads whom a token claims to be from and for, to choose the provider that verifies it.
  * @throws ProviderError InvalidToken
  */
-export async function peekToken(token: string): Promise<{ issuer: string; audiences: readonly unknown[] }> {
+export async function peekToken(
+  token: string,
+): Promise<{ issuer: string; audiences: readonly unknown[]; party: unknown }> {
   if (token.length > maxTokenLength)
     throw invalid(
       `it has more than ${maxTokenLength} characters; let the provider put fewer groups or claims into it`,
@@ -55,7 +57,7 @@ export async function peekToken(token: string): Promise<{ issuer: string; audien
     throw invalid('it is not a signed JWT; send the ID token, not an opaque access token');
   }
   if (typeof claims.iss !== 'string') throw invalid('it names no issuer');
-  return { issuer: claims.iss, audiences: [claims.aud].flat() };
+  return { issuer: claims.iss, audiences: [claims.aud].flat(), party: claims['azp'] };
 }
 
 export function invalid(reason: string): ProviderError {
@@ -92,13 +94,15 @@ export class Issuer {
   async verify(token: string, audiences: readonly string[]): Promise<VerifiedToken> {
     const claims = await this.#signedClaims(token);
     if (Number(claims.exp) * 1000 <= this.#ports.clock.nowMs()) throw expired();
-    const audience = audiences.find((one) => [claims.aud].flat().includes(one));
+    // Keycloak's access tokens name their client only in `azp`.
+    const party = this.#options.minio !== undefined && claims.aud !== undefined ? claims['azp'] : undefined;
+    const audience = audiences.find((one) => [claims.aud, party].flat().includes(one));
     if (audience === undefined) throw invalid("its audience is none of the provider's client IDs");
     if (typeof claims.sub !== 'string' || claims.sub === '' || claims.sub.length > 255)
       throw invalid('its subject must have 1 to 255 characters');
     // Providers sign notices of a logout with the same keys and audience.
     if ('events' in claims) throw invalid('it reports an event, not a login');
-    return { issuer: this.#options.issuer, subject: claims.sub, audience, claims };
+    return { issuer: claims.iss ?? '', subject: claims.sub, audience, claims };
   }
 
   /**
@@ -121,7 +125,8 @@ export class Issuer {
     const { jwtVerify, errors } = await import('jose');
     const checks = {
       algorithms,
-      issuer: this.#options.issuer,
+      // MinIO's settings name no issuer, and a provider in a container has another name for clients than for the store.
+      ...(this.#options.minio === undefined && { issuer: this.#options.issuer }),
       requiredClaims: ['exp'],
       clockTolerance: clockSkewS,
       currentDate: new Date(this.#ports.clock.nowMs()),
@@ -153,6 +158,11 @@ export class Issuer {
 
   async #discover(): Promise<ServerMetadata> {
     const { issuer } = this.#options;
+    if (this.#options.minio !== undefined) {
+      const document = (await this.#getJson(new URL(issuer))) as Partial<ServerMetadata> | null;
+      if (typeof document?.issuer !== 'string') throw new Error('its discovery document names no issuer');
+      return document as ServerMetadata;
+    }
     if (discoverySuffix.test(issuer))
       throw new Error('remove /.well-known/openid-configuration from the end of its issuer');
     const url = new URL(issuer);

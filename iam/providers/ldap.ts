@@ -9,7 +9,10 @@ import { findGroups } from './ldap_groups.ts';
 import { listed, type Mapped } from './mapping.ts';
 import type { LdapOptions } from './options.ts';
 import { unavailable } from './remote_document.ts';
-import { namesInRules } from './rules.ts';
+import { lookupsAtOnce, namesInRules } from './rules.ts';
+import { groupOfDn, minioDn } from '../minio/directory_groups.ts';
+import type { DirectoryView } from '../store/directory.ts';
+import { mapConcurrently } from '../../base/async/concurrently.ts';
 
 /** Name of the directory in `ExternalIdentity.provider`. */
 export const ldapName = 'ldap';
@@ -27,7 +30,7 @@ export interface PasswordLogin {
 
 interface Person {
   readonly dn: string;
-  /** As the directory spells it. */
+  /** As the directory spells it, or for MinIO as it was typed. */
   readonly username: string;
   readonly groups: readonly string[];
 }
@@ -94,17 +97,24 @@ export class LdapLogins {
 
   async #authenticate(client: Client, { username, password }: PasswordLogin): Promise<Person | undefined> {
     const { InvalidCredentialsError } = await import('ldapts');
-    const { userBase, userFilter, nameAttribute, groupBase, groupFilter } = this.#options;
+    const { userBase, userFilter, nameAttribute, groupBase, groupFilter, isMinio = false } = this.#options;
     await bindForLookup(client, this.#options);
     const filter = fillFilter(userFilter, { username });
-    const { searchEntries } = await client
-      .search(userBase, {
-        filter,
-        attributes: [nameAttribute],
-        sizeLimit: 2,
-      })
-      .catch(failed('the search in user_base'));
-    const [entry, second] = searchEntries;
+    const basesOf = (text: string): string[] =>
+      isMinio
+        ? text
+            .split(';')
+            .map((one) => one.trim())
+            .filter(Boolean)
+        : [text];
+    const found: Entry[] = [];
+    for (const base of basesOf(userBase)) {
+      const { searchEntries } = await client
+        .search(base, { filter, attributes: [nameAttribute], sizeLimit: 2 })
+        .catch(failed('the search in user_base'));
+      found.push(...searchEntries);
+    }
+    const [entry, second] = found;
     if (second !== undefined)
       this.#ports.logger.warn({ dn: second.dn }, 'user_filter of [ldap] finds several people');
     if (entry === undefined || second !== undefined) return undefined;
@@ -114,13 +124,14 @@ export class LdapLogins {
       if (error instanceof InvalidCredentialsError) return undefined;
       throw error;
     }
-    const person = { dn: entry.dn, username: nameOf(entry, nameAttribute) };
+    const person = { dn: entry.dn, username: isMinio ? username : nameOf(entry, nameAttribute) };
     if (groupBase === undefined) return { ...person, groups: [] };
     await bindForLookup(client, this.#options);
-    const groups = await findGroups(client, {
-      base: groupBase,
-      filter: fillFilter(groupFilter, person),
-    }).catch(failed(`the search in group_base for ${entry.dn}`));
+    const groups: string[] = [];
+    for (const base of basesOf(groupBase)) {
+      const search = findGroups(client, { base, filter: fillFilter(groupFilter, person) });
+      groups.push(...(await search.catch(failed(`the search in group_base for ${entry.dn}`))));
+    }
     return { ...person, groups };
   }
 }
@@ -147,7 +158,7 @@ function nameOf(entry: Entry, attribute: string): string {
   return name;
 }
 
-function mapPerson(person: Person, { accountId, rules }: LdapOptions): Mapped {
+function mapPerson(person: Person, { accountId, rules, isMinio = false }: LdapOptions): Mapped {
   const subject = normalDn(person.dn);
   const groups = person.groups.map(normalDn);
   const names = new Set(['*', subject, ...groups]);
@@ -158,12 +169,35 @@ function mapPerson(person: Person, { accountId, rules }: LdapOptions): Mapped {
     subject,
     displayName: person.username,
     context: {
-      'ldap:user': [subject],
+      'ldap:user': [isMinio ? minioDn(person.dn) : subject],
       'ldap:username': [person.username],
-      ...(groups.length === 0 ? {} : { 'ldap:groups': groups }),
+      ...(groups.length === 0 ? {} : { 'ldap:groups': isMinio ? person.groups.map(minioDn) : groups }),
     },
     rights: matching,
     required: namesInRules({ name: ldapName, accountId, rules }, matching),
     evidence: `DN: '${subject}'; groups: ${listed(groups)}`,
+  };
+}
+
+/** Adds the groups that hold the policies of the person's DNs. */
+export async function withAttached(mapped: Mapped, directory: Pick<DirectoryView, 'find'>): Promise<Mapped> {
+  const { accountId, context, rights } = mapped;
+  const names = [
+    ...(context['ldap:user'] ?? []).map((dn) => groupOfDn('user', dn)),
+    ...(context['ldap:groups'] ?? []).map((dn) => groupOfDn('group', dn)),
+  ];
+  const found = await mapConcurrently(names, lookupsAtOnce, (name) =>
+    directory.find({ kind: 'group', accountId, name }),
+  );
+  const groups = found.filter((group) => group !== undefined);
+  // A group stays when its last policy is detached, and must then admit nobody.
+  if (
+    rights.length === 0 &&
+    groups.every((one) => one.attachedPolicies.length + one.inlinePolicies.length === 0)
+  )
+    return mapped;
+  return {
+    ...mapped,
+    rights: [...rights, { policies: [], groups: groups.map(({ name }) => name), admin: false }],
   };
 }

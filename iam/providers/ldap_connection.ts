@@ -2,7 +2,7 @@ import { connect, isIP, type Socket } from 'node:net';
 import { connect as connectTls, type ConnectionOptions } from 'node:tls';
 import type { Client } from 'ldapts';
 import type { Clock } from '../../base/time/clock.ts';
-import { readPemFile } from '../../base/files/text_file.ts';
+import { readAuthorities } from '../../base/files/authorities.ts';
 import { causesOf, joinMessages } from '../../base/text/error_causes.ts';
 import { abortable, withTimeout } from '../../base/async/waiting.ts';
 import { providerTimeoutMs } from './bounded_fetch.ts';
@@ -10,7 +10,7 @@ import type { LdapOptions } from './options.ts';
 
 /** Runs `work` on a new connection, within one deadline for all of it, and closes the connection. */
 export async function withLdapClient<T>(
-  options: Pick<LdapOptions, 'url' | 'caFile' | 'startTls'> & { readonly clock: Clock },
+  options: Pick<LdapOptions, 'url' | 'caFile' | 'startTls' | 'skipsVerification'> & { readonly clock: Clock },
   work: (client: Client) => Promise<T>,
 ): Promise<T> {
   const { Client } = await import('ldapts');
@@ -22,7 +22,8 @@ export async function withLdapClient<T>(
   const tls: ConnectionOptions = {
     host,
     ...(isIP(host) === 0 ? { servername: host } : {}),
-    ...(caFile === undefined ? {} : { ca: await readPemFile(caFile) }),
+    ...(options.skipsVerification === true && { rejectUnauthorized: false }),
+    ...(caFile === undefined ? {} : { ca: await readAuthorities(caFile) }),
   };
   let socket: Socket | undefined;
   const lost = new AbortController();

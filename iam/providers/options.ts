@@ -10,9 +10,19 @@ export interface MappedRights {
 /** Reads a secret each time that it is needed, so that its file can be replaced. */
 export type Secret = () => Promise<string>;
 
+/** The settings of a provider whose tokens are read as MinIO reads them. */
+interface MinioOpenId {
+  /** Policies of all its people. Without them, a claim names the policies. */
+  readonly rolePolicies: readonly string[] | undefined;
+  readonly usesUserinfo: boolean;
+  readonly redirectUri: string | undefined;
+}
+
 /** How to reach an issuer and its keys. */
 export interface IssuerOptions {
   readonly issuer: string;
+  /** With this, `issuer` is the address of the discovery document. */
+  readonly minio?: MinioOpenId | undefined;
   /**
    * `public`: only HTTPS to public addresses, for issuers that the operator hasn't named. `secure`: HTTPS, or HTTP on
    * loopback. `any`: HTTP too.
@@ -47,6 +57,9 @@ export interface LdapOptions {
   readonly accountId: string;
   readonly caFile?: string | undefined;
   readonly startTls: boolean;
+  readonly skipsVerification?: boolean | undefined;
+  /** Whether names, bases and rights are those of MinIO. */
+  readonly isMinio?: boolean | undefined;
   readonly lookup?: { readonly dn: string; readonly password: Secret } | undefined;
   readonly userBase: string;
   readonly userFilter: string;

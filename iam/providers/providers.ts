@@ -7,7 +7,7 @@ import type { RuleName } from '../store/rule_names.ts';
 import { CodeFlow, type PendingLogin } from './code_flow.ts';
 import { ProviderError } from './errors.ts';
 import { invalid, Issuer, peekToken, type Ports, type VerifiedToken } from './issuer.ts';
-import { LdapLogins, ldapName, type PasswordLogin } from './ldap.ts';
+import { LdapLogins, ldapName, withAttached, type PasswordLogin } from './ldap.ts';
 import {
   identityOf,
   mapToken,
@@ -30,11 +30,12 @@ import {
   type ClaimsView,
   type Gaps,
 } from './unknown_claims.ts';
+import { hasRole, mapMinioToken, type PolicyPorts } from './minio_tokens.ts';
 
 /** Issuers of the IAM API whose keys are kept. */
 const maxRegistered = 100;
 
-export interface ProvidersOptions extends Ports {
+export interface ProvidersOptions extends Ports, PolicyPorts {
   readonly oidc: readonly OidcOptions[];
   readonly ldap?: LdapOptions | undefined;
   readonly directory: ClaimsView;
@@ -134,6 +135,7 @@ export class Providers {
   async finishLogin(pending: PendingLogin, query: URLSearchParams): Promise<ExternalPerson> {
     const { flow, options } = this.#withFlow(pending.provider);
     const { token, ofUserinfo, ofAccessToken, unknown } = await flow.finish(pending, query);
+    if (options.minio !== undefined) return this.#admit(await mapMinioToken(token, options, this.#options));
     const mapped = mapToken(token, options);
     const context = {
       ...mapped.context,
@@ -158,6 +160,35 @@ export class Providers {
     const elsewhere = [...unknownRoles(token.claims, options), ...(held?.context[userinfoKey] ?? [])];
     const unknown = absentClaims(token.claims, options).filter((claim) => elsewhere.includes(claim));
     return { ...(await this.#admit(mapped, { options, unknown, held })), token };
+  }
+
+  /** Does the same for the providers that act as MinIO. Returns undefined if the call is for none of them. */
+  async verifyMinioToken(
+    text: string,
+    { roleArn, accessToken }: Readonly<Record<'roleArn' | 'accessToken', string | undefined>>,
+  ): Promise<(ExternalPerson & { readonly token: VerifiedToken }) | undefined> {
+    const candidates = this.#configured.filter(({ options }) =>
+      roleArn === undefined
+        ? options.minio !== undefined && options.minio.rolePolicies === undefined
+        : hasRole(options, roleArn),
+    );
+    if (candidates.length === 0) return undefined;
+    const claimed = await peekToken(text);
+    const isMeant = ({ options }: Configured): boolean =>
+      options.audiences.some((one) => one === claimed.party || claimed.audiences.includes(one));
+    const isForOthers = roleArn === undefined && this.#ofIssuer(claimed.issuer).some(isMeant);
+    const found = candidates.find(isMeant) ?? candidates[0];
+    if (found?.flow === undefined || isForOthers) return undefined;
+    const { issuer, options, flow } = found;
+    const signed = await issuer.verify(text, options.audiences);
+    const token =
+      options.minio?.usesUserinfo === true ? await flow.withUserinfo(signed, accessToken) : signed;
+    return { ...(await this.#admit(await mapMinioToken(token, options, this.#options))), token };
+  }
+
+  /** Whether the LDAP server of the config acts as MinIO's. */
+  get hasMinioDirectory(): boolean {
+    return this.#options.ldap?.isMinio === true;
   }
 
   /** Verifies a token for a role. Its provider must be in the role's account, by the config or by the IAM API. */
@@ -198,7 +229,8 @@ export class Providers {
   /** Verifies a password with the LDAP server, and maps its owner to rights. Wrong passwords are throttled. */
   async verifyPassword(login: PasswordLogin): Promise<ExternalPerson> {
     if (this.#ldap === undefined) throw new ProviderError('NoSuchProvider', 'the config has no [ldap] table');
-    return this.#admit(await this.#ldap.verify(login));
+    const mapped = await this.#ldap.verify(login);
+    return this.#admit(this.hasMinioDirectory ? await withAttached(mapped, this.#options.directory) : mapped);
   }
 
   async #held(identity: Mapped): Promise<ExternalIdentity | undefined> {
@@ -248,7 +280,7 @@ export class Providers {
   }
 
   #ofIssuer(issuer: string): Configured[] {
-    return this.#configured.filter(({ options }) => options.issuer === issuer);
+    return this.#configured.filter(({ options }) => options.issuer === issuer && options.minio === undefined);
   }
 
   #registeredIssuer(url: string): Issuer {

@@ -17,7 +17,8 @@ export function refuseDeniedDuration(
   { credential, durationS }: { readonly credential: Credential; readonly durationS: number },
 ): void {
   const { policies = [], limits = [], accountId: resourceAccount } = credential;
-  const action = `sts:${call.action}`;
+  // MinIO's policies have one name for both actions.
+  const action = `sts:${call.action.replace('ClientGrants', 'WebIdentity')}`;
   // MinIO also obeys a Deny that names the sign-in.
   const heedsNames = call.dialect?.policyMeaning === true;
   const statements = [...policies, ...limits.flatMap((limit) => limit.policies)]

@@ -19,5 +19,5 @@ export async function assumeRoleWithLdapIdentity(
     address: call.client ?? '',
   };
   const person = await ldap.verifyPassword(login).catch(refuseLogin);
-  return personSession(call, { ...services, ...person });
+  return personSession(call, { ...services, ...person, isMinio: services.providers.hasMinioDirectory });
 }

@@ -19,6 +19,8 @@ export interface ProviderServices extends StsServices {
 
 /** A session keeps the groups that its person had at the login, so it must not last long. */
 const maxDurationS = 12 * hourS;
+/** MinIO's clients may ask for this much. They get a shorter session, and renew it by its expiry. */
+const maxMinioDurationS = 365 * 24 * hourS;
 
 const codes = {
   NoSuchProvider: 'InvalidParameterValue',
@@ -54,17 +56,21 @@ export async function refuseLockedOut(
 /** Issues a session with the rights that the config gives a person. It reads `DurationSeconds`, `Policy` and `PolicyArns`. */
 export async function personSession(
   call: UnsignedCall,
-  request: ExternalPerson & StsServices,
+  request: ExternalPerson &
+    StsServices & { readonly isMinio?: boolean; readonly notAfterMs?: number | undefined },
 ): Promise<Fields> {
   const { accountId, identity, directory, sessions } = request;
   const rights = await directory.read((view) => rightsOfExternal(view, request));
   const credential = { ...rights, accessKeyId: '', secretAccessKey: '' };
-  const durationS = durationOf(call.parameters, { maxS: maxDurationS });
+  const durationS = durationOf(call.parameters, {
+    maxS: request.isMinio === true ? maxMinioDurationS : maxDurationS,
+  });
   refuseDeniedDuration(call, { credential, durationS });
   const who = { arn: principalArn(credential), id: principalId(credential) };
   const session = sessions.issue({
     source: { kind: 'external', accountId, identity },
-    durationS,
+    durationS: Math.min(durationS, maxDurationS),
+    notAfterMs: request.notAfterMs,
     limits: await sessionLimitsOf(call, { directory, accountId }),
     actor: { principal: who.arn, client: call.client, action: call.action },
     notes: {

@@ -46,6 +46,8 @@ export interface SessionRequest extends Pick<SessionTerms, 'source'>, Partial<Om
 
 interface SessionsOptions {
   readonly tokens: TokenSealer;
+  /** Shortens the sessions of all `AssumeRole` actions. */
+  readonly maxAssumedMs?: number | undefined;
   readonly clock: () => number;
   readonly logger: Pick<Logger, 'info'>;
 }
@@ -63,12 +65,14 @@ export class Sessions {
    * @throws TokenTooLargeError, QueryError ExpiredToken
    */
   issue(request: SessionRequest): Session {
-    const { tokens, clock, logger } = this.#options;
+    const { tokens, clock, logger, maxAssumedMs = Infinity } = this.#options;
     const { source, limits = [], tags = [], context = {}, notAfterMs = Infinity } = request;
     const nowMs = Math.floor(clock());
     const { issuedMs = nowMs } = request;
+    const isAssumed = request.actor.action.startsWith('AssumeRole');
+    const durationMs = Math.min(request.durationS * 1000, isAssumed ? maxAssumedMs : Infinity);
     // Clients are told the expiry in whole seconds.
-    const expiresMs = Math.floor(Math.min(nowMs + request.durationS * 1000, notAfterMs) / 1000) * 1000;
+    const expiresMs = Math.floor(Math.min(nowMs + durationMs, notAfterMs) / 1000) * 1000;
     if (expiresMs <= nowMs) throw new QueryError('ExpiredToken', "The caller's credentials have expired.");
     const session = tokens.seal({ source, issuedMs, expiresMs, limits, tags, context });
     const person = personOf(session.content);

@@ -7,6 +7,8 @@ import { UsageError } from '../../server/errors.ts';
 import { readText } from './given.ts';
 
 export interface ClientCertificates {
+  /** The folder with CAs for providers and webhooks, if it has any. */
+  readonly authorities?: string | undefined;
   /** The folders that have a pair, the main one first. Without any, clients get plain HTTP. */
   readonly folders: readonly string[];
   /** Password of the private keys. */
@@ -25,9 +27,9 @@ export function findCertificates(folder: string, notices: string[]): string[] {
     .sort()
     .map((name) => join(folder, name))
     .filter(hasPair);
-  if (entriesOf(join(folder, 'CAs')).length > 0)
+  if (findAuthorities(folder) !== undefined)
     notices.push(
-      `${join(folder, 'CAs')} has no effect: NODE_EXTRA_CA_CERTS names a file with further authorities to trust`,
+      `${join(folder, 'CAs')} counts only for sign-in and webhooks: NODE_EXTRA_CA_CERTS names a file with further authorities to trust`,
     );
   if (hasPair(folder)) return [folder, ...subfolders];
   if (subfolders.length > 0)
@@ -111,4 +113,9 @@ export function openKeyWarnings({ folders }: ClientCertificates): string[] {
     .map((folder) => join(folder, names.key))
     .filter((path) => ((statSync(path, { throwIfNoEntry: false })?.mode ?? 0) & 0o004) !== 0)
     .map((path) => `every user who can reach ${path} can read it`);
+}
+
+/** Returns the subfolder with further CAs, unless it is empty. */
+export function findAuthorities(folder: string): string | undefined {
+  return entriesOf(join(folder, 'CAs')).length > 0 ? join(folder, 'CAs') : undefined;
 }

@@ -23,13 +23,13 @@ export async function prepareMachine(
     disks: paths.length,
     usual: machineCode(paths.map((path) => ({ path }))),
   });
-  await checkMinioDisks(settings, { paths, code }, say);
+  const ofMinio = await checkMinioDisks(settings, { paths, code }, say);
   const { disks: found, files, isFounding, besideMinio, lock } = await openDisks(paths);
   try {
     if (files.length === 0) requireReadable(settings.passwords);
     const secrets =
       files.length === 0
-        ? await sealFor(await makeSecretFiles(), settings.passwords.root)
+        ? await sealFor({ ...(await makeSecretFiles()), ...ofMinio }, settings.passwords.root)
         : await openSecrets(files, settings.passwords, (key) => recoverSecrets(found, key));
     if (clusterFileName in secrets.files)
       throw new UsageError(

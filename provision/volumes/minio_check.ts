@@ -14,20 +14,25 @@ import { UsageError } from '../../server/errors.ts';
 import type { Reporter } from '../reporter.ts';
 import type { VolumeSettings } from './settings.ts';
 import { surveyDisks } from './survey.ts';
+import { carriedProtections, lostProtections, storedVariables } from '../../iam/minio/stored_config.ts';
+import { minioFileName } from './secrets.ts';
+import type { SecretFiles } from './store_file.ts';
 
 const progressMs = 10_000;
 
 /**
  * Does nothing unless the folders hold a MinIO, and no store of s3d yet.
+ * @returns what the new store must keep of MinIO's stored config
  * @throws UsageError
  */
 export async function checkMinioDisks(
   { masterKey, accepts }: VolumeSettings,
   { paths, code }: { readonly paths: readonly string[]; readonly code: CodeShape },
   say: Reporter['note'],
-): Promise<void> {
+): Promise<SecretFiles | undefined> {
   const found = await surveyDisks(paths);
-  if (!found.some(({ hasMinio }) => hasMinio) || found.some(({ file }) => file?.isFounded === true)) return;
+  if (!found.some(({ hasMinio }) => hasMinio) || found.some(({ file }) => file?.isFounded === true))
+    return undefined;
   const running = await runningMinio(paths);
   if (running !== undefined)
     throw refusal(`MinIO is running on these disks, as process ${running}; stop it first`);
@@ -67,10 +72,36 @@ export async function checkMinioDisks(
     const fittingBytes = await roomBytes({ folders: paths, overhead });
     const warning = checkRoom(buckets, { fittingBytes, isAccepted: accepts.noRoom });
     if (warning !== undefined) say(`warning: ${warning}`);
+    return await keptSettings(disks, accepts);
   } catch (error) {
     if (!(error instanceof MinioDisksError || error instanceof RemoteError)) throw error;
     const kind = error instanceof RemoteError && error.isTransient ? 'unavailable' : 'config';
     throw new UsageError(visibleText(error.message), { cause: error, kind });
+  }
+}
+
+async function keptSettings(
+  disks: MinioDisks,
+  accepts: VolumeSettings['accepts'],
+): Promise<SecretFiles | undefined> {
+  const objects = { read: (key: string) => disks.readSystemObject(key) };
+  try {
+    const lost = await lostProtections(objects, carriedProtections);
+    if (lost.length > 0 && !accepts.lostSettings)
+      throw refusal(
+        ...lost,
+        'the store may be less safe without these; to start anyway, set S3D_ACCEPT_LOST_SETTINGS=on',
+      );
+    const variables = await storedVariables(objects);
+    return Object.keys(variables).length === 0 ? undefined : { [minioFileName]: JSON.stringify(variables) };
+  } catch (error) {
+    if (!(error instanceof RemoteError) || error.isTransient) throw error;
+    // The move reports a config that can't be read.
+    if (accepts.unreadable) return undefined;
+    throw refusal(
+      `MinIO's config can't be read: ${error.message}`,
+      'to start without it, set S3D_ACCEPT_UNREADABLE=on',
+    );
   }
 }
 

@@ -88,10 +88,16 @@ function principalOf({ caller }: Exchange): object {
   return { principal: principalArn(caller.credential) };
 }
 
-function headersOf({ query, headers, caller, answer = {} }: Exchange): object {
+/** Returns the query and the headers of both directions, without secrets. */
+export function headersOf({
+  query,
+  headers,
+  caller,
+  answer = {},
+}: Exchange): Record<'query' | 'requestHeaders' | 'responseHeaders', Record<string, string>> {
   const isSecret = (name: string, value: string): boolean =>
     secretName.test(name) || signedUrl.test(value) || (caller?.kind !== 'signed' && keyIdName.test(name));
-  const redacted = (fields: readonly (readonly [string, string])[]): object =>
+  const redacted = (fields: readonly (readonly [string, string])[]): Record<string, string> =>
     Object.fromEntries(fields.map(([name, value]) => [name, isSecret(name, value) ? withheld : value]));
   return {
     query: redacted([...(query?.entries() ?? [])]),

@@ -1,6 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import {
+  brokerTypes,
   destinationOfArn,
+  findDestination,
   isForeignEvent,
   isKnownEvent,
   notificationRulesOf,
@@ -11,10 +13,11 @@ import {
 import { invalidArgument, S3Error } from '../errors.ts';
 import type { Services } from '../exchange.ts';
 import type { Elements } from '../xml/documents.ts';
-import { malformedXml, type XmlElement } from '../xml/read.ts';
+import { malformedXml, readXml, type XmlElement } from '../xml/read.ts';
 import { element, parent, root } from '../xml/write.ts';
 import { onlyReported, withIds } from './decisions.ts';
 import { documentSetting } from './operations.ts';
+import { isMinioEvent } from '../../backend/notifications/minio_rules.ts';
 
 const maxRules = 100;
 const maxIdLength = 255;
@@ -39,7 +42,7 @@ export const notification = documentSetting({
   get: ['GetBucketNotificationConfiguration', 's3:GetBucketNotification'],
   put: ['PutBucketNotificationConfiguration', 's3:PutBucketNotification'],
   digestRequired: false,
-  read: (document, call) => readNotificationConfiguration(document, call.services.notifications),
+  read: (document, call) => readNotificationConfiguration(document, call.services),
   write: notificationXml,
   absent: () => root('NotificationConfiguration'),
   document: {
@@ -52,7 +55,7 @@ export const notification = documentSetting({
     },
   },
   apply: { key: 'events', prepare: withIds('Id') },
-  migration: onlyReported('NotificationConfiguration'),
+  migration: { ...onlyReported('NotificationConfiguration'), fromDisks },
   export: { leftOut: 'notifications', inUse: /<Event>/ },
   pair: { protects: false },
 });
@@ -63,20 +66,22 @@ export const notification = documentSetting({
  */
 function readNotificationConfiguration(
   document: XmlElement,
-  destinations: Services['notifications'],
+  { notifications: destinations, dialect }: Services,
 ): string | undefined {
   const eventBridge = 'EventBridgeConfiguration';
   if (document.names.includes(eventBridge)) throw new S3Error('NotImplemented', '', { Element: eventBridge });
   const rules = kinds.flatMap(({ kind, rule, arn }) =>
-    document.each(rule, (child) => readRule(child, { kind, arn })),
+    document.each(rule, (child) => readRule(child, { kind, arn, forMinio: dialect().minioEventRules })),
   );
   if (rules.length > maxRules) throw malformedXml(`it can have at most ${maxRules} rules`);
-  if (new Set(rules.map(({ id }) => id)).size < rules.length) {
+  // MinIO's rules may overlap, and mc gives them all an empty ID.
+  const strict = rules.filter(({ isMinio }) => isMinio !== true);
+  if (new Set(strict.map(({ id }) => id)).size < strict.length) {
     throw new S3Error('InvalidArgument', 'Same ID used for multiple configurations. IDs must be unique.');
   }
-  for (const { arn } of rules) checkDestination(arn, destinations);
-  for (const [at, rule] of rules.entries()) {
-    if (rules.slice(at + 1).some((other) => rulesOverlap(rule, other))) {
+  for (const rule of rules) checkDestination(rule, destinations);
+  for (const [at, rule] of strict.entries()) {
+    if (strict.slice(at + 1).some((other) => rulesOverlap(rule, other))) {
       throw new S3Error(
         'InvalidArgument',
         'Configurations overlap. Configurations on the same bucket cannot share a common event type.',
@@ -86,35 +91,48 @@ function readNotificationConfiguration(
   return rules.length === 0 ? undefined : JSON.stringify(rules);
 }
 
-function checkDestination(arn: string, destinations: Services['notifications']): void {
-  const destination = destinationOfArn(arn);
-  if (destination !== undefined && destinations.get(destination.name) === destination.type) return;
+/** Keeps a rule also if its destination is missing. Then `health` warns, and adding the destination is enough. */
+function fromDisks(text: string): string | undefined {
+  const rules = readXml(Buffer.from(text), 'NotificationConfiguration').each('QueueConfiguration', (child) =>
+    readRule(child, { kind: 'queue', arn: 'Queue', forMinio: true }),
+  );
+  return rules.length === 0 ? undefined : JSON.stringify(rules);
+}
+
+function checkDestination(rule: NotificationRule, destinations: Services['notifications']): void {
+  if (findDestination(rule, destinations) !== undefined) return;
   throw invalidArgument(
     'Arn',
-    arn,
+    rule.arn,
     'Unable to validate the following destination configurations: the ARN names no [[notifications]] of this store.',
   );
 }
 
 function readRule(
   child: XmlElement,
-  options: { readonly kind: NotificationKind; readonly arn: string },
+  options: { readonly kind: NotificationKind; readonly arn: string; readonly forMinio: boolean },
 ): NotificationRule {
-  const id = child.text('Id') ?? randomUUID();
+  const arn = child.requiredText(options.arn).trim();
+  // Earlier releases have accepted such an ARN for a broker, with the meaning of S3.
+  const isMinio =
+    arn.startsWith('arn:minio:') &&
+    (options.forMinio || !brokerTypes.includes(destinationOfArn(arn)?.type ?? ''));
+  const id = child.text('Id') ?? (isMinio ? '' : randomUUID());
   const events = child.texts('Event');
   if (events.length === 0) throw malformedXml('a rule needs an Event');
   if (id.length > maxIdLength) throw malformedXml(`an Id can have at most ${maxIdLength} characters`);
   for (const event of events) {
-    if (isKnownEvent(event)) continue;
+    if (isKnownEvent(event) || (isMinio && isMinioEvent(event))) continue;
     if (isForeignEvent(event)) throw new S3Error('NotImplemented', '', { Event: event });
     throw invalidArgument('Event', event, `The event '${event}' is not supported for notifications`);
   }
   return {
     id,
     kind: options.kind,
-    arn: child.requiredText(options.arn).trim(),
+    arn,
     events,
     ...readFilter(child),
+    ...(isMinio && { isMinio }),
   };
 }
 

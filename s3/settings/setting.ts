@@ -100,6 +100,8 @@ export interface Applied {
 export interface Migrated {
   /** Whether the setting protects data, so that the bucket doesn't move without it. */
   readonly protects: boolean;
+  /** Returns the stored text for a document on MinIO's disks, in place of `adapt` and `put`. */
+  readonly fromDisks?: (text: string) => string | undefined;
   /** Returns the document for this store, or undefined if there is nothing to set. Default: the same document. */
   readonly adapt?: (
     text: string,

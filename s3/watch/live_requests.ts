@@ -2,7 +2,7 @@ import { InFlight } from '../../base/async/in_flight.ts';
 import type { Exchange, RequestWatcher } from '../exchange.ts';
 import { matches, recordOf, type RequestFilter, type RequestRecord } from './request_record.ts';
 
-type Listener = (record: RequestRecord) => void;
+type Listener = (record: RequestRecord, exchange: Exchange) => void;
 
 /** As many as the connections of a listener can have open. */
 const maxRunning = 65_536;
@@ -48,6 +48,6 @@ export class LiveRequests implements RequestWatcher {
     this.#running.delete(id);
     if (this.#listeners.size === 0) return;
     const record = recordOf(exchange);
-    for (const listener of this.#listeners) listener(record);
+    for (const listener of this.#listeners) listener(record, exchange);
   }
 }

@@ -1,4 +1,5 @@
 import type { Exchange } from '../exchange.ts';
+import type { RequestDetails } from './request_details.ts';
 
 /** Summary of a request for operators. It leaves out headers and query, which can hold signatures, tokens and keys. */
 export interface RequestRecord {
@@ -25,6 +26,8 @@ export interface RequestRecord {
   readonly reason?: string | undefined;
   /** Present if the request has an OpenTelemetry trace. */
   readonly trace_id?: string | undefined;
+  /** Only in a feed that asks for them. */
+  readonly details?: RequestDetails;
 }
 
 /** Conditions that a request must all meet. */

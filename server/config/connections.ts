@@ -10,8 +10,8 @@ import { configSchema } from './schema.ts';
 
 type Table = Connection['table'];
 
-/** Keys that would let an administrator's key send a host's files or environment to another server. */
-const onlyInFiles = /_file$|_env$|^jwks_url$/;
+/** Keys that would let an administrator's key send a host's files or environment to another server, or loosen checks. */
+const onlyInFiles = /_file$|_env$|^(?:jwks_url|minio|userinfo|tls_skip_verify)$/;
 
 /** Returns the key of a connection among the stored values. */
 export function connectionKey({ kind, name }: ConnectionName): string {

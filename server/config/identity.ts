@@ -16,7 +16,9 @@ function isUrlOf(protocols: RegExp): (value: string) => boolean {
 
 const httpUrl = z.string().refine(isUrlOf(/^https?:$/), 'expected an https URL without user and password');
 const accountId = text.describe('Account in which these people work');
-const caFile = text.optional().describe('CA of the server. Default: those of Node.js');
+const caFile = text
+  .optional()
+  .describe('CA of the server, or a folder `CAs` that adds to the default: those of Node.js');
 
 const rights = {
   policies: texts.default([]).describe('Names of managed policies'),
@@ -59,6 +61,20 @@ export const oidcSchema = z
       jwks_url: httpUrl.optional().describe('Address of the keys. Default: by discovery'),
       jwks_file: text.optional().describe('File with the keys'),
       allow_http: z.boolean().default(false).describe('Accept plain HTTP to other hosts than loopback'),
+      minio: z
+        .boolean()
+        .optional()
+        .describe(
+          '[Act as MinIO](minio-services.md#openid). `issuer` is then the address of the discovery document',
+        ),
+      role_policies: texts
+        .min(1)
+        .optional()
+        .describe("With `minio`: policies of all who name MinIO's ARN of this client's role"),
+      userinfo: z.boolean().optional().describe('With `minio`: also use the claims of the userinfo endpoint'),
+      redirect_uri: httpUrl
+        .optional()
+        .describe('With `minio`: where browsers come back. Default: `/oauth_callback` of the console'),
       rules: z
         .array(
           z
@@ -89,6 +105,14 @@ export const ldapSchema = z
     account_id: accountId,
     ca_file: caFile,
     start_tls: z.boolean().default(true).describe('With `false`, `ldap://` sends passwords unencrypted'),
+    tls_skip_verify: z
+      .boolean()
+      .optional()
+      .describe('Accept any certificate, so that anybody on the way can read passwords'),
+    minio: z
+      .boolean()
+      .optional()
+      .describe('[Act as MinIO](minio-services.md#ldap), with the policies that mc attaches to DNs'),
     bind_dn: text.optional().describe('Entry that looks people up. Default: anonymous'),
     bind_password: text.optional().describe('Its password'),
     bind_password_file: text.optional().describe('File with the password'),
@@ -135,6 +159,13 @@ export function checkProviders(
     if (secrets > 1) report(key, 'keep one of client_secret, client_secret_file and client_secret_env');
     if (secrets > 0 && table.client_id === undefined) report(key, 'a client secret needs client_id');
     if (countGiven(table.jwks_url, table.jwks_file) > 1) report(key, 'keep one of jwks_url and jwks_file');
+    if (table.minio !== true && (table.role_policies ?? table.userinfo ?? table.redirect_uri) !== undefined)
+      report(key, 'role_policies, userinfo and redirect_uri need minio = true');
+    if (
+      table.minio === true &&
+      (table.client_id === undefined || table.rules.length + countGiven(table.groups_claim) > 0)
+    )
+      report(key, 'minio = true needs client_id, and goes with neither rules nor groups_claim');
     const hasMapping = table.rules.length + countGiven(table.policy_claim, table.groups_claim) > 0;
     if (hasMapping && table.client_id === undefined && table.audiences.length === 0)
       report(key, 'no token would be accepted; give client_id or audiences');

@@ -69,19 +69,40 @@ const login = {
   client_key_file: text.optional().describe('File with that key'),
 };
 
+const webhook = {
+  url: z
+    .url({ protocol: /^https?$/, error: 'expected an http or https URL' })
+    .describe('Where events are posted'),
+  authorization: text.optional().describe('Value of the Authorization header'),
+  ca_file: text
+    .optional()
+    .describe('CA of the server, or a folder `CAs` that adds to the default: those of Node.js'),
+  client_cert_file: text.optional().describe('File with a certificate that s3d shows to the server'),
+  client_key_file: text.optional().describe('File with its key'),
+};
+
+/** Schema of one table of `[[audit_webhooks]]`. */
+export const auditWebhookSchema = z.strictObject({
+  name: text.describe('Name in the log and in metrics'),
+  ...webhook,
+  url: webhook.url.describe('Where entries are posted'),
+  batch_size: z.int().min(1).default(1).describe('Most entries in one request, each on a line'),
+  queue_size: z.int().min(1).default(100_000).describe('Most entries that wait in memory, within 32 MiB'),
+});
+
 const anyDestination = z.discriminatedUnion('type', [
-  z.strictObject({
-    ...kind('webhook'),
-    url: z
-      .url({ protocol: /^https?$/, error: 'expected an http or https URL' })
-      .describe('Where events are posted'),
-    authorization: text.optional().describe('Value of the Authorization header'),
-  }),
+  z.strictObject({ ...kind('webhook'), ...webhook }),
   z.strictObject({
     ...kind('nats'),
     servers: z.array(text).min(1).describe('Servers, as `nats://HOST:PORT` or `tls://HOST:PORT`'),
     subject: text.describe('Subject of the messages'),
     token: text.optional().describe('Token for the servers'),
+    username: login.username,
+    password: login.password,
+    jetstream: z
+      .boolean()
+      .optional()
+      .describe('With `false`, no stream must store the events, so they can get lost'),
   }),
   z.strictObject({
     ...kind('kafka'),

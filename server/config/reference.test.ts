@@ -82,6 +82,7 @@ const tableNotes: Readonly<Record<string, string>> = {
   auth: 'Access keys. More [users and keys](../use/access.md#users-and-keys) can be made while s3d runs.',
   'auth.policy':
     'What the key may do, usually written as `policy = [{ bucket = "photos", actions = ["s3:GetObject"] }]`. Without a policy, it may do everything in its account.',
+  audit_webhooks: 'Receivers of [an entry for each request](minio-services.md#audit-webhooks).',
   oidc: 'Providers for [the company login and for Kubernetes](../use/sign-in.md). Files are read again when they are needed, so they can be replaced while s3d runs. A gateway or shard node does not start without a variable that the config names.',
   'oidc.rules': 'A person gets the rights of all rules that match.',
   ldap: 'The directory for [sign-in by LDAP](../use/sign-in.md#ldap).',

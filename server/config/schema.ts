@@ -4,7 +4,7 @@ import { compressionAlgorithms } from '../../backend/content/compression/rules.t
 import { discoverySchema } from './discovery.ts';
 import { ldapSchema, oidcSchema } from './identity.ts';
 import { bindSchema, proxySchema, tlsSchema } from './network.ts';
-import { destinationSchema } from './notifications.ts';
+import { auditWebhookSchema, destinationSchema } from './notifications.ts';
 import { isArchiveTarget } from './archive.ts';
 import { backupSchema } from './backup.ts';
 import { tracingSchema } from './tracing.ts';
@@ -178,6 +178,9 @@ export const configSchema = z.strictObject({
         .boolean()
         .default(false)
         .describe('With `tls = false`, use no TLS beyond loopback either'),
+      session_duration: durationFrom('1m', '12h')
+        .optional()
+        .describe('How long a login to the console lasts. Default: 12h'),
       relay_port: port.optional().describe('Port on which other gateways ask this one, always with TLS'),
       metrics_token_file: z.string().default('').describe('File with the bearer token for `/metrics`'),
       hosts: z
@@ -198,6 +201,9 @@ export const configSchema = z.strictObject({
     .strictObject({
       api: z.boolean().default(false).describe("Serve MinIO's admin API, events and metrics on the S3 port"),
       public_metrics: z.boolean().default(false).describe('Serve those metrics without a token'),
+      sts_duration: durationFrom('15m', '365d')
+        .optional()
+        .describe('Longer sessions of the `AssumeRole` actions are cut to this'),
       cors_origins: z
         .array(z.string().regex(/^[^*?\s]*(?:\*[^*?\s]*)?$/, "expected an origin with at most one '*'"))
         .max(100)
@@ -444,6 +450,7 @@ export const configSchema = z.strictObject({
       }),
     )
     .default([]),
+  audit_webhooks: z.array(auditWebhookSchema).max(8).default([]),
   oidc: oidcSchema,
   ldap: ldapSchema,
 });

@@ -27,7 +27,7 @@ import {
 
 /** @param basePath the folder that relative paths belong to */
 export function openDestination(config: DestinationConfig, basePath: string): Destination {
-  if (config.type === 'webhook') return webhookDestination(config);
+  if (config.type === 'webhook') return webhookDestination(config, basePath);
   if (config.type === 'nats') return new NatsDestination(config);
   return new BrokerDestination({
     name: config.name,

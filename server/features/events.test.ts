@@ -8,7 +8,10 @@ test('health warns of a destination for which events have waited five minutes', 
   const key = queueKey('broker', { atMs: 1000, unique: new Uint8Array(8) });
   await queuedEvents.withKey(key).write(state, { body: '{}' });
   const warningsAt = (nowMs: number, names: string[]) => {
-    const settings = { current: { notifications: names.map((name) => ({ name })) } };
+    const settings = {
+      current: { minio: { api: true }, notifications: names.map((name) => ({ name })) },
+      onChange: () => undefined,
+    };
     return events.warnings!({ context: { settings }, engine: { state, clock: () => nowMs } } as never)();
   };
   expect(await warningsAt(300_000, ['hook', 'broker'])).toEqual([]);

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { Counter, Gauge, type Registry } from 'prom-client';
-import { unread } from '../../admin/cluster/verdict.ts';
+import { unread, type Problem } from '../../admin/cluster/verdict.ts';
 import type { EnginePorts } from '../../backend/engine/engine.ts';
 import { DeliveryWorker } from '../../backend/notifications/delivery_worker.ts';
 import type { QueueObservation } from '../../backend/notifications/destination_queue.ts';
@@ -17,6 +17,11 @@ import { sharedReading } from '../metrics/reading.ts';
 import { openDestination } from './event_destinations.ts';
 import { healthReading, type Feature } from './feature.ts';
 import { FollowingDelivery } from './following_delivery.ts';
+import { idleRuleWarnings } from './event_rules.ts';
+import type { ProcessContext } from '../process/context.ts';
+import type { EventReporter } from '../../backend/object_changes.ts';
+import { tryBatch } from '../../backend/state/state_rows.ts';
+import { formatAddress } from '../../base/http/address.ts';
 
 const lateMs = 5 * 60_000;
 
@@ -30,17 +35,14 @@ export const events: Feature<FollowingDelivery> = {
       );
     }
   },
-  observer: ({ state, logger, clock }, { context: { settings } }) =>
-    eventObserver({
-      state,
-      clock,
-      region: settings.fromFile.region,
-      source: settings.fromFile.events.source,
-      hasDestination: (name) => hasDestination(name, { settings, state }),
-      randomBytes,
-      logger,
-    }),
-  worker: (engine, { context: { config, settings, logger }, registry, jobs, holder }) => {
+  observer: (ports, { context }) => observerOf(ports, context),
+  worker: (engine, { context, registry, jobs, holder }) => {
+    const { config, settings, logger } = context;
+    const rowsOf = observerOf(engine, context);
+    const reportEvent: EventReporter = async (event) => {
+      const { operations } = await rowsOf(event);
+      if (operations.length > 0) await tryBatch(engine.state, { conditions: [], operations });
+    };
     // The metrics exist only once there is a destination.
     let observe: ReturnType<typeof queueMetrics> | undefined;
     const open = (destinations: Config['notifications']): DeliveryWorker =>
@@ -52,21 +54,46 @@ export const events: Feature<FollowingDelivery> = {
         retentionMs: config.events.retention,
         observe: (observe ??= queueMetrics(registry)),
       });
-    return new FollowingDelivery({ settings, jobs, logger, open });
+    return Object.assign(new FollowingDelivery({ settings, jobs, logger, open }), { reportEvent });
   },
   warnings: ({ context: { settings }, engine }) => {
     const names = (): string[] => settings.current.notifications.map(({ name }) => name);
     const read = sharedReading(() => oldestEventMs(engine.state, names()), healthReading);
-    return async () => {
+    const ofQueue = async (): Promise<Problem[]> => {
       const oldestMs = names().length === 0 ? Infinity : await read();
       if (oldestMs === undefined) return [unread('the queue of events')];
       const waitedMs = engine.clock() - oldestMs;
       const warning = `events have waited ${readableDuration(waitedMs / 1000)} for a destination; the log says why`;
       return waitedMs > lateMs ? [warning] : [];
     };
+    const ofRules = idleRuleWarnings(engine, notificationTypes(settings));
+    return async () => {
+      const { api, disks } = settings.current.minio;
+      const mayHaveRules = api || disks.length > 0 || settings.dialect.minioEventRules || names().length > 0;
+      return (await Promise.all([ofQueue(), mayHaveRules ? ofRules() : []])).flat();
+    };
   },
   start: ({ context }) => ({ eventTargets: () => context.settings.current.notifications }),
 };
+
+function observerOf(
+  { state, logger, clock }: EnginePorts,
+  { settings, identity }: ProcessContext,
+): ReturnType<typeof eventObserver> {
+  const config = settings.fromFile;
+  return eventObserver({
+    ...{ state, clock, randomBytes, logger },
+    region: config.region,
+    source: config.events.source,
+    site: {
+      region: config.any_region ? '' : config.region,
+      deploymentId: identity.clusterId,
+      endpoint: config.proxy.s3_url ?? `${config.tls ? 'https' : 'http'}://${formatAddress(config)}`,
+    },
+    types: notificationTypes(settings),
+    hasDestination: (name) => hasDestination(name, { settings, state }),
+  });
+}
 
 /** A bucket can name a new destination before this gateway has heard of it, and its events must not be lost. */
 async function hasDestination(

@@ -1,4 +1,5 @@
 import type { EngineWorker } from '../../backend/engine/engine.ts';
+import { auditWebhooks } from './audit_webhooks.ts';
 import { backups } from './backups.ts';
 import { damage } from './damage.ts';
 import { declaredState } from './declared_state.ts';
@@ -34,4 +35,5 @@ export const features: readonly Feature<EngineWorker | undefined>[] = [
   declaredState,
   dialect,
   minioApi,
+  auditWebhooks,
 ];

@@ -8,6 +8,15 @@ import { remoteControl } from './remotes.ts';
 /** Imports MinIO's users, and answers its admin API, which is loaded for the first call. */
 export const minioApi: Feature = {
   routes: (admin, { context }) => minioUserRoutes(admin, context.config.minio.api),
+  ownHealth: ({ context: { config, settings } }) => ({
+    obstacles: () => [],
+    warnings: () =>
+      [...config.oidc, config.ldap].some((table) => table?.minio === true) && !settings.dialect.policyMeaning
+        ? [
+            "people sign in by MinIO's settings, but policies have the meaning of AWS, so a Deny can miss them; see 's3d admin dialect'",
+          ]
+        : [],
+  }),
   mounts: (admin, gateway) => {
     const { config, roles, clock } = gateway.context;
     const { credentials, loginThrottle } = gateway.identities;

@@ -79,6 +79,11 @@ export async function moveInAtStart(
   const work = {
     ...{ ...ports, users, logger, source: remotes.disks, state: engine.state, rootUser: root.access_key_id },
     caller: configCaller(ports.s3, { accountId: root.account_id, displayName: root.name }),
+    carried: [
+      ...(config.oidc.some(({ minio }) => minio === true) ? ['identity_openid'] : []),
+      ...(config.ldap?.minio === true ? ['identity_ldap'] : []),
+      ...(config.audit_webhooks.length > 0 ? ['audit_webhook'] : []),
+    ],
     signIn: signInFacts(settings),
     withAdmin: config.minio.api,
     // A store with such a root key is open anyway, as those for development are.

@@ -29,6 +29,7 @@ export function signInFacts(settings: { readonly current: Config; readonly diale
   return {
     dialect: settings.dialect,
     trustsProxies: proxy.trusted.length > 0,
+    ...(ldap?.minio === true && { hasMinioDirectory: true }),
     providers: [...oidc.map(({ name }) => name), ...(ldap === undefined ? [] : ['ldap'])],
     claims: oidc
       .flatMap((table) => ['sub', 'iss', 'aud', ...table.context_claims])

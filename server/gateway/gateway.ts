@@ -219,7 +219,13 @@ export async function startGateway(
     loginThrottle: identities.loginThrottle,
     onFailedLogin: adminLoginMetric(registry),
     console: {
-      sessions: new Sessions({ clusterSecret: identity.secret, credentials, state, clock }),
+      sessions: new Sessions({
+        clusterSecret: identity.secret,
+        credentials,
+        state,
+        clock,
+        lifetimeMs: config.admin.session_duration,
+      }),
       credentials,
       directory,
       passwords: identities.passwords,

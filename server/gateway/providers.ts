@@ -15,7 +15,7 @@ import type { ProcessContext } from '../process/context.ts';
  */
 export function openProviders(
   { settings, logger, clock }: Pick<ProcessContext, 'settings' | 'logger' | 'clock'>,
-  users: Pick<ProvidersOptions, 'directory' | 'onSignIn' | 'forToken'>,
+  users: Pick<ProvidersOptions, 'directory' | 'onSignIn' | 'forToken' | 'storeBuiltIn'>,
 ): Providers {
   const optionsOf = (config: Config): Pick<ProvidersOptions, 'oidc' | 'ldap'> => ({
     oidc: config.oidc.map((table) => oidcOptions(config, table)),
@@ -48,6 +48,7 @@ export async function warnOfUnreadableFiles({
       const path = resolve(config.base_path, file);
       await readFile(path).catch((error: unknown) => {
         const { code } = error as NodeJS.ErrnoException;
+        if (key === 'ca_file' && path.endsWith('/CAs') && code === 'EISDIR') return;
         logger.warn(
           { provider: table.name, path },
           `provider '${table.name}': ${key} ${path} can't be read (${code}), so its logins fail; relative paths start at base_path`,
@@ -82,6 +83,14 @@ export function oidcOptions(config: Config, table: Config['oidc'][number]): Oidc
     reach: table.allow_http ? 'any' : 'secure',
     caFile: pathOf(config, table.ca_file),
     bearerToken: secretOf(config, { file: table.token_file }),
+    minio:
+      table.minio === true
+        ? {
+            rolePolicies: table.role_policies,
+            usesUserinfo: table.userinfo === true,
+            redirectUri: table.redirect_uri,
+          }
+        : undefined,
     jwksUrl: table.jwks_url,
     jwksFile: pathOf(config, table.jwks_file),
   };
@@ -95,6 +104,8 @@ export function ldapOptions(config: Config, table: NonNullable<Config['ldap']>):
     label: table.label,
     accountId: table.account_id,
     caFile: pathOf(config, table.ca_file),
+    isMinio: table.minio,
+    skipsVerification: table.tls_skip_verify,
     startTls: table.start_tls,
     lookup: dn === undefined || password === undefined ? undefined : { dn, password },
     userBase: table.user_base,

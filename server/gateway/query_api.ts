@@ -6,7 +6,7 @@ import type { Providers } from '../../iam/providers/providers.ts';
 import { queryProtocol } from '../../iam/query/protocol.ts';
 import { stsActions } from '../../iam/sts/actions.ts';
 import { assumeRoleWithLdapIdentity } from '../../iam/sts/ldap_identity.ts';
-import { assumeRoleWithWebIdentity } from '../../iam/sts/web_identity.ts';
+import { assumeRoleWithClientGrants, assumeRoleWithWebIdentity } from '../../iam/sts/web_identity.ts';
 import { accessExplainer } from '../../s3/access/explain.ts';
 import type { ProcessContext } from '../process/context.ts';
 import type { Identities } from '../features/identities.ts';
@@ -30,6 +30,7 @@ export function openQueryApi(
     sts: {
       ...stsActions(identities),
       AssumeRoleWithWebIdentity: { unsigned: (call) => assumeRoleWithWebIdentity(call, identities) },
+      AssumeRoleWithClientGrants: { unsigned: (call) => assumeRoleWithClientGrants(call, identities) },
       AssumeRoleWithLDAPIdentity: { unsigned: (call) => assumeRoleWithLdapIdentity(call, identities, ldap) },
     },
     iam: iamActions({ directory, passwords, checkGuess, explain }),

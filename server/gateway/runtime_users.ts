@@ -7,6 +7,7 @@ import { UserCredentials } from '../../iam/credentials/user_credentials.ts';
 import { refreshLastingKeys } from '../../iam/login/lasting_keys.ts';
 import { guessChecker } from '../../iam/login/password_guesses.ts';
 import { Passwords } from '../../iam/login/passwords.ts';
+import { storeBuiltIn } from '../../iam/minio/built_in.ts';
 import type { Providers } from '../../iam/providers/providers.ts';
 import type { EntityChange } from '../../iam/store/audit.ts';
 import { changeWarnings } from '../../iam/store/documents.ts';
@@ -57,6 +58,10 @@ export function openUsers(context: ProcessContext, state: GlobalState): Identiti
   });
   const providers: Providers = openProviders(context, {
     directory,
+    storeBuiltIn: (policy) =>
+      directory.change({ principal: 'the config', action: 'sign in' }, (change) =>
+        storeBuiltIn(change, policy),
+      ),
     forToken: identityShortener(context, state),
     onSignIn: (external, accountId, login) =>
       refreshLastingKeys(directory, { accountId, identity: external }, login),
@@ -86,7 +91,7 @@ export function openUsers(context: ProcessContext, state: GlobalState): Identiti
     passwords,
     loginThrottle,
     checkGuess: guessChecker({ passwords, throttle: loginThrottle }),
-    sessions: new Sessions({ tokens, clock, logger }),
+    sessions: new Sessions({ tokens, clock, logger, maxAssumedMs: config.minio.sts_duration }),
   };
 }
 

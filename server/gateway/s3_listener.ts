@@ -128,6 +128,7 @@ export function openS3App(
       const { requests: level, rules, body_size: bodyBytes } = context.settings.current.logging;
       return { level, rules, bodyBytes };
     },
+    reportEvent: backend.reportEvent,
     notifications: notificationTypes(context.settings),
     customerKeysOverHttp: config.encryption.customer_keys_over_http,
   });

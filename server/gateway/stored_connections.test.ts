@@ -178,7 +178,7 @@ test("a gateway that hasn't heard of a new destination yet queues its events", a
       clock: Date.now,
       randomBytes: (length) => Buffer.alloc(length),
     },
-    { context: { settings: other.settings } } as never,
+    { context: { identity: {}, settings: other.settings } } as never,
   );
   const queued = async (name: string) => {
     const rule = {

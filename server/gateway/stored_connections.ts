@@ -26,7 +26,7 @@ const brokerFormat = 9;
 export function connectionControl(
   stored: StoredSettings,
   settings: Settings,
-  checks: ProviderChecks & { readonly requireFormat: (version: typeof brokerFormat) => Promise<void> },
+  checks: ProviderChecks & { readonly requireFormat: (version: typeof brokerFormat | 10) => Promise<void> },
 ): ConnectionControl {
   return {
     async list() {
@@ -61,6 +61,8 @@ export function connectionControl(
         return { table, config: only(which, withConnection(settings.fromFile, which, table)) };
       });
       if (config.notifications.some(isBroker)) await checks.requireFormat(brokerFormat);
+      if (table['type'] === 'nats' && ['username', 'password', 'jetstream'].some((name) => name in table))
+        await checks.requireFormat(10);
       const { warnings: failures, ...corrected } = await checks.probe(config);
       const warnings = [...failures, ...(await checks.rules(config))];
       if (isStrict && warnings.length > 0) throw new ControlRefusedError('CheckFailed', warnings.join('; '));

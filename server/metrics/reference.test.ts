@@ -7,6 +7,7 @@ import { expiryMetric } from '../certificates/expiry.ts';
 import type { Config } from '../config/config.ts';
 import { contentMetrics } from '../gateway/content.ts';
 import { clusterMetrics, filesystemMetrics } from '../gateway/metrics.ts';
+import { auditMetrics } from '../features/audit_webhooks.ts';
 import { queueMetrics } from '../features/events.ts';
 import { features } from '../features/list.ts';
 import { readThroughMetrics } from '../features/replication.ts';
@@ -43,6 +44,7 @@ const sections: Readonly<Record<string, (registry: Registry) => void>> = {
     accessLogMetrics(registry, { stats: { pendingBytes: 0, delivered: 0, dropped: 0 } });
   },
   'Gateways with `[[notifications]]`': queueMetrics,
+  'Gateways with `[[audit_webhooks]]`': auditMetrics,
   'Filesystem backend': (registry) =>
     filesystemMetrics(registry, { directory: '', refusals: unread, audit: unread }),
   'Distributed backend: the cluster as each gateway sees it': (registry) =>

@@ -3,6 +3,7 @@ import { mkdir, readdir, rm } from 'node:fs/promises';
 import { get } from 'node:https';
 import { join } from 'node:path';
 import { CreateBucketCommand, GetObjectCommand, PutObjectCommand, S3Client } from '@aws-sdk/client-s3';
+import aws4 from 'aws4';
 import { beforeAll, expect, test } from 'vitest';
 import { attemptsUnderFaults } from '../harness/aws_sdk.ts';
 import { ServerHosts } from '../harness/server_hosts.ts';
@@ -120,6 +121,24 @@ test('the console has plain HTTP, and reaches the other hosts through a port wit
     });
   expect(await status('/diagnostics/top?interval_ms=100')).toBe(200);
   expect(await status('/gateways')).toBe(403);
+});
+
+test("MinIO's trace shows the requests of other hosts, which need a valid ticket for that", async () => {
+  const [host, path] = [`${hosts.address(1)}:9000`, '/minio/admin/v3/trace?s3=true'];
+  const headers = aws4.sign({ host, path, service: 's3', region: 'us-east-1' }, keys()).headers as Record<
+    string,
+    string
+  >;
+  const answer = await fetch(`http://${host}${path}`, { headers, signal: AbortSignal.timeout(60_000) });
+  let lines = '';
+  for await (const text of answer.body!.pipeThrough(new TextDecoderStream())) {
+    lines += text;
+    if (lines.includes('s3.GetObject')) break;
+    await expectObjects(3);
+  }
+  expect(lines).toMatch(/"nodename":"host3[^"]*","funcname":"s3.GetObject"/);
+  const wrong = { headers: { 'x-s3d-trace-ticket': 'wrong' } };
+  expect((await fetch(`http://${hosts.address(3)}:10000/diagnostics/trace`, wrong)).status).toBe(401);
 });
 
 test('the first host is killed, comes back empty, and is repaired', async () => {

@@ -1,17 +1,17 @@
 /** Which users and groups have which policies. */
 import { z } from 'zod';
 import { refuseProtectedUser } from '../../../iam/api/escalation.ts';
-import { builtInPolicies, keepPolicy } from '../../../auth/policy/minio/documents.ts';
-import { problemOf } from '../../../iam/minio/plan.ts';
+import { builtInPolicies } from '../../../auth/policy/minio/documents.ts';
+import { storeBuiltIn } from '../../../iam/minio/built_in.ts';
 import type { DirectoryChange } from '../../../iam/store/directory.ts';
 import { nameOf, type Group } from '../../../iam/store/entities.ts';
-import { withVersion } from '../../../iam/store/policy_versions.ts';
 import { invalidArgument, type MinioCall } from '../call.ts';
-import { badRequest } from '../refusals.ts';
+import { badRequest, unsupported } from '../refusals.ts';
 import type { MinioRoute } from '../route.ts';
 import { inTransaction, noSuch, policyNames, Scope, timeOf, unlessEmpty } from './entities.ts';
 import { refuseConfigKey } from './key_owners.ts';
 import { findPolicy, policyArnOf } from './policies.ts';
+import { groupOfDn, isDn } from '../../../iam/minio/directory_groups.ts';
 
 const maxPolicies = 100;
 const association = z.strictObject({
@@ -23,15 +23,17 @@ const attaching = ['AttachUserPolicy', 'AttachGroupPolicy'];
 const detaching = ['DetachUserPolicy', 'DetachGroupPolicy'];
 
 export const attachmentRoutes: readonly MinioRoute[] = [
-  ...(['attach', 'detach'] as const).map((verb): MinioRoute => ({
-    method: 'POST',
-    path: `idp/builtin/policy/${verb}`,
-    action: 'admin:UpdatePolicyAssociation',
-    needs: verb === 'attach' ? attaching : detaching,
-    body: 'sealed',
-    sealsAnswer: true,
-    handle: (call) => associate(call, verb),
-  })),
+  ...(['builtin', 'ldap'] as const).flatMap((provider) =>
+    (['attach', 'detach'] as const).map((verb): MinioRoute => ({
+      method: 'POST',
+      path: `idp/${provider}/policy/${verb}`,
+      action: 'admin:UpdatePolicyAssociation',
+      needs: verb === 'attach' ? attaching : detaching,
+      body: 'sealed',
+      sealsAnswer: true,
+      handle: (call) => associate(call, { verb, isOfDn: provider === 'ldap' }),
+    })),
+  ),
   {
     method: 'PUT',
     path: 'set-user-or-group-policy',
@@ -55,14 +57,17 @@ interface Edit {
   /** `set` also detaches all others. */
   readonly verb: 'attach' | 'detach' | 'set';
   readonly policies: readonly string[];
+  /** Whether the name is a DN of the LDAP server. */
+  readonly isOfDn: boolean;
 }
 
-async function associate(call: MinioCall, verb: 'attach' | 'detach'): Promise<object> {
+async function associate(call: MinioCall, { verb, isOfDn }: Pick<Edit, 'verb' | 'isOfDn'>): Promise<object> {
   const { policies, user = '', group = '' } = call.json(association);
   if ((user === '') === (group === '')) throw invalidArgument('Name either a user or a group');
   const changed = await edit(call, {
     kind: user === '' ? 'group' : 'user',
     name: user || group,
+    isOfDn,
     verb,
     policies,
   });
@@ -86,14 +91,29 @@ async function setPolicies(call: MinioCall): Promise<void> {
   if (policies === undefined || policies.length > maxPolicies)
     throw invalidArgument('The parameter policyName is missing or too long');
   const kind = call.query.get('isGroup') === 'true' ? 'group' : 'user';
-  await edit(call, { kind, name: call.parameter('userOrGroup'), verb: 'set', policies });
+  const name = call.parameter('userOrGroup');
+  await edit(call, { kind, name, verb: 'set', policies, isOfDn: hasDirectory(call) && isDn(name) });
+}
+
+function hasDirectory({ options }: MinioCall): boolean {
+  return options.signIn?.().hasMinioDirectory === true;
+}
+
+/** Returns the user or group that holds the policies. */
+function holderOf(call: MinioCall, { kind, name, isOfDn }: Edit): Pick<Edit, 'kind' | 'name'> {
+  if (!isOfDn) return { kind, name };
+  if (!hasDirectory(call)) throw unsupported('This needs MINIO_IDENTITY_LDAP_*, or minio = true in [ldap]');
+  if (!isDn(name)) throw invalidArgument('Give the whole DN');
+  return { kind: 'group', name: groupOfDn(kind, name) };
 }
 
 /** Returns those of the named policies that it has attached or detached. */
-async function edit(call: MinioCall, { kind, name, verb, policies }: Edit): Promise<string[]> {
+async function edit(call: MinioCall, asked: Edit): Promise<string[]> {
+  const { verb, policies, isOfDn } = asked;
+  const { kind, name } = holderOf(call, asked);
   const word = kind === 'user' ? 'User' : 'Group';
   const result = await inTransaction(call, async ({ scope, change, iam }) => {
-    const entity = await scope.find({ kind, name });
+    let entity = await scope.find({ kind, name });
     const held = entity?.attachedPolicies ?? [];
     const arns = new Map<string, string>();
     for (const policy of policies) arns.set(await policyArnOf(scope, policy), policy);
@@ -109,6 +129,10 @@ async function edit(call: MinioCall, { kind, name, verb, policies }: Edit): Prom
       scope.authorize({ kind, name, entity, policyArn }, [`Detach${word}Policy`]);
     if (attached.length + detached.length === 0)
       scope.authorize({ kind, name, entity }, [`Detach${word}Policy`]);
+    if (entity === undefined && isOfDn) {
+      if (attached.length === 0) return [];
+      entity = await change.create({ kind: 'group', accountId: iam.accountId, name }, {});
+    }
     if (entity === undefined) throw noSuch(kind);
     if ('keys' in entity) refuseProtectedUser(iam.credential, { user: entity, action: 'AttachUserPolicy' });
     if ('keys' in entity && verb !== 'detach') refuseConfigKey(call, entity);
@@ -129,11 +153,10 @@ async function requireStored(
   { change, name }: { readonly change: DirectoryChange; readonly name: string },
 ): Promise<void> {
   if ((await findPolicy(scope, name)) !== undefined) return;
-  const builtIn = builtInPolicies.get(name);
-  if (builtIn === undefined) throw noSuch('policy');
-  const { document } = keepPolicy(builtIn, { problemOf });
-  const versions = withVersion(undefined, { document, createdMs: change.nowMs });
-  await change.create({ kind: 'policy', accountId: scope.iam.accountId, name }, versions);
+  if (!builtInPolicies.has(name)) throw noSuch('policy');
+  await storeBuiltIn(change, { accountId: scope.iam.accountId, name });
+  // A policy in another case may have the name.
+  if ((await findPolicy(scope, name)) === undefined) throw noSuch('policy');
 }
 
 /** Without a question, it answers for all policies. */

@@ -28,7 +28,7 @@ export async function updateBucketSettings(
     const changes = Object.entries(request.change(bucket.row)) as [BucketSetting, string | undefined][];
     const texts = new Map(changes);
     await checkEncryptionFormat(context, texts.get('encryption'));
-    if (brokerArn.test(texts.get('notification') ?? '')) await context.requireFormat(9);
+    await checkEventFormat(context, texts.get('notification'));
     if (isPaired(bucket.row) && texts.has('replication') && !texts.has('site')) {
       refuse(
         'InvalidBucketState',
@@ -60,6 +60,12 @@ export async function updateBucketSettings(
       result: undefined,
     };
   });
+}
+
+/** Refuses rules whose events a running gateway of an earlier release would drop. */
+export async function checkEventFormat(context: EngineContext, setting = ''): Promise<void> {
+  if (setting.includes('"isMinio":true')) await context.requireFormat(10);
+  else if (brokerArn.test(setting)) await context.requireFormat(9);
 }
 
 /** Checks that a new configuration can take effect. The remote isn't called, so that rules can change while it is down. */

@@ -58,7 +58,7 @@ export const changeRows = defineRow<WatchedChange>({
     etag: optional(text),
     isUnlisted: optional(boolean),
     origin: optional(
-      mapOf<RequestOrigin>({
+      mapOf<Omit<RequestOrigin, 'userName'>>({
         requestId: text,
         hostId: optional(text),
         principalId: text,

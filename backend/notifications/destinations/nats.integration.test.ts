@@ -69,6 +69,26 @@ describe.skipIf(broker === undefined)('NATS (needs nats-server)', () => {
     await rm(directory, { recursive: true });
   });
 
+  it('reaches plain subscribers without JetStream, and fails while the server is away', async () => {
+    const connection = await connect({ servers: url, token: 's3cret' });
+    const messages = Array.fromAsync(connection.subscribe('plain', { max: 1 }), (one) => one.string());
+    await connection.flush();
+    const destination = new NatsDestination({
+      name: 'queue',
+      servers: [url],
+      subject: 'plain',
+      token: 's3cret',
+      jetstream: false,
+    });
+    const signal = AbortSignal.timeout(30_000);
+    await destination.deliver({ id: '1', body: 'one' }, signal);
+    expect(await messages).toEqual(['one']);
+    await connection.close();
+    await stop();
+    await expect(destination.deliver({ id: '2', body: 'two' }, signal)).rejects.toThrow();
+    await destination.close();
+  }, 60_000);
+
   it('acknowledges what a stream has stored, drops repetitions, and is found again after a restart', async () => {
     const connection = await connect({ servers: url, token: 's3cret' });
     const manager = await jetstreamManager(connection);

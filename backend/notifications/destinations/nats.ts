@@ -4,6 +4,7 @@ import { given } from '../../../base/given.ts';
 import type { JetStreamClient } from '@nats-io/jetstream';
 import type { NatsConnection } from '@nats-io/transport-node';
 import type { Destination, OutgoingEvent } from '../destination.ts';
+import { withTimeout } from '../../../base/async/waiting.ts';
 
 interface NatsOptions {
   readonly name: string;
@@ -15,6 +16,10 @@ interface NatsOptions {
   /** Subject to publish to. A JetStream stream on the broker must store it. */
   readonly subject: string;
   readonly token?: string | undefined;
+  readonly username?: string | undefined;
+  readonly password?: string | undefined;
+  /** With false, an event is delivered once the server has it, even if nobody has subscribed. */
+  readonly jetstream?: boolean | undefined;
 }
 
 const timeoutMs = 5000;
@@ -44,9 +49,19 @@ export class NatsDestination implements Destination {
 
   async deliver(event: OutgoingEvent, signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
-    const { client } = await this.#connected();
+    const { client, connection } = await this.#connected();
     // The event may be under way again by now.
     signal.throwIfAborted();
+    if (this.#options.jetstream === false) {
+      const late = (): never => {
+        throw new Error(`NATS did not answer within ${timeoutMs} ms`);
+      };
+      // The library would buffer each attempt while it has no connection.
+      await withTimeout(connection.rtt(), { ms: timeoutMs, late });
+      connection.publish(this.#options.subject, event.body);
+      await withTimeout(connection.flush(), { ms: timeoutMs, late });
+      return;
+    }
     await client.publish(this.#options.subject, event.body, { msgID: event.id, timeout: timeoutMs });
   }
 
@@ -73,7 +88,7 @@ export class NatsDestination implements Destination {
   }
 
   async #connect(): Promise<Link> {
-    const { servers, token } = this.#options;
+    const { servers, token, username: user, password: pass } = this.#options;
     // The libraries are big, and most gateways deliver nothing.
     const [{ connect }, { jetstream }] = await Promise.all([
       import('@nats-io/transport-node'),
@@ -84,7 +99,7 @@ export class NatsDestination implements Destination {
       name: 's3d',
       timeout: timeoutMs,
       maxReconnectAttempts: -1,
-      ...given({ token }),
+      ...given({ token, user, pass }),
       // With this option, the library refuses a server without TLS before it sends the token.
       ...(servers.some((server) => tlsScheme.test(server)) ? { tls: {} } : {}),
     });

@@ -1,4 +1,4 @@
-/** Makes tables of `[[notifications]]` from MinIO's variables for brokers. No message shows a value. */
+/** Makes tables of `[[notifications]]` from MinIO's variables. No message shows a value. */
 import { resolve } from 'node:path';
 import { unescape } from 'node:querystring';
 import { given } from '../../../base/given.ts';
@@ -6,12 +6,39 @@ import { urlHost } from '../../../base/http/address.ts';
 import { isTable } from '../../../base/text/declaration_problems.ts';
 import type { Tables } from '../../../provision/plan/config_tables.ts';
 import { destinationSchema } from '../../../server/config/notifications.ts';
-import { isOff, type Variables } from './variables.ts';
+import { missingNatsPackages } from '../../../backend/notifications/destinations/nats.ts';
+import { nameWithType } from '../../../backend/notifications/minio_rules.ts';
+import { targetsOf, webhookKeys, type Read, type ServiceReading } from './targets.ts';
+import { isOff } from './variables.ts';
 
-/** Returns a variable of one target, by the part of its name after the kind. */
-type Read = (name: string) => string | undefined;
+/** Of destinations with one name, the first keeps it. Its queue goes by that name, so new kinds belong at the end. */
+const order = ['AMQP', 'KAFKA', 'MQTT', 'POSTGRES', 'REDIS', 'NATS', 'WEBHOOK'] as const;
 
-const kinds: Readonly<Record<string, (read: Read) => Tables>> = {
+const kinds: Readonly<
+  Record<(typeof order)[number], (read: Read, authorities: string | undefined) => Tables>
+> = {
+  WEBHOOK: (read, authorities) => {
+    const token = read('AUTH_TOKEN')?.trim();
+    const authorization = token === undefined || /\s/.test(token) ? token : `Bearer ${token}`;
+    return { type: 'webhook', ...webhookKeys(read, { authorization, authorities }) };
+  },
+  NATS: (read) => {
+    const isOn = (name: string): boolean => !isOff(read(name) ?? 'off');
+    const hasFiles =
+      (read('CERT_AUTHORITY') ?? read('CLIENT_CERT') ?? read('USER_CREDENTIALS')) !== undefined;
+    return {
+      // The destination has neither NATS Streaming nor these files, and must not connect without them.
+      type: isOn('STREAMING') || hasFiles || missingNatsPackages().length > 0 ? undefined : 'nats',
+      servers: read('ADDRESS')
+        ?.split(',')
+        .map((server) => `${isOn('TLS') ? 'tls' : 'nats'}://${server}`),
+      subject: read('SUBJECT'),
+      token: read('TOKEN'),
+      username: read('USERNAME'),
+      password: read('PASSWORD'),
+      jetstream: isOn('JETSTREAM'),
+    };
+  },
   KAFKA: (read) => {
     const isOn = (name: string): boolean => !isOff(read(name) ?? 'off');
     const path = (name: string): string | undefined => read(name) && resolve(read(name) ?? '');
@@ -64,32 +91,31 @@ const kinds: Readonly<Record<string, (read: Read) => Tables>> = {
 };
 
 /**
- * Returns the extra config with the brokers that variables turn on. One that s3d can't use gets a notice, and doesn't stop
+ * Returns the extra config with the destinations that variables turn on. One that s3d can't use gets a notice, and doesn't stop
  * the start.
  */
-export function withBrokers(
-  extra: Tables,
-  { variables, notices }: { readonly variables: Variables; readonly notices: string[] },
-): Tables {
+export function withDestinations(extra: Tables, { variables, notices, authorities }: ServiceReading): Tables {
   const { notifications = [] } = extra;
   if (!Array.isArray(notifications)) return extra;
   const tables: unknown[] = notifications.slice();
-  const switches = variables.unread.toSorted((a, b) => (a.name < b.name ? -1 : 1));
-  for (const { name: variable, value } of switches) {
-    const [, kind = '', suffix = ''] = /^MINIO_NOTIFY_([A-Z]+)_ENABLE(_.+)?$/.exec(variable) ?? [];
-    const tableOf = kinds[kind];
-    if (tableOf === undefined || isOff(value)) continue;
-    const read: Read = (name) => variables.get(`NOTIFY_${kind}_${name}${suffix}`)?.value;
-    read('ENABLE');
-    // `_` is MinIO's name for a target without one.
-    const table = given({ name: suffix.slice(1) || '_', ...tableOf(read) });
-    const problems =
-      destinationSchema.safeParse(table).error?.issues.map(({ path }) => String(path[0])) ?? [];
-    if (tables.some((other) => isTable(other) && other['name'] === table.name))
-      notices.push(`${variable} has no effect: another destination of events has the same name`);
-    else if (problems.length > 0)
-      notices.push(`${variable} has no effect: s3d can't use this destination's ${problems.join(', ')}`);
-    else tables.push(table);
+  const find = (name: string): Tables | undefined =>
+    tables.filter(isTable).find((one) => one['name'] === name);
+  for (const kind of order) {
+    for (const target of targetsOf(variables, { subsystem: `NOTIFY_${kind}`, key: 'ENABLE' })) {
+      if (isOff(target.read('ENABLE') ?? 'off')) continue;
+      const keys = given(kinds[kind](target.read, authorities));
+      const type = String(keys['type']);
+      const name =
+        (find(target.name)?.['type'] ?? type) === type ? target.name : nameWithType({ ...target, type });
+      const problems =
+        destinationSchema.safeParse({ name, ...keys }).error?.issues.map(({ path }) => String(path[0])) ?? [];
+      const variable = target.variable('ENABLE');
+      if (find(name) !== undefined)
+        notices.push(`${variable} has no effect: another destination of events has the same name`);
+      else if (problems.length > 0)
+        notices.push(`${variable} has no effect: s3d can't use this destination's ${problems.join(', ')}`);
+      else tables.push({ name, ...keys });
+    }
   }
   return tables.length === 0 ? extra : { ...extra, notifications: tables };
 }

@@ -23,6 +23,14 @@ const rules: readonly Rule[] = [
     instead: extra('[encryption] key_file with keys in Vault, or key_command'),
     protects: always,
   },
+  {
+    name: /^IDENTITY_OPENID_(?:CONFIG_URL|CLIENT_|CLAIM_|ROLE_POLICY|DISPLAY_|SCOPES|REDIRECT_|VENDOR|KEYCLOAK_|ENABLE|COMMENT)/,
+    instead: 'its provider is off or has no CONFIG_URL, or s3d needs no such setting',
+  },
+  {
+    name: /^IDENTITY_LDAP_(?:SERVER_|SRV_|LOOKUP_|USER_DN_|GROUP_SEARCH_|TLS_|ENABLE|COMMENT)/,
+    instead: 'LDAP is off or has no SERVER_ADDR, or s3d needs no such setting',
+  },
   { name: /^IDENTITY_OPENID_/, instead: extra('[[oidc]]'), protects: always },
   { name: /^IDENTITY_LDAP_/, instead: extra('[ldap]'), protects: always },
   { name: /^IDENTITY_/, instead: extra('only [[oidc]] and [ldap] for logins'), protects: always },
@@ -32,8 +40,16 @@ const rules: readonly Rule[] = [
     protects: always,
   },
   {
+    name: /^AUDIT_WEBHOOK_QUEUE_DIR/,
+    instead: 'entries wait in memory, so a crash loses those that are not sent',
+  },
+  {
+    name: /^AUDIT_WEBHOOK_/,
+    instead: 'its webhook is off or has no ENDPOINT, or s3d has no such setting for it',
+  },
+  {
     name: /^AUDIT_/,
-    instead: 's3d logs each request to its standard output, and has access logs for buckets',
+    instead: 's3d has MINIO_AUDIT_WEBHOOK_*, and logs each request to its standard output',
     protects: always,
   },
   { name: /^ETCD_/, instead: 's3d keeps users and buckets in its own database', protects: always },
@@ -42,9 +58,8 @@ const rules: readonly Rule[] = [
   { name: /^CONFIG$/, instead: 'give the folders and addresses on the command line', protects: always },
   { name: /^INTERFACE$/, instead: 'give the address of that interface with --address', protects: always },
   { name: /^WORM$/, instead: 's3d has object lock for each bucket', protects: (value) => !isOff(value) },
-  { name: /^STS_DURATION$/, instead: "s3d has each role's MaxSessionDuration", protects: always },
   {
-    name: /^NOTIFY_(?:KAFKA|AMQP|MQTT|REDIS|POSTGRES)_/,
+    name: /^NOTIFY_(?:KAFKA|AMQP|MQTT|REDIS|POSTGRES|NATS|WEBHOOK)_/,
     instead: 'its destination is off, or s3d has no such setting for it',
   },
   { name: /^NOTIFY_/, instead: `no events are sent there; ${extra('[[notifications]]')}` },
@@ -53,6 +68,10 @@ const rules: readonly Rule[] = [
   { name: /^PROMETHEUS_/, instead: "s3d's console keeps its own history of metrics" },
   { name: /^SERVER_URL$/, instead: extra('[proxy] s3_url') },
   { name: /^BROWSER_REDIRECT_URL$/, instead: extra('[admin] hosts') },
+  {
+    name: /^API_OBJECT_MAX_VERSIONS$/,
+    instead: 'a key can have any number of versions; a quota or a lifecycle rule limits them',
+  },
   { name: /^BROWSER_/, instead: "s3d's console has no such setting" },
   { name: /^(?:SCANNER|CRAWLER)_/, instead: "s3d has [scrub], which 's3d admin config set' changes" },
   { name: /^HEAL_/, instead: "s3d has [repair], which 's3d admin config set' changes" },

@@ -8,6 +8,7 @@ import { renewCertificates } from '../../../provision/volumes/renewal.ts';
 import { RunFolder } from '../../../provision/volumes/run_folder.ts';
 import { processMark, runNames } from '../../../provision/volumes/running.ts';
 import { confineTempFolder, prepareStore, writeDisks } from '../../../provision/volumes/start.ts';
+import { minioFileName } from '../../../provision/volumes/secrets.ts';
 import { stateFiles } from '../../../provision/volumes/state_files.ts';
 import { shellQuote } from '../../../server/config/command_line.ts';
 import { parseFlags } from '../../../server/config/flags.ts';
@@ -33,7 +34,7 @@ export async function server(call: Call): Promise<number> {
     for (const notice of settings.notices) say(`warning: ${notice}`);
     const store = await prepareStore(settings, { say });
     try {
-      return await run(call, { manager, settings, store });
+      return await run(call, { manager, settings: withStored(call, { settings, store }), store });
     } finally {
       await store.lock.release();
     }
@@ -47,6 +48,19 @@ export async function server(call: Call): Promise<number> {
 interface Start {
   readonly settings: ServerSettings;
   readonly store: PreparedStore;
+}
+
+/** Adds the settings that the store has kept of MinIO's config. */
+function withStored(call: Call, { settings, store }: Start): ServerSettings {
+  const text = store.secrets.files[minioFileName];
+  if (text === undefined) return settings;
+  const stored = JSON.parse(text) as Record<string, string>;
+  say(
+    `unless they are set, these variables have the values of MinIO's stored config: ${Object.keys(stored).join(', ')}`,
+  );
+  const whole = readSettings(call, stored);
+  for (const notice of whole.notices) if (!settings.notices.includes(notice)) say(`warning: ${notice}`);
+  return whole;
 }
 
 async function run(

@@ -76,10 +76,16 @@ test.each<[Values, string]>([
   [{ MINIO_KMS_KES_ENDPOINT: 'hush' }, 'key_command'],
   [{ MINIO_KMS_SECRET_KEY: 'hush' }, 'NAME:KEY'],
   [{ MINIO_KMS_AUTO_ENCRYPTION: 'on' }, 'there is no key'],
-  [{ MINIO_IDENTITY_OPENID_CONFIG_URL_A: 'hush', MINIO_IDENTITY_OPENID_ENABLE: 'off' }, '[[oidc]]'],
-  [{ MINIO_IDENTITY_LDAP_SERVER_ADDR: 'hush' }, '[ldap]'],
+  [
+    { MINIO_IDENTITY_OPENID_CONFIG_URL_A: 'hush', MINIO_IDENTITY_OPENID_ENABLE: 'off' },
+    'issuer, client_id is missing or wrong',
+  ],
+  [{ MINIO_IDENTITY_OPENID_JWKS_URL: 'hush' }, 'less safe'],
+  [{ MINIO_IDENTITY_LDAP_STS_EXPIRY: 'hush' }, 'less safe'],
+  [{ MINIO_IDENTITY_LDAP_SERVER_ADDR: 'hush' }, 'user_base, user_filter'],
   [{ MINIO_POLICY_PLUGIN_URL: 'hush' }, 'own policies'],
-  [{ MINIO_AUDIT_WEBHOOK_ENDPOINT: 'hush' }, 'less safe'],
+  [{ MINIO_AUDIT_WEBHOOK_ENABLE: 'on', MINIO_AUDIT_WEBHOOK_ENDPOINT: 'hush' }, 'url is missing'],
+  [{ MINIO_AUDIT_KAFKA_BROKERS: 'hush' }, 'less safe'],
   [{ MINIO_API_ROOT_ACCESS: 'off' }, 'less safe'],
   [{ MINIO_SCHEME: 'https' }, 'no certificate'],
   [{ MINIO_DOMAIN: 'a.test,b.test' }, 'one domain'],
@@ -105,7 +111,6 @@ test('other variables are named, but for those of Kubernetes', () => {
   });
   expect(notices.map((line) => /^MINIO_(\w+) has no effect/.exec(line)?.[1])).toEqual([
     'API_ROOT_ACCESS',
-    'AUDIT_WEBHOOK_ENABLE_A',
     'AUDIT_WEBHOOK_ENDPOINT_A',
     'NEW',
   ]);
@@ -195,4 +200,37 @@ test('a file of variables does not lead away from a store to empty folders', () 
   mkdirSync(join(folder, 'used/.s3d.sys'), { recursive: true });
   const env = { MINIO_CONFIG_ENV_FILE: file('cr', `# disks\rMINIO_VOLUMES=${folder}/empty\r`) };
   expect(() => read(env, [join(folder, 'used')])).toThrow('used has a store');
+});
+
+test("variables go before MinIO's stored config, and destinations of two types can share a name", () => {
+  const stored = {
+    MINIO_API_CORS_ALLOW_ORIGIN: 'https://a.test',
+    MINIO_IDENTITY_LDAP_SERVER_ADDR: 'a.test',
+    MINIO_NOTIFY_WEBHOOK_ENABLE_1: 'on',
+    MINIO_NOTIFY_WEBHOOK_ENDPOINT_1: 'http://old.test',
+    MINIO_NOTIFY_WEBHOOK_QUEUE_LIMIT_1: '0',
+  };
+  const env = {
+    MINIO_IDENTITY_LDAP_ENABLE: 'off',
+    MINIO_NOTIFY_WEBHOOK_ENDPOINT_1: 'http://u:p@new.test/x',
+    MINIO_NOTIFY_NATS_ENABLE_1: 'on',
+    MINIO_NOTIFY_NATS_ADDRESS_1: 'a.test:1',
+    MINIO_NOTIFY_NATS_SUBJECT_1: 's',
+  };
+  const { extra, ...rest } = readSettings({ args: ['/data'], env, text: () => undefined }, stored);
+  expect(rest).toMatchObject({ corsOrigins: ['https://a.test'], notices: [] });
+  expect(extra).not.toHaveProperty('ldap');
+  expect(extra['notifications']).toEqual([
+    { name: '1', type: 'nats', servers: ['nats://a.test:1'], subject: 's', jetstream: false },
+    { name: '1-webhook', type: 'webhook', url: 'http://new.test/x', authorization: 'Basic dTpw' },
+  ]);
+});
+
+test("the variable can shorten the console's sessions", () => {
+  expect(read({ MINIO_BROWSER_SESSION_DURATION: '1h30m' }).extra['admin']).toMatchObject({
+    session_duration: '5400s',
+  });
+  expect(read({ MINIO_BROWSER_SESSION_DURATION: '365d' }).extra['admin']).not.toHaveProperty(
+    'session_duration',
+  );
 });

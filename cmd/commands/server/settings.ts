@@ -6,6 +6,7 @@ import { parseAddress } from '../../../base/http/address.ts';
 import { refusal } from '../../../provision/plan/lists.ts';
 import { ownFolder } from '../../../provision/plan/store_plan.ts';
 import {
+  findAuthorities,
   findCertificates,
   openKeyWarnings,
   type ClientCertificates,
@@ -19,7 +20,7 @@ import { UsageError } from '../../../server/errors.ts';
 import type { Call } from '../../cli/call.ts';
 import { isNamedMinio } from '../../cli/minio_name.ts';
 import { readExtraConfig } from './extra_config.ts';
-import { withBrokers } from './notify_variables.ts';
+import { withServices } from './service_variables.ts';
 import { otherVariables } from './other_variables.ts';
 import { readPasswords } from './root_key.ts';
 import { withUploadExpiry } from './upload_variables.ts';
@@ -40,10 +41,11 @@ interface Line extends Pick<Call, 'args' | 'env' | 'text'> {
 
 /**
  * Reads flags and variables, and the files that they name. Changes no disk of the store.
+ * @param stored the settings of MinIO's stored config as variables, which count where the real ones are not set
  * @throws UsageError
  */
-export function readSettings(line: Line): ServerSettings {
-  const variables = Variables.of(line.env);
+export function readSettings(line: Line, stored: Readonly<Record<string, string>> = {}): ServerSettings {
+  const variables = Variables.of(line.env).over(stored);
   const notices: string[] = [];
   const setting = (flag: string, variable: string): Given | undefined => {
     const [value, other] = [line.text(flag), variables.get(variable)];
@@ -57,6 +59,7 @@ export function readSettings(line: Line): ServerSettings {
   const ofEnvironment = Variables.withoutFile(line.env);
   const extraFile = variables.get('EXTRA_CONFIG');
   const ofExtraFile = readExtraConfig(extraFile);
+  const certificates = readCertificates(certsDir, { variables, notices, home: line.env['HOME'] });
   const settings = {
     volumes: readVolumes(line.args, { variables, notices }),
     address,
@@ -65,7 +68,7 @@ export function readSettings(line: Line): ServerSettings {
       inPrivate: isNamedMinio(line.env) || line.isOffline === true,
       ofEnvironment,
     }),
-    certificates: readCertificates(certsDir, { variables, notices, home: line.env['HOME'] }),
+    certificates,
     region: variables.get('SITE_REGION', 'REGION', 'REGION_NAME')?.value,
     domain: parseDomain(variables.get('DOMAIN')),
     corsOrigins: parseOrigins(variables.get('API_CORS_ALLOW_ORIGIN')),
@@ -75,10 +78,15 @@ export function readSettings(line: Line): ServerSettings {
     masterKey: readMasterKey(variables),
     accepts: {
       unreadable: variables.isOn('ACCEPT_UNREADABLE'),
+      lostSettings: variables.isOn('ACCEPT_LOST_SETTINGS'),
       noRoom: variables.isOn('ACCEPT_NO_ROOM'),
       missingDisks: variables.isOn('ACCEPT_MISSING_DISKS'),
     },
-    extra: withBrokers(withUploadExpiry(ofExtraFile, variables), { variables, notices }),
+    extra: withServices(withUploadExpiry(ofExtraFile, variables), {
+      variables,
+      notices,
+      authorities: certificates.authorities,
+    }),
     extraFile: extraFile && { ...extraFile, keys: Object.keys(ofExtraFile) },
     allowsSystemDisk: variables.isOn('ALLOW_SYSTEM_DISK'),
     dialect: variables.get('DIALECT')?.value,
@@ -95,7 +103,13 @@ export function readSettings(line: Line): ServerSettings {
     notices.push(
       `${unused.join(', ')} in ${options?.name} has no effect: put $${options?.name} on the command line`,
     );
-  return { ...settings, notices: [...notices, ...otherVariables(variables.unread)] };
+  return {
+    ...settings,
+    notices: [
+      ...notices,
+      ...otherVariables(variables.unread.filter(({ name, value }) => stored[name] !== value)),
+    ],
+  };
 }
 
 interface Reading {
@@ -165,7 +179,11 @@ function readCertificates(
 ): ClientCertificates {
   const folder = named ?? (home === undefined || home === '' ? undefined : join(home, '.minio/certs'));
   const folders = folder === undefined ? [] : findCertificates(resolve(folder), notices);
-  const certificates = { folders, passphrase: variables.secret('CERT_PASSWD')?.value };
+  const certificates = {
+    folders,
+    authorities: folder && findAuthorities(resolve(folder)),
+    passphrase: variables.secret('CERT_PASSWD')?.value,
+  };
   // Bitnami's image has this variable.
   const scheme = variables.get('SCHEME');
   if (scheme?.value === 'https' && folders.length === 0)

@@ -26,7 +26,7 @@ export function withUploadExpiry(tables: Tables, variables: Variables): Tables {
 }
 
 /** Reads a duration as Go writes it, and rounds it up. */
-function secondsOf({ name, value }: Given): number {
+export function secondsOf({ name, value }: Given): number {
   const terms = [...value.matchAll(/(\d{1,12}(?:\.\d{1,9})?)([mun]s|[hms])/gy)];
   if (value !== '0' && terms.map(([term]) => term).join('') !== value)
     throw new UsageError(`${name}: '${value}' is no duration such as 24h or 1h30m`);

@@ -39,6 +39,14 @@ export class Variables {
     return variables;
   }
 
+  /** Returns these variables, with other values for those that are not set. */
+  over(defaults: Environment): Variables {
+    const own = Object.entries(this.#values).filter(([, value = '']) => value !== '');
+    const variables = new Variables({ ...defaults, ...Object.fromEntries(own) });
+    for (const name of this.#read) variables.#read.add(name);
+    return variables;
+  }
+
   /** Takes only the environment. Releases before 0.17.0 overlooked a file whose lines end with CR. */
   static withoutFile(env: Environment): Variables {
     return new Variables(env);

@@ -1,6 +1,6 @@
 import type { WatchedChange } from '../../../backend/change_feed.ts';
 import { eventMatches, isForeignEvent, isKnownEvent } from '../../../backend/notifications/configuration.ts';
-import { minioEventName } from '../../../backend/notifications/minio_event.ts';
+import { minioEventName } from '../../../backend/notifications/minio_rules.ts';
 import { invalidArgument, S3Error } from '../../errors.ts';
 import type { Query } from '../../http/query.ts';
 

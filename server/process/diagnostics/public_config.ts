@@ -25,6 +25,8 @@ const publicKeys: ReadonlySet<string> = new Set(
     'oidc.name oidc.label oidc.issuer oidc.account_id oidc.client_id oidc.client_secret_file oidc.client_secret_env',
     'oidc.scopes oidc.audiences oidc.name_claim oidc.policy_claim oidc.groups_claim oidc.context_claims oidc.ca_file',
     'oidc.token_file oidc.jwks_file oidc.rules.claim oidc.rules.value oidc.rules.policies oidc.rules.groups',
+    'oidc.role_policies oidc.redirect_uri audit_webhooks.name audit_webhooks.ca_file',
+    'audit_webhooks.client_cert_file audit_webhooks.client_key_file',
     'ldap.label ldap.account_id ldap.ca_file ldap.bind_dn ldap.bind_password_file ldap.bind_password_env ldap.user_base',
     'ldap.user_filter ldap.name_attribute ldap.group_base ldap.group_filter ldap.rules.dn ldap.rules.policies ldap.rules.groups',
   ].flatMap((keys) => keys.split(' ')),
@@ -33,7 +35,7 @@ const publicKeys: ReadonlySet<string> = new Set(
 /** Keys with a URL of which scheme, host and port may be shown. User, password, path and query can all be secrets. */
 const urlKeys: ReadonlySet<string> = new Set([
   ...['metadata.url', 'cache.redis_url', 'archive.target', 'tracing.endpoint'],
-  ...['notifications.url', 'notifications.servers', 'oidc.jwks_url', 'ldap.url'],
+  ...['notifications.url', 'notifications.servers', 'oidc.jwks_url', 'ldap.url', 'audit_webhooks.url'],
 ]);
 
 /** The part of a config that may be given to others. */

@@ -4,6 +4,7 @@ import type { LogEntry } from '../../../admin/diagnostics/terms.ts';
 import type { LiveRequests } from '../../../s3/watch/live_requests.ts';
 import { matches, type RequestRecord } from '../../../s3/watch/request_record.ts';
 import { isAtLeast, isIn, parseLine, type LogHistory } from './log_history.ts';
+import { detailsOf } from '../../../s3/watch/request_details.ts';
 
 /** What can be watched in a thread. */
 export interface Watched {
@@ -14,6 +15,7 @@ export interface Watched {
 /** Limits of what waits for a reader. */
 const maxQueuedRequests = 2000;
 const maxQueuedCharacters = 1024 ** 2;
+const maxDetailedCharacters = 8 * 1024 ** 2;
 
 export const nothingCollected: Collected = {
   requests: [],
@@ -46,9 +48,15 @@ export class ThreadFeed {
         ? watched.log.listen((line) => {
             if (isAtLeast(line, topic.level) && isIn(line, topic.part)) this.#addLine(line);
           })
-        : watched.requests.listen((record) => {
-            if (matches(record, topic.filter)) this.#addRequest(record);
+        : watched.requests.listen((record, exchange) => {
+            if (!matches(record, topic.filter)) return;
+            if ('withDetails' in topic) this.#addDetailed({ ...record, details: detailsOf(exchange) });
+            else this.#addRequest(record);
           });
+  }
+
+  get hasRequests(): boolean {
+    return this.#requests.length > 0;
   }
 
   take(): Collected {
@@ -72,6 +80,12 @@ export class ThreadFeed {
   #addRequest(record: RequestRecord): void {
     if (this.#topic.kind === 'groups') this.#groups.count(record, this.#topic.by);
     else if (this.#requests.length < maxQueuedRequests) this.#requests.push(record);
+    else this.#dropped += 1;
+  }
+
+  #addDetailed(record: RequestRecord): void {
+    this.#characters += JSON.stringify(record).length;
+    if (this.#characters <= maxDetailedCharacters) this.#requests.push(record);
     else this.#dropped += 1;
   }
 

@@ -1,14 +1,21 @@
 import type { MessagePort } from 'node:worker_threads';
 import type { Collected, Topic } from '../../../admin/diagnostics/source.ts';
 import { nothingCollected, ThreadFeed, type Watched } from './thread_feed.ts';
+import { Waiters } from '../../../base/async/waiting.ts';
 
 /** Message of the main thread about a feed. The other thread answers each with a `Collected`, in the same order. */
 type Question =
   | { readonly type: 'open'; readonly id: number; readonly topic: Topic }
   | { readonly type: 'take' | 'close'; readonly id: number };
 
-/** Lets the main thread open feeds in this gateway thread. */
-export function answerMainThread(port: MessagePort, watched: Watched): void {
+const handOverMs = 1000;
+
+/**
+ * Lets the main thread open feeds in this gateway thread.
+ * @returns a function that waits until the main thread has taken the last requests, which an audit must not miss
+ */
+export function answerMainThread(port: MessagePort, watched: Watched): () => Promise<void> {
+  const answered = new Waiters();
   const feeds = new Map<number, ThreadFeed>();
   port.on('message', (question: Question) => {
     const feed = feeds.get(question.id);
@@ -18,7 +25,13 @@ export function answerMainThread(port: MessagePort, watched: Watched): void {
       feeds.delete(question.id);
     }
     port.postMessage(question.type === 'take' && feed !== undefined ? feed.take() : nothingCollected);
+    answered.wakeAll();
   });
+  return async () => {
+    const endMs = performance.now() + handOverMs;
+    while (performance.now() < endMs && feeds.values().some((feed) => feed.hasRequests))
+      await answered.wait(endMs - performance.now());
+  };
 }
 
 /**

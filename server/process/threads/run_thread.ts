@@ -42,7 +42,8 @@ export async function runThread<Main extends Functions<Main> = object>(role: Rol
   const reloads = new Reloads(logger);
   const tracer = await openTracer({ config, roles, logger, shutdown });
   const diagnostics = new ProcessDiagnostics({ config, log, tracer });
-  if (diagnosticsPort !== undefined) answerMainThread(diagnosticsPort, diagnostics);
+  if (diagnosticsPort !== undefined)
+    shutdown.add('feeds of a thread', answerMainThread(diagnosticsPort, diagnostics));
   if (memory !== undefined) keepMemoryBudget(memory);
   const context: RoleContext = {
     meters: threadMeters(name, () => main.call('scrape')),
