@@ -16,7 +16,9 @@ const [anyBytes, anyByte] = Buffer.from('*?');
 export function unversionedKeysOf({ settings }: Pick<Bucket, 'settings'>): UnversionedKeys | undefined {
   const text = settings.get('unversioned');
   if (text === undefined || settings.has('object-lock') || settings.has('site')) return undefined;
-  return settings.get('versioning') === 'Enabled' ? parse(text) : undefined;
+  const keys = parse(text);
+  // A migration can suspend versioning and leave this setting. With that state, only `folders` is valid.
+  return settings.get('versioning') === 'Enabled' ? keys : { ...keys, prefixes: [] };
 }
 
 export function isUnversioned(keys: UnversionedKeys | undefined, key: string): boolean {

@@ -17,7 +17,7 @@ const bucket = named('AccountBucket', {
   may_delete: z.boolean(),
   versioning: oneOf(['Off', 'Enabled', 'Suspended'])
     .nullable()
-    .describe('Null, like the next two fields, for a caller without rights in the bucket.'),
+    .describe('Null with excluded prefixes, and like the next two fields without rights in the bucket.'),
   object_lock: z.boolean().nullable(),
   public: z
     .boolean()

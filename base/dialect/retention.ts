@@ -115,6 +115,12 @@ export const retention = {
       s3d: 'It stays',
       reason: 'Its client is still at work',
     },
+    expiryOfVersions: {
+      request: 'GET or HEAD with a version ID, under a lifecycle rule',
+      minio: 'The answer has `x-amz-expiration`',
+      s3d: 'Only answers without a version ID have it',
+      reason: 'The date depends on the newer versions, which each such request would have to read',
+    },
     lifecycleForms: {
       request: 'Lifecycle rules with `AbortIncompleteMultipartUpload`, or with only `DelMarkerExpiration`',
       minio: 'These actions have no effect',

@@ -35,9 +35,9 @@ export function readExclusions(
   const folders =
     configuration.names.includes('ExcludeFolders') &&
     configuration.choice('ExcludeFolders', ['true', 'false']) === 'true';
-  if (prefixes.length === 0 && !(folders && isEnabled)) return undefined;
+  if (prefixes.length === 0 && !folders) return undefined;
   if (
-    !isEnabled ||
+    (!isEnabled && prefixes.length > 0) ||
     prefixes.length > maxPrefixes ||
     prefixes.some((one) => Buffer.byteLength(one) > maxPrefixBytes)
   ) {

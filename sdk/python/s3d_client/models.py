@@ -52,7 +52,7 @@ AccountBucket = TypedDict("AccountBucket", {
     # Prefixes below which the caller may list, read or write objects.
     "places": "list[BucketPlace]",
     "may_delete": bool,
-    # Null, like the next two fields, for a caller without rights in the bucket.
+    # Null with excluded prefixes, and like the next two fields without rights in the bucket.
     "versioning": Literal["Off", "Enabled", "Suspended"] | None,
     "object_lock": bool | None,
     # Whether the bucket's policy, its ACL or the config lets everybody in, and nothing blocks that.

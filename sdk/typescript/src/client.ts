@@ -53,7 +53,7 @@ export interface AccountBucket {
   /** Prefixes below which the caller may list, read or write objects. */
   places: BucketPlace[];
   may_delete: boolean;
-  /** Null, like the next two fields, for a caller without rights in the bucket. */
+  /** Null with excluded prefixes, and like the next two fields without rights in the bucket. */
   versioning: 'Off' | 'Enabled' | 'Suspended' | null;
   object_lock: boolean | null;
   /** Whether the bucket's policy, its ACL or the config lets everybody in, and nothing blocks that. */

@@ -25,6 +25,8 @@ export const retention: Predicates = {
     step.operation === 'DeleteBucket' && phase === 'moving' && s3d === '409 BucketNotEmpty',
   protectedFolders: (difference) =>
     writesLockedFolder(difference) && difference.aspect === 'header:x-amz-version-id',
+  expiryOfVersions: ({ step, aspect, s3d }) =>
+    aspect === 'header:x-amz-expiration' && s3d === '' && 'versionId' in step.query,
   governanceBypass: ({ step, minio, s3d }) =>
     step.operation === 'PutObjectRetention' &&
     'x-amz-bypass-governance-retention' in step.headers &&
