@@ -46,6 +46,8 @@ const requests: Readonly<Record<string, { readonly query?: string; readonly json
   'PUT /rate-limits/{kind}/{name}': { json: { requests_per_second: 1 } },
   'GET /buckets/{bucket}/inspect': { query: '?key=k' },
   'POST /buckets/{bucket}/uploads/clean': { json: { older_than_s: 60 } },
+  'GET /dialect/preview': { query: '?dialect=minio' },
+  'PUT /dialect': { json: { dialect: 'minio' } },
   'PUT /code': { json: { data: 4, parity: 2 } },
   'POST /recovery-key': { json: {} },
   'PUT /config': { json: { 'repair.rate': '20MiB/s' } },
@@ -139,7 +141,7 @@ beforeAll(async () => {
   options = {
     console: gateway.console,
     diagnostics: failing(),
-    view: Object.create(failing(), { invalidate: { value: ignore } }) as never,
+    view: Object.create(failing(), { invalidate: { value: ignore }, dialect: { value: ignore } }) as never,
     control: failing(),
     usages: failing(),
     backend: failing(),

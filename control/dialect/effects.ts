@@ -1,4 +1,5 @@
 /** Finds what a change of the dialect does to the things that a store has. */
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Bucket } from '../../backend/backend.ts';
 import type { EngineContext } from '../../backend/engine/context.ts';
 import { findBucket } from '../../backend/engine/read_bucket.ts';
@@ -14,8 +15,13 @@ import { allDocuments } from '../../iam/store/documents.ts';
 import { decodeAcl, isOwnersAlone, isPublicAcl } from '../../s3/access/acl.ts';
 import { hasAcls } from '../../s3/access/bucket_access.ts';
 import { effectKind, type Effect } from './shapes.ts';
+import { policyChanges } from '../../auth/policy/minio/changes.ts';
+import { staleUploads } from '../../backend/engine/lifecycle/stale_uploads.ts';
+import { isMinioKey } from '../../s3/minio/key_names.ts';
+import { readableBytes } from '../../base/text/byte_sizes.ts';
+import { ownText } from '../../base/files/text_file.ts';
 
-const maxExamples = 20;
+const maxExamples = 50;
 const rowsPerPage = 1000;
 /** After this time, only the first page of each bucket's rows is read. */
 const searchMs = 30_000;
@@ -50,11 +56,13 @@ class Search {
 
   async run(): Promise<Effect[]> {
     const { engine, state } = this.#store;
-    for await (const document of allDocuments(state)) this.#checkPolicy(document);
+    if (this.#to.staleUploads) await this.#findStaleUploads();
+    for await (const document of allDocuments(state))
+      if (document.kind === 'identity') await this.#checkPolicy(document);
     for await (const name of engine.state.listKeys('buckets', new Uint8Array())) {
       const bucket = (await findBucket(engine, ownText(name)))?.row;
       if (bucket === undefined) continue;
-      this.#checkSettings(bucket);
+      await this.#checkSettings(bucket);
       await this.#checkUploads(bucket);
       await this.#checkObjects(bucket);
     }
@@ -62,15 +70,45 @@ class Search {
     return effectKind.options.flatMap((kind) => found.filter((effect) => effect.kind === kind));
   }
 
-  #checkPolicy({ source }: { source: string; kind: 'bucket' | 'identity' | 'trust'; text: string }): void {
-    this.#add(['changes', 'policies that get the meaning of the new dialect'], source);
+  async #findStaleUploads(): Promise<void> {
+    const { engine } = this.#store;
+    const keep = async (): Promise<boolean> => {
+      this.#signal.throwIfAborted();
+      if (engine.monotonicMs() <= this.#endMs) return true;
+      this.#add(['unchecked', 'uploads that may be aborted too'], 'there are too many to look at all');
+      return false;
+    };
+    for await (const { bucket, key, sizeBytes } of staleUploads(engine, keep))
+      this.#add(
+        ['deletes', 'unfinished uploads that will be aborted'],
+        `${bucket}/${key}, ${readableBytes(sizeBytes)}`,
+      );
   }
 
-  #checkSettings(bucket: Bucket): void {
+  async #checkPolicy({
+    source,
+    text,
+    bucket,
+  }: {
+    source: string;
+    text: string;
+    bucket?: string;
+  }): Promise<void> {
+    // Thousands of policies must not keep requests waiting.
+    await nextTurn(undefined, { signal: this.#signal });
+    for (const line of policyChanges(text, { bucket, target: this.#to })) {
+      const kind = (['opens', 'closes'] as const).find((word) => line.startsWith(`${word}: `));
+      const what = { opens: 'rights that policies add', closes: 'rights that policies take away' };
+      if (kind === undefined) this.#add(['changes', 'policies to read again'], `${source}: ${line}`);
+      else this.#add([kind, what[kind]], source + line.slice(kind.length));
+    }
+  }
+
+  async #checkSettings(bucket: Bucket): Promise<void> {
     const { name, settings, owner } = bucket;
     const text = settings.get('policy');
     if (text !== undefined)
-      this.#checkPolicy({ source: `the policy of bucket '${name}'`, kind: 'bucket', text });
+      await this.#checkPolicy({ source: `the policy of bucket '${name}'`, bucket: name, text });
     if (hasAcls(bucket)) this.#checkAcl({ acl: settings.get('acl'), owner }, { things: 'buckets', name });
     if (settings.has('migration'))
       this.#add(['unchecked', 'buckets with objects that a migration may not have copied yet'], name);
@@ -101,9 +139,9 @@ class Search {
   }
 
   #checkKey({ name }: Bucket, key: string): void {
-    if (this.#to.name === 'minio' && key.startsWith('/'))
+    if (this.#to.keyNames && !isMinioKey(key))
       this.#add(
-        ['unreachable', 'objects that stay stored, but whose keys clients can no longer name'],
+        ['changes', 'objects that stay reachable, although new keys like theirs are shortened or refused'],
         `${name}/${key}`,
       );
   }
@@ -117,9 +155,7 @@ class Search {
     if (isOwnersAlone(grants, owner.id)) return;
     const whose = `${things} whose ACL for ${isPublicAcl(grants) ? 'everybody' : 'others than the owner'}`;
     this.#add(
-      this.#to.name === 'minio'
-        ? ['closes', `${whose} stops counting`]
-        : ['opens', `${whose} begins to count`],
+      this.#to.idleAcls ? ['closes', `${whose} stops counting`] : ['opens', `${whose} begins to count`],
       name,
     );
   }

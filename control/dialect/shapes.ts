@@ -3,7 +3,7 @@ import { dialectNames } from '../../base/dialect/dialect.ts';
 import { named, text, type Json } from '../schema.ts';
 
 export const dialectName = z.enum(dialectNames);
-export const effectKind = z.enum(['unreachable', 'deletes', 'opens', 'closes', 'changes', 'unchecked']);
+export const effectKind = z.enum(['deletes', 'opens', 'closes', 'changes', 'unchecked']);
 
 export const effect = named('DialectEffect', {
   kind: effectKind,

@@ -177,7 +177,7 @@ describe('loadConfig', () => {
       'version = "1.0"\n[[auth]]\nacces_key_id = "k"',
       "auth[0].acces_key_id: unknown key; did you mean 'access_key_id'?",
     ],
-    ['version = "1.0"\nzzz = 1', 'zzz: unknown key; the keys here are version, backend, region'],
+    ['version = "1.0"\nzzz = 1', 'zzz: unknown key; the keys here are version, backend, initial_dialect'],
     ['version = "2.0"', 'version: invalid input: expected "1.0"'],
     ['version = "1.0"\nport = "8443"', 'port: invalid input: expected number, received string'],
     ['version = "1.0"\n[gc]\ndelay = "soon"', 'gc.delay: expected a duration such as "1h" or "30s"'],

@@ -194,6 +194,11 @@ describe.each(await readdir(archives))('a store of format version %s', (version)
       expect(found.size).toBe([...known].filter((key) => digestOf(key) !== null).length);
     });
 
+    it('has its dialect', async () => {
+      const dialect = Number(version) < 10 ? 'aws' : 'minio';
+      expect(await store.running.admin('GET', '/dialect')).toMatchObject({ dialect });
+    });
+
     it('takes writes, and is the same after a restart', async () => {
       const { bucket } = store.expected;
       const contents = contentsOf(await observe(store.running));

@@ -331,6 +331,26 @@ async function fillSettings(writer: Writer): Promise<void> {
   );
 }
 
+/** Stores the settings that only the dialect `minio` accepts. */
+export async function fillMinio(writer: Writer): Promise<void> {
+  const bucket = 'of-minio';
+  await writer.bucket(bucket);
+  const statement = {
+    Effect: 'Deny',
+    Principal: { AWS: ['a*'] },
+    Action: 's3:ListenBucketNotification',
+    Resource: `arn:aws:s3:::${bucket}`,
+  };
+  const documents = {
+    versioning: `<VersioningConfiguration ${namespace}><Status>Enabled</Status><ExcludedPrefixes><Prefix>t/</Prefix></ExcludedPrefixes><ExcludeFolders>true</ExcludeFolders></VersioningConfiguration>`,
+    lifecycle: `<LifecycleConfiguration ${namespace}><Rule><ID>all</ID><Status>Enabled</Status><Filter/><Expiration><Days>36500</Days><ExpiredObjectAllVersions>true</ExpiredObjectAllVersions></Expiration><DelMarkerExpiration><Days>36500</Days></DelMarkerExpiration><NoncurrentVersionExpiration><NewerNoncurrentVersions>200</NewerNoncurrentVersions></NoncurrentVersionExpiration></Rule></LifecycleConfiguration>`,
+    notification: `<NotificationConfiguration ${namespace}><QueueConfiguration><Id>gone</Id><Queue>arn:minio:sqs::hook:webhook</Queue><Event>s3:ObjectRemoved:*</Event></QueueConfiguration></NotificationConfiguration>`,
+    policy: JSON.stringify({ Version: '2012-10-17', Statement: [statement] }),
+  };
+  for (const [name, body] of Object.entries(documents)) await writer.setting(bucket, name, body);
+  for (const key of ['t/excluded', 'versioned']) await writer.put({ bucket, key }, key);
+}
+
 /** Stores further ones once the config has encryption and compression. */
 export async function fillSealed(writer: Writer): Promise<void> {
   for (const bucket of otherAlgorithms) {

@@ -11,7 +11,16 @@ import { homedir, hostname } from 'node:os';
 import { join, resolve } from 'node:path';
 import { parseArgs, promisify } from 'node:util';
 import { pack } from './archive.ts';
-import { fillPlain, fillSealed, nameOf, noise, otherAlgorithms, sha256, Writer } from './contents.ts';
+import {
+  fillMinio,
+  fillPlain,
+  fillSealed,
+  nameOf,
+  noise,
+  otherAlgorithms,
+  sha256,
+  Writer,
+} from './contents.ts';
 import { quotaPath, type CleanStore, type Digest, type ExpectedStore, type KilledStore } from './expected.ts';
 import { contentsOf, observe, type Fields, type Seen } from './observe.ts';
 import { fillRemotes } from './remotes.ts';
@@ -73,7 +82,13 @@ async function fillStore(directory: string, backend: Backend): Promise<CleanStor
     await writeFile(join(directory, 'data', 'served', 'file'), foreignFile);
   }
   const contents = new Map<string, string>();
-  await whileRunning({ directory, backend }, (store) => fillPlain(new Writer(store, contents)));
+  await whileRunning({ directory, backend }, async (store) => {
+    const writer = new Writer(store, contents);
+    await fillMinio(writer);
+    // In the dialect `minio`, the unfinished uploads would expire.
+    await store.admin('PUT', '/dialect', { dialect: 'aws', accept: ['opens', 'closes', 'changes'] });
+    await fillPlain(writer);
+  });
   await writeFile(join(directory, 'data', 'keys.toml'), keyring, { mode: 0o600 });
   await writeFile(join(directory, 's3d.toml'), configText(backend, { sealed: true }));
   return whileRunning({ directory, backend }, async (store) => {
@@ -141,6 +156,7 @@ async function giveOrders(store: RunningStore, backend: Backend): Promise<Record
   await store.admin('PUT', '/config', { 'gc.ratio': 0.3 });
   const answers = {
     '/keys': (await store.admin('GET', '/keys')) as object,
+    '/dialect': { dialect: 'aws' },
     '/config': { settings: { 'gc.ratio': { value: 0.3 } } },
   };
   if (backend === 'filesystem') return answers;
@@ -264,6 +280,7 @@ function configText(backend: Backend, { sealed }: { readonly sealed: boolean }):
   const lines = [
     'version = "1.0"',
     `region = "${region}"`,
+    'initial_dialect = "minio"',
     'port = 11000',
     '[[storage_classes]]\nname = "REDUCED_REDUNDANCY"\ndata = 1\nparity = 0',
     '[[notifications]]\nname = "hook"\ntype = "webhook"\nurl = "http://127.0.0.1:11050/events"',

@@ -79,6 +79,7 @@ import { fileRows } from '../../server/recovery_file/rows.ts';
 import * as history from '../../server/history/rows.ts';
 import { Shutdown } from '../../server/process/shutdown.ts';
 import type { LineageMark, MarkChange } from '../../shards/shard_client.ts';
+import { dialectRow } from '../../backend/state/dialect_row.ts';
 
 vi.mock('node:crypto', async (original) => ({ ...(await original()), randomUUID: () => 'token' }));
 vi.mock('node:fs/promises', async (original) => ({
@@ -152,6 +153,7 @@ function testCodec<T>(
 
 describe('rows of the whole store', () => {
   const report = { finishedMs: timeMs, shards: 900, orphans: 30, deleted: 2 };
+  testCodec(dialectRow, { dialect: { name: 'minio', changedMs: timeMs } });
   testCodec(auditReportRow, {
     'audit report': { ...report, awaitingApproval: [] },
     'audit report that awaits approval': {

@@ -27,21 +27,17 @@ export async function setDialect(call: Call): Promise<void> {
   if (call.output.isJson) for (const line of lines) call.output.report(line);
   else call.output.listing(preview, lines);
   const accept = [...new Set(preview.effects.map(({ kind }) => kind))];
-  if (accept.includes('unreachable') && !call.has('force'))
-    throw refusal('move the unreachable objects to other keys first, or give -force');
   if (
     preview.differences.length > 0 &&
     !call.has('yes') &&
     !(await confirm(`Change the dialect to ${dialect}?`))
   )
-    throw refusal('-yes changes it without a question');
+    throw new UsageError('the dialect stays as it is; -yes changes it without a question', {
+      kind: 'refused',
+    });
   const status = await client.call('PUT /dialect', { body: { dialect, accept } });
   call.output.result({ ...status, effects: preview.effects }, `every gateway uses the dialect ${dialect}`);
   for (const note of status.notes) call.output.warn(note);
-}
-
-function refusal(advice: string): UsageError {
-  return new UsageError(`the dialect stays as it is; ${advice}`, { kind: 'refused' });
 }
 
 function tableLines({ to, differences, effects, paired_site: site }: DialectPreview): string[] {

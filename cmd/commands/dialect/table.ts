@@ -17,7 +17,6 @@ export const dialectCommands: readonly Command[] = [
     flags: {
       'dry-run': { help: 'only list what would change' },
       yes: { help: 'change it without a question' },
-      force: { help: 'accept that clients can no longer reach some objects' },
     },
     shared: accessFlags,
     load: () => import('./dialect.ts').then(({ setDialect }) => setDialect),

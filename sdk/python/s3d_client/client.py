@@ -1423,7 +1423,7 @@ class Client(Transport):
         self,
         dialect: Literal["aws", "minio"],
         *,
-        accept: list[Literal["unreachable", "deletes", "opens", "closes", "changes", "unchecked"]] | None = None,
+        accept: list[Literal["deletes", "opens", "closes", "changes", "unchecked"]] | None = None,
     ) -> models.DialectStatus:
         """Sets the dialect, also of a paired site, and answers when all gateways use it.
 

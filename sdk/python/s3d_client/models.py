@@ -355,7 +355,7 @@ DialectDifference = TypedDict("DialectDifference", {
 })
 
 DialectEffect = TypedDict("DialectEffect", {
-    "kind": Literal["unreachable", "deletes", "opens", "closes", "changes", "unchecked"],
+    "kind": Literal["deletes", "opens", "closes", "changes", "unchecked"],
     "what": str,
     "count": int,
     # The first of the things that are counted.

@@ -368,7 +368,7 @@ export interface DialectDifference {
 }
 
 export interface DialectEffect {
-  kind: 'unreachable' | 'deletes' | 'opens' | 'closes' | 'changes' | 'unchecked';
+  kind: 'deletes' | 'opens' | 'closes' | 'changes' | 'unchecked';
   what: string;
   count: number;
   /** The first of the things that are counted. */
@@ -3882,7 +3882,7 @@ export class Client {
     request: {
       dialect: 'aws' | 'minio';
       /** Kinds of effects in the preview. With any other, the call fails with UnacceptedEffect. */
-      accept?: ('unreachable' | 'deletes' | 'opens' | 'closes' | 'changes' | 'unchecked')[] | undefined;
+      accept?: ('deletes' | 'opens' | 'closes' | 'changes' | 'unchecked')[] | undefined;
     },
     options?: CallOptions,
   ): Promise<DialectStatus> {

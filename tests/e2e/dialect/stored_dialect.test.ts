@@ -9,14 +9,16 @@ test('an existing store changes only by the command, which first lists the effec
   await server.start(['data']);
   expect(await server.start(['data'], { S3D_DIALECT: 'minio' })).toMatch(/dialect aws: .*dialect set minio/);
   await server.client().createBucket({ Bucket, ACL: 'public-read' });
-  await server.client().putObject({ Bucket, Key: '/a', Body: 'a' });
   const set = (...flags: string[]) => server.run(['admin', 'dialect', 'set', 'minio', ...flags]);
 
-  const refused = await set('-yes');
-  expect(refused.stdout).toMatch(/unreachable: .*\n +photos\/\/a\n +closes: buckets whose ACL for everybody/);
-  expect(refused.stderr).toContain('-force');
-  expect((await set('-force')).stderr).toContain('stays as it is; -yes');
-  expect((await set('-yes', '-force')).stdout).toContain('every gateway uses the dialect minio');
+  const anonymous = async () =>
+    (await fetch(`http://127.0.0.1:${server.port}/${Bucket}`, { method: 'HEAD' })).status;
+  const refused = await set();
+  expect(refused.stdout).toMatch(/closes: buckets whose ACL for everybody.*\n +photos\n/);
+  expect(refused.stderr).toContain('stays as it is; -yes');
+  expect(await anonymous()).toBe(200);
+  expect((await set('-yes')).stdout).toContain('every gateway uses the dialect minio');
+  expect(await anonymous()).toBe(403);
   expect(JSON.parse((await server.run(['admin', 'health', '-json'])).stdout)).toMatchObject({
     dialect: 'minio',
   });

@@ -74,12 +74,12 @@ it('changes both sites, but neither while one is away or has an effect that was 
   west.isReachable = true;
   await west.send('PUT /fixed//a', { key });
   expect((await control.preview('minio', signal)).effects).toMatchObject([
-    { kind: 'unreachable', site: 'west', examples: ['fixed//a'] },
+    { kind: 'changes', site: 'west', examples: ['fixed//a'] },
   ]);
   await expect(control.set('minio', { accepted: [], signal })).rejects.toThrow('not accepted');
   expect(await names()).toEqual(['aws', 'aws']);
   vi.spyOn(engine, 'sleep').mockImplementation(() => west.sites.exchange.round(signal));
-  expect(await control.set('minio', { accepted: ['unreachable'], signal })).toBeUndefined();
+  expect(await control.set('minio', { accepted: ['changes'], signal })).toBeUndefined();
   expect(await names()).toEqual(['minio', 'minio']);
 });
 
