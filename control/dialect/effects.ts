@@ -19,7 +19,6 @@ import { policyChanges } from '../../auth/policy/minio/changes.ts';
 import { staleUploads } from '../../backend/engine/lifecycle/stale_uploads.ts';
 import { isMinioKey } from '../../s3/minio/key_names.ts';
 import { readableBytes } from '../../base/text/byte_sizes.ts';
-import { ownText } from '../../base/files/text_file.ts';
 
 const maxExamples = 50;
 const rowsPerPage = 1000;
