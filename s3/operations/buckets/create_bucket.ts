@@ -16,7 +16,7 @@ import { readDocument } from '../../xml/documents.ts';
 import type { XmlElement } from '../../xml/read.ts';
 import { grantsOf } from '../../settings/acl.ts';
 import { checkAclGoesWith } from '../../settings/ownership.ts';
-import { isForced } from '../../minio/forced_deletion.ts';
+import { isForced } from '../forced_deletion.ts';
 
 const maxXmlBytes = 64 * 1024;
 

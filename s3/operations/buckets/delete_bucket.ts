@@ -1,7 +1,7 @@
 import { emptyReply } from '../../http/reply.ts';
 import type { Operation } from '../../operation.ts';
 import { bucketRequest } from '../../request/bucket_request.ts';
-import { forceDeleteBucket, isForced } from '../../minio/forced_deletion.ts';
+import { forceDeleteBucket, isForced } from '../forced_deletion.ts';
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_DeleteBucket.html */
 export const deleteBucket: Operation = {

@@ -11,7 +11,7 @@ import { bypass, checkingBypass } from './object_lock.ts';
 import { originOf } from '../../request/origin.ts';
 import { numberHeader, versionId } from '../../request/parameters.ts';
 import { httpDate, writePreconditions } from '../../request/preconditions.ts';
-import { forceDeleteObject, isForced, refuseForceUnderLock } from '../../minio/forced_deletion.ts';
+import { forceDeleteObject, isForced, refuseForceUnderLock } from '../forced_deletion.ts';
 import { historyRequest } from '../../request/history.ts';
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_DeleteObject.html */
