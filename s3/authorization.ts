@@ -23,6 +23,7 @@ import { bucketAcl, hasAcls } from './access/bucket_access.ts';
 import { conditionValues, type BucketFacts } from './access/condition_keys.ts';
 import { decide, type Decision, answerOf, type AccessQuestion } from './access/decide.ts';
 import { withMinioView } from './access/minio_view.ts';
+import { writerOf } from './access/ownership.ts';
 import { isOtherSite, refuseIfFenced } from './access/paired_sites.ts';
 import { policySteps } from './access/policy_steps.ts';
 import { S3Error } from './errors.ts';
@@ -347,6 +348,14 @@ export function ownDecision(
 export function signedOwner(call: AccessCall): Owner {
   if (call.caller.kind === 'anonymous') throw accessDenied();
   return call.caller.owner;
+}
+
+/**
+ * Returns the account that writes by a copy or a multipart upload. Only MinIO lets anonymous callers use them.
+ * @throws S3Error AccessDenied
+ */
+export function uploaderOf(call: AccessCall): Owner {
+  return call.services.dialect().anonymousCallers ? writerOf(call.caller) : signedOwner(call);
 }
 
 function isAccessDenied(error: unknown): error is S3Error {

@@ -21,6 +21,7 @@ import {
 import { isAwsService, whyNoCaller } from './idle_principals.ts';
 import { actionFilter, resourceFit, whyNoResource } from './idle_resources.ts';
 import { minioMistake } from './minio/acceptance.ts';
+import { originalOf } from './minio/documents.ts';
 import { policyInForce } from './minio/meaning.ts';
 import { describePlace } from './places.ts';
 import { actionMistake, isBucketKey } from './vocabulary.ts';
@@ -71,10 +72,7 @@ export function idleParts(text: string, { kind, bucket = '', signIn }: PolicyUse
       policy = policyInForce(text, { rules: kind === 'bucket' ? rules : 'identity', dialect });
       if (kind === 'bucket' && dialect?.bucketPolicies === true) return partsForUsers(policy);
       // The analysis knows only AWS's meaning.
-      if (
-        policy.asAws === null ||
-        (dialect?.policyMeaning === true && minioMistake(policyJson(text)) === undefined)
-      )
+      if (policy.asAws === null || (dialect?.policyMeaning === true && isForMinio(policyJson(text))))
         return [];
       policy = policy.asAws ?? policy;
     }
@@ -100,6 +98,10 @@ export function idleParts(text: string, { kind, bucket = '', signIn }: PolicyUse
     })
     .sort((a, b) => Number(b.opensAccess) - Number(a.opensAccess))
     .slice(0, maxParts);
+}
+
+function isForMinio(json: Readonly<Record<string, unknown>>): boolean {
+  return minioMistake(json) === undefined || originalOf(json) !== undefined;
 }
 
 /** MinIO ignores these statements too, so they open nothing that it kept closed. */

@@ -7,7 +7,7 @@ export const access = {
       request: 'A policy of a user, group, role, key, session or bucket',
       aws: "It has AWS's meaning. One that came from MinIO's disks or by `mc admin` is translated",
       minio:
-        "It has MinIO's meaning: `s3:GetObject`, `s3:DeleteObject` and `s3:ListBucket` also cover versions, and outside bucket policies `bucket/*` also covers the bucket. `aws:username` is also the name of a person of LDAP. Actions and condition keys that MinIO lacks keep AWS's meaning, but `s3:*` doesn't allow such actions",
+        "It has MinIO's meaning: `s3:GetObject`, `s3:DeleteObject` and `s3:ListBucket` also cover versions, and outside bucket policies `bucket/*` also covers the bucket. `aws:username` is also the name of a person of LDAP. Actions and condition keys that MinIO lacks keep AWS's meaning, but `s3:*` doesn't allow such actions. A session keeps this meaning after a change to `aws`, and so does a policy that only MinIO accepts",
     },
     acceptedPolicies: {
       request: 'A new policy',
@@ -50,9 +50,9 @@ export const access = {
       minio: 'It needs no further right',
     },
     anonymousCallers: {
-      request: 'An anonymous form upload, PutObjectRetention or GetBucketPolicy',
-      aws: 'A bucket policy can allow the first two',
-      minio: 'A bucket policy can allow only the last',
+      request: 'An anonymous request that a bucket policy allows',
+      aws: 'Copies, multipart uploads, `response-*` parameters and GetBucketPolicy are refused',
+      minio: 'Form uploads and PutObjectRetention are refused',
     },
     policyStatus: {
       request: 'GetBucketPolicyStatus',
@@ -109,6 +109,19 @@ export const access = {
       s3d: '403',
       reason: 'A stranger could lift every Deny',
       isHole: true,
+    },
+    anonymousPageType: {
+      request: 'An anonymous GET whose `response-content-type` is HTML, XML or a script',
+      minio: 'The object, with that type',
+      s3d: '400',
+      reason: 'A link could make browsers run any public object as a page',
+      isHole: true,
+    },
+    refusalBodies: {
+      request: 'A refused GetBucketPolicyStatus; DeleteObjects without the right in a missing bucket',
+      minio: '403 without a body; 200 with an error for each key',
+      s3d: '403 AccessDenied; 404 NoSuchBucket',
+      reason: 'Clients report these better',
     },
     lockWithoutRight: {
       request:

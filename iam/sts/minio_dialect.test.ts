@@ -109,6 +109,16 @@ test('a bucket policy is only for strangers, and bucket/* is not its bucket', as
   expect(await Promise.all(lines.map((line) => stranger(line)))).toEqual([200, 403, 403, 403]);
 });
 
+test('a stranger can use multipart uploads and copies, but not turn an object into a page', async () => {
+  const { putPolicy, stranger } = await open();
+  expect(await stranger('POST /data/b?uploads')).toBe(403);
+  await putPolicy(allow(['s3:GetObject', 's3:PutObject'], objects, ofAll));
+  expect(await stranger('POST /data/b?uploads')).toBe(200);
+  expect(await stranger('PUT /data/b', { 'x-amz-copy-source': '/data/a' })).toBe(200);
+  expect(await stranger('GET /data/a?response-content-disposition=attachment')).toBe(200);
+  expect(await stranger('GET /data/a?response-content-type=text%2Fhtml')).toBe(400);
+});
+
 test('what only MinIO accepts stays readable in aws', async () => {
   const { putPolicy, userWith, outcome, stranger, store } = await open();
   const ann = await userWith(document(allow('s3:*', objects, ofAll), deny('s3:DeleteObject')));

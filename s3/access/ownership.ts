@@ -6,7 +6,7 @@ import type { AskedAcl } from './acl_request.ts';
 import { cannedAcl, encodeAcl, isPublicAcl, type Acl } from './acl.ts';
 import { hasAcls, isBlocked, ownershipSetting } from './bucket_access.ts';
 
-/** Account that stands for an anonymous writer. It is never stored, because the bucket's owner will own the object. */
+/** Account that stands for an anonymous writer. It can start an upload, but the bucket's owner will own the object. */
 const nobody: Owner = { id: 'anonymous', displayName: 'anonymous' };
 
 /** Returns the account that writes an object. */

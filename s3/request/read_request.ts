@@ -157,6 +157,9 @@ const overrides: readonly (readonly [parameter: string, header: string])[] = [
   ['response-content-encoding', 'content-encoding'],
 ];
 
+/** Content types that browsers don't run as a page. */
+const passiveType = /^(?!.*(?:html|[+/]xml|xsl|script|multipart|unknown))\w+\/[\w.+-]+(?:;[^,]*)?$/i;
+
 /** Names of the query parameters that replace response headers. */
 export const overrideParameters: readonly string[] = overrides.map(([parameter]) => parameter);
 
@@ -175,7 +178,9 @@ export function responseOverrides(call: Call): Readonly<Record<string, string>> 
   for (const [parameter, header] of overrides) {
     const value = call.query.get(parameter);
     if (value === undefined) continue;
-    if (call.caller.kind === 'anonymous') {
+    const isHarmless =
+      call.services.dialect().anonymousCallers && (header !== 'content-type' || passiveType.test(value));
+    if (call.caller.kind === 'anonymous' && !isHarmless) {
       throw new S3Error(
         'InvalidRequest',
         'Request specific response headers cannot be used for anonymous GET requests.',

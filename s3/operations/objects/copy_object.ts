@@ -1,7 +1,7 @@
 import { given } from '../../../base/given.ts';
 import type { Authorize, ObjectMetadata, ObjectSource, Tags } from '../../../backend/backend.ts';
 import { BackendError } from '../../../backend/errors.ts';
-import { authorize, authorizeSource, copyingObject, renewCaller, signedOwner } from '../../authorization.ts';
+import { authorize, authorizeSource, copyingObject, renewCaller, uploaderOf } from '../../authorization.ts';
 import { invalidArgument, S3Error } from '../../errors.ts';
 import type { Call } from '../../exchange.ts';
 import { expirationHeader, quoted } from '../../request/object_headers.ts';
@@ -31,7 +31,7 @@ export const copyObject: Operation = {
     // Ignoring it would store the whole source where the client expects a piece.
     if (range !== undefined)
       throw invalidArgument('x-amz-copy-source-range', range, 'Only UploadPartCopy can copy a range.');
-    const owner = signedOwner(call);
+    const owner = uploaderOf(call);
     const newTags = checkDirective(call, 'x-amz-tagging-directive') === 'REPLACE';
     const preconditions = writePreconditions(call.headers);
     const marks = await objectMarks(call, { preconditions, ignoreTags: !newTags });

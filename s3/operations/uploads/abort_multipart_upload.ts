@@ -1,5 +1,5 @@
 import { BackendError } from '../../../backend/errors.ts';
-import { authorize, signedOwner } from '../../authorization.ts';
+import { authorize, uploaderOf } from '../../authorization.ts';
 import { emptyReply } from '../../http/reply.ts';
 import type { Operation } from '../../operation.ts';
 import { uploadId } from '../../request/parameters.ts';
@@ -8,7 +8,7 @@ import { uploadId } from '../../request/parameters.ts';
 export const abortMultipartUpload: Operation = {
   name: 'AbortMultipartUpload',
   async handle(call) {
-    signedOwner(call);
+    uploaderOf(call);
     await call.services.backend
       .abortMultipartUpload({
         bucket: call.bucket,

@@ -3,7 +3,7 @@ import { given } from '../../../base/given.ts';
 import type { CompleteUploadRequest } from '../../../backend/backend.ts';
 import { decodeAcl } from '../../access/acl.ts';
 import { refuseBlockedAcl } from '../../access/ownership.ts';
-import { authorize, authorizeConditional, renewCaller, signedOwner } from '../../authorization.ts';
+import { authorize, authorizeConditional, renewCaller, uploaderOf } from '../../authorization.ts';
 import { invalidArgument, S3Error } from '../../errors.ts';
 import type { Call } from '../../exchange.ts';
 import { expirationHeader, quoted } from '../../request/object_headers.ts';
@@ -39,7 +39,7 @@ type Part = CompleteUploadRequest['parts'][number];
 export const completeMultipartUpload: Operation = {
   name: 'CompleteMultipartUpload',
   async handle(call) {
-    signedOwner(call);
+    uploaderOf(call);
     const upload = uploadId(call.query);
     const preconditions = writePreconditions(call.headers);
     const customerKey = await refusedToTheAuthorized(call, 's3:PutObject', () => requestKey(call));

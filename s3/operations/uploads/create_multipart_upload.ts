@@ -1,7 +1,7 @@
 import { given } from '../../../base/given.ts';
 import type { CreateUploadRequest } from '../../../backend/backend.ts';
 import { newObjectFacts } from '../../access/condition_keys.ts';
-import { signedOwner } from '../../authorization.ts';
+import { uploaderOf } from '../../authorization.ts';
 import { S3Error } from '../../errors.ts';
 import type { Call } from '../../exchange.ts';
 import { xmlReply } from '../../http/reply.ts';
@@ -24,7 +24,7 @@ import { element, root } from '../../xml/write.ts';
 export const createMultipartUpload: Operation = {
   name: 'CreateMultipartUpload',
   async handle(call) {
-    const owner = signedOwner(call);
+    const owner = uploaderOf(call);
     const marks = await objectMarks(call, { preconditions: undefined });
     const encryption = await refusedToTheAuthorized(call, marks.authorize, () =>
       encryptionRequest(call.headers, transportOf(call)),

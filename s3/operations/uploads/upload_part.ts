@@ -1,5 +1,5 @@
 import { given } from '../../../base/given.ts';
-import { authorize, renewCaller, signedOwner } from '../../authorization.ts';
+import { authorize, renewCaller, uploaderOf } from '../../authorization.ts';
 import { quoted } from '../../request/object_headers.ts';
 import { emptyReply } from '../../http/reply.ts';
 import type { Operation } from '../../operation.ts';
@@ -17,7 +17,7 @@ import { REPLICA_HEADER } from '../../../backend/replication/protocol.ts';
 export const uploadPart: Operation = {
   name: 'UploadPart',
   async handle(call) {
-    signedOwner(call);
+    uploaderOf(call);
     const customerKey = await refusedToTheAuthorized(call, 's3:PutObject', () => requestKey(call));
     const part = await call.services.backend.uploadPart({
       bucket: call.bucket,

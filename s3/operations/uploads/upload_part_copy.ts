@@ -1,7 +1,7 @@
 import { invalidArgument } from '../../errors.ts';
 import { given } from '../../../base/given.ts';
 import type { UploadPartCopyRequest } from '../../../backend/backend.ts';
-import { authorize, renewCaller, signedOwner } from '../../authorization.ts';
+import { authorize, renewCaller, uploaderOf } from '../../authorization.ts';
 import type { Call } from '../../exchange.ts';
 import { quoted } from '../../request/object_headers.ts';
 import { keepAliveXmlReply } from '../../keep_alive_reply.ts';
@@ -18,7 +18,7 @@ import { asCopyRefusal } from '../objects/copy_object.ts';
 export const uploadPartCopy: Operation = {
   name: 'UploadPartCopy',
   async handle(call) {
-    signedOwner(call);
+    uploaderOf(call);
     const { source, customerKey } = await refusedToTheAuthorized(call, 's3:PutObject', () => ({
       source: copySource(call),
       customerKey: requestKey(call),

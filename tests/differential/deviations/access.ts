@@ -90,6 +90,14 @@ export const access: Predicates = {
         ? minio.body.includes('AccessDenied') && !minio.body.includes('<Deleted>')
         : operation === 'PostObject' && minio.status === 400),
   ),
+  anonymousPageType: ({ step: { actor, query }, s3d }) =>
+    actor.kind === 'anonymous' &&
+    s3d.startsWith('400') &&
+    /html|xml/.test(query['response-content-type'] ?? ''),
+  refusalBodies: ({ step: { operation }, minio, s3d, answers }) =>
+    operation === 'DeleteObjects'
+      ? s3d === '404 NoSuchBucket' && answers.minio.body.includes('AccessDenied')
+      : operation === 'GetBucketPolicyStatus' && minio === '403' && s3d.startsWith('403'),
   sessionAnswer: ({ step, aspect, minio }) =>
     step.operation === 'AssumeRole' &&
     minio === '' &&
