@@ -9,7 +9,7 @@ import type { BucketCall } from '../../s3/client/bucket_client.ts';
 import { readListing } from '../../s3/client/listing.ts';
 import { readInput, say, type Call, type Command } from './command.ts';
 import { findAlias } from './config.ts';
-import { openPath, openTarget, type Target } from './connection.ts';
+import { openPath, openTarget, unless, type Target } from './connection.ts';
 
 export const objectCommands: readonly Command[] = [
   { names: ['ls'], usage: 'TARGET', flags: ['recursive,r'], run: list },
@@ -32,7 +32,18 @@ export const objectCommands: readonly Command[] = [
     },
   },
   { names: ['pipe'], usage: 'TARGET', run: async (call) => put(await openObject(call), await readInput()) },
-  { names: ['cp'], usage: 'FILE... TARGET', flags: ['recursive,r'], run: upload },
+  { names: ['cp'], usage: 'FILE... TARGET', flags: ['recursive,r'], run: copy },
+  {
+    names: ['mirror'],
+    usage: 'FOLDER TARGET',
+    flags: ['overwrite'],
+    run: async (call) =>
+      upload(call.args[0] ?? '', {
+        ...(await openDestination(call)),
+        isRecursive: true,
+        overwrites: call.has('overwrite'),
+      }),
+  },
 ];
 
 export function asFolder(key: string): string {
@@ -96,24 +107,41 @@ async function put(
   say(`${client.bucket}/${key} is written.`);
 }
 
-async function upload(call: Call): Promise<void> {
-  const sources = call.args.slice(0, -1);
-  for (const source of sources)
+/** Opens the last argument of a command that uploads the others. */
+async function openDestination(call: Call): Promise<Target> {
+  for (const source of call.args.slice(0, -1))
     if ((await findAlias(call, source)) !== undefined)
-      throw new Error("this is s3d's mc, whose 'cp' only uploads files; 'mc cat' reads an object");
-  const target = await openPath(call, call.args.at(-1) ?? '');
-  const isInto = sources.length > 1 || call.has('recursive') || (await isFolder(target));
-  const copy = async (path: string, key: string): Promise<void> => {
-    const found = await stat(path);
-    if (found.isFile())
-      await put({ ...target, key }, { pieces: createReadStream(path), length: found.size }, path);
-    else if (!found.isDirectory() || !call.has('recursive'))
-      throw new Error(`${path} is no file; a folder needs --recursive`);
-    else for (const name of await readdir(path)) await copy(join(path, name), asFolder(key) + name);
-  };
+      throw new Error("this is s3d's mc, which copies only local files; 'mc cat' reads an object");
+  return openPath(call, call.args.at(-1) ?? '');
+}
+
+async function upload(
+  path: string,
+  target: Target & { readonly isRecursive: boolean; readonly overwrites: boolean },
+): Promise<void> {
+  const { client, key } = target;
+  const found = await stat(path);
+  if (found.isDirectory() && target.isRecursive) {
+    for (const name of await readdir(path))
+      await upload(join(path, name), { ...target, key: asFolder(key) + name });
+    return;
+  }
+  if (!found.isFile() || key === asFolder(key))
+    throw new Error(`${path} must be a file, or else a folder for 'mirror' or --recursive`);
+  if (target.overwrites || (await unless(['status 404'], client.send({ method: 'HEAD', key }))) === undefined)
+    await put(target, { pieces: createReadStream(path), length: found.size }, path);
+  else say(`${client.bucket}/${key} exists, and stays as it is.`);
+}
+
+async function copy(call: Call): Promise<void> {
+  const sources = call.args.slice(0, -1);
+  const target = await openDestination(call);
+  const isRecursive = call.has('recursive');
+  const isInto = sources.length > 1 || isRecursive || (await isFolder(target));
   for (const source of sources) {
     // A folder with a slash at its end stands for its content.
     const name = /(?:^|\/)\.{0,2}$/.test(source) ? '' : basename(source);
-    await copy(source, isInto ? asFolder(target.key) + name : target.key);
+    const key = isInto ? asFolder(target.key) + name : target.key;
+    await upload(source, { ...target, key, isRecursive, overwrites: true });
   }
 }

@@ -89,7 +89,7 @@ if [ -n "$password" ] && ! is_yes "${MINIO_SKIP_CLIENT:-}"; then
     echo "warning: mc's alias 'local' has no key; MINIO_SKIP_CLIENT=yes leaves this step out"
 fi
 
-export MINIO_CERTS_DIR=${MINIO_CERTS_DIR:-/certs}
+export STARTS_AS_BITNAMI=yes MINIO_CERTS_DIR=${MINIO_CERTS_DIR:-/certs}
 set -- --address ":$port" --console-address ":${MINIO_CONSOLE_PORT_NUMBER:-9001}" "$@" "${disks[@]}"
 # The server would say that these have no effect.
 unset MINIO_{DATA_DIR,API_PORT_NUMBER,PORT_NUMBER,CONSOLE_PORT_NUMBER,SKIP_CLIENT,DISTRIBUTED_MODE_ENABLED}

@@ -137,8 +137,10 @@ export class Deployment implements AsyncDisposable {
   async #check(): Promise<void> {
     const { health, wait } = this.setup;
     if (health !== undefined) {
+      // A child of the check would hold its output open beyond the timeout.
+      const script = `exec > /dev/null 2>&1; ${health.test}`;
       await Promise.all(
-        this.servers.map((one) => one.exec('timeout', String(health.timeout), 'sh', '-c', health.test)),
+        this.servers.map((one) => one.exec('timeout', String(health.timeout), 'sh', '-c', script)),
       );
     } else if (wait?.log !== undefined) {
       if (!(await this.log(wait.stream)).includes(wait.log)) throw new Error(`the log lacks '${wait.log}'`);

@@ -18,6 +18,7 @@ const setUp = `
   mc version enable s/$0-b
   mc ilm rule add --expire-days 7 --prefix tmp/ s/$0-b; mc ilm rule add --noncurrent-expire-days 2 s/$0-b
   mc cp /seed/a.json s/$0-a; mc cp /seed/a.json s/$0-a/named; mc cp -r /seed s/$0-a/with; mc cp -r /seed/ s/$0-a/without
+  mc cp -r /seed/a.json s/$0-a/single; mc mirror /seed s/$0-a/mirror; mc mirror /seed s/$0-a/mirror
   echo three | mc pipe s/$0-a/piped
   echo '{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["s3:*"],"Resource":["arn:aws:s3:::'$0'-c/*"]}]}' > /policy
   mc admin policy create s $0 /policy
@@ -110,9 +111,30 @@ export function imageCases(programs: () => Programs): void {
     });
     await deployment.start();
     await shell(
-      'test -d /data/.s3d.sys; curl -f localhost:9101/console/ localhost:9100/one; mc mb local/two',
+      'test -d /data/.s3d.sys; curl -f localhost:9101/console/ localhost:9100/one; mc mb local/two; s3d-healthcheck',
     );
     expect(await deployment.log()).not.toContain('has no effect');
+  });
+
+  test("makes no store on its own volume if that covers a part of the operator's", async () => {
+    const { deployment } = await create({
+      command: 'server /bitnami/minio/data',
+      volumes: { '/bitnami': 'named' },
+    });
+    await expect(deployment.start()).rejects.toThrow('covers /bitnami/minio/data');
+  });
+
+  test("forms a cluster's line of Bitnami's variables", async () => {
+    const { shell } = await create({
+      env: { MINIO_DISTRIBUTED_MODE_ENABLED: 'yes' },
+      files: { '/usr/bin/minio': 'echo "$@"' },
+    });
+    const line = (nodes: string): Promise<string> =>
+      shell('MINIO_DISTRIBUTED_NODES=$0 docker-entrypoint.sh', nodes);
+    expect(await line('a,b')).toContain(
+      ' http://a:9000/bitnami/minio/data http://b:9000/bitnami/minio/data\n',
+    );
+    expect(await line('m-{0...3}:9000/data-{0...1}')).toContain(' http://m-{0...3}:9000/data-{0...1}\n');
   });
 
   test.each([
