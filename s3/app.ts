@@ -28,7 +28,7 @@ import { crossOrigin } from './middleware/cors.ts';
 import { beginExchange } from './middleware/exchange.ts';
 import { inFlightLimit } from './middleware/in_flight_limit.ts';
 import { minioApi, type Health } from './minio/paths.ts';
-import { isOwnRequest, translateRequest } from './minio/translate_request.ts';
+import { isOwnRequest, translateRequest } from './dialect/translate_request.ts';
 import { answerQueryCall } from './middleware/query_call.ts';
 import { limitRates, pacedBody, pacedReply } from './middleware/rate_limit.ts';
 import { sampleBodies } from './middleware/request_log.ts';

@@ -38,7 +38,7 @@ export const requests = {
     },
     stricterInput: {
       request:
-        "Tags that aren't ASCII; a range that ends before its start; a list in `If-Match`; a marker outside the prefix; PutObjectTagging with signature version 2; deleting replication rules that a bucket lacks; metadata above 2 KiB with each `x-amz-meta-` counted",
+        "Tags that aren't ASCII; a range that ends before its start; a list in `If-Match`; a marker outside the prefix; changing tags with signature version 2; a folder in parts; deleting replication rules that a bucket lacks; metadata above 2 KiB with each `x-amz-meta-` counted",
       aws: 'Accepted',
       minio: 'Refused',
     },
@@ -95,7 +95,7 @@ export const requests = {
     generalCodes: {
       request: 'Some malformed values and documents',
       minio: '`InvalidArgument`, `InvalidRequest`, `MalformedXML` or 500',
-      s3d: '400, with any of these codes',
+      s3d: '400, with any of these codes. In a bucket that has moved in, a malformed version ID gets 404',
       reason: 'They tell a client the same',
     },
     ignoredMistakes: {
@@ -105,7 +105,7 @@ export const requests = {
       reason: 'The client would believe that it was obeyed',
     },
     refusedNames: {
-      request: 'A key that PutObject refuses, in another operation',
+      request: 'A key or prefix that PutObject refuses, in another operation',
       minio: '400, 404 or success, by operation',
       s3d: '400',
       reason: 'One rule keeps such keys out',
@@ -135,11 +135,23 @@ export const requests = {
       s3d: 'It writes a new object, as any copy does',
       reason: 'The content of stored versions is never shared or edited',
     },
-    olderSignatureGaps: {
-      request: 'Signature version 2 with a newer sub-resource, such as `object-lock`',
-      minio: 'The signature leaves it out. A GET of a tagged object hides its lock',
-      s3d: 'It must be signed. The lock is shown',
-      reason: 'Whoever has a URL could turn it into another operation',
+    missingBuckets: {
+      request: 'Some settings and empty listings of a missing bucket',
+      minio: 'It answers as if the bucket existed',
+      s3d: '404 `NoSuchBucket`',
+      reason: 'A mistyped name must not look like an empty bucket',
+    },
+    tagsOfCopies: {
+      request: 'A copy with `x-amz-tagging` that replaces only the metadata',
+      minio: 'It gets these tags if its source has none',
+      s3d: "It gets the source's tags",
+      reason: 'Only `x-amz-tagging-directive: REPLACE` asks for new tags',
+    },
+    lockOfForms: {
+      request: 'A form to a bucket with a default retention',
+      minio: 'The object has no lock',
+      s3d: 'It gets the default',
+      reason: 'The default must hold for every upload',
       isHole: true,
     },
     encodedMetadata: {
@@ -163,7 +175,8 @@ export const requests = {
       reason: 'No client of S3 needs them',
     },
     otherValues: {
-      request: 'Owners, messages, the spelling of `Location`, and the lists in CORS headers',
+      request:
+        'Owners, messages, the spelling of `Location`, the class in ListParts, and the lists in CORS headers',
       minio: 'Its own',
       s3d: 'Its own',
       reason: 's3d has accounts, and the rest means the same',
@@ -187,8 +200,9 @@ export const requests = {
       reason: 'A backup would miss it',
     },
     listingShortcuts: {
-      request: 'A listing of one key whose prefix is a key, or with a marker inside a folder',
-      minio: 'It can skip names',
+      request:
+        'A listing of one key whose prefix is a key; a marker inside a folder; pages with another delimiter than `/`',
+      minio: 'It can skip or repeat names',
       s3d: 'As in AWS',
       reason: 'A listing must be complete',
     },

@@ -17,7 +17,7 @@ import { hasAcls } from '../../s3/access/bucket_access.ts';
 import { effectKind, type Effect } from './shapes.ts';
 import { policyChanges } from '../../auth/policy/minio/changes.ts';
 import { staleUploads } from '../../backend/engine/lifecycle/stale_uploads.ts';
-import { isMinioKey } from '../../s3/minio/key_names.ts';
+import { isMinioKey } from '../../s3/dialect/key_names.ts';
 import { readableBytes } from '../../base/text/byte_sizes.ts';
 
 const maxExamples = 50;

@@ -10,8 +10,8 @@ import type { Exchange, S3Env, Services } from '../exchange.ts';
 import type { Reply, ReplyStream } from '../http/reply.ts';
 import { ClientGoneError, writeReply } from '../http/send.ts';
 import { discardRest } from '../http/linger.ts';
-import { useMinioHeaders } from '../minio/answer_headers.ts';
-import { minioError } from '../minio/error_codes.ts';
+import { useMinioHeaders } from '../dialect/answer_headers.ts';
+import { minioError } from '../dialect/error_codes.ts';
 import { makeSendable } from '../request/header_text.ts';
 import { sampledReply } from './request_log.ts';
 

@@ -5,7 +5,7 @@ import { parent } from '../xml/write.ts';
 import { documentSetting } from './operations.ts';
 import { acceptedParts, partsOf, xmlOf, type XmlPart } from './parts.ts';
 import type { MigrationSource } from './setting.ts';
-import { checkTagsAsMinio } from '../minio/refusals.ts';
+import { checkTagsAsMinio } from '../dialect/refusals.ts';
 
 export const tagging = documentSetting({
   name: 'tagging',

@@ -35,8 +35,8 @@ export class Client implements AsyncDisposable {
       .request({
         ...rest,
         path: search === '' ? path : `${path}?${search}`,
-        // MinIO may close a connection without notice if it leaves a body unread.
-        reset: this.#server === 'minio' && rest.body.length > 0,
+        // Now and then, MinIO closes a connection that it has promised to keep.
+        reset: this.#server === 'minio',
       })
       .catch((cause: unknown) => {
         throw new Error(`${this.#server} broke the connection`, { cause });

@@ -47,6 +47,7 @@ export interface Bucket {
   readonly kind: 'plain' | 'versioned' | 'suspended' | 'locked';
   policy?: string;
   wasDeleted?: true;
+  hasDefaultRetention?: boolean;
 }
 
 export interface Place {

@@ -28,6 +28,7 @@ import {
 import { NULL_VERSION, versioningOf } from '../versions/versioning.ts';
 import { isUnversioned, unversionedKeysOf } from '../../unversioned_keys.ts';
 import { versionKey } from '../rows/row_keys.ts';
+import { checkVersionId } from '../versions/version_ids.ts';
 
 const nothing = { conditions: [], operations: [] };
 
@@ -143,6 +144,9 @@ async function remove(
   const target = await readVersionTarget(context, request);
   const { version } = target;
   checkDeletePreconditions(request.preconditions, version?.row);
+  const dialect = context.dialect();
+  // A bucket that has moved in can have any ID, but MinIO reports no success for a malformed one.
+  if (version === undefined && dialect.uuidVersionIds) checkVersionId(request.versionId, { dialect });
   if (version === undefined)
     return { ...nothing, result: context.dialect().terseDeletions ? {} : { versionId: request.versionId } };
   checkRemovable(

@@ -16,8 +16,8 @@ import { malformedXml, type XmlElement } from '../../xml/read.ts';
 import { element, parent, root } from '../../xml/write.ts';
 import { bypass } from './object_lock.ts';
 import { wireCode } from '../../error_reply.ts';
-import { meantKey } from '../../minio/key_names.ts';
-import { minioError } from '../../minio/error_codes.ts';
+import { meantKey } from '../../dialect/key_names.ts';
+import { minioError } from '../../dialect/error_codes.ts';
 
 /** Maximum size of the request's XML: enough for 1,000 keys of 1,024 bytes, some of them escaped. */
 const maxXmlBytes = 2 * 1024 ** 2;

@@ -1,5 +1,5 @@
 import { given } from '../../../base/given.ts';
-import type { Tags } from '../../../backend/backend.ts';
+import type { Authorize, Tags } from '../../../backend/backend.ts';
 import { authorize, readingObject } from '../../authorization.ts';
 import type { Call } from '../../exchange.ts';
 import { emptyReply, xmlReply } from '../../http/reply.ts';
@@ -9,7 +9,7 @@ import { versionId } from '../../request/parameters.ts';
 import { maxObjectTags, readTagging, taggingXml } from '../../request/tags.ts';
 import { readXmlBody } from '../../request/xml_body.ts';
 import { readDocument } from '../../xml/documents.ts';
-import { checkTagsAsMinio } from '../../minio/refusals.ts';
+import { checkTaggerAsMinio, checkTagsAsMinio } from '../../dialect/refusals.ts';
 
 const maxXmlBytes = 64 * 1024;
 
@@ -47,7 +47,12 @@ export const deleteObjectTagging: Operation = {
 };
 
 async function update(call: Call, verb: 'Put' | 'Delete', tags: Tags): Promise<Record<string, string>> {
-  const request = { ...requestOf(call, verb, tags), tags };
+  const asked = requestOf(call, verb, tags);
+  const check: Authorize = (bucket, object, upload) => {
+    asked.authorize(bucket, object, upload);
+    checkTaggerAsMinio(call, verb === 'Put' ? tags : object?.tags);
+  };
+  const request = { ...asked, authorize: check, tags };
   const replica = replicaRequest(call, request);
   // A replica's lock travels with its tags, and its source may have shortened a retention.
   const bypassGovernance =

@@ -23,8 +23,8 @@ import { element, parent, xmlDeclaration } from '../../xml/write.ts';
 import { storeObject } from './put_object.ts';
 import { refuseUnsupportedFeatures } from '../../request/unsupported.ts';
 import { fanOut, fanOutField, isFanOutPolicy, maxFanOutBytes } from './fan_out.ts';
-import { meantKey } from '../../minio/key_names.ts';
-import { refuseAsMinio } from '../../minio/refusals.ts';
+import { meantKey } from '../../dialect/key_names.ts';
+import { refuseAsMinio } from '../../dialect/refusals.ts';
 
 /** Limit for all fields before the file, as in S3. */
 const maxFieldsBytes = 20 * 1024;

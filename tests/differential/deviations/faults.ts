@@ -1,14 +1,14 @@
 /** Tells whether two different refusals are both right, because the request has two faults. */
-import { isMinioKey } from '../../../s3/minio/key_names.ts';
+import { isMinioKey } from '../../../s3/dialect/key_names.ts';
 import type { Difference } from './difference.ts';
 
 export const generalErrors =
-  /^(?:400 (?:InvalidArgument|InvalidRequest|BadRequest|MalformedXML|XMinioAdminInvalidArgument)|500 InternalError|[45]00)$/;
+  /^(?:400 (?:InvalidArgument|InvalidRequest|MalformedXML|XMinioAdminInvalidArgument)|500 InternalError|[45]00)$/;
 
 /** The outcomes of each fault, and what a request with that fault shows. */
 const faults: readonly (readonly [outcome: RegExp, evidence: RegExp])[] = [
   [/^403(?: AccessDenied)?$/, /^(?!root)/],
-  [/^403 (?:SignatureDoesNotMatch|InvalidAccessKeyId)$/, /^unknown|v2 PutObjectTagging/],
+  [/^403 (?:SignatureDoesNotMatch|InvalidAccessKeyId)$/, /^unknown|v2 (?:Put|Delete)ObjectTagging/],
   [/^404 NoSuchBucket$/, /missing|deleted-bucket/],
   [/^40[45](?: NoSuchKey| NoSuchVersion| MethodNotAllowed)?$/, /Object|Copy|if-match/],
   [/^404 NoSuchUpload$/, /uploadId/],
@@ -20,8 +20,12 @@ const faults: readonly (readonly [outcome: RegExp, evidence: RegExp])[] = [
   [/^400 InvalidTag$/, /tagging/],
   [/^400 InvalidStorageClass$/, /storage-class/],
   [/^400 MetadataTooLarge$/, /x{2000}/],
+  [/^40[09] (?:IllegalVersioning\w+|InvalidBucketState)$/, /PutBucket/],
   [/^400 InvalidBucketName$/, /CreateBucket/],
-  [/^400 (?:XMinioInvalid\w+Name|KeyTooLongError)$/, /odd-key|\/\/|prefix|marker|start-after/],
+  [
+    /^400 (?:XMinioInvalid\w+Name|KeyTooLongError)$/,
+    /odd-key|Copy|CreateMultipart|\/\/|prefix|marker|start-after/,
+  ],
   [/^501/, /encryption|marker|acl|cors|publicAccessBlock|ownershipControls/],
   [
     generalErrors,

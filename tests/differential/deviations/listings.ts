@@ -62,8 +62,11 @@ function explains([side, excuse]: [Side, Excuse], difference: Difference): boole
 export const listings: Predicates = {
   pageFields: ({ aspect, minio, s3d, answers, step }) =>
     (/^xml:Next(?:Key)?Marker$/.test(aspect) && minio.startsWith(`${s3d}[minio_cache`)) ||
-    (aspect === 'xml:NextVersionIdMarker' && /^(?:null)?$/.test(minio)) ||
-    (/^xml:Max(?:Keys|Uploads)$/.test(aspect) && Number(minio) > 1000 && s3d === '1000') ||
+    (aspect === 'xml:NextVersionIdMarker' &&
+      (/^(?:null)?$/.test(minio) || s3d.startsWith('at-') || step.query['delimiter'] === '.')) ||
+    (/^xml:(?:MaxKeys|MaxUploads|ObjectParts\.MaxParts)$/.test(aspect) &&
+      Number(minio) > 1000 &&
+      s3d === '1000') ||
     (aspect === 'xml:Prefix' && step.operation === 'ListObjects' && 'encoding-type' in step.query) ||
     (aspect === 'xml:NextPartNumberMarker' && answers.s3d.body.includes('<IsTruncated>false')),
   deletedFolders: (difference) => explains(excuses.deletedFolders, difference),
@@ -74,6 +77,7 @@ export const listings: Predicates = {
     return (
       isListing(difference) &&
       ((query['max-keys'] === '1' && keysOf(difference).includes(prefix)) ||
+        (delimiter === '.' && 'max-keys' in query) ||
         (delimiter !== '' && marker.includes(delimiter, prefix.length)))
     );
   },

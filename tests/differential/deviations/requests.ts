@@ -14,23 +14,28 @@ function copiesOntoItself({ operation, headers, bucket, key }: Step): boolean {
 }
 
 const awsFields =
-  /checksum-?(?:crc|sha|type|algorithm)|x-amz-(?:copy-source-version-id|bucket-region|access-point-alias|website-redirect|transition-default)|^header:expires$|Bucket(?:Region|Arn)$/i;
+  /checksum-?(?:crc|sha|type|algorithm)|x-amz-(?:copy-source-version-id|bucket-region|access-point-alias|website-redirect|transition-default)|^header:expires$|^xml:ObjectSize$|Bucket(?:Region|Arn)$/i;
 const minioFields =
-  /^header:(?:x-xss-protection|x-minio-error-desc)$|^xml:(?:DeleteMarker\.(?:Size|StorageClass)$|ObjectParts\.)/;
+  /^header:(?:x-xss-protection|x-minio-error-desc)$|^xml:(?:DeleteMarker\.(?:Size|StorageClass)$|ObjectParts\.|Part\.Checksum)/;
 
 export const requests: Predicates = {
   ...listings,
-  moreFields: ({ aspect, minio, answers, step }) =>
-    minio === '' &&
-    (awsFields.test(aspect) ||
-      (aspect.startsWith('header:') && (!succeeded(answers.minio) || step.method === 'OPTIONS')) ||
-      (aspect === 'header:x-amz-version-id' && /(?:Acl|Tagging)$/.test(step.operation)) ||
-      (aspect === 'header:x-amz-expiration' && step.signing === 'form')),
+  moreFields: ({ aspect, minio, s3d, answers, step }) =>
+    (aspect.startsWith('xml:Deleted.DeleteMarker') &&
+      step.body.includes('<VersionId>') &&
+      minio.length < s3d.length) ||
+    (minio === '' &&
+      (awsFields.test(aspect) ||
+        (aspect.startsWith('header:') && (!succeeded(answers.minio) || step.method === 'OPTIONS')) ||
+        (aspect === 'header:x-amz-version-id' && /(?:Acl|Tagging|Attributes)$/.test(step.operation)) ||
+        (aspect.startsWith('header:x-amz-object-lock') && step.signing.endsWith('v2')) ||
+        (aspect === 'header:x-amz-expiration' && step.signing === 'form'))),
   fewerFields: ({ aspect, minio, s3d, answers }) =>
     s3d === '' &&
     (minioFields.test(aspect) ||
       (aspect.startsWith('header:') && (minio === 'null' || [304, 412, 416].includes(answers.minio.status)))),
-  otherValues: ({ aspect, minio, s3d }) =>
+  otherValues: ({ aspect, minio, s3d, step }) =>
+    (aspect === 'xml:StorageClass' && step.operation === 'ListParts') ||
     /(?:Owner|Initiator)\.(?:ID|DisplayName)$|Error\.Message$|access-control-(?:allow-methods|expose-headers)$/.test(
       aspect,
     ) ||
@@ -66,6 +71,9 @@ export const requests: Predicates = {
     );
   },
   refusedNames: (difference) =>
+    (outcomes(difference, /^200 -> 400/) &&
+      Object.values(difference.step.query).some((text) => text.length > 1024)) ||
+    (difference.aspect === 'header:x-minio-error-code' && hasOddKey(difference)) ||
     (outcomes(difference, /-> 400(?: XMinioInvalid\w+Name| KeyTooLongError)?$/) && hasOddKey(difference)) ||
     (outcomes(difference, /^40.* -> 400 (?:XMinioInvalid\w+Name|KeyTooLongError)$/) &&
       'x-amz-copy-source' in difference.step.headers) ||
@@ -82,19 +90,37 @@ export const requests: Predicates = {
         ? /^200 -> (?:204|403|404)/
         : /-> 501 NotImplemented$/,
     ),
-  olderSignatureGaps: (difference) =>
-    difference.step.signing.endsWith('v2') &&
-    ((outcomes(difference, /-> 403 SignatureDoesNotMatch$/) &&
-      /Attributes|ObjectLock|Replication|PolicyStatus|Accelerate|PublicAccessBlock|OwnershipControls/.test(
-        difference.step.operation,
-      )) ||
-      (difference.aspect.startsWith('header:x-amz-object-lock') && difference.minio === '')),
+  missingBuckets: (difference) => {
+    const {
+      step: { operation, bucket, query },
+      world,
+    } = difference;
+    const isUnchecked =
+      /Bucket(?:Tagging|ObjectLock|Versioning)$/.test(operation) ||
+      query['prefix']?.startsWith('/') === true ||
+      query['max-keys'] === '0';
+    return (
+      isUnchecked &&
+      outcomes(difference, /-> 404 NoSuchBucket$/) &&
+      !world.buckets.some(({ name, wasDeleted }) => name === bucket && !wasDeleted)
+    );
+  },
   copyOntoItself: ({ step, aspect }) => copiesOntoItself(step) && /checksum|etag/i.test(aspect),
-  generalCodes: ({ aspect, minio, s3d }) =>
-    aspect === 'outcome' && generalErrors.test(minio) && generalErrors.test(s3d) && s3d.startsWith('400'),
+  generalCodes: ({ aspect, minio, s3d, step, phase }) =>
+    (aspect === 'outcome' && phase !== 'new' && step.query['versionId'] === 'bad' && s3d.startsWith('404')) ||
+    (aspect === 'header:x-minio-error-code' &&
+      [minio, s3d].every((code) => generalErrors.test(`400 ${code}`))) ||
+    (aspect === 'outcome' && generalErrors.test(minio) && generalErrors.test(s3d) && s3d.startsWith('400')),
   twoFaults: (difference) => difference.aspect === 'outcome' && hasTwoFaults(difference),
 };
 
 export const requestEffects: Effects = {
   copyOntoItself: ({ step }) => copiesOntoItself(step),
+  tagsOfCopies: ({ step: { headers } }) =>
+    'x-amz-tagging' in headers &&
+    headers['x-amz-metadata-directive'] === 'REPLACE' &&
+    headers['x-amz-tagging-directive'] !== 'REPLACE',
+  lockOfForms: ({ step, world }) =>
+    step.signing === 'form' &&
+    world.buckets.some(({ name, hasDefaultRetention }) => name === step.bucket && hasDefaultRetention),
 };

@@ -261,7 +261,12 @@ export function learn(world: World, { step: sent, answer }: { step: Step; answer
       kind: sent.headers['x-amz-bucket-object-lock-enabled'] === 'true' ? 'locked' : 'plain',
     });
   if (known && /^(?:Put|Delete)BucketPolicy$/.test(operation)) known.policy = sent.body;
-  if (known && operation === 'DeleteBucket') known.wasDeleted = true;
+  if (known && operation === 'PutBucketObjectLock') known.hasDefaultRetention = sent.body.includes('<Rule>');
+  if (known && operation === 'DeleteBucket') {
+    known.wasDeleted = true;
+    // MinIO would keep them for a new bucket of that name.
+    world.uploads.length = 0;
+  }
   const token = element(answer, 'NextContinuationToken');
   if (token !== undefined) world.nextPage = { ...sent, query: { ...query, 'continuation-token': token } };
 }

@@ -60,8 +60,9 @@ async function withMeantSource(call: Call): Promise<Call> {
   const text = (call.headers.get(sourceHeader) ?? '').replaceAll('+', '%2B').replace(/\?versionId=$/, '');
   const { bucket, key, versionId } = parseCopySource(text);
   const meant = await meantKey({ ...call, bucket }, { key });
-  // This is the one place where MinIO strips no slash.
-  if (meant !== key && call.operation === 'UploadPartCopy') throw new S3Error('XMinioInvalidObjectName');
+  // This is the one place where MinIO strips no slash, and takes no folder.
+  if ((meant !== key || key.endsWith('/')) && call.operation === 'UploadPartCopy')
+    throw new S3Error('XMinioInvalidObjectName');
   const path = encodeURIComponent(`${bucket}/${meant}`);
   const source = versionId === undefined ? path : `${path}?versionId=${encodeURIComponent(versionId)}`;
   return {

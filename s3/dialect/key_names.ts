@@ -21,8 +21,7 @@ export function isMinioKey(key: string): boolean {
  * Returns the key that a new object gets.
  * @throws S3Error XMinioInvalidResourceName, XMinioInvalidObjectName
  */
-export function storedKey({ services }: Pick<Call, 'services'>, asked: string): string {
-  if (!services.dialect().keyNames) return asked;
+function storedKey(asked: string): string {
   if (hasDotSegment(asked)) throw new S3Error('XMinioInvalidResourceName');
   const key = asked.startsWith('/') ? asked.replace(/\/+/g, '/').slice(1) : asked;
   if (!isMinioKey(key)) throw new S3Error('XMinioInvalidObjectName');
@@ -42,7 +41,7 @@ export async function meantKey(
   if (!call.services.dialect().keyNames || isMinioKey(key) || (call.isOwn === true && !creates)) return key;
   if ((await firstKey(call, key)) === key) return key;
   if (call.isOwn === true) throw new S3Error('XMinioInvalidObjectName');
-  return storedKey(call, key);
+  return storedKey(key);
 }
 
 /** Returns the first key with this prefix that has a version. It checks no access, so the key must not be shown. */

@@ -33,11 +33,8 @@ export function refuseAsMinio(call: Call): void {
     operation === 'ListMultipartUploads'
   )
     checkMarker(call);
-  if (operation === 'PutObjectTagging' && caller.kind === 'signed' && caller.version === 2)
-    throw new S3Error(
-      'SignatureDoesNotMatch',
-      'In the dialect minio, PutObjectTagging needs signature version 4.',
-    );
+  if (operation === 'CreateMultipartUpload' && call.key.endsWith('/'))
+    throw new S3Error('XMinioInvalidObjectName');
   // MinIO takes a list for one ETag, which no object has.
   if (['if-match', 'x-amz-copy-source-if-match'].some((name) => headers.get(name)?.includes(',') === true))
     throw new S3Error('PreconditionFailed');
@@ -48,6 +45,23 @@ export function checkTagsAsMinio({ services, isOwn }: Call, tags: Tags | undefin
   if (!services.dialect().stricterInput || isOwn === true) return;
   if (/[^ -~]/.test([...(tags ?? [])].join()))
     throw new S3Error('InvalidTag', 'In the dialect minio, tags must be ASCII.');
+}
+
+/**
+ * MinIO adds the tags to the request before it verifies a change of them, which breaks a signature of version 2.
+ * @throws S3Error SignatureDoesNotMatch
+ */
+export function checkTaggerAsMinio({ services, caller }: Call, tags: Tags | undefined): void {
+  if (
+    services.dialect().stricterInput &&
+    caller.kind === 'signed' &&
+    caller.version === 2 &&
+    (tags?.size ?? 0) > 0
+  )
+    throw new S3Error(
+      'SignatureDoesNotMatch',
+      'In the dialect minio, changing tags needs signature version 4.',
+    );
 }
 
 function refuseUnconfigured({ services: { configured }, operation, headers }: Call): void {
@@ -79,7 +93,7 @@ function checkRange({ headers, query }: Call): void {
   const text = headers.get('range');
   if (text === undefined) return;
   if (query.has('partNumber'))
-    throw new S3Error('BadRequest', "A request can't have both a range and a part number.");
+    throw new S3Error('InvalidRequest', "A request can't have both a range and a part number.");
   const [, first, last] = /^bytes=(\d+)-(\d+)$/.exec(text) ?? [];
   if (text === 'bytes=-0' || Number(first) > Number(last)) throw new S3Error('InvalidRange');
 }
