@@ -86,7 +86,9 @@ function remarksOn(statement: Fields, alone: PolicyDraft, signIn: SignInFacts | 
   }
   const isPublic =
     kind === 'bucket' && isPublicPolicy(accessPolicies().read(document, bucket, signIn?.dialect));
+  const sparesUsers = kind === 'bucket' && signIn?.dialect?.bucketPolicies === true && statement['Effect'] === 'Deny';
   return [
+...(sparesUsers ? ["In the dialect minio, this Deny binds no user of the bucket's account"] : []),
     ...(isPublic
       ? ['This Principal makes the bucket public: the statement allows everybody, even without a key']
       : []),

@@ -158,6 +158,12 @@ export const access = {
       s3d: '403',
       reason: "A stranger's body isn't read",
     },
+    policyText: {
+      request: 'GetBucketPolicy',
+      minio: 'The policy written anew, with its own order and spelling of values',
+      s3d: 'The text that was put',
+      reason: 'Both mean the same, and tools compare the text with what they sent',
+    },
     sessionAnswer: {
       request: 'AssumeRole',
       minio: 'The answer has only the credentials',
