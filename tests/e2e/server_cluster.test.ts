@@ -125,10 +125,9 @@ test('the console has plain HTTP, and reaches the other hosts through a port wit
 
 test("MinIO's trace shows the requests of other hosts, which need a valid ticket for that", async () => {
   const [host, path] = [`${hosts.address(1)}:9000`, '/minio/admin/v3/trace?s3=true'];
-  const headers = aws4.sign({ host, path, service: 's3', region: 'us-east-1' }, keys()).headers as Record<
-    string,
-    string
-  >;
+  // mc signs for an empty region.
+  const signer = Object.assign(new aws4.RequestSigner({ host, path, service: 's3' }, keys()), { region: '' });
+  const headers = signer.sign().headers as Record<string, string>;
   const answer = await fetch(`http://${host}${path}`, { headers, signal: AbortSignal.timeout(60_000) });
   let lines = '';
   for await (const text of answer.body!.pipeThrough(new TextDecoderStream())) {

@@ -318,9 +318,11 @@ test("the stored settings outlast MinIO's config, and a browser signs in by MinI
     fetch(adminUrl + path, {
       method: 'POST',
       headers: { origin: adminUrl, 'content-type': 'application/json' },
-      body: JSON.stringify({ ...body, origin: adminUrl }),
+      body: JSON.stringify(body),
     });
-  const { url, flow } = (await (await post('/console/login', { provider: 'openid' })).json()) as Values;
+  const { url, flow } = (await (
+    await post('/console/login', { provider: 'openid', origin: adminUrl })
+  ).json()) as Values;
   const { pathname, search } = await provider.signIn(url!, 'ann');
   const back = await fetch(adminUrl + pathname + search, { redirect: 'manual' });
   expect(back.headers.get('location')).toBe(`/console/callback${search}`);
