@@ -12,7 +12,7 @@ import { findEffects, type Store } from './effects.ts';
 import type { DialectPreview, Effect } from './shapes.ts';
 
 /** A site's dialect, and what a change would do there. */
-export interface SiteReview {
+interface SiteReview {
   readonly dialect: ChosenDialect;
   readonly effects: readonly Effect[];
 }
