@@ -23,6 +23,10 @@ export function areMinioRules(rules: readonly LifecycleRule[]): boolean {
   return rules.some(({ isMinio }) => isMinio === true);
 }
 
+/** End of a migration's note about a rule. Such notes are stored, and `migrate finish` finds them by these words. */
+export const idleRuleNote =
+  'may have had no effect in MinIO, but here its DelMarkerExpiration removes all versions of deleted objects';
+
 export function onlyAborts(rule: LifecycleRule): boolean {
   return (
     (rule.expiration ??

@@ -2,6 +2,7 @@ import { hash } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
 import type { BucketSetting } from '../../backend/backend.ts';
 import { BackendError } from '../../backend/errors.ts';
+import { dialects } from '../../base/dialect/dialect.ts';
 import { alice, aliceOwner, bob, openHarness, region } from '../../s3/testing/harness.ts';
 import { TestRemotes } from '../../s3/testing/remotes.ts';
 import { reading } from '../apply/s3_calls.ts';
@@ -21,8 +22,12 @@ const encryptionOf = (type: string): string =>
   `<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault><SSEAlgorithm>${type}</SSEAlgorithm></ApplyServerSideEncryptionByDefault></Rule></ServerSideEncryptionConfiguration>`;
 
 /** @param answers documents or statuses by subresource, which replace those of the source */
-async function open(answers: Readonly<Record<string, string | number>> = {}, headers = {}) {
-  const [old, here] = [await openHarness(), await openHarness()];
+async function open(
+  answers: Readonly<Record<string, string | number>> = {},
+  headers = {},
+  dialect = dialects.aws,
+) {
+  const [old, here] = [await openHarness(), await openHarness({ dialect: () => dialect })];
   await old.send({ method: 'PUT', target: '/photos' });
   const remotes = new TestRemotes({ old });
   remotes.intercept = async ({ method, query, key }, apply) => {
@@ -264,4 +269,17 @@ describe('carrySettings', () => {
     const sharing = { method: 'PUT', target: '/photos/secret?acl', headers: { 'x-amz-acl': 'public-read' } };
     expect((await here.send({ ...sharing, as: null })).status).toBe(403);
   });
+});
+
+it.each([
+  ['Enabled', 'a/', 0],
+  ['Enabled', 'b/', 1],
+  ['Disabled', '', 1],
+])('beside a rule that is %s for "%s", DelMarkerExpiration gets %i notes', async (status, prefix, count) => {
+  const lifecycle = `<LifecycleConfiguration>
+    <Rule><Status>Enabled</Status><Filter><Prefix>a/x</Prefix></Filter><DelMarkerExpiration><Days>1</Days></DelMarkerExpiration></Rule>
+    <Rule><Status>${status}</Status><Filter><Prefix>${prefix}</Prefix></Filter><Expiration><Days>9</Days></Expiration></Rule>
+  </LifecycleConfiguration>`;
+  const { notes } = await (await open({ lifecycle }, {}, dialects.minio)).carry();
+  expect(notes).toEqual(Array(count).fill(expect.stringContaining('rule 1 may have had no effect in MinIO')));
 });

@@ -3,6 +3,7 @@ import {
   decodeLifecycle,
   deletesAllVersions,
   encodeLifecycle,
+  idleRuleNote,
   onlyAborts,
   withMinimumSize,
 } from '../../backend/lifecycle/rules.ts';
@@ -11,7 +12,7 @@ import { readLifecycleConfiguration } from '../lifecycle/read_configuration.ts';
 import { lifecycleConfigurationXml } from '../lifecycle/write_configuration.ts';
 import { isMinioClient } from '../request/minio_client.ts';
 import { tags, type Elements } from '../xml/documents.ts';
-import { readXml } from '../xml/read.ts';
+import { readXml, type XmlElement } from '../xml/read.ts';
 import { parent } from '../xml/write.ts';
 import { itemsOfBoth, withIds } from './decisions.ts';
 import { documentSetting } from './operations.ts';
@@ -121,7 +122,24 @@ async function carriedRules(text: string, source: MigrationSource): Promise<stri
   for (const { name } of unshielded)
     source.note(`${name} is left out (it could delete versions that an earlier rule kept)`);
   const kept = accepted.filter((rule) => !unshielded.includes(rule));
+  for (const { name, element } of kept)
+    if (wasIdle(element, theirs.all('Rule'))) source.note(`${name} ${idleRuleNote}`);
   return kept.length === 0 ? undefined : documentOf(kept);
+}
+
+/** MinIO applies `DelMarkerExpiration` only to folders that it visits for another action. */
+function wasIdle(rule: XmlElement, rules: readonly XmlElement[]): boolean {
+  const isEnabled = (one: XmlElement): boolean => one.text('Status') === 'Enabled';
+  if (!isEnabled(rule) || !rule.names.includes('DelMarkerExpiration')) return false;
+  const prefixOf = (xml: string): string => /<Prefix>([^<]+)/.exec(xml)?.[1] ?? '';
+  const prefix = prefixOf(rule.contentXml());
+  return !rules.filter(isEnabled).some((other) => {
+    const xml = other.contentXml('DelMarkerExpiration');
+    return (
+      /(?:Days|NoncurrentVersions)>[1-9]|DeleteMarker>true|<StorageClass>/.test(xml) &&
+      prefix.startsWith(prefixOf(xml))
+    );
+  });
 }
 
 /** Returns undefined if the rule does nothing else. */

@@ -1,4 +1,5 @@
 import type { Migration } from '../../../admin/migration/api.ts';
+import { idleRuleNote } from '../../../backend/lifecycle/rules.ts';
 import { readableBytes } from '../../../base/text/byte_sizes.ts';
 import { exitCodes } from '../../../server/errors.ts';
 import type { Call } from '../../cli/call.ts';
@@ -55,8 +56,8 @@ async function finishBucket(call: Call, subject: Subject): Promise<void> {
   });
 }
 
-/** Prints what the held lifecycle rules would do now, and returns whether that is anything. */
-async function showLifecycle({ output }: Call, { client, bucket }: Subject): Promise<boolean> {
+/** Prints what the held lifecycle rules would do now, and returns whether that is anything, or may become more than at the source. */
+async function showLifecycle({ output }: Call, { client, bucket, notes }: Subject): Promise<boolean> {
   const totals = effects.map(([effect, meaning]) => ({
     effect,
     meaning,
@@ -86,5 +87,7 @@ async function showLifecycle({ output }: Call, { client, bucket }: Subject): Pro
         `  ${meaning}: ${count} (${readableBytes(bytes)}), such as ${examples.join(', ')}`,
     ),
   ]);
-  return due.length > 0;
+  const idle = notes.filter((note) => note.endsWith(idleRuleNote));
+  for (const note of idle) output.warn(`${bucket}: ${note}`);
+  return due.length + idle.length > 0;
 }
