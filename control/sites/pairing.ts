@@ -3,6 +3,7 @@ import { pairRow, type Pair } from '../../backend/engine/buckets/paired_buckets.
 import { RemoteError } from '../../backend/remotes/remote.ts';
 import { remoteRows, type RemoteRow } from '../../backend/remotes/remote_rows.ts';
 import { isPaired } from '../../backend/replication_configuration.ts';
+import { unversionedKeysOf } from '../../backend/unversioned_keys.ts';
 import { isLoopback } from '../../base/http/address.ts';
 import { makeSiteKey, siteKeysFreshMs } from '../../iam/credentials/site_keys.ts';
 import type { NewKey } from '../../iam/store/key_pair.ts';
@@ -176,6 +177,11 @@ export class Pairing {
     for (const bucket of await this.#site.buckets.list()) {
       const obstacle = ruleObstacle(bucket, remote);
       if (obstacle !== undefined) throw refusal(`bucket ${bucket.name} can't be paired: ${obstacle}`);
+      // What was meant to be overwritten would pile up unnoticed.
+      if (unversionedKeysOf(bucket) !== undefined)
+        throw refusal(
+          `bucket ${bucket.name} excludes keys from versioning, but in a pair all keys keep their versions; enable its versioning without exclusions, and let a lifecycle rule delete old versions`,
+        );
       const digest = hash('sha256', JSON.stringify(Object.entries(factsOf(bucket)).sort()), 'base64url');
       const isBlank = await this.#site.buckets.isBlank(bucket);
       buckets.push({

@@ -1,4 +1,5 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
+import { updateBucketSettings } from '../../../backend/engine/buckets/update_bucket_settings.ts';
 import { BackendError } from '../../../backend/errors.ts';
 import { dialectRow, readDialect } from '../../../backend/state/dialect_row.ts';
 import type { DialectName } from '../../../base/dialect/dialect.ts';
@@ -102,3 +103,16 @@ it('completes a change that a crash has interrupted, and warns until then', asyn
   expect(await exchange()).toEqual([]);
   expect(await names()).toEqual(['minio', 'minio']);
 });
+
+it.each(['east', 'west'] as const)(
+  'refuses to end the exclusions from versioning that %s has',
+  async (name) => {
+    const stores = await twoStores('minio', 'minio');
+    await updateBucketSettings(stores[name].sites.own.engine, {
+      bucket: 'fixed',
+      authorize: () => undefined,
+      change: () => ({ versioning: 'Enabled', unversioned: '{"prefixes":["tmp/"],"folders":false}' }),
+    });
+    await expect(stores.pair()).rejects.toThrow('bucket fixed excludes keys from versioning');
+  },
+);
