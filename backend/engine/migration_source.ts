@@ -1,5 +1,7 @@
-import type { ScanPage, ScanRequest } from '../../s3db/database.ts';
+import type { Dialect } from '../../base/dialect/dialect.ts';
+import type { Batch, ScanPage, ScanRequest } from '../../s3db/database.ts';
 import type { Authorize, Bucket } from '../backend.ts';
+import { disksRemote } from '../remotes/remote.ts';
 import type { BucketRow } from './rows/bucket_row.ts';
 
 /** The store that a bucket with the setting `migration` is moving in from. `backend/migration` implements it. */
@@ -8,6 +10,8 @@ export interface MigrationSource {
   readonly checkAbsent?: (bucket: string) => Promise<void>;
   /** Refuses a new setting `replication` that leads back to the source. */
   readonly checkReplication?: (bucket: Bucket, setting: string) => Promise<void>;
+  /** Returns what ends the migration in the batch that deletes its bucket. It refuses unless nothing is left to arrive. */
+  readonly endWithBucket?: (bucket: BucketRow & Bucket, signal: AbortSignal | undefined) => Promise<Batch>;
   /** Resolves when the key's rows are complete: every version that the source has is here, or was deleted here. */
   readonly admit: (
     bucket: BucketRow & Bucket,
@@ -25,4 +29,11 @@ export interface Listing {
   /** Key or common prefix after which the page starts. If it starts within this key, the key must have been admitted. */
   readonly marker: string | undefined;
   readonly signal?: AbortSignal;
+}
+
+/** Returns whether a migration keeps the bucket from being deleted. Only the listing of MinIO's disks is known to be complete. */
+export function isHeldByMigration({ settings }: Bucket, dialect: Dialect): boolean {
+  const text = settings.get('migration');
+  if (text === undefined) return false;
+  return !dialect.deletionOfMovingBucket || (JSON.parse(text) as { remote: string }).remote !== disksRemote;
 }

@@ -244,14 +244,7 @@ export class MigrationControl {
           `Bucket ${name} has lifecycle rules of its own. Delete them, or drop those of the source.`,
         );
       return {
-        row: {
-          ...enter(row, 'finished'),
-          lifecycle: undefined,
-          proof: row.proof && {
-            ...row.proof,
-            finishedMs: Math.floor(this.#context.state.timeMs() ?? this.#context.clock()),
-          },
-        },
+        row: finished(this.#context, row),
         conditions: [
           unchanged(newLinks, undefined),
           ...(await checkTransitions(this.#context, decodeLifecycle(lifecycle ?? '[]'))),
@@ -317,6 +310,15 @@ function belongsTo(row: MigrationRow, bucket: BucketRow): boolean {
 function enter(row: MigrationRow, phase: MigrationRow['phase']): MigrationRow {
   const step = phase === 'verify' ? 'reset' : 'cleanup';
   return { ...row, phase, step, cursor: '', revision: row.revision + 1, isPaused: false, error: undefined };
+}
+
+export function finished({ state, clock }: EngineContext, row: MigrationRow): MigrationRow {
+  const finishedMs = Math.floor(state.timeMs() ?? clock());
+  return {
+    ...enter(row, 'finished'),
+    lifecycle: undefined,
+    proof: row.proof && { ...row.proof, finishedMs },
+  };
 }
 
 function storeBucket(bucket: BucketRow, changes: Parameters<typeof changeSettings>[1]): Batch['operations'] {

@@ -11,6 +11,7 @@ import { LeasedLoop, leasedRound } from '../jobs/leased_loop.ts';
 import { Adoptions } from './adoption.ts';
 import { MigrationControl } from './control.ts';
 import { disksRemote } from '../remotes/remote.ts';
+import { finishEmptied } from './disks/deleted_bucket.ts';
 import { NoRoomError, type Room } from './disks/room.ts';
 import { checkNotWaiting } from './disks/rows.ts';
 import { hasBegun } from './progress.ts';
@@ -71,6 +72,8 @@ export class MigrationWorker implements EngineWorker {
         }),
       checkAbsent: (name) => checkNotWaiting(state, name),
       checkReplication: (bucket, setting) => checkNewRules(context, bucket, setting),
+      endWithBucket: async (bucket, signal) =>
+        finishEmptied(await openTransfer(context, bucket, { signal, isUrgent: true })),
       scan: (bucket, listing) => this.#scan(bucket, listing),
     };
   }

@@ -40,6 +40,11 @@ export const retention = {
       minio:
         'It is checked like any [forced deletion](minio-api.md#forced-deletions). A missing bucket counts as deleted',
     },
+    deletionOfMovingBucket: {
+      request: "Deleting an emptied bucket from MinIO's disks before `s3d admin migrate finish`",
+      aws: '409 BucketNotEmpty',
+      minio: "It is deleted. MinIO's files stay until `s3d admin migrate free`",
+    },
     fewerSettings: {
       request: 'Turning on Object Lock for an existing bucket; a lifecycle rule that only aborts uploads',
       aws: 'Accepted',
@@ -76,12 +81,6 @@ export const retention = {
       s3d: 'There is one for each version',
       reason: 'Listeners would miss the deletions',
     },
-    deletionOfMovingBucket: {
-      request: 'Deleting a bucket before `s3d admin migrate finish`',
-      minio: 'It is deleted',
-      s3d: '409 BucketNotEmpty. Its objects can be deleted',
-      reason: 'The source still has the bucket',
-    },
     forcedCreation: {
       request: '`x-minio-force-create` for a bucket that exists',
       minio: 'It drops all settings of the bucket',
@@ -99,7 +98,7 @@ export const retention = {
     versionsInPairs: {
       request: 'Excluded prefixes, and deletions of missing keys, at paired sites',
       minio: 'As at a single site',
-      s3d: 'Exclusions are refused, and pairing ends those that exist. Each deletion adds a marker',
+      s3d: 'Exclusions are refused, and so is pairing a store that has some. Each deletion adds a marker',
       reason: 'Every object must reach the other site, and the deleted one may be on its way',
     },
     governanceBypass: {
@@ -124,7 +123,7 @@ export const retention = {
     lifecycleForms: {
       request: 'Lifecycle rules with `AbortIncompleteMultipartUpload`, or with only `DelMarkerExpiration`',
       minio: 'These actions have no effect',
-      s3d: 'They work',
+      s3d: 'They work. `s3d admin migrate finish` asks before it starts such a `DelMarkerExpiration`',
       reason: 'A rule must do what it says',
     },
     lifecycleLimits: {

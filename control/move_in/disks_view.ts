@@ -4,6 +4,7 @@ import { lastUseMs, runningMinio } from '../../backend/migration/disks/activity.
 import { formattedDisks, returnedFolders } from '../../backend/migration/disks/folders.ts';
 import { diskStore, diskUsers, readDiskBuckets } from '../../backend/migration/disks/rows.ts';
 import type { DiskSource } from '../../backend/migration/disks/source.ts';
+import { migrationRows } from '../../backend/migration/rows.ts';
 import { disksRemote, RemoteError } from '../../backend/remotes/remote.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
 import { counted } from '../../base/text/counted.ts';
@@ -119,6 +120,7 @@ export async function viewDisks(ports: ViewPorts): Promise<MinioDisksView | unde
       [
         ...inState('finished').filter(({ problems }) => problems === 0),
         ...buckets.filter(({ stage }) => stage === 'freeing'),
+        ...(await deletedBuckets(state, kept.difference(new Set(moves.map(({ bucket }) => bucket))))),
       ],
       "moved in, and MinIO's files still take space",
       `when you won't go back to MinIO, run ${free}`,
@@ -129,6 +131,16 @@ export async function viewDisks(ports: ViewPorts): Promise<MinioDisksView | unde
     buckets: buckets.map(({ bucket, stage }) => ({ bucket, stage })),
     ...{ warnings, steps, notes: imported?.notes ?? [] },
   };
+}
+
+/** Returns those buckets without a migration's status that were deleted here, and can be freed. */
+async function deletedBuckets(state: GlobalState, names: ReadonlySet<string>): Promise<string[]> {
+  const deleted: string[] = [];
+  for (const name of names) {
+    const row = await migrationRows.at(name).read(state);
+    if (row?.remote === disksRemote && row.phase === 'finished' && row.problems === 0) deleted.push(name);
+  }
+  return deleted;
 }
 
 /** Returns the buckets that had event rules in MinIO, and have none here. Before 0.17, no rule was carried over. */

@@ -1,29 +1,36 @@
-import { rm, symlink } from 'node:fs/promises';
+import { mkdir, readdir, rm, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { freeBucket } from '../../backend/migration/disks/free.ts';
+import { freeBucket, freeSystem } from '../../backend/migration/disks/free.ts';
 import { diskBuckets, diskUsers } from '../../backend/migration/disks/rows.ts';
 import { DiskSource } from '../../backend/migration/disks/source.ts';
 import { openStores } from '../../backend/migration/testing/stores.ts';
 import { outage } from '../../backend/minio_disks/errors.ts';
 import { formatDisks, writeKey } from '../../backend/minio_disks/testing/written_disks.ts';
+import { dialects } from '../../base/dialect/dialect.ts';
 import { memoryDirectory } from '../../iam/testing/memory_directory.ts';
 import { readHead } from '../../s3/client/object_headers.ts';
 import { alice, createHarness } from '../../s3/testing/harness.ts';
 import { viewDisks } from './disks_view.ts';
 import { moveIn } from './move_in.ts';
 
-/** Returns what a start works with, on four disks without a bucket. */
-async function open() {
-  const { context, here, remotes, worker } = await openStores();
-  const paths = formatDisks(4);
+/** Returns what a start works with, on disks without a bucket. */
+async function open(disks = 4) {
+  const dialect = () => dialects.minio;
+  const { context, here, remotes, worker } = await openStores({}, { dialect });
+  const paths = formatDisks(disks);
   for (const path of paths) await rm(join(path, 'old'), { recursive: true });
   const client = { address: '127.0.0.1', scheme: 'https', tls: undefined } as const;
   const { state, logger } = context;
+  const source = new DiskSource(paths, { readKey: () => Promise.resolve(undefined), readHead });
+  remotes.bucket = ({ bucket }) => source.afresh().bucket(bucket);
+  const { app, send } = createHarness({ backend: here, dialect });
   return {
     ...{ context, paths, state, logger, remotes, users: state, control: worker.control, rootUser: 'root' },
-    source: new DiskSource(paths, { readKey: () => Promise.resolve(undefined), readHead }),
-    caller: { s3: createHarness({ backend: here }).app, credential: alice, client },
+    ...{ source, worker, signal: new AbortController().signal, say: () => undefined },
+    status: async (method: string, target: string, headers = {}) =>
+      (await send({ method, target, headers })).status,
+    caller: { s3: app, credential: alice, client },
     directory: memoryDirectory().directory,
     signIn: { providers: [], claims: [] },
     checkEncryption: () => undefined,
@@ -57,12 +64,52 @@ test('the folder of a freed bucket that is there again does not pass for freed',
   await moveIn(work);
   const row = { bucket: 'old', stage: 'freed', reason: undefined, usedMs: 0 } as const;
   await diskBuckets.at('old').write(work.state, row);
-  const free = (): Promise<void> =>
-    freeBucket({ ...work, signal: new AbortController().signal, say: () => undefined }, 'old');
+  const free = (): Promise<void> => freeBucket(work, 'old');
   await free();
   writeKey(join(work.paths[3] ?? '', 'old'), 'late');
   await expect(free()).rejects.toThrow('disk3/old is there');
   const view = await viewDisks(work);
   expect(view?.warnings.join()).toContain('files of 1 bucket after the freeing');
   expect(view?.steps.map(({ problem }) => problem)).toEqual([expect.stringContaining('disk3/old is there')]);
+});
+
+test.each([false, true])(
+  'a bucket that a client deletes while it moves stays deleted (by force: %s)',
+  async (isForced) => {
+    const work = await open(1);
+    const { status, paths } = work;
+    const folder = join(paths[0] ?? '', 'old');
+    for (const key of ['a', 'b']) writeKey(folder, key, [{ body: key }]);
+    await moveIn(work);
+    expect([await status('DELETE', '/old/a'), await status('DELETE', '/old')]).toEqual([204, 409]);
+    if (!isForced) await status('DELETE', '/old/b');
+    expect(await status('DELETE', '/old', { 'x-minio-force-delete': String(isForced) })).toBe(204);
+    await moveIn(work);
+    expect([
+      await status('HEAD', '/old'),
+      await status('PUT', '/old'),
+      await status('PUT', '/old/b'),
+    ]).toEqual([404, 200, 200]);
+    await work.worker.runNow();
+    await moveIn(work);
+    expect(await readdir(folder)).toEqual(['a', 'b']);
+    expect((await viewDisks(work))?.steps.at(-1)?.remedy).toContain('migrate free');
+    await freeBucket(work, 'old');
+    await freeSystem(work);
+    expect([await status('HEAD', '/old/a'), await status('HEAD', '/old/b')]).toEqual([404, 200]);
+  },
+);
+
+test("the empty folder of one of our buckets is no bucket of MinIO's", async () => {
+  const work = await open(1);
+  await moveIn(work);
+  const folder = join(work.paths[0] ?? '', 'new');
+  await mkdir(folder);
+  for (const target of ['/new', '/new/a']) await work.status('PUT', target);
+  await moveIn({ ...work, source: work.source.afresh() });
+  expect(await viewDisks(work)).toMatchObject({ warnings: [], buckets: [] });
+  writeKey(folder, 'late');
+  await expect(freeSystem(work)).rejects.toThrow('may be a bucket of MinIO');
+  await rm(join(folder, 'late'), { recursive: true });
+  await freeSystem(work);
 });

@@ -1,6 +1,7 @@
 /** Moves in from MinIO's disks when a gateway starts. Each step records itself, so that no later start repeats it. */
 import type { SignInFacts } from '../../auth/policy/warnings.ts';
 import { lastUseMs, runningMinio } from '../../backend/migration/disks/activity.ts';
+import { isSpareFolder } from '../../backend/migration/disks/folders.ts';
 import { diskBuckets, diskStore, diskUsers, readDiskBuckets } from '../../backend/migration/disks/rows.ts';
 import type { DiskSource } from '../../backend/migration/disks/source.ts';
 import { refuseState } from '../../backend/migration/start_plan.ts';
@@ -65,7 +66,10 @@ export async function moveIn(work: MoveIn): Promise<void> {
 
   const known = new Map((await readDiskBuckets(state)).map(({ bucket, stage }) => [bucket, stage]));
   const open = names.filter((name) => (known.get(name) ?? 'waiting') === 'waiting');
-  await mapConcurrently(open, bucketsAtOnce, (name) => moveBucket(work, name));
+  await mapConcurrently(open, bucketsAtOnce, async (name) => {
+    const isNew = store !== undefined && !known.has(name);
+    if (!isNew || !(await isSpareFolder(state, { disks: source.paths, name }))) await moveBucket(work, name);
+  });
   const present = new Set(names);
   for (const [name, stage] of known)
     if (stage === 'waiting' && !present.has(name)) await setWaiting(state, name);

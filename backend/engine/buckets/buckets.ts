@@ -20,6 +20,7 @@ import { changeSchedules, mintEpoch, restartRoutes } from '../versions/replicati
 import { commit } from '../commit.ts';
 import { refuse, type EngineContext } from '../context.ts';
 import { mintId } from '../ids.ts';
+import { isHeldByMigration } from '../migration_source.ts';
 import { endStrandedUploads, finishEndedBucket, endedBucket } from './ended_buckets.ts';
 import { noDeletionsWait } from './waiting_deletions.ts';
 import { bucketKey, currentKey, orderedPrefix } from '../rows/row_keys.ts';
@@ -258,7 +259,9 @@ export async function deleteBucket(context: EngineContext, request: BucketReques
   const ordered = orderedPrefix(request.bucket, '');
   const deleted = await commit(context, async () => {
     const bucket = await readBucket(context, request);
-    if (bucket.row.settings.has('migration')) {
+    const isMoving = bucket.row.settings.has('migration');
+    const endMigration = isMoving ? context.migration.source?.endWithBucket : undefined;
+    if (isMoving && (endMigration === undefined || isHeldByMigration(bucket.row, context.dialect()))) {
       refuse('BucketNotEmpty', 'The bucket is being migrated. Finish or cancel its migration first.', {
         BucketName: request.bucket,
       });
@@ -270,6 +273,7 @@ export async function deleteBucket(context: EngineContext, request: BucketReques
     if (anyObject.items.length + anyVersion.items.length > 0) {
       refuse('BucketNotEmpty', 'The bucket you tried to delete is not empty', { BucketName: request.bucket });
     }
+    const ending = await endMigration?.(bucket.row, request.signal);
     const guard = { table: 'buckets', key: bucket.key };
     return {
       conditions: [
@@ -277,8 +281,10 @@ export async function deleteBucket(context: EngineContext, request: BucketReques
         { table: 'objects', prefix: objects, empty: true, guard },
         { table: 'versions', prefix: ordered, empty: true, guard },
         ...(await noDeletionsWait(context, bucket)),
+        ...(ending?.conditions ?? []),
       ],
       operations: [
+        ...(ending?.operations ?? []),
         ...changeSettings(bucket.row, everySettingGone(bucket.row)).operations,
         { type: 'delete', table: 'buckets', key: bucket.key },
         endedBucket(bucket.row).put({}),

@@ -3,6 +3,8 @@ import { lstat, mkdir, opendir, readdir, readFile, realpath, rename, rmdir, unli
 import { dirname, join } from 'node:path';
 import { syncDirectory } from '../../../base/files/durable_files.ts';
 import { succeeds, unlessMissing } from '../../../base/system_errors.ts';
+import { bucketKey } from '../../engine/rows/row_keys.ts';
+import type { GlobalState } from '../../state/global_state.ts';
 import { refuseState } from '../start_plan.ts';
 import { systemFolder, unlessLost } from './activity.ts';
 
@@ -57,6 +59,22 @@ export async function returnedFolders(
       ? []
       : `${join(disk, bucket)} is there although the bucket was freed, because its disk was away or MinIO has made it again`;
   });
+}
+
+/** Returns whether a folder is empty on all disks, and names a bucket of this store. A script's `mkdir` leaves such folders. */
+export async function isSpareFolder(
+  state: GlobalState,
+  { disks, name }: { readonly disks: readonly string[]; readonly name: string },
+): Promise<boolean> {
+  if (!(await state.exists('buckets', bucketKey(name)))) return false;
+  for (const disk of disks) {
+    const isEmpty = await unlessLost(disk, async () => {
+      await using folder = await opendir(join(disk, name));
+      return (await folder.read()) === null;
+    });
+    if (isEmpty !== true) return false;
+  }
+  return true;
 }
 
 export async function isInPlace(disks: readonly string[], bucket: string): Promise<boolean> {

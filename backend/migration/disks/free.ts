@@ -1,4 +1,5 @@
 /** Decides whether MinIO's files may be deleted, and deletes them. docs/internals/deletion.md has the conditions. */
+import { basename } from 'node:path';
 import { mapConcurrently } from '../../../base/async/concurrently.ts';
 import { systemClock } from '../../../base/time/clock.ts';
 import { bytesEqual } from '../../../s3db/key_bytes.ts';
@@ -24,6 +25,7 @@ import {
   formattedDisks,
   freedBuckets,
   isInPlace,
+  isSpareFolder,
   removeSystemFolders,
   returnedFolders,
   setAside,
@@ -102,9 +104,9 @@ export async function freeSystem(work: FreeWork): Promise<void> {
   const left = (await readDiskBuckets(context.state)).find(({ stage }) => stage !== 'freed');
   if (left !== undefined) refuseState(`Bucket ${left.bucket} is not freed yet.`);
   const disks = await formattedDisks(source.paths);
-  const [folder] = await bucketFolders(disks);
-  if (folder !== undefined)
-    refuseState(`${folder} may be a bucket of MinIO that has not moved in. Move it away.`);
+  for (const folder of await bucketFolders(disks))
+    if (!(await isSpareFolder(context.state, { disks, name: basename(folder) })))
+      refuseState(`${folder} may be a bucket of MinIO that has not moved in. Move it away.`);
   // An interrupted removal has changed the times of the folders itself.
   await (store.isFreed ? requireNoProcess(work) : requireQuiet(work));
   if (!store.isFreed) {

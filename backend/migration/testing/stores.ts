@@ -43,7 +43,7 @@ export interface Stores {
 /** Opens a source with an empty bucket, and a store whose worker runs only on request. Both end with the test. */
 export async function openStores(
   named: Partial<Record<BucketSetting, string>> = {},
-  clocks: Pick<EngineOptions, 'monotonicClock'> = {},
+  ports: Pick<EngineOptions, 'monotonicClock' | 'dialect'> = {},
 ): Promise<Stores> {
   const settings = new Map(Object.entries(named) as [BucketSetting, string][]);
   const options = {
@@ -58,7 +58,7 @@ export async function openStores(
   let newest!: MigrationWorker;
   const fixture = await openFixture({
     ...options,
-    ...clocks,
+    ...ports,
     remotes: () => remotes,
     observers: [() => recordChange, (ports) => new QuotaObserver(ports).observe],
     workers: [(opened) => (newest = new MigrationWorker((context = opened)))],

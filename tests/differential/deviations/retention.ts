@@ -21,8 +21,6 @@ export const retention: Predicates = {
     (step.actor.kind !== 'root' || step.signing === 'presigned-v2'),
   forcedDeletionReach: ({ step, aspect }) =>
     isForced(step) && 'versionId' in step.query && /^header:x-amz-(?:version-id|delete-marker)$/.test(aspect),
-  deletionOfMovingBucket: ({ step, phase, s3d }) =>
-    step.operation === 'DeleteBucket' && phase === 'moving' && s3d === '409 BucketNotEmpty',
   protectedFolders: (difference) =>
     writesLockedFolder(difference) && difference.aspect === 'header:x-amz-version-id',
   expiryOfVersions: ({ step, aspect, s3d }) =>
