@@ -8,7 +8,7 @@ export const requests = {
         'A key with a leading slash, with `//`, or with a segment that is `.`, `..` or longer than 255 bytes',
       aws: "It is a key like any other. In a copy's source, `+` is a space",
       minio:
-        "Leading slashes are stripped, and the others get 400. Such a key that is stored already means itself. In a copy's source, `+` is a plus",
+        "Leading slashes are stripped, and the others get 400. Such a key that is stored already means itself. While both `/x` and `x` exist, removing `/x` needs `If-Match` or a version ID. In a copy's source, `+` is a plus",
     },
     ignoredVersionId: {
       request: 'An empty `versionId`; one in a request for an ACL',

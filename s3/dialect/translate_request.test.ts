@@ -80,7 +80,7 @@ test('a key from the other dialect still means itself', async () => {
   expect(textsOf(await ask('GET /?prefix=a%2F%2F'), 'Key')).toEqual(['a//b']);
   for (const key of ['/x', 'a//b']) {
     expect(await ask(`GET /${key}`)).toBe(key);
-    await ask(`DELETE /${key}`);
+    await ask(`DELETE /${key}`, { headers: { 'if-match': hash('md5', key) } });
   }
   expect(await keys()).toEqual(['x']);
 });

@@ -3,10 +3,12 @@
  * versions, so it passes their guards and observers. If it stops halfway it fails, and can be repeated.
  */
 import type { Authorize, Bucket, VersionSummary } from '../../backend/backend.ts';
+import { isHeldByMigration } from '../../backend/engine/migration_source.ts';
 import { BackendError } from '../../backend/errors.ts';
 import { routesOf } from '../../backend/replication_configuration.ts';
 import { given } from '../../base/given.ts';
 import { authorize, controlsAccess, renewCaller, requireGrant } from '../authorization.ts';
+import { sparingTwin } from '../dialect/key_names.ts';
 import { S3Error } from '../errors.ts';
 import type { Call } from '../exchange.ts';
 import { bucketRequest } from '../request/bucket_request.ts';
@@ -39,7 +41,11 @@ export function refuseForceUnderLock(bucket: Bucket): void {
 
 /** Deletes the call's key and all keys in the folder of that name. As in MinIO, `a` leaves the folder's own object `a/`. */
 export async function forceDeleteObject(call: Call): Promise<void> {
-  const mayDelete = authorize(call, 's3:DeleteObject');
+  const mayDelete = await sparingTwin(call, {
+    key: call.key,
+    authorize: authorize(call, 's3:DeleteObject'),
+    isForced: true,
+  });
   await deleteVersions(call, (bucket) => {
     mayDelete(bucket);
     refuseForceUnderLock(bucket);
@@ -72,7 +78,7 @@ export async function forceDeleteBucket(call: Call): Promise<void> {
     if (error.code !== 'BucketNotEmpty') throw error;
     await deleteVersions(call, (bucket) => {
       mayForce(bucket);
-      if (bucket.settings.has('migration')) throw error;
+      if (isHeldByMigration(bucket, dialect())) throw error;
     });
     await backend.deleteBucket(request);
   }

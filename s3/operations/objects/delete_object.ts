@@ -2,6 +2,7 @@ import { given } from '../../../base/given.ts';
 import type { DeleteObjectRequest } from '../../../backend/backend.ts';
 import { DELETIONS_HEADER } from '../../../backend/replication/protocol.ts';
 import { authorize, authorizeConditional } from '../../authorization.ts';
+import { sparingTwin } from '../../dialect/key_names.ts';
 import { invalidArgument, S3Error } from '../../errors.ts';
 import type { Call } from '../../exchange.ts';
 import { emptyReply } from '../../http/reply.ts';
@@ -43,7 +44,11 @@ export const deleteObject: Operation = {
     }
     const deleted = await call.services.backend.deleteObject({
       ...request,
-      authorize: check,
+      authorize: await sparingTwin(call, {
+        key: call.key,
+        authorize: check,
+        ...given({ versionId: version, preconditions }),
+      }),
       ...replica,
       ...historyRequest(call),
       ...given({ versionId: version }),

@@ -16,7 +16,7 @@ import { malformedXml, type XmlElement } from '../../xml/read.ts';
 import { element, parent, root } from '../../xml/write.ts';
 import { bypass } from './object_lock.ts';
 import { wireCode } from '../../error_reply.ts';
-import { meantKey } from '../../dialect/key_names.ts';
+import { meantKey, sparingTwin } from '../../dialect/key_names.ts';
 import { minioError } from '../../dialect/error_codes.ts';
 
 /** Maximum size of the request's XML: enough for 1,000 keys of 1,024 bytes, some of them escaped. */
@@ -102,7 +102,8 @@ async function deleteAll(call: Call, targets: Target[]): Promise<Outcome[]> {
       checkKey(target.key);
       const meant = { ...target, key: await meantKey(call, target) };
       targets[at] = meant;
-      valid.push({ at, request: requestOf(call, meant) });
+      const request = requestOf(call, meant);
+      valid.push({ at, request: { ...request, authorize: await sparingTwin(call, request) } });
     } catch (error) {
       outcomes[at] = refused(call, { key: target.key, error });
     }
