@@ -45,6 +45,11 @@ export const retention = {
       aws: '409 BucketNotEmpty',
       minio: "It is deleted. MinIO's files stay until `s3d admin migrate free`",
     },
+    blindForcedDeletions: {
+      request: '`x-minio-force-delete` for a key, by a caller who may not list the folder of that name',
+      aws: '403',
+      minio: 'The rights to delete are enough',
+    },
     fewerSettings: {
       request: 'Turning on Object Lock for an existing bucket; a lifecycle rule that only aborts uploads',
       aws: 'Accepted',
@@ -65,7 +70,7 @@ export const retention = {
     forcedDeletionRights: {
       request: 'A forced deletion of a folder or bucket',
       minio: "It checks only the request's own key or bucket",
-      s3d: '403, unless the caller may delete each version in it. A presigned URL must have signed the header',
+      s3d: '403, unless the caller may delete each version in it. A presigned URL, and any signature of version 4, must cover the header',
       reason: 'A Deny would protect nothing',
       isHole: true,
     },

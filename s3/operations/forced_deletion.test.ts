@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { listVersions, openStores, put } from '../../backend/migration/testing/stores.ts';
 import { pairWith } from '../../backend/replication/testing/site.ts';
 import { dialects } from '../../base/dialect/dialect.ts';
-import { alice, createHarness, region } from '../testing/harness.ts';
+import { alice, createHarness, region, signedHeaders } from '../testing/harness.ts';
 import { openMinioBucket } from '../testing/minio_bucket.ts';
 
 const forced = { headers: { 'x-minio-force-delete': 'true' } };
@@ -57,6 +57,27 @@ test('a key of only slashes is not the whole bucket', async () => {
   await fill('a=1');
   for (const path of ['//', '///', '/%2F', '/.']) await send(`DELETE ${path}`, forced);
   expect(await contents()).toBe('a=1');
+});
+
+test('a signed request gains nothing by a header that was added later', async () => {
+  const { fill, status, contents } = await openMinioBucket();
+  await fill('a/1=x');
+  const headers = { ...signedHeaders({ method: 'DELETE', target: '/photos/a' }), ...forced.headers };
+  expect([await status('DELETE /a', { headers, as: null }), await contents()]).toEqual([403, 'a/1=x']);
+});
+
+test("in aws, it doesn't reach keys that the caller can't list", async () => {
+  const { site, chosen, fill, status, contents } = await openMinioBucket();
+  await fill('a/unguessable=x');
+  const Statement = [{ Effect: 'Allow', Principal: '*', Action: 's3:*', Resource: 'arn:aws:s3:::photos/*' }];
+  await site.set({ policy: JSON.stringify({ Version: '2012-10-17', Statement }) });
+  chosen.dialect = dialects.aws;
+  expect([await status('DELETE /a', { ...forced, as: null }), await contents()]).toEqual([
+    403,
+    'a/unguessable=x',
+  ]);
+  chosen.dialect = dialects.minio;
+  expect([await status('DELETE /a', { ...forced, as: null }), await contents()]).toEqual([204, '']);
 });
 
 test('a presigned URL gains nothing by the header', async () => {

@@ -2,6 +2,7 @@
  * `x-minio-force-delete`, which removes all versions of a key, a folder or a bucket. It consists of ordinary deletions of
  * versions, so it passes their guards and observers. If it stops halfway it fails, and can be repeated.
  */
+import { parseAuthorizationHeader } from '../../auth/signature_claim.ts';
 import type { Authorize, Bucket, VersionSummary } from '../../backend/backend.ts';
 import { isHeldByMigration } from '../../backend/engine/migration_source.ts';
 import { BackendError } from '../../backend/errors.ts';
@@ -18,21 +19,25 @@ const versionsPerStep = 250;
 const maxKeyBytes = 1024;
 
 /** @throws S3Error InvalidRequest, AccessDenied */
-export function isForced(
-  { headers, caller, query }: Call,
-  header: 'x-minio-force-delete' | 'x-minio-force-create',
-): boolean {
-  const text = headers.get(header) ?? '';
+export function isForced(call: Call, header: 'x-minio-force-delete' | 'x-minio-force-create'): boolean {
+  const text = call.headers.get(header) ?? '';
   if (/^(?:false|f|0)?$/i.test(text)) return false;
   if (!/^(?:true|t|1)$/i.test(text)) throw new S3Error('InvalidRequest', `${header} must be true or false.`);
-  // Whoever has a link that deletes one object must not be able to widen it.
-  if (
-    caller.kind === 'signed' &&
-    caller.presigned &&
-    (caller.version === 2 || query.get('X-Amz-SignedHeaders')?.split(';').includes(header) !== true)
-  )
-    throw new S3Error('AccessDenied', `A presigned URL must sign the header ${header}.`);
+  // Whoever holds a link or a signed request that deletes one object must not be able to widen it.
+  if (isUnsigned(call, header))
+    throw new S3Error('AccessDenied', `The signature must cover the header ${header}.`);
   return true;
+}
+
+/** Version 2 can't sign such a header, so only its links count as unsigned. */
+function isUnsigned({ caller, headers, query }: Call, header: string): boolean {
+  if (caller.kind === 'anonymous') return false;
+  if (caller.version === 2) return caller.presigned;
+  if (caller.presigned) return query.get('X-Amz-SignedHeaders')?.split(';').includes(header) !== true;
+  const authorization = headers.get('authorization');
+  return (
+    authorization === undefined || !parseAuthorizationHeader(authorization).signedHeaders.includes(header)
+  );
 }
 
 export function refuseForceUnderLock(bucket: Bucket): void {
@@ -46,8 +51,11 @@ export async function forceDeleteObject(call: Call): Promise<void> {
     authorize: authorize(call, 's3:DeleteObject'),
     isForced: true,
   });
+  // Many applications protect objects by keys that nobody can guess.
+  const mayList = authorize(call, 's3:ListBucket', { key: '', prefix: call.key.replace(/\/?$/, '/') });
   await deleteVersions(call, (bucket) => {
     mayDelete(bucket);
+    if (!call.services.dialect().blindForcedDeletions) mayList(bucket);
     refuseForceUnderLock(bucket);
   });
 }
