@@ -48,6 +48,8 @@ export interface NamedPolicy {
   /** Tells an operator where the policy is, such as its ARN or `inline policy 'read' of group 'staff'`. */
   readonly source: string;
   readonly rights: Rights;
+  /** True if it must allow a request with AWS's meaning too, whatever the dialect is. */
+  readonly keepsAwsMeaning?: boolean;
 }
 
 /** Allows a request if one of its policies allows it and none denies it. */

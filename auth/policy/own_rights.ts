@@ -62,15 +62,17 @@ export function ownRights(credential: Credential, question: OwnQuestion): OwnRig
 
 function weigh(policies: readonly NamedPolicy[], question: OwnQuestion): OwnRights {
   let allowed: Decider | undefined;
-  for (const { source, rights } of policies) {
+  for (const { source, rights, keepsAwsMeaning = false } of policies) {
     if (typeof rights !== 'string') {
       if (isGranted(rights, question.action, question.bucket)) allowed ??= { kind: 'grant', source };
       continue;
     }
-    const { denied, statement } = evaluatePolicy(
-      compiledDocument(rights, 'identity', question.dialect),
-      question,
-    );
+    let answer = evaluatePolicy(compiledDocument(rights, 'identity', question.dialect), question);
+    if (keepsAwsMeaning && question.dialect?.policyMeaning === true && !answer.denied) {
+      const ofAws = evaluatePolicy(compiledDocument(rights, 'identity'), question);
+      if (ofAws.denied || ofAws.statement === undefined) answer = ofAws;
+    }
+    const { denied, statement } = answer;
     if (statement === undefined) continue;
     const by = { kind: 'statement', source, statement: statement.place } as const;
     if (denied) return { denied: by };

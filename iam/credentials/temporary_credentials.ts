@@ -1,3 +1,4 @@
+import { sessionId } from '../../auth/policy/minio/documents.ts';
 import type { Credential, NamedPolicy } from '../../auth/credentials.ts';
 import { AuthError } from '../../auth/errors.ts';
 import { BoundedCache } from '../../base/bounded_cache.ts';
@@ -83,7 +84,11 @@ function credentialOf(session: Session, standing: Standing): Credential {
   const { source, issuedMs, expiresMs } = content;
   let rights = sessionRights(standing.rights, content);
   for (const { kind, policy, arns } of content.limits) {
-    const inline = policy === undefined ? [] : [{ source: 'the session policy', rights: policy }];
+    // Nobody can list sessions before a change of the dialect, so they must not gain by it.
+    const inline =
+      policy === undefined
+        ? []
+        : [{ source: 'the session policy', rights: policy, keepsAwsMeaning: !policy.includes(sessionId) }];
     const managed = arns.flatMap((arn) => standing.policies.get(arn) ?? []);
     rights = limited(rights, { kind, policies: [...inline, ...managed] });
   }

@@ -182,3 +182,55 @@ test('a policy whose translation is too long is kept as its original', async () 
   const ann = await addUser('ann', { attachedPolicies: [`arn:aws:iam::${accountId}:policy/long`] });
   for (store.dialect of [dialects.minio, dialects.aws]) expect(await outcome(ann, 'GET /data')).toBe('ok');
 });
+
+test('a session of the dialect aws gains nothing by a change', async () => {
+  const { assume, outcome, store } = await open();
+  store.dialect = dialects.aws;
+  const wide = await assume(alice, { Policy: document(allow('s3:*', objects)) });
+  const narrow = await assume(alice, { Policy: document(allow('s3:DeleteObject', objects)) });
+  const guarded = await assume(alice, {
+    Policy: document(allow('s3:*'), deny('s3:GetObjectVersionTagging')),
+  });
+  store.dialect = dialects.minio;
+  expect(await outcome(wide, 'GET /data/a')).toBe('ok');
+  expect(await outcome(wide, 'DELETE /data?policy')).toBe(denied);
+  expect(await outcome(guarded, 'GET /data/a?tagging&versionId=null')).toBe(denied);
+  expect(await outcome(narrow, 'DELETE /data/a?versionId=null')).toBe(denied);
+});
+
+test("a condition sees a copy's source as the client has spelt it", async () => {
+  const { userWith, send } = await open();
+  const from = (pattern: string): object => ({
+    Condition: { StringLike: { 's3:x-amz-copy-source': pattern } },
+  });
+  const ann = await userWith(
+    document(
+      allow(['s3:GetObject', 's3:PutObject'], 'arn:aws:s3:::data/a*'),
+      allow('s3:PutObject', objects, from('/data/*')),
+      deny('s3:PutObject', from('/data/a%20b')),
+    ),
+  );
+  await send(alice, 'PUT /data/a%20b');
+  const copy = async (source: string, key: string): Promise<string> =>
+    (await send(ann, `PUT /data/${key}`, { headers: { 'x-amz-copy-source': source } })).outcome;
+  expect([await copy('/data/a%20b', 'a2'), await copy('/data/a', 'b'), await copy('/data//a', 'b')]).toEqual([
+    denied,
+    'ok',
+    'ok',
+  ]);
+});
+
+test("the refusal of a name doesn't tell which keys exist", async () => {
+  const { userWith, outcome, stranger, store } = await open();
+  const Condition = { StringLike: { 's3:prefix': 'ann/*' } };
+  const ann = await userWith(document(allow('s3:ListBucket', 'arn:aws:s3:::data', { Condition })));
+  store.dialect = dialects.aws;
+  await outcome(alice, 'PUT /data/x//secret');
+  await outcome(alice, 'PUT /data/x/.env');
+  store.dialect = dialects.minio;
+  for (const line of ['GET /data?prefix=x%2F%2Fs', 'GET /data?prefix=x%2F.', 'GET /data/x//secret'])
+    expect([await stranger(line), await outcome(alice, line)], line).toEqual([400, 'ok']);
+  expect(await outcome(ann, 'GET /data?list-type=2&prefix=ann%2F&start-after=x%2F.')).toBe(
+    'XMinioInvalidResourceName',
+  );
+});

@@ -1,14 +1,21 @@
 /** MinIO's keys are paths on its disks, so it strips leading slashes and refuses some names. */
-import type { Authorize, DeleteObjectRequest } from '../../backend/backend.ts';
+import type { Authorize, Bucket, DeleteObjectRequest } from '../../backend/backend.ts';
 import { maxKeyBytes } from '../../backend/engine/object_keys.ts';
 import { BackendError } from '../../backend/errors.ts';
 import { isUnversioned, unversionedKeysOf } from '../../backend/unversioned_keys.ts';
+import { mayHaveRight } from '../access/bucket_tags.ts';
+import { isPermitted } from '../authorization.ts';
 import { S3Error } from '../errors.ts';
 import type { Call } from '../exchange.ts';
 import { historyRequest } from '../request/history.ts';
 
-type KeyCall = Pick<Call, 'services' | 'bucket' | 'signal' | 'isOwn' | 'headers' | 'operation'>;
+interface Search {
+  readonly prefix: string;
+  /** If it returns false, no key is found, so that a refusal tells nothing about the bucket's keys. */
+  readonly mayKnow?: (bucket: Bucket) => boolean;
+}
 
+const keyActions = ['s3:GetObject', 's3:PutObject', 's3:DeleteObject'];
 const maxSegmentBytes = 255;
 
 export function hasDotSegment(path: string): boolean {
@@ -43,20 +50,25 @@ function storedKey(asked: string): string {
  * @throws S3Error XMinioInvalidResourceName, XMinioInvalidObjectName
  */
 export async function meantKey(
-  call: KeyCall,
+  call: Call,
   { key, creates = false }: { readonly key: string; readonly creates?: boolean },
 ): Promise<string> {
   if (!call.services.dialect().keyNames || isMinioKey(key) || (call.isOwn === true && !creates)) return key;
-  if ((await firstKey(call, key)) === key) return key;
+  const isImport = historyRequest(call).keepsHistory === true;
+  const hasTwin = call.isOwn !== true && !isImport && isMinioKey(stripped(key));
+  const mayKnow = (bucket: Bucket): boolean => hasTwin || mayUse({ ...call, key }, bucket);
+  if ((await firstKey(call, { prefix: key, mayKnow })) === key) return key;
   if (call.isOwn === true) throw new S3Error('XMinioInvalidObjectName');
-  if (historyRequest(call).keepsHistory === true)
+  if (isImport)
     throw new S3Error(
       'XMinioInvalidObjectName',
       'The dialect minio has no such keys. Import into a store with the dialect aws.',
     );
   // A forced deletion also names a folder, which needs no object of its own.
   const isPurge = /^(?:true|t|1)$/i.test(call.headers.get('x-minio-force-delete') ?? '');
-  return isPurge && call.operation === 'DeleteObject' && (await hasFolder(call, key)) ? key : storedKey(key);
+  return isPurge && call.operation === 'DeleteObject' && (await hasFolder(call, { prefix: key, mayKnow }))
+    ? key
+    : storedKey(key);
 }
 
 /**
@@ -64,7 +76,7 @@ export async function meantKey(
  * answer was lost. So it is refused while both exist, unless it names its object or leaves a delete marker.
  */
 export async function sparingTwin(
-  call: KeyCall,
+  call: Call,
   request: Pick<DeleteObjectRequest, 'key' | 'authorize' | 'versionId' | 'preconditions' | 'isForced'>,
 ): Promise<Authorize> {
   const { key, authorize, versionId, preconditions, isForced = false } = request;
@@ -72,7 +84,11 @@ export async function sparingTwin(
   if (twin === key || !call.services.dialect().keyNames || call.isOwn === true || !isMinioKey(twin))
     return authorize;
   if ((versionId ?? 'null') !== 'null' || preconditions?.ifMatch?.includes('*') === false) return authorize;
-  if ((await firstKey(call, twin)) !== twin && !(isForced && (await hasFolder(call, twin)))) return authorize;
+  if (
+    (await firstKey(call, { prefix: twin })) !== twin &&
+    !(isForced && (await hasFolder(call, { prefix: twin })))
+  )
+    return authorize;
   return (bucket, ...rest) => {
     authorize(bucket, ...rest);
     const hasMarkers =
@@ -87,20 +103,34 @@ export async function sparingTwin(
   };
 }
 
-async function hasFolder(call: KeyCall, key: string): Promise<boolean> {
-  const prefix = key.endsWith('/') ? key : `${key}/`;
-  return Buffer.byteLength(prefix) <= maxKeyBytes && (await firstKey(call, prefix)) !== undefined;
+async function hasFolder(call: Call, search: Search): Promise<boolean> {
+  const prefix = search.prefix.replace(/\/?$/, '/');
+  return (
+    Buffer.byteLength(prefix) <= maxKeyBytes && (await firstKey(call, { ...search, prefix })) !== undefined
+  );
 }
 
-/** Returns the first key with this prefix that has a version. It checks no access, so the key must not be shown. */
+/** Conditions can depend on the object, so for the bucket's own account a right to some part of the bucket is enough. */
+function mayUse(call: Call, bucket: Bucket): boolean {
+  const isInAccount = call.caller.kind === 'signed' && call.caller.owner.id === bucket.owner.id;
+  return keyActions.some(
+    (action) => (isInAccount && mayHaveRight(call, action)) || isPermitted(call, action, [bucket]),
+  );
+}
+
+/** Returns the first key with this prefix that has a version. The key must not be shown. */
 export async function firstKey(
-  { services, bucket, signal }: KeyCall,
-  prefix: string,
+  { services, bucket, signal }: Call,
+  { prefix, mayKnow }: Search,
 ): Promise<string | undefined> {
+  const authorize = (found: Bucket): void => {
+    if (mayKnow?.(found) === false) throw new S3Error('AccessDenied');
+  };
   try {
-    const request = { bucket, prefix, signal, maxKeys: 1, authorize: () => undefined };
+    const request = { bucket, prefix, signal, maxKeys: 1, authorize };
     return (await services.backend.listObjectVersions(request)).versions[0]?.key;
   } catch (error) {
+    if (error instanceof S3Error && error.code === 'AccessDenied') return undefined;
     // The operation reports that.
     if (error instanceof BackendError && error.code === 'NoSuchBucket') return undefined;
     throw error;

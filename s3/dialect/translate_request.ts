@@ -1,6 +1,8 @@
 /** Rewrites a request of MinIO's dialect into the one that means the same in AWS's. Access is decided on the result. */
+import type { Bucket } from '../../backend/backend.ts';
 import { REPLICA_HEADER } from '../../backend/replication/protocol.ts';
 import { isOtherSite } from '../access/paired_sites.ts';
+import { isPermitted } from '../authorization.ts';
 import { S3Error } from '../errors.ts';
 import type { Call, Exchange, S3Env } from '../exchange.ts';
 import { canCarryReplica } from '../replication/replica_request.ts';
@@ -9,6 +11,7 @@ import { firstKey, hasDotSegment, meantKey } from './key_names.ts';
 import { refuseAsMinio } from './refusals.ts';
 
 const creations: ReadonlySet<string> = new Set(['PutObject', 'CopyObject', 'CreateMultipartUpload']);
+const listActions = ['s3:ListBucket', 's3:ListBucketVersions'];
 const sourceHeader = 'x-amz-copy-source';
 
 /** Returns whether s3d itself has worded the request: the console, the admin API, `apply`, or another store's replication. */
@@ -50,7 +53,11 @@ async function checkListedNames(call: Call): Promise<void> {
   for (const name of ['marker', 'key-marker', 'start-after', 'prefix']) {
     const text = call.query.get(name) ?? '';
     const hasDots = hasDotSegment(text);
-    if ((hasDots || (name === 'prefix' && text.includes('//'))) && (await firstKey(call, text)) === undefined)
+    if (!hasDots && !(name === 'prefix' && text.includes('//'))) continue;
+    const mayKnow = (bucket: Bucket): boolean =>
+      text.startsWith(call.query.get('prefix') ?? '') &&
+      listActions.some((action) => isPermitted(call, action, [bucket]));
+    if ((await firstKey(call, { prefix: text, mayKnow })) === undefined)
       throw new S3Error(hasDots ? 'XMinioInvalidResourceName' : 'XMinioInvalidObjectName');
   }
 }
@@ -58,13 +65,13 @@ async function checkListedNames(call: Call): Promise<void> {
 /** Replaces the header, so that the operation and the conditions of policies see the same source. */
 async function withMeantSource(call: Call): Promise<Call> {
   const text = (call.headers.get(sourceHeader) ?? '').replaceAll('+', '%2B').replace(/\?versionId=$/, '');
-  const { bucket, key, versionId } = parseCopySource(text);
+  const { bucket, key } = parseCopySource(text);
   const meant = await meantKey({ ...call, bucket }, { key });
   // This is the one place where MinIO strips no slash, and takes no folder.
   if ((meant !== key || key.endsWith('/')) && call.operation === 'UploadPartCopy')
     throw new S3Error('XMinioInvalidObjectName');
-  const path = encodeURIComponent(`${bucket}/${meant}`);
-  const source = versionId === undefined ? path : `${path}?versionId=${encodeURIComponent(versionId)}`;
+  // Policies for MinIO compare the client's spelling, so only the surplus slashes are taken out.
+  const source = meant === key ? text : text.replace(/(\/|%2f)(?:\/|%2f)+/gi, '$1');
   return {
     ...call,
     headers: call.headers.without([sourceHeader]).withDefaults(new Map([[sourceHeader, [source]]])),

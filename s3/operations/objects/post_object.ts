@@ -164,7 +164,7 @@ async function upload(call: Call, form: Form): Promise<Reply> {
     const maxBytes = Math.min(range.maxBytes, maxFanOutBytes);
     return fanOut(posted, { list, body: formBody(posted, { stream: file.body, ...range, maxBytes }) });
   }
-  const named = { ...posted, key: await meantKey(call, { key, creates: true }) };
+  const named = { ...posted, key: await meantKey(posted, { key, creates: true }) };
   call.access.form = { key: named.key, caller };
   const stored = await storeObject(named, () => formBody(named, { stream: file.body, ...range }));
   return answer(named, fields, stored);
