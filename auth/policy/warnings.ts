@@ -70,10 +70,11 @@ export function idleParts(text: string, { kind, bucket = '', signIn }: PolicyUse
     if (kind === 'trust') policy = parsePolicy(text, kind);
     else {
       policy = policyInForce(text, { rules: kind === 'bucket' ? rules : 'identity', dialect });
-      if (kind === 'bucket' && dialect?.bucketPolicies === true) return partsForUsers(policy);
+      if (kind === 'bucket' && dialect?.bucketPolicies === true)
+        return [...garbledParts(text, policy), ...partsForUsers(policy)];
       // The analysis knows only AWS's meaning.
       if (policy.asAws === null || (dialect?.policyMeaning === true && isForMinio(policyJson(text))))
-        return [];
+        return garbledParts(text, policy);
       policy = policy.asAws ?? policy;
     }
   } catch (error) {
@@ -102,6 +103,12 @@ export function idleParts(text: string, { kind, bucket = '', signIn }: PolicyUse
 
 function isForMinio(json: Readonly<Record<string, unknown>>): boolean {
   return minioMistake(json) === undefined || originalOf(json) !== undefined;
+}
+
+function garbledParts(text: string, { statements }: Policy): IdlePart[] {
+  const message = whyGarbled(JSON.stringify(policyJson(text)));
+  const opensAccess = statements.some(({ effect, notResources }) => effect === 'Deny' || notResources);
+  return message === undefined ? [] : [{ message, opensAccess }];
 }
 
 /** MinIO ignores these statements too, so they open nothing that it kept closed. */

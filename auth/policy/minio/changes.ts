@@ -39,6 +39,17 @@ export function policyChanges(
     ...line('closes: it no longer allows', onlyIn([before, after], 'Allow')),
     ...line('closes: it also denies', onlyIn([after, before], 'Deny')),
     ...(bucket === undefined ? [] : changesForUsers(after, target)),
+    ...(/"aws:SourceIp"/i.test(text)
+      ? [
+          `${target.forwardedAddresses ? 'closes' : 'opens'}: without [proxy] trusted, aws:SourceIp ` +
+            `${target.forwardedAddresses ? 'also' : 'no longer'} sees forwarded addresses`,
+        ]
+      : []),
+    ...(/(?:aws|ldap):username/i.test(text) && text.includes('s3:')
+      ? [
+          `may open or close: a user and a person of LDAP with the same name ${target.policyMeaning ? 'count' : 'no longer count'} as one`,
+        ]
+      : []),
     ...(unlikeCondition.test(text) && text.includes('s3:')
       ? ['may open or close: its conditions are read differently']
       : []),
@@ -68,27 +79,40 @@ function onlyIn([one, other]: readonly [Policy, Policy], effect: Statement['effe
   return keyActions.filter((action) => {
     const use = { effect, action: action.toLowerCase() };
     const others = resourcesOf(other, use);
-    return !others.has('*') && !resourcesOf(one, use).isSubsetOf(others);
+    return [...resourcesOf(one, use)].some(([limits, paths]) => {
+      const covered = new Set([...(others.get('') ?? []), ...(others.get(limits) ?? [])]);
+      return !covered.has('*') && paths.some((path) => !covered.has(path));
+    });
   });
 }
 
+/** Returns the principals and the values in conditions as one text. A translation changes keys and operators. */
+function limitsOf({ principals, notPrincipals, conditions }: Statement): string {
+  const names = principals.everyone ? [] : principals.written.map(({ name }) => `${notPrincipals} ${name}`);
+  const values = conditions.flatMap((one) =>
+    one.values.map((value) => `=${value.replaceAll('${minio:', '${aws:')}`),
+  );
+  return [...names, ...values].sort().join();
+}
+
+/** Returns the resources on which an action has the effect, by the limits of their statements. */
 function resourcesOf(
   { statements }: Policy,
   { effect, action }: { readonly effect: string; readonly action: string },
-): Set<string> {
+): Map<string, string[]> {
   const fits = (path: string): boolean => {
     if (!knownActions.has(action)) return path === '*';
     return knownObjectActions.has(action) ? /[*/]/.test(path) : !path.includes('/');
   };
-  return new Set(
-    statements
-      .filter((one) => one.effect === effect && one.coversAction(action))
-      .flatMap(({ resourcePatterns, notResources }) => {
-        const paths = resourcePatterns
-          .map((arn) => arn.replace('arn:aws:s3:::', '').replaceAll('${minio:', '${aws:'))
-          .filter(fits);
-        return notResources ? [`not ${paths.sort().join()}`] : paths;
-      }),
+  const pathsOf = ({ resourcePatterns, notResources }: Statement): string[] => {
+    const paths = resourcePatterns
+      .map((arn) => arn.replace('arn:aws:s3:::', '').replaceAll('${minio:', '${aws:'))
+      .filter(fits);
+    return notResources ? [`not ${paths.sort().join()}`] : paths;
+  };
+  const found = statements.filter((one) => one.effect === effect && one.coversAction(action));
+  return new Map(
+    [...Map.groupBy(found, limitsOf)].map(([limits, alike]) => [limits, alike.flatMap(pathsOf)]),
   );
 }
 

@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import { dialects, type Dialect } from '../../../base/dialect/dialect.ts';
 import type { Credential } from '../../credentials.ts';
 import { evaluateAccess } from '../access.ts';
+import { idleParts } from '../warnings.ts';
 import { policyChanges } from './changes.ts';
 import { keepPolicy } from './documents.ts';
 import { translatePolicy } from './policy.ts';
@@ -77,4 +78,36 @@ test('a change of the dialect is described', () => {
     "closes: its Deny also applies to the users of the bucket's account",
   ]);
   expect(policyChanges(keepPolicy(policy({}), options).document, { target: dialects.minio })).toEqual([]);
+});
+
+const inOffice = { Condition: { IpAddress: { 'aws:SourceIp': '10.0.0.0/8' } } };
+
+test.each([inOffice, { Principal: { AWS: '123456789012' } }])(
+  'a change tells of a right that loses its limit: %j',
+  (limit) => {
+    const text = JSON.stringify(
+      policy(
+        { Principal: '*', Action: 's3:GetObject' },
+        { Principal: '*', Action: 's3:GetObjectVersion', ...limit },
+      ),
+    );
+    expect(policyChanges(text, { bucket: 'b', target: dialects.minio })[0]).toBe(
+      'opens: it also allows s3:GetObjectVersion',
+    );
+  },
+);
+
+test('a change tells of addresses and names that count otherwise', () => {
+  const changes = (fields: object, target: Dialect): string[] =>
+    policyChanges(keepPolicy(policy(fields), options).document, { target });
+  expect(changes(inOffice, dialects.aws)).toEqual([expect.stringMatching(/^opens: .*aws:SourceIp/)]);
+  expect(changes({ Resource: `${arn}/\${aws:username}/*` }, dialects.minio)).toEqual([
+    expect.stringContaining('LDAP'),
+  ]);
+});
+
+test.each(['identity', 'bucket'] as const)('a garbled Deny is reported in the dialect minio: %s', (kind) => {
+  const text = JSON.stringify(policy({ Effect: 'Deny', Principal: '*', Resource: `${arn}/Geh\uFFFDlter/*` }));
+  const signIn = { providers: [], claims: [], dialect: dialects.minio };
+  expect(idleParts(text, { kind, bucket: 'b', signIn })).toMatchObject([{ opensAccess: true }]);
 });
