@@ -18,6 +18,11 @@ export const clients = {
       aws: 'Refused, except for replicas and migrations',
       minio: 'Accepted up to 128 GiB',
     },
+    listedCustomerMetadata: {
+      request: 'A listing with `metadata=true` of an object with SSE-C',
+      aws: 'Its headers are left out, because reading them needs the key',
+      minio: 'They are listed',
+    },
     snowball: {
       request: 'A PUT of a tar with `x-amz-meta-snowball-auto-extract: true`',
       aws: '501',

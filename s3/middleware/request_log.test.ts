@@ -73,6 +73,10 @@ test('signatures, keys and encrypted content never reach the log', async () => {
   };
   const form = '--b\r\nContent-Disposition: form-data; name="signature"\r\n\r\nHIDDEN\r\n--b--\r\n';
   const requests: TestRequest[] = [
+    {
+      target: '/logged/k',
+      headers: { 'x-original-uri': '/?LDAPPassword=HIDDEN', 'x-forwarded-uri': '/?WebIdentityToken=HIDDEN' },
+    },
     { method: 'PUT', target: '/logged/k', headers, body: 'HIDDEN' },
     { target: '/logged/k', headers },
     { method: 'PUT', target: '/logged/k', headers: { 'content-md5': 'A'.repeat(22) + '==' }, body: 'HIDDEN' },

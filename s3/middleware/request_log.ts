@@ -10,8 +10,8 @@ const withheld = '[secret]';
 const secretName = /auth|cookie|signature|secret|passw|(?<!continuation-)token|jwt|customer-key|api-?key/i;
 /** Names of those with an access key ID. Until the signature is verified, it may be a secret in the wrong field. */
 const keyIdName = /credential|accesskeyid/i;
-/** Query of a URL in a header such as Referer or X-Forwarded-Uri. It may be that of a presigned URL. */
-const signedUrl = /(?:signature|credential|accesskeyid)(?:=|%3D)/i;
+/** Query of a URL in a header such as Referer or X-Forwarded-Uri. It may be that of a presigned URL, or of a login at STS. */
+const signedUrl = /(?:signature|credential|accesskeyid|password|(?<!continuation-)token)(?:=|%3D)/i;
 const contentOperations: ReadonlySet<string> = new Set(['PutObject', 'UploadPart']);
 
 /** Starts to sample the bodies of a request if they are to be logged. Call it once the resource is known. */

@@ -1,4 +1,4 @@
-import { createHmac } from 'node:crypto';
+import { createHmac, hash } from 'node:crypto';
 import { beforeEach, describe, expect, test } from 'vitest';
 import { dialectNames, dialects, type DialectName } from '../../base/dialect/dialect.ts';
 import {
@@ -19,6 +19,7 @@ beforeEach(async () => {
   dialect = 'minio';
   s3 = await openHarness({
     dialect: () => dialects[dialect],
+    customerKeysOverHttp: true,
     bucketSpace: async () => ({ sizeBytes: 1000, freeBytes: 600, usedBytes: 100 }),
   });
   await s3.backend.addBucket('in-b', { owner: aliceOwner });
@@ -64,6 +65,18 @@ describe.each(dialectNames)('the dialect %s', (name) => {
     ])
       expect(await send(line), line).toBe('NotImplemented');
     expect(await s3.backend.keysOf('in-b')).toEqual(['k']);
+  });
+
+  test("decides whether a listing shows metadata without the customer's key", async () => {
+    const [key, sse] = [Buffer.alloc(32, 1), 'x-amz-server-side-encryption-customer'];
+    const headers = {
+      [`${sse}-algorithm`]: 'AES256',
+      [`${sse}-key`]: key.toString('base64'),
+      [`${sse}-key-md5`]: hash('md5', key, 'base64'),
+      'x-amz-meta-patient': 'Smith',
+    };
+    expect(await send('PUT /k', { headers })).toBe('');
+    expect((await send('GET ?list-type=2&metadata=true')).includes('Smith')).toBe(name === 'minio');
   });
 
   test.each(['list-type=2', 'versions'])(

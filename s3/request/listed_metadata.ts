@@ -28,7 +28,8 @@ export function metadataElements(call: Call, entry: ObjectSummary & { readonly v
     object.tags !== undefined && may(`${read}Tagging`)
       ? element('UserTags', new URLSearchParams([...object.tags]).toString())
       : '';
-  if (!may(read)) return tags;
+  const needsKey = encryption?.type === 'customer' && !call.services.dialect().listedCustomerMetadata;
+  if (needsKey || !may(read)) return tags;
   const headers = encryptionHeaders(encryption, noHeaders);
   writeMetadata({ system: metadata.system, user: {} }, headers);
   if (storageClass !== 'STANDARD') headers['x-amz-storage-class'] = storageClass;
