@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto';
+import { diskUsers } from '../../backend/migration/disks/rows.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
 import { LoginThrottle } from '../../base/http/login_throttle.ts';
 import { SiteKeys } from '../../iam/credentials/site_keys.ts';
@@ -58,10 +59,14 @@ export function openUsers(context: ProcessContext, state: GlobalState): Identiti
   });
   const providers: Providers = openProviders(context, {
     directory,
-    storeBuiltIn: (policy) =>
-      directory.change({ principal: 'the config', action: 'sign in' }, (change) =>
+    storeBuiltIn: async (policy) => {
+      // Without MinIO's own policies, the claim `readwrite,no-payroll` would keep its Allow and lose its Deny.
+      const imported = await diskUsers.read(state);
+      if (imported === undefined ? config.minio.disks.length > 0 : imported.failure !== undefined) return;
+      await directory.change({ principal: 'the config', action: 'sign in' }, (change) =>
         storeBuiltIn(change, policy),
-      ),
+      );
+    },
     forToken: identityShortener(context, state),
     onSignIn: (external, accountId, login) =>
       refreshLastingKeys(directory, { accountId, identity: external }, login),

@@ -44,7 +44,12 @@ async function openStore() {
       context_claims: [],
     },
   ];
-  const config = { auth: [{ ...main, ...owner, admin: true, policy: everything }], oidc };
+  const config = {
+    auth: [{ ...main, ...owner, admin: true, policy: everything }],
+    oidc,
+    minio: {},
+    proxy: { trusted: [] },
+  };
   const [secret, clock, region] = [Buffer.alloc(32, 7), Date.now, 'us-east-1'];
   const log: object[] = [];
   const note = (fields: object): void => void log.push(fields);
