@@ -86,9 +86,10 @@ function remarksOn(statement: Fields, alone: PolicyDraft, signIn: SignInFacts | 
   }
   const isPublic =
     kind === 'bucket' && isPublicPolicy(accessPolicies().read(document, bucket, signIn?.dialect));
-  const sparesUsers = kind === 'bucket' && signIn?.dialect?.bucketPolicies === true && statement['Effect'] === 'Deny';
+  const sparesUsers =
+    kind === 'bucket' && signIn?.dialect?.bucketPolicies === true && statement['Effect'] === 'Deny';
   return [
-...(sparesUsers ? ["In the dialect minio, this Deny binds no user of the bucket's account"] : []),
+    ...(sparesUsers ? ["In the dialect minio, this Deny binds no user of the bucket's account"] : []),
     ...(isPublic
       ? ['This Principal makes the bucket public: the statement allows everybody, even without a key']
       : []),

@@ -158,6 +158,12 @@ export const access = {
       s3d: '403',
       reason: "A stranger's body isn't read",
     },
+    publicWrites: {
+      request: 'GetBucketPolicyStatus for a bucket that everybody may list',
+      minio: "`TRUE` if the policy allows `s3:PutObject` on the bucket's own ARN",
+      s3d: '`TRUE` if it allows that on all objects',
+      reason: 'MinIO answers `FALSE` after `mc anonymous set public`',
+    },
     policyText: {
       request: 'GetBucketPolicy',
       minio: 'The policy written anew, with its own order and spelling of values',

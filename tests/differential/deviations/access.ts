@@ -98,9 +98,14 @@ export const access: Predicates = {
     operation === 'DeleteObjects'
       ? s3d === '404 NoSuchBucket' && answers.minio.body.includes('AccessDenied')
       : operation === 'GetBucketPolicyStatus' && minio === '403' && s3d.startsWith('403'),
+  publicWrites: ({ aspect, step, world }) =>
+    aspect === 'xml:IsPublic' &&
+    world.buckets.some(({ name, policy }) => name === step.bucket && Boolean(policy)),
   policyText: ({ step, aspect, answers, world }) => {
     // Only the case of the fields' names may have changed.
-    const sent = world.buckets.find(({ name }) => name === step.bucket)?.policy?.replaceAll('"effect"', '"Effect"');
+    const sent = world.buckets
+      .find(({ name }) => name === step.bucket)
+      ?.policy?.replaceAll('"effect"', '"Effect"');
     return step.operation === 'GetBucketPolicy' && aspect === 'body' && answers.s3d.body === sent;
   },
   sessionAnswer: ({ step, aspect, minio }) =>
