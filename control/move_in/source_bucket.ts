@@ -59,7 +59,10 @@ export class SourceBucket {
   }
 }
 
-/** A proxy often replaces the header `Server`, but leaves the header in which MinIO says why a HEAD failed. */
+/**
+ * A proxy often replaces the header `Server`, but leaves the header in which MinIO says why a HEAD failed. An s3d in the
+ * dialect `minio` sends that too, and must count as MinIO, because its policies have that meaning.
+ */
 async function productOf(bucket: RemoteBucket): Promise<Product> {
   const { headers } = await bucket.send({ method: 'HEAD', key: 's3d-absent-key' }).catch((error: unknown) => {
     if (error instanceof RemoteError && !error.isTransient) return error;
