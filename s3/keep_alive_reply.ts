@@ -5,6 +5,9 @@ import type { Call } from './exchange.ts';
 import { xmlDeclaration } from './xml/write.ts';
 import { type Reply, xmlReply } from './http/reply.ts';
 
+/** MinIO never sends its status early. This is below the 30 seconds after which some clients and proxies give up. */
+const patientMs = 20_000;
+
 /** Headers and XML root element of a finished operation. */
 interface FinalAnswer {
   readonly headers: Record<string, string>;
@@ -22,7 +25,8 @@ export async function keepAliveXmlReply<T>(
   work: Promise<T>,
   answer: (result: T) => FinalAnswer,
 ): Promise<Reply> {
-  const { keepAliveAfterMs } = call.services.limits;
+  const { limits, dialect } = call.services;
+  const keepAliveAfterMs = Math.max(limits.keepAliveAfterMs, dialect().patientAnswers ? patientMs : 0);
   if (await settlesWithin(work, keepAliveAfterMs)) {
     const { headers, root } = answer(await work);
     return xmlReply(root, { headers });

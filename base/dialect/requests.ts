@@ -58,6 +58,11 @@ export const requests = {
       aws: '404; 200',
       minio: '204; 404',
     },
+    patientAnswers: {
+      request: 'A slow copy or completion of an upload',
+      aws: 'After 1 second, status 200 is sent without a version ID, and an error follows in the body',
+      minio: 'That happens only after 20 seconds',
+    },
     longPartLists: {
       request: 'A page of ListParts',
       aws: 'It has up to 1,000 parts',
@@ -106,7 +111,7 @@ export const requests = {
     },
     refusedNames: {
       request: 'A key or prefix that PutObject refuses, in another operation',
-      minio: '400, 404 or success, by operation',
+      minio: '400, 404 or success, by operation. DeleteObjects can delete `a/b` for `a//b`',
       s3d: '400',
       reason: 'One rule keeps such keys out',
     },
@@ -135,6 +140,12 @@ export const requests = {
       s3d: 'It writes a new object, as any copy does',
       reason: 'The content of stored versions is never shared or edited',
     },
+    movedChecksums: {
+      request: 'The checksum that a client gave an object before the switch',
+      minio: 'It is returned',
+      s3d: 'It is missing, or is one that s3d has computed',
+      reason: "The move verifies content by MinIO's own hashes, and doesn't carry these over",
+    },
     missingBuckets: {
       request: 'Some settings and empty listings of a missing bucket',
       minio: 'It answers as if the bucket existed',
@@ -147,9 +158,15 @@ export const requests = {
       s3d: "It gets the source's tags",
       reason: 'Only `x-amz-tagging-directive: REPLACE` asks for new tags',
     },
-    lockOfForms: {
-      request: 'A form to a bucket with a default retention',
-      minio: 'The object has no lock',
+    settingsOfUploads: {
+      request: 'Versioning or the default retention changes during an upload in parts',
+      minio: 'The settings at its start count',
+      s3d: 'Those at its completion count',
+      reason: 'An old upload must not replace a version that is now kept',
+    },
+    skippedRetention: {
+      request: 'A form, or a write with a legal hold, to a bucket with a default retention',
+      minio: 'The object has no retention',
       s3d: 'It gets the default',
       reason: 'The default must hold for every upload',
       isHole: true,

@@ -46,6 +46,8 @@ beforeEach(async () => {
   harness = await openHarness({
     dialect: () => dialect,
     corsOrigins: ['*'],
+    // Every copy counts as slow.
+    limits: { keepAliveAfterMs: 0 },
     configured: { hasMasterKey: false, storageClasses: [] },
   });
   await ask('PUT /');
@@ -97,7 +99,6 @@ test.each<[string, Record<string, string>, string]>([
   ['PUT /a/../x', {}, 'XMinioInvalidResourceName'],
   ['POST /a/?uploads', {}, 'XMinioInvalidObjectName'],
   ['PUT /a', { 'x-amz-storage-class': 'STANDARD_IA' }, 'InvalidStorageClass'],
-  ['PUT /a', { 'x-amz-server-side-encryption': 'AES256' }, 'NotImplemented'],
   ['PUT /a', { 'x-amz-tagging': 'k=%C3%A4' }, 'InvalidTag'],
   ['PUT /a', { 'x-amz-checksum-crc32': 'AAAAAQ==' }, 'XAmzContentChecksumMismatch'],
   [
@@ -124,6 +125,11 @@ test('an administrator changes the settings that MinIO lacks in the console', as
   expect((await send('DELETE /?cors', { isSignedHere: true })).status).toBe(204);
 });
 
+test('a slow copy keeps its headers', async () => {
+  const { headers } = await send('PUT /y', { headers: { 'x-amz-copy-source': 'docs/x' } });
+  expect(headers.get('etag')).toBe(`"${hash('md5', 'plain')}"`);
+});
+
 test('answers browsers as MinIO does', async () => {
   const { headers } = await send('GET /x', { headers: { origin: 'https://app.test' } });
   expect(Object.fromEntries(headers)).toMatchObject({
@@ -131,4 +137,9 @@ test('answers browsers as MinIO does', async () => {
     'access-control-allow-origin': 'https://app.test',
     'access-control-allow-credentials': 'true',
   });
+});
+
+test('names the variable that encryption needs', async () => {
+  const answer = await send('PUT /a', { headers: { 'x-amz-server-side-encryption': 'AES256' } });
+  expect(await answer.text()).toContain('MINIO_KMS_SECRET_KEY');
 });

@@ -7,8 +7,8 @@ import { playRound } from './round.ts';
 import { subjects } from './step.ts';
 
 const phases = ['new', 'moving', 'moved'] as const;
-const requestsPerEpisode = 100;
-const maxEpisodesPerRound = 100;
+const requestsPerEpisode = 85;
+const maxEpisodesPerRound = 200;
 
 const text = { type: 'string' } as const;
 const { values } = parseArgs({
@@ -32,25 +32,30 @@ const options = z
   })
   .parse(values);
 
+// A request costs several times as much on four disks or during a move, so these get smaller shares.
+const phaseShares = { new: 7, moving: 1, moved: 2 };
 const layouts = (options.disks === undefined ? [1, 4] : [options.disks]).flatMap((disks) =>
-  (options.phase === undefined ? phases : [options.phase]).map((phase) => ({ phase, disks })),
+  (options.phase === undefined ? phases : [options.phase]).map((phase) => ({
+    phase,
+    disks,
+    share: phaseShares[phase] / disks ** 1.5,
+  })),
 );
-const length = Math.min(
-  maxEpisodesPerRound,
-  Math.ceil(options.requests / requestsPerEpisode / layouts.length),
-);
+const allShares = layouts.reduce((sum, { share }) => sum + share, 0);
+const trace = values.trace ? console.log : undefined;
 const report = new Report();
+let { seed } = options;
 try {
-  for (let round = 0; round < layouts.length || report.requests < options.requests; round++) {
-    const layout = layouts[round % layouts.length]!;
-    const seeds = Array.from({ length }, (_, at) => options.seed + round * length + at);
-    console.error(
-      `${length} episodes from SEED=${seeds[0]} with PHASE=${layout.phase} DISKS=${layout.disks}`,
-    );
-    await playRound(
-      { ...layout, seeds, subject: options.subject, trace: values.trace ? console.log : undefined },
-      report,
-    );
+  for (const { phase, disks, share } of layouts) {
+    const goal = report.requests + (options.requests * share) / allShares;
+    while (report.requests < goal) {
+      const length = Math.min(maxEpisodesPerRound, Math.ceil((goal - report.requests) / requestsPerEpisode));
+      console.error(
+        `${length} episodes from SEED=${seed} with PHASE=${phase} DISKS=${disks}; so far ${report.requests} requests, ${report.failures().length} kinds of failures`,
+      );
+      const seeds = Array.from({ length }, () => seed++);
+      await playRound({ phase, disks, seeds, subject: options.subject, trace }, report);
+    }
   }
 } finally {
   console.log([...report.failures(), report.summary()].join('\n'));

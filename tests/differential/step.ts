@@ -65,7 +65,11 @@ export interface World {
   readonly buckets: Bucket[];
   readonly actors: Actor[];
   readonly versions: (Place & { readonly id: string; readonly etag: string })[];
-  readonly uploads: (Place & { readonly id: string; readonly parts: Map<string, string> })[];
+  readonly uploads: (Place & {
+    readonly id: string;
+    readonly parts: Map<string, string>;
+    predatesSettings?: true;
+  })[];
   /** The request for the next page of the last truncated listing. */
   nextPage?: Step | undefined;
 }

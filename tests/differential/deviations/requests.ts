@@ -1,5 +1,5 @@
 import { succeeded, type Step } from '../step.ts';
-import type { Difference, Effects, Predicates } from './difference.ts';
+import type { Difference, Effects, Exchange, Predicates } from './difference.ts';
 import { generalErrors, hasOddKey, hasTwoFaults } from './faults.ts';
 import { listings } from './listings.ts';
 
@@ -13,6 +13,13 @@ function copiesOntoItself({ operation, headers, bucket, key }: Step): boolean {
   return operation === 'CopyObject' && segments(decodeURIComponent(source)) === segments(`${bucket}/${key}`);
 }
 
+function completesOldUpload({ step, world }: Exchange): boolean {
+  return (
+    step.method === 'POST' &&
+    world.uploads.some(({ id, predatesSettings }) => id === step.query['uploadId'] && predatesSettings)
+  );
+}
+
 const awsFields =
   /checksum-?(?:crc|sha|type|algorithm)|x-amz-(?:copy-source-version-id|bucket-region|access-point-alias|website-redirect|transition-default)|^header:expires$|^xml:ObjectSize$|Bucket(?:Region|Arn)$/i;
 const minioFields =
@@ -21,7 +28,7 @@ const minioFields =
 export const requests: Predicates = {
   ...listings,
   moreFields: ({ aspect, minio, s3d, answers, step }) =>
-    (aspect.startsWith('xml:Deleted.DeleteMarker') &&
+    (/^xml:Deleted\.(?:DeleteMarker|VersionId)/.test(aspect) &&
       step.body.includes('<VersionId>') &&
       minio.length < s3d.length) ||
     (minio === '' &&
@@ -90,6 +97,10 @@ export const requests: Predicates = {
         ? /^200 -> (?:204|403|404)/
         : /-> 501 NotImplemented$/,
     ),
+  settingsOfUploads: (difference) =>
+    difference.aspect === 'header:x-amz-version-id' && completesOldUpload(difference),
+  movedChecksums: ({ phase, aspect, s3d, step }) =>
+    phase !== 'new' && s3d === '' && /^(?:Get|Head)Object/.test(step.operation) && /checksum/i.test(aspect),
   missingBuckets: (difference) => {
     const {
       step: { operation, bucket, query },
@@ -116,11 +127,16 @@ export const requests: Predicates = {
 
 export const requestEffects: Effects = {
   copyOntoItself: ({ step }) => copiesOntoItself(step),
+  refusedNames: ({ step, answers }) =>
+    step.operation === 'DeleteObjects' &&
+    answers.s3d.body.includes('XMinioInvalid') &&
+    /\/\/|\.\/|\.\./.test(step.body),
   tagsOfCopies: ({ step: { headers } }) =>
     'x-amz-tagging' in headers &&
     headers['x-amz-metadata-directive'] === 'REPLACE' &&
     headers['x-amz-tagging-directive'] !== 'REPLACE',
-  lockOfForms: ({ step, world }) =>
-    step.signing === 'form' &&
+  settingsOfUploads: completesOldUpload,
+  skippedRetention: ({ step, world }) =>
+    (step.signing === 'form' || 'x-amz-object-lock-legal-hold' in step.headers) &&
     world.buckets.some(({ name, hasDefaultRetention }) => name === step.bucket && hasDefaultRetention),
 };

@@ -267,6 +267,8 @@ export function learn(world: World, { step: sent, answer }: { step: Step; answer
     // MinIO would keep them for a new bucket of that name.
     world.uploads.length = 0;
   }
+  if (/^PutBucket(?:Versioning|ObjectLock)$/.test(operation))
+    for (const open of world.uploads) if (open.bucket === bucket) open.predatesSettings = true;
   const token = element(answer, 'NextContinuationToken');
   if (token !== undefined) world.nextPage = { ...sent, query: { ...query, 'continuation-token': token } };
 }
