@@ -120,7 +120,8 @@ export function suiteOf(sdk: string, directory: string): Suite | undefined {
 }
 
 interface MintRecord {
-  readonly name: string;
+  /** Absent in what Go's libraries log. */
+  readonly name?: string;
   readonly status: 'PASS' | 'FAIL' | 'NA';
   readonly alert?: string;
   readonly message?: string;
@@ -138,6 +139,7 @@ async function mintOutcomes(file: string): Promise<readonly CaseOutcome[]> {
   const lines = (await readFile(file, 'utf8')).split('\n').filter((line) => line.startsWith('{'));
   for (const line of lines) {
     const record = JSON.parse(line) as MintRecord;
+    if (record.name === undefined) continue;
     const name = record.name.replace(/^minio-\w+: ?/, '');
     const outcome = outcomes[record.status];
     const known = cases.get(name);
