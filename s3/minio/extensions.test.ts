@@ -161,7 +161,7 @@ test('uploads are listed as MinIO lists them', async () => {
 describe('a form', () => {
   const list = {
     'x-minio-fanout-list':
-      '{"key":"a}{","metadata":{"By":"me"},"tags":{"t":"1"}}{"key":"b"}\n{"key":"c","retention":"no"}',
+      '{"key":"a}{","metadata":{"By":"me"},"tags":{"t":"1"}}{"key":"/b"}\n{"key":"c","retention":"no"}',
   };
 
   function post(
@@ -192,7 +192,7 @@ describe('a form', () => {
   }
 
   test('fans out, and reports each key', async () => {
-    expect(await post(list)).toMatch(/^.*"etag".*\n.*"b","etag".*\n.*"c","error".*\n$/);
+    expect(await post(list)).toMatch(/^.*"etag".*\n.*"\/b","etag".*\n.*"c","error".*\n$/);
     expect(await s3.backend.keysOf('in-b')).toEqual(['a}{', 'b']);
     expect(await send('GET /b')).toBe('content');
     expect(await send('GET ?list-type=2&metadata=true')).toMatch(/Meta-By>me<.*>t=1</);

@@ -3,6 +3,7 @@ import { given } from '../../../base/given.ts';
 import { refusedArgument } from '../../errors.ts';
 import type { Call } from '../../exchange.ts';
 import { RequestHeaders } from '../../http/headers.ts';
+import { meantKey } from '../../dialect/key_names.ts';
 import { headerValue, isHeaderName } from '../../request/header_text.ts';
 import { checkKey } from '../../resource.ts';
 import { storeObject } from './put_object.ts';
@@ -15,10 +16,10 @@ export function describesObject(name: string): boolean {
 }
 
 /** Stores one of the objects of an archive or a fan-out, with all checks of a PUT. The request's encryption, lock and class apply to it. */
-export function storeEntry(
+export async function storeEntry(
   call: Call,
   {
-    key,
+    key: asked,
     headers,
     body,
   }: {
@@ -27,7 +28,8 @@ export function storeEntry(
     readonly body: IncomingBody;
   },
 ): ReturnType<typeof storeObject> {
-  checkKey(key);
+  checkKey(asked);
+  const key = await meantKey(call, { key: asked, creates: true });
   const all = new Map([...call.headers.map].filter(([name]) => !describesObject(name)));
   for (const [name, value] of headers) {
     if (!isHeaderName(name) || /[\u0000-\u0008\u000a-\u001f\u007f]/.test(value))
