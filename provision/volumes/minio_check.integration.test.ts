@@ -6,7 +6,7 @@ import { readSettings } from '../../cmd/commands/server/settings.ts';
 
 test('no store is made in two mount points whose disks may come back', async () => {
   const paths = formatDisks(4);
-  const check = (env = {}): Promise<void> =>
+  const check = (env = {}) =>
     checkMinioDisks(
       readSettings({ args: paths, env, text: () => undefined }),
       {
@@ -25,7 +25,7 @@ test('no store is made in two mount points whose disks may come back', async () 
 
 test('no store is made on a line that leaves out a disk', async () => {
   const paths = formatDisks(4).slice(0, 3);
-  const check = (env = {}): Promise<void> =>
+  const check = (env = {}) =>
     checkMinioDisks(
       readSettings({ args: paths, env, text: () => undefined }),
       {

@@ -106,6 +106,7 @@ export function isSnowball({ operation, headers, isOwn }: Call): boolean {
 
 /** Returns what answers the request in place of S3's operation, if anything does. */
 export function extensionOf(call: Call): Operation['handle'] | undefined {
-  if (isSnowball(call)) return async () => (await import('./snowball/unpack.ts')).unpackArchive(call);
+  if (isSnowball(call))
+    return () => import('./snowball/unpack.ts').then(({ unpackArchive }) => unpackArchive(call));
   return veeamFile(call);
 }

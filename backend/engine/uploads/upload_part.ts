@@ -1,10 +1,5 @@
 import { given } from '../../../base/given.ts';
-import type {
-  IncomingBody,
-  PartWritten,
-  UploadPartCopyRequest,
-  UploadPartRequest,
-} from '../../backend.ts';
+import type { IncomingBody, PartWritten, UploadPartCopyRequest, UploadPartRequest } from '../../backend.ts';
 import { commit, CommitUnknownError } from '../commit.ts';
 import { checksumField, discard, ingest, type IngestedContent } from '../content/ingest.ts';
 import { refuse, type EngineContext } from '../context.ts';
