@@ -140,6 +140,12 @@ export const requests = {
       s3d: 'It writes a new object, as any copy does',
       reason: 'The content of stored versions is never shared or edited',
     },
+    unknownGrants: {
+      request: 'A bucket policy that allows an action which MinIO lacks, other than those for ACLs',
+      minio: 'It ignores the action',
+      s3d: '400. The switch leaves out the statement, and reports that',
+      reason: 'The action could have a meaning here',
+    },
     movedChecksums: {
       request: 'The checksum that a client gave an object before the switch',
       minio: 'It is returned',

@@ -75,6 +75,22 @@ test('decides access on the stripped key', async () => {
   expect(await ask('GET //x', { as: null })).toBe('AccessDenied');
 });
 
+test("a bucket policy can name AWS's actions, and they grant nothing", async () => {
+  const Statement = Object.entries({
+    Allow: ['s3:GetObject', 's3:GetObjectAcl', 's3:PutObjectAcl', 's3:GetBucketAcl'],
+    Deny: ['s3:PutBucketWebsite'],
+  }).map(([Effect, Action]) => ({
+    Effect,
+    Action,
+    Principal: '*',
+    Resource: ['arn:aws:s3:::docs', 'arn:aws:s3:::docs/*'],
+  }));
+  expect(await ask('PUT /?policy', { body: JSON.stringify({ Version: '2012-10-17', Statement }) })).toBe('');
+  expect(await ask('GET /x', { as: null })).toBe('plain');
+  for (const line of ['GET /x?acl', 'PUT /x?acl', 'GET /?acl'])
+    expect(await ask(line, { as: null, headers: { 'x-amz-acl': 'private' } })).toBe('AccessDenied');
+});
+
 test('a key from the other dialect still means itself', async () => {
   dialect = dialects.aws;
   for (const key of ['/x', 'a//b']) await ask(`PUT /${key}`, { body: key });

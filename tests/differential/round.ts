@@ -63,11 +63,16 @@ export async function playRound(
     const replay = `SEED=${seed} SUBJECT=${world.subject} PHASE=${phase} DISKS=${disks}`;
     const send = async (step: Step): Promise<Answer | undefined> => {
       const [expected, actual] = await Promise.all([
-        theirs.send(step),
+        theirs.send(step).catch((error: unknown) => {
+          // MinIO gives no answer to some of these, so there is nothing to compare.
+          if ('part-number-marker' in step.query) return undefined;
+          throw error;
+        }),
         ours.send(aliases.forS3d(step)),
       ]).catch((cause: unknown) => {
         throw new Error(`${replay}: no answer to ${describe(step)}`, { cause });
       });
+      if (expected === undefined) return undefined;
       aliases.learn(step, { minio: expected, s3d: actual });
       const exchange = { step, world, phase, answers: { minio: expected, s3d: aliases.fromS3d(actual) } };
       const findings = judge(exchange);

@@ -62,7 +62,7 @@ export function minioMistake(json: unknown, bucket?: string): string | undefined
     if (bucket !== undefined && isTable(principal) && Object.keys(principal).join() === 'Service') continue;
     const mistake =
       (bucket === undefined ? undefined : bucketMistake(source, { bucket, principal })) ??
-      statementMistake(source);
+      statementMistake(source, { isOfBucket: bucket !== undefined });
     if (mistake !== undefined) return `statement ${at + 1}: ${mistake}`;
   }
   return undefined;
@@ -93,7 +93,10 @@ function bucketMistake(
   return idle === undefined ? undefined : `Action ${quoted(idle)} applies to no Resource of the statement`;
 }
 
-function statementMistake(source: Source): string | undefined {
+function statementMistake(
+  source: Source,
+  { isOfBucket }: { readonly isOfBucket: boolean },
+): string | undefined {
   const { Action, NotAction, Resource, NotResource } = source;
   if ((Action.length === 0) === (NotAction.length === 0)) return 'it needs either Action or NotAction';
   const resource = [...Resource, ...NotResource].find(
@@ -117,6 +120,9 @@ function statementMistake(source: Source): string | undefined {
     return 'it needs either Resource or NotResource';
   for (const pattern of new Set(Action)) {
     const actions = actionsOf(pattern);
+    // MinIO ignores unknown actions in a bucket policy. Here they could have AWS's meaning, so they must grant nothing.
+    const isHarmless = isOfBucket && (source.Effect === 'Deny' || pattern.endsWith('Acl'));
+    if (actions.length === 0 && isHarmless && lines.every(({ key }) => commonKeys.has(key))) continue;
     if (actions.length === 0) return `Action: MinIO has no action ${quoted(pattern)}`;
     const line = lines.find(({ key }) => !actions.some((action) => hasKey(action, key)));
     if (line !== undefined) return `Condition key ${quoted(line.key)} doesn't exist for ${quoted(pattern)}`;

@@ -65,6 +65,8 @@ function beyondMinio(statement: Statement, bucket: string | undefined): Statemen
   const isBroad = statement.effect === 'Deny' || (named.has('*') && bucket === undefined);
   return narrowed(statement, (action) => {
     if (!action.startsWith('s3:')) return true;
+    // Bucket policies of MinIO often name these, without effect.
+    if (bucket !== undefined && statement.effect === 'Allow' && action.endsWith('acl')) return false;
     return named.has(action) ? theirSpelling(action) === undefined : isBroad && !isTranslated(action);
   });
 }

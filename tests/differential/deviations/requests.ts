@@ -99,6 +99,8 @@ export const requests: Predicates = {
     ),
   settingsOfUploads: (difference) =>
     difference.aspect === 'header:x-amz-version-id' && completesOldUpload(difference),
+  unknownGrants: (difference) =>
+    outcomes(difference, /^204 -> 400 MalformedPolicy$/) && /s3:getobject|admin:/.test(difference.step.body),
   movedChecksums: ({ phase, aspect, s3d, step }) =>
     phase !== 'new' && s3d === '' && /^(?:Get|Head)Object/.test(step.operation) && /checksum/i.test(aspect),
   missingBuckets: (difference) => {
