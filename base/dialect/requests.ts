@@ -49,7 +49,7 @@ export const requests = {
     },
     copies: {
       request:
-        'A copy without a storage class; a copy onto itself that changes only tags, or repeats its class',
+        'A copy without a storage class or new metadata; a copy onto itself that changes only tags, or repeats its class',
       aws: 'It is `STANDARD`; 400 and 200',
       minio: 'It keeps `REDUCED_REDUNDANCY`; 200 and 400',
     },

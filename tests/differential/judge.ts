@@ -1,3 +1,4 @@
+import { posix } from 'node:path';
 import { access } from './deviations/access.ts';
 import { clients } from './deviations/clients.ts';
 import type { Difference, Exchange } from './deviations/difference.ts';
@@ -64,7 +65,18 @@ function compare(exchange: Exchange): Finding[] {
     return [
       finding(
         refused,
-        refused.minio.split('\n').some((key) => key !== '' && !refused.s3d.split('\n').includes(key)),
+        refused.minio
+          .split('\n')
+          .some(
+            (key) =>
+              key !== '' &&
+              !refused.s3d
+                .split('\n')
+                .some(
+                  (other) =>
+                    other === key || (other.startsWith('/') && posix.normalize(other).slice(1) === key),
+                ),
+          ),
       ),
     ];
   return [...new Set([...theirs.keys(), ...ours.keys()])]

@@ -14,6 +14,7 @@ export class Report {
   requests = 0;
   episodes = 0;
   endedEarly = 0;
+  unanswered = 0;
   readonly #coverage = new Map<string, Map<string, number>>();
   readonly #deviations = new Map<string, number>();
   readonly #failures = new Map<string, Kind>();
@@ -56,7 +57,7 @@ export class Report {
         .sort(),
       'Requests with a deviation of the table:',
       ...counts(this.#deviations).map((line) => `  ${line}`),
-      `${this.requests} requests in ${this.episodes} episodes, of which ${this.endedEarly} ended early. ${this.#failures.size} kinds of unexplained differences.`,
+      `${this.requests} requests in ${this.episodes} episodes, of which ${this.endedEarly} ended early. MinIO left ${this.unanswered} more unanswered. ${this.#failures.size} kinds of unexplained differences.`,
     ].join('\n');
   }
 }

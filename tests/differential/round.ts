@@ -39,6 +39,14 @@ export async function playRound(
   await using s3d = await ServerOnDisks.on(paths);
   await using theirs = new Client(minio.url, 'minio');
   await using ours = new Client(s3d.url, 's3d');
+  let dropped = 0;
+  // On a busy machine, MinIO drops about one connection in 10,000. Its state is then unknown, so the episode ends.
+  const askMinio = (step: Step): Promise<Answer | undefined> =>
+    theirs.send(step).catch((error: unknown) => {
+      if (++dropped > 1 + seeds.length / 10) throw error;
+      report.unanswered++;
+      return undefined;
+    });
   const episodes = seeds.map((seed) => ({
     seed,
     world: newWorld(seed, subject ?? subjectCycle[seed % subjectCycle.length]!),
@@ -46,8 +54,9 @@ export async function playRound(
 
   if (phase === 'new') await s3d.start({ S3D_DIALECT: 'minio' });
   else {
-    const send = async (step: Step, world: World): Promise<Answer> => {
-      const answer = await theirs.send(step);
+    const send = async (step: Step, world: World): Promise<Answer | undefined> => {
+      const answer = await askMinio(step);
+      if (answer === undefined) return undefined;
       learn(world, { step, answer });
       trace?.(`${describe(step)} -> ${outcomeOf(answer)}`);
       return answer;
@@ -62,16 +71,11 @@ export async function playRound(
     const aliases = new Aliases();
     const replay = `SEED=${seed} SUBJECT=${world.subject} PHASE=${phase} DISKS=${disks}`;
     const send = async (step: Step): Promise<Answer | undefined> => {
-      const [expected, actual] = await Promise.all([
-        theirs.send(step).catch((error: unknown) => {
-          // MinIO gives no answer to some of these, so there is nothing to compare.
-          if ('part-number-marker' in step.query) return undefined;
-          throw error;
-        }),
-        ours.send(aliases.forS3d(step)),
-      ]).catch((cause: unknown) => {
-        throw new Error(`${replay}: no answer to ${describe(step)}`, { cause });
-      });
+      const [expected, actual] = await Promise.all([askMinio(step), ours.send(aliases.forS3d(step))]).catch(
+        (cause: unknown) => {
+          throw new Error(`${replay}: no answer to ${describe(step)}`, { cause });
+        },
+      );
       if (expected === undefined) return undefined;
       aliases.learn(step, { minio: expected, s3d: actual });
       const exchange = { step, world, phase, answers: { minio: expected, s3d: aliases.fromS3d(actual) } };

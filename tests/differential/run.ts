@@ -42,7 +42,8 @@ const layouts = (options.disks === undefined ? [1, 4] : [options.disks]).flatMap
   })),
 );
 const allShares = layouts.reduce((sum, { share }) => sum + share, 0);
-const trace = values.trace ? console.log : undefined;
+const print = (line: string): void => void process.stdout.write(`${line}\n`);
+const trace = values.trace ? print : undefined;
 const report = new Report();
 let { seed } = options;
 try {
@@ -50,7 +51,7 @@ try {
     const goal = report.requests + (options.requests * share) / allShares;
     while (report.requests < goal) {
       const length = Math.min(maxEpisodesPerRound, Math.ceil((goal - report.requests) / requestsPerEpisode));
-      console.error(
+      print(
         `${length} episodes from SEED=${seed} with PHASE=${phase} DISKS=${disks}; so far ${report.requests} requests, ${report.failures().length} kinds of failures`,
       );
       const seeds = Array.from({ length }, () => seed++);
@@ -58,6 +59,6 @@ try {
     }
   }
 } finally {
-  console.log([...report.failures(), report.summary()].join('\n'));
+  print([...report.failures(), report.summary()].join('\n'));
 }
 if (report.failures().length > 0) process.exitCode = 1;

@@ -39,7 +39,9 @@ export async function copyObject(context: EngineContext, request: CopyObjectRequ
   const { sizeBytes, storageClass: oldClass } = (await findObject(context, asked, checkSourcePreconditions))
     .head;
   const storageClass =
-    copies && request.storageClass === undefined && oldClass === 'REDUCED_REDUNDANCY' ? oldClass : askedClass;
+    copies && (request.storageClass ?? request.metadata) === undefined && oldClass === 'REDUCED_REDUNDANCY'
+      ? oldClass
+      : askedClass;
   if (mustChange && copies && request.tags === undefined && storageClass === oldClass) {
     const { storageClass: _class, websiteRedirectLocation: _location, ...rest } = request;
     refuseOntoItself(rest);
