@@ -11,6 +11,7 @@ import { tlsProtocols, type TlsIdentity } from '../s3/server.ts';
 import { createAdminApp } from './app.ts';
 import { claimsSession } from './http/session_proof.ts';
 import type { AdminOptions } from './options.ts';
+import { hasTraceTicket } from './diagnostics/trace_tickets.ts';
 
 const maxConnections = 1024;
 
@@ -29,7 +30,7 @@ interface Listening {
   readonly proxy?: ProxySettings | undefined;
 }
 
-/** Opens a second listener, which takes only what another gateway passes on: reads with a session of the console. */
+/** Opens a second listener, which takes only what another gateway passes on: reads with a session of the console, or a trace's ticket. */
 type ServeRelay = (place: { host: string; port: number; identity: TlsIdentity }) => Promise<AdminServer>;
 
 /** Starts the admin listener. Without a certificate in `identity` (`tls = false`), it uses plain HTTP. */
@@ -44,7 +45,7 @@ export async function serveAdmin(
     if (
       request.method === 'GET' &&
       request.url?.startsWith('/diagnostics/') === true &&
-      claimsSession(request)
+      (claimsSession(request) || hasTraceTicket(request, options))
     )
       void listener(request, response);
     else response.writeHead(403).end('this port is only for the other gateways\n');

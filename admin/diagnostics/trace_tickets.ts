@@ -2,6 +2,7 @@
  * Lets a gateway follow the requests of the others for `mc admin trace`. The signature of mc can't be passed on, so the
  * gateway checks the caller itself, and shows the others a ticket that is sealed under the cluster's secret.
  */
+import type { IncomingMessage } from 'node:http';
 import { RESPONSE_ALREADY_SENT } from '@hono/node-server/utils/response';
 import type { MiddlewareHandler } from 'hono';
 import { SealedSecretError } from '../../iam/store/sealed_secret.ts';
@@ -82,6 +83,11 @@ export function ticketedTraces(options: AdminOptions): MiddlewareHandler<AdminEn
       feed.close();
     }
   };
+}
+
+export function hasTraceTicket({ headers }: IncomingMessage, options: AdminOptions): boolean {
+  const text = headers[header];
+  return typeof text === 'string' && openTicket(text, options) !== undefined;
 }
 
 function openTicket(text: string | undefined, { console: keys }: AdminOptions): RequestFilter | undefined {

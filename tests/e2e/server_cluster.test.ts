@@ -132,7 +132,7 @@ test("MinIO's trace shows the requests of other hosts, which need a valid ticket
   let lines = '';
   for await (const text of answer.body!.pipeThrough(new TextDecoderStream())) {
     lines += text;
-    if (lines.includes('s3.GetObject')) break;
+    if (/s3\.GetObject|s3d\.Gap/.test(lines)) break;
     await expectObjects(3);
   }
   expect(lines).toMatch(/"nodename":"host3[^"]*","funcname":"s3.GetObject"/);
