@@ -18,6 +18,12 @@ export const services = {
       s3d: 'They are not. `health` warns if a rule names one',
       reason: 's3d has no such events',
     },
+    repeatedEventRule: {
+      request: 'An event rule that the bucket has already',
+      minio: '400',
+      s3d: '200, and the rule is kept once',
+      reason: 'mc would not recognize the error, so `mc event add --ignore-existing` would fail',
+    },
     providerSessions: {
       request: 'A login by OpenID or LDAP that asks for more than 12 hours',
       minio: 'The session lasts up to a year',

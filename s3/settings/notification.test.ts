@@ -45,6 +45,17 @@ describe('the notification configuration of a bucket', () => {
     expect(await (await s3.send({ target: '/b?notification' })).text()).not.toContain('Queue');
   });
 
+  it("takes MinIO's rules if they overlap, and keeps a repeated one once", async () => {
+    const s3 = await harness();
+    const rule = (prefix: string): string =>
+      queue(filter({ prefix }), undefined, 'arn:minio:sqs::hook:webhook');
+    expect((await configure(s3, rule('a') + rule('ab') + rule('a'))).status).toBe(200);
+    expect(textsOf(await (await s3.send({ target: '/b?notification' })).text(), 'Value')).toEqual([
+      'a',
+      'ab',
+    ]);
+  });
+
   it('is refused where nothing would come of it, and the one before stays', async () => {
     const s3 = await harness();
     await configure(s3, queue('<Id>kept</Id>'));

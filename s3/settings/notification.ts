@@ -88,7 +88,9 @@ function readNotificationConfiguration(
       );
     }
   }
-  return rules.length === 0 ? undefined : JSON.stringify(rules);
+  // `mc event add --ignore-existing` sends a rule again, and `mc event rm` would remove only one of the two.
+  const distinct = new Map(rules.map((rule) => [JSON.stringify(rule), rule]));
+  return rules.length === 0 ? undefined : JSON.stringify([...distinct.values()]);
 }
 
 /** Keeps a rule also if its destination is missing. Then `health` warns, and adding the destination is enough. */
