@@ -25,6 +25,7 @@ import {
   planStart,
   readPlace,
   refuseState,
+  withoutIds,
   type StartPlace,
   type StartPlan,
   type StartRequest,
@@ -239,9 +240,11 @@ export class MigrationControl {
         refuseState(`Clients have found new objects at the source of bucket ${name}. Verify it again.`);
       const lifecycle = options.startsLifecycle === true ? row.lifecycle : undefined;
       const own = bucket.settings.get('lifecycle');
-      if (lifecycle !== undefined && own !== undefined && own !== lifecycle)
+      // A script that runs at each start has often added the source's rules again, with other IDs.
+      if (own !== undefined && !withoutIds(lifecycle).isSubsetOf(withoutIds(own)))
         refuseState(
-          `Bucket ${name} has lifecycle rules of its own. Delete them, or drop those of the source.`,
+          `Bucket ${name} has lifecycle rules of its own, which lack some of the source's. Delete them, and add them again after the finish. ` +
+            `Or drop the source's with 's3d admin migrate finish -bucket ${name} -lifecycle drop'.`,
         );
       return {
         row: finished(this.#context, row),
@@ -251,7 +254,7 @@ export class MigrationControl {
         ],
         operations: storeBucket(bucket, [
           ['migration', undefined],
-          ['lifecycle', lifecycle ?? own],
+          ['lifecycle', own ?? lifecycle],
         ]),
       };
     });

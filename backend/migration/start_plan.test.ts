@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { region } from '../../s3/testing/harness.ts';
 import { pairRow } from '../engine/buckets/paired_buckets.ts';
+import { encodeLifecycle } from '../lifecycle/rules.ts';
 import { pairWith } from '../replication/testing/site.ts';
 import {
   bucket,
@@ -125,4 +126,27 @@ test('an earlier release refuses a bucket only while a continued migration runs'
   expect(await recordVersion()).toBe(3);
   await end(stores);
   expect(await recordVersion()).toBe(2);
+});
+
+test("the finish keeps rules that clients have set, if they include the source's", async () => {
+  const rules = (id: string, ages: readonly number[]): string =>
+    encodeLifecycle(
+      ages.map((days) => ({
+        id: `${id}${days}`,
+        enabled: true,
+        filter: { form: 'filter' },
+        expiration: { days },
+      })),
+    );
+  const { here, worker, start, run, verify } = await openStores();
+  const finishWith = async (lifecycle: string): Promise<void> => {
+    await here.updateBucketSettings({ ...inBucket, change: () => ({ lifecycle }) });
+    await worker.control.finish(bucket, { startsLifecycle: true });
+  };
+  await start({ lifecycle: rules('theirs', [7]) });
+  await run();
+  await verify();
+  await expect(finishWith(rules('ours', [9]))).rejects.toThrow(`-bucket ${bucket} -lifecycle drop`);
+  await finishWith(rules('ours', [9, 7]));
+  expect((await here.headBucket(inBucket)).settings.get('lifecycle')).toBe(rules('ours', [9, 7]));
 });

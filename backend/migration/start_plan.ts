@@ -98,7 +98,10 @@ export async function planStart(context: EngineContext, request: StartRequest): 
   if (checked !== undefined && !isDeepStrictEqual(new Map(checked.bucket?.row.settings), new Map(own)))
     refuseState(`The settings of bucket ${name} have just changed. Try again.`);
   // The source's own rules, which the finish of a trial has started, wait for the finish again.
-  if (own.has('lifecycle') && withoutIds(own.get('lifecycle')) !== withoutIds(lifecycle))
+  if (
+    own.has('lifecycle') &&
+    withoutIds(own.get('lifecycle')).symmetricDifference(withoutIds(lifecycle)).size > 0
+  )
     refuseState(`Bucket ${name} has lifecycle rules, which could delete what arrives. Delete them first.`);
   // A bucket in use gets only what versions need to arrive. The source's policy could open what was closed here.
   const settings = new Map(
@@ -115,14 +118,11 @@ export async function planStart(context: EngineContext, request: StartRequest): 
 }
 
 /** A rule without an ID gets another one each time that it is read from the source. The minimum size deletes nothing. */
-function withoutIds(lifecycle = '[]'): string {
-  return JSON.stringify(
-    decodeLifecycle(lifecycle).map((rule) => ({
-      ...rule,
-      id: '',
-      minimumSize: undefined,
-      isMinio: undefined,
-    })),
+export function withoutIds(lifecycle = '[]'): ReadonlySet<string> {
+  return new Set(
+    decodeLifecycle(lifecycle).map((rule) =>
+      JSON.stringify({ ...rule, id: '', minimumSize: undefined, isMinio: undefined }),
+    ),
   );
 }
 

@@ -81,7 +81,7 @@ async function showLifecycle({ output }: Call, { client, bucket, notes }: Subjec
   } while (marker !== undefined);
   const due = totals.filter(({ count }) => count > 0);
   output.listing({ bucket, lifecycle: due }, [
-    `${bucket}: its lifecycle rules ${due.length === 0 ? 'delete nothing now' : 'take effect at once'}`,
+    `${bucket}: its lifecycle rules ${due.length === 0 ? 'find nothing to delete yet' : 'take effect at once'}`,
     ...due.map(
       ({ meaning, count, bytes, examples }) =>
         `  ${meaning}: ${count} (${readableBytes(bytes)}), such as ${examples.join(', ')}`,
