@@ -19,7 +19,8 @@ function machineClock({ keepsProcess }: { readonly keepsProcess: boolean }): Clo
     nowMs: () => Date.now(),
     monotonicMs: () => performance.now(),
     after: (delayMs, callback) => {
-      const timer = setTimeout(callback, delayMs);
+      // For a deadline that has just passed, Node.js would print a warning into the log.
+      const timer = setTimeout(callback, Math.max(0, delayMs));
       if (!keepsProcess) timer.unref();
       return () => {
         clearTimeout(timer);
