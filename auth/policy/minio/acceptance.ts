@@ -132,6 +132,9 @@ function statementMistake(
 
 function lineMistake({ operator, key, values }: ConditionLine): string | undefined {
   if (!isOperator(operator)) return `has the operator ${quoted(operator)}, which MinIO lacks`;
+  // Earlier releases have written `aws:PrincipalType` into the policies that they moved in.
+  if (!isS3Key(key) && isS3Key(key.toLowerCase()))
+    return `has the key ${quoted(key)}, which MinIO spells ${quoted(key.toLowerCase())}`;
   if (!isS3Key(key) && !/^(?:sts|svc):DurationSeconds$/.test(key))
     return `has the key ${quoted(key)}, which MinIO lacks`;
   if (operator.endsWith('Bool') && key !== 'aws:SecureTransport')

@@ -3,6 +3,7 @@ import { dialects, type Dialect } from '../../../base/dialect/dialect.ts';
 import type { Credential } from '../../credentials.ts';
 import { evaluateAccess } from '../access.ts';
 import { idleParts } from '../warnings.ts';
+import { minioMistake } from './acceptance.ts';
 import { policyChanges } from './changes.ts';
 import { keepPolicy } from './documents.ts';
 import { translatePolicy } from './policy.ts';
@@ -110,4 +111,12 @@ test.each(['identity', 'bucket'] as const)('a garbled Deny is reported in the di
   const text = JSON.stringify(policy({ Effect: 'Deny', Principal: '*', Resource: `${arn}/Geh\uFFFDlter/*` }));
   const signIn = { providers: [], claims: [], dialect: dialects.minio };
   expect(idleParts(text, { kind, bucket: 'b', signIn })).toMatchObject([{ opensAccess: true }]);
+});
+
+test("the refusal of a key in AWS's spelling names MinIO's", () => {
+  const Condition = { StringEquals: { 'aws:PrincipalType': 'Anonymous' } };
+  const Statement = [
+    { Effect: 'Deny', Principal: '*', Action: 's3:GetObject', Resource: 'arn:aws:s3:::b/*', Condition },
+  ];
+  expect(minioMistake({ Version: '2012-10-17', Statement }, 'b')).toContain("spells 'aws:principaltype'");
 });

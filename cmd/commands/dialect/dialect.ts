@@ -46,14 +46,19 @@ function tableLines({ to, differences, effects, paired_site: site }: DialectPrev
     `With the dialect ${to}, these requests get other answers:`,
     ...differences.flatMap(({ request, before, after }) => [
       `  ${request}`,
-      `    now:  ${before}`,
-      `    then: ${after}`,
+      `    now:  ${withoutLinks(before)}`,
+      `    then: ${withoutLinks(after)}`,
     ]),
     '',
     ...(site === null ? [] : [`The paired site ${site} changes too.`]),
     ...(to === 'minio' ? ['Releases before 0.17 refuse to run a store with this dialect.'] : []),
     effects.length === 0 ? 'The search of this store has found nothing else that changes.' : 'In this store:',
   ];
+}
+
+/** The table is also a page of the manual, whose links lead nowhere in a terminal. */
+function withoutLinks(text: string): string {
+  return text.replaceAll(/\[([^[\]]+)\]\([^()]+\)/g, '$1');
 }
 
 function effectLines({ kind, what, count, examples, site }: Effect): string[] {
