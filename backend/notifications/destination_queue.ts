@@ -7,7 +7,8 @@ import type { GlobalState } from '../state/global_state.ts';
 import { deleteRow, scanPages } from '../state/state_rows.ts';
 import type { ScanPage } from '../../s3db/database.ts';
 import type { Destination } from './destination.ts';
-import { accountOfEvent, objectOfEvent } from './event_json.ts';
+import { objectOfEvent, summaryOfEvent } from './event_json.ts';
+import { isReadEvent } from './minio_rules.ts';
 import { eventIdOf, queuedEvents, queuePrefix, timeOfQueueKey } from './queue_rows.ts';
 
 const rowsPerPage = 64;
@@ -284,29 +285,34 @@ export class DestinationQueue {
 
   /**
    * Drops the oldest events of the accounts that have the most. So an account with many events doesn't displace those of
-   * others.
+   * others. Strangers may cause events of reads, so those get only the room that changes leave.
    * @returns the number of dropped events.
    */
   async #dropSurplus(signal: AbortSignal): Promise<number> {
-    const surplus = new Map<string, number>();
+    const surplus = { changes: new Map<string, number>(), reads: new Map<string, number>() };
+    const add = ({ value }: Row, step: number): number => {
+      const { name, account } = summaryOfEvent(queuedEvents.decode(value).body);
+      const counts = isReadEvent(name) ? surplus.reads : surplus.changes;
+      const count = (counts.get(account) ?? 0) + step;
+      counts.set(account, count);
+      return count;
+    };
     for await (const { items } of this.#pages()) {
       if (signal.aborted) return 0;
-      for (const { value } of items) {
-        const account = accountOfEvent(queuedEvents.decode(value).body);
-        surplus.set(account, (surplus.get(account) ?? 0) + 1);
+      for (const row of items) add(row, 1);
+    }
+    let room = this.#options.maxQueued;
+    for (const counts of [surplus.changes, surplus.reads]) {
+      const share = fairShare([...counts.values()], room);
+      for (const [account, count] of counts) {
+        counts.set(account, Math.max(0, count - share));
+        room -= Math.min(count, share);
       }
     }
-    const share = fairShare([...surplus.values()], this.#options.maxQueued);
-    for (const [account, count] of surplus) surplus.set(account, Math.max(0, count - share));
     let dropped = 0;
     for await (const { items } of this.#pages()) {
       if (signal.aborted) return dropped;
-      const oldest = items.filter(({ value }) => {
-        const account = accountOfEvent(queuedEvents.decode(value).body);
-        const left = surplus.get(account) ?? 0;
-        surplus.set(account, left - 1);
-        return left > 0;
-      });
+      const oldest = items.filter((row) => add(row, -1) >= 0);
       await this.#forget(oldest.map(({ key }) => key));
       dropped += oldest.length;
     }

@@ -58,12 +58,13 @@ export function objectOfEvent(message: string): string {
   return `${s3?.bucket.name}/${s3?.object.key}`;
 }
 
-/** Returns the account that owns the bucket of an event, from the event's message. */
-export function accountOfEvent(message: string): string {
+/** Returns the name of an event and the account that owns its bucket, from the event's message. */
+export function summaryOfEvent(message: string): Readonly<Record<'name' | 'account', string>> {
   const { Records } = JSON.parse(message) as {
-    Records: readonly { s3: { bucket: { ownerIdentity: { principalId: string } } } }[];
+    Records: readonly { eventName: string; s3: { bucket: { ownerIdentity: { principalId: string } } } }[];
   };
-  return Records[0]?.s3.bucket.ownerIdentity.principalId ?? '';
+  const [record] = Records;
+  return { name: record?.eventName ?? '', account: record?.s3.bucket.ownerIdentity.principalId ?? '' };
 }
 
 /** Returns a text that is greater for later changes of the same key. */

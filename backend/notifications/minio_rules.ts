@@ -58,3 +58,8 @@ export function passesFilter(
 export function nameWithType({ name, type }: Readonly<Record<'name' | 'type', string>>): string {
   return `${name}-${type}`;
 }
+
+/** Returns whether an event reports a read. Its name may have the prefix `s3:`. */
+export function isReadEvent(event: string): boolean {
+  return event.includes('ObjectAccessed:');
+}

@@ -8,6 +8,7 @@ import { migrationRows } from '../../backend/migration/rows.ts';
 import { disksRemote, RemoteError } from '../../backend/remotes/remote.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
 import { counted } from '../../base/text/counted.ts';
+import type { DirectoryView } from '../../iam/store/directory.ts';
 import type { MinioDisksView } from './shapes.ts';
 import type { MigrationPorts } from './ports.ts';
 import { decodeBucket } from '../../backend/engine/rows/bucket_row.ts';
@@ -16,6 +17,7 @@ import { bucketKey } from '../../backend/engine/rows/row_keys.ts';
 interface ViewPorts extends Pick<MigrationPorts, 'control'> {
   readonly state: GlobalState;
   readonly users: GlobalState;
+  readonly directory: Pick<DirectoryView, 'keyHolder'>;
   /** Absent unless this gateway has the disks. */
   readonly source: DiskSource | undefined;
 }
@@ -42,6 +44,7 @@ export async function viewDisks(ports: ViewPorts): Promise<MinioDisksView | unde
   );
   const open = moves.filter(({ state }) => state !== 'finished');
   const imported = await diskUsers.read(users);
+  const lostKeys = await missingKeys(ports.directory, imported?.notes ?? []);
   const waiting = buckets.filter(({ stage }) => stage === 'waiting');
   const freed = buckets.filter(({ stage }) => stage === 'freed').map(({ bucket }) => bucket);
   const returned = await returnedFolders(source?.paths ?? [], freed);
@@ -74,6 +77,9 @@ export async function viewDisks(ports: ViewPorts): Promise<MinioDisksView | unde
         `the event rules of ${count} from MinIO were not carried over, so no events are sent; see 's3d admin migrate report', and add them again`,
     ),
     ...(imported?.failure === undefined ? [] : [`MinIO's users were not imported; ${status}`]),
+    ...(lostKeys.length === 0
+      ? []
+      : [`MinIO's service accounts of people of OpenID or LDAP don't work here; ${status}`]),
     ...(source === undefined
       ? some(
           open,
@@ -98,14 +104,15 @@ export async function viewDisks(ports: ViewPorts): Promise<MinioDisksView | unde
             remedy: "export the users with MinIO, and run 's3d admin user import'",
           },
         ]),
-    ...(imported?.notes.some((note) => note.includes('who must make a new key')) === true
-      ? [
+    ...(lostKeys.length === 0
+      ? []
+      : [
           {
-            problem: 'the service accounts of people of OpenID or LDAP were not carried over',
-            remedy: "'s3d admin migrate report' names them; give their programs other keys",
+            problem: `these service accounts of people of OpenID or LDAP were not carried over: ${lostKeys.join(', ')}`,
+            remedy:
+              "add each to a user with 'mc admin user svcacct add --access-key', or give its program another key",
           },
-        ]
-      : []),
+        ]),
     ...store.notes.map((problem) => ({
       problem,
       remedy: 'set up what you need of it before you rely on this store',
@@ -131,6 +138,18 @@ export async function viewDisks(ports: ViewPorts): Promise<MinioDisksView | unde
     buckets: buckets.map(({ bucket, stage }) => ({ bucket, stage })),
     ...{ warnings, steps, notes: imported?.notes ?? [] },
   };
+}
+
+/** Returns the access key, if a note of the users' import is about the service account of a provider's person. */
+export function personKeyOf(note: string): string | undefined {
+  return /^key '(.*)' is left out, .*who must make a new key$/s.exec(note)?.[1];
+}
+
+/** Returns those of these keys that nobody has added since. */
+async function missingKeys(directory: ViewPorts['directory'], notes: readonly string[]): Promise<string[]> {
+  const keys = notes.flatMap((note) => personKeyOf(note) ?? []);
+  const holders = await Promise.all(keys.map((key) => directory.keyHolder(key)));
+  return keys.filter((_, at) => holders[at] === undefined);
 }
 
 /** Returns those buckets without a migration's status that were deleted here, and can be freed. */

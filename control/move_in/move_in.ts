@@ -16,6 +16,7 @@ import { readStoredUsers } from '../../iam/minio/stored_users.ts';
 import type { Directory } from '../../iam/store/directory.ts';
 import { UserRefusedError } from '../../iam/store/user_refusals.ts';
 import type { S3Caller } from '../apply/s3_calls.ts';
+import { personKeyOf } from './disks_view.ts';
 import type { MigrationPorts } from './ports.ts';
 import { startBucket } from './start.ts';
 
@@ -132,8 +133,12 @@ async function moveUsers(work: MoveIn): Promise<void> {
     if (!isFinal) throw error;
     failure = error.message.slice(0, maxNoteLength);
   }
-  const notes = lines.slice(0, maxNotes).map((line) => line.slice(0, maxNoteLength));
-  if (lines.length > maxNotes)
-    notes.push(`${lines.length - maxNotes} more are in the log of the first start`);
+  // The health finds lost keys by their notes, so other notes must not displace them.
+  const kinds = Map.groupBy(lines, (line) => personKeyOf(line) !== undefined);
+  const notes = [...kinds.values()]
+    .flatMap((kind) => kind.slice(0, maxNotes))
+    .map((line) => line.slice(0, maxNoteLength));
+  if (lines.length > notes.length)
+    notes.push(`${lines.length - notes.length} more are in the log of the first start`);
   await diskUsers.replace(users, { from: undefined, to: { failure, notes } });
 }

@@ -6,6 +6,7 @@ import type { Credential, Limit, NamedPolicy } from '../../auth/credentials.ts';
 import { given } from '../../base/given.ts';
 import { arnOf } from '../store/arns.ts';
 import type { DirectoryView, KeyHolder } from '../store/directory.ts';
+import { findDnGroups } from '../store/dn_groups.ts';
 import {
   type ExternalIdentity,
   type Group,
@@ -95,7 +96,12 @@ export async function rightsOfExternal(
     isWhole = false;
     return [{ source: `${missing(what).source} (the person must sign in again)`, rights: denyAll }];
   };
+  // A DN may have got its first policy since the login.
+  const ofDns = await findDnGroups(view, { accountId, context });
   const found = await Promise.all([
+    ...ofDns
+      .filter(({ name }) => !identity.groups.includes(name))
+      .map((group) => policiesOf(view, group, 'group')),
     ...identity.policies.map(async (name) => {
       const policy = await view.findPolicy(accountId, name);
       return policy === undefined ? lost(`policy '${name}'`) : [namedPolicy(policy)];

@@ -9,10 +9,9 @@ import { findGroups } from './ldap_groups.ts';
 import { listed, type Mapped } from './mapping.ts';
 import type { LdapOptions } from './options.ts';
 import { unavailable } from './remote_document.ts';
-import { lookupsAtOnce, namesInRules } from './rules.ts';
-import { groupOfDn, minioDn } from '../minio/directory_groups.ts';
+import { namesInRules } from './rules.ts';
+import { dnGroupsKey, findDnGroups, minioDn } from '../store/dn_groups.ts';
 import type { DirectoryView } from '../store/directory.ts';
-import { mapConcurrently } from '../../base/async/concurrently.ts';
 
 /** Name of the directory in `ExternalIdentity.provider`. */
 export const ldapName = 'ldap';
@@ -171,6 +170,7 @@ function mapPerson(person: Person, { accountId, rules, isMinio = false }: LdapOp
     context: {
       'ldap:user': [isMinio ? minioDn(person.dn) : subject],
       'ldap:username': [person.username],
+      ...(isMinio && { [dnGroupsKey]: ['true'] }),
       ...(groups.length === 0 ? {} : { 'ldap:groups': isMinio ? person.groups.map(minioDn) : groups }),
     },
     rights: matching,
@@ -181,15 +181,8 @@ function mapPerson(person: Person, { accountId, rules, isMinio = false }: LdapOp
 
 /** Adds the groups that hold the policies of the person's DNs. */
 export async function withAttached(mapped: Mapped, directory: Pick<DirectoryView, 'find'>): Promise<Mapped> {
-  const { accountId, context, rights } = mapped;
-  const names = [
-    ...(context['ldap:user'] ?? []).map((dn) => groupOfDn('user', dn)),
-    ...(context['ldap:groups'] ?? []).map((dn) => groupOfDn('group', dn)),
-  ];
-  const found = await mapConcurrently(names, lookupsAtOnce, (name) =>
-    directory.find({ kind: 'group', accountId, name }),
-  );
-  const groups = found.filter((group) => group !== undefined);
+  const { rights } = mapped;
+  const groups = await findDnGroups(directory, mapped);
   // A group stays when its last policy is detached, and must then admit nobody.
   if (
     rights.length === 0 &&

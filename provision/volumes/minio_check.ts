@@ -15,7 +15,7 @@ import type { Reporter } from '../reporter.ts';
 import type { VolumeSettings } from './settings.ts';
 import { surveyDisks } from './survey.ts';
 import { carriedProtections, lostProtections, storedVariables } from '../../iam/minio/stored_config.ts';
-import { minioFileName } from './secrets.ts';
+import { minioFileName } from '../../server/recovery_file/contents.ts';
 import type { SecretFiles } from './store_file.ts';
 
 const progressMs = 10_000;

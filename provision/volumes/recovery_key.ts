@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { inTime } from '../../server/disks/state_copies.ts';
 import { UsageError } from '../../server/errors.ts';
+import { minioFileName } from '../../server/recovery_file/contents.ts';
 import { openRecoveryFiles, readRecoveryFile } from '../../server/recovery_file/sealed_file.ts';
 import { foldersOnDisk } from '../plan/store_plan.ts';
 import { authorityFiles, secretFileName } from './secrets.ts';
@@ -26,11 +27,12 @@ export async function recoverSecrets(disks: readonly Disk[], recoveryKey: string
   const { contents, newer } = await openRecoveryFiles(files, recoveryKey);
   if (newer.length > 0) throw new UsageError('a newer recovery key has replaced this one; give that');
   return Object.fromEntries(
-    [secretFileName, authorityFiles.cert, authorityFiles.key].map((name) => {
+    [secretFileName, authorityFiles.cert, authorityFiles.key, minioFileName].flatMap((name) => {
       const text = contents.files.find(({ path }) => path === name)?.text;
+      if (text === undefined && name === minioFileName) return [];
       if (text === undefined)
         throw new UsageError(`the recovery file lacks ${name}, so only the password opens the store`);
-      return [name, text];
+      return [[name, text]];
     }),
   );
 }

@@ -15,9 +15,6 @@ export const authorityFiles = { cert: 'certs/ca.pem', key: 'certs/ca.key' } as c
 /** Only the secrets of a cluster have this file. */
 export const clusterFileName = 'cluster.json';
 
-/** The settings of MinIO's stored config, as variables. They are sealed because they have passwords, and outlast MinIO's files. */
-export const minioFileName = 'minio-settings.json';
-
 export interface Secrets {
   readonly clusterId: string;
   readonly files: SecretFiles;

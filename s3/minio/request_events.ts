@@ -9,6 +9,9 @@ import type { Call } from '../exchange.ts';
 import type { Reply } from '../http/reply.ts';
 import { originOf } from '../request/origin.ts';
 
+/** A stranger must not choose the size of a row. */
+const maxAgentLength = 512;
+
 /** Never rejects: the request has been carried out, and a full disk must not stop reads. */
 export async function reportRequest(
   call: Call,
@@ -26,8 +29,10 @@ export async function reportRequest(
     if (rules.length === 0) return;
     const versionId = reply.headers['x-amz-version-id'] ?? call.query.get('versionId');
     const made = await describe(call, versionId);
+    const origin = originOf(call);
     await report({
-      ...{ event, key, atMs: services.clock(), origin: originOf(call) },
+      ...{ event, key, atMs: services.clock() },
+      origin: { ...origin, ...given({ userAgent: origin.userAgent?.slice(0, maxAgentLength) }) },
       ...given({ made, versionId: made?.versionId ?? versionId }),
       // In the other rules, `ObjectCreated:*` doesn't cover tags and locks.
       bucket: { ...bucket, settings: new Map([['notification', JSON.stringify(rules)]]) },
@@ -50,7 +55,8 @@ async function describe(
     });
   } catch (error) {
     // The object needs its customer's key, or is gone already. The event then only names it.
-    if (error instanceof BackendError) return undefined;
-    throw error;
+    if (!(error instanceof BackendError))
+      services.logger.warn({ err: error }, "an event lacks its object's details");
+    return undefined;
   }
 }

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { queuedEvents, queueKey } from '../../backend/notifications/queue_rows.ts';
 import { MemoryState } from '../../backend/testing/memory_state.ts';
+import { quietLogger } from '../../base/testing/quiet_logger.ts';
 import { events } from './events.ts';
 
 test('health warns of a destination for which events have waited five minutes', async () => {
@@ -19,4 +20,23 @@ test('health warns of a destination for which events have waited five minutes', 
   expect(await warningsAt(601_000, ['hook', 'broker'])).toEqual([
     'events have waited 10 minutes for a destination; the log says why',
   ]);
+});
+
+test('health warns for an hour after any thread could not queue an event', async () => {
+  let nowMs = Date.now();
+  const shared = { eventLossMinute: new Int32Array(1) };
+  const config = { notifications: [], events: {}, proxy: { s3_url: '' } };
+  const settings = { current: config, fromFile: config, onChange: () => undefined };
+  const open = (place: object) =>
+    events.worker!(
+      { clock: () => nowMs } as never,
+      { context: { settings, identity: {}, logger: quietLogger, ...place } } as never,
+    );
+  const health = events.ownHealth!({ worker: open({ threads: shared }) } as never);
+  expect(health.warnings()).toEqual([]);
+  const bucket = { settings: new Map([['notification', 'damaged']]) };
+  await open({ mainThread: shared }).reportEvent!({ event: 'ObjectAccessed:Get', bucket } as never);
+  expect(health.warnings()).toEqual([expect.stringContaining('were dropped')]);
+  nowMs += 61 * 60_000;
+  expect(health.warnings()).toEqual([]);
 });

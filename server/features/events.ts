@@ -6,6 +6,7 @@ import { DeliveryWorker } from '../../backend/notifications/delivery_worker.ts';
 import type { QueueObservation } from '../../backend/notifications/destination_queue.ts';
 import { missingNatsPackages } from '../../backend/notifications/destinations/nats.ts';
 import { eventObserver } from '../../backend/notifications/event_observer.ts';
+import { eventReporter } from '../../backend/notifications/event_reporter.ts';
 import { oldestEventMs } from '../../backend/notifications/queue_rows.ts';
 import { readableDuration } from '../../base/text/durations.ts';
 import type { Config } from '../config/config.ts';
@@ -19,14 +20,13 @@ import { healthReading, type Feature } from './feature.ts';
 import { FollowingDelivery } from './following_delivery.ts';
 import { idleRuleWarnings } from './event_rules.ts';
 import type { ProcessContext } from '../process/context.ts';
-import type { EventReporter } from '../../backend/object_changes.ts';
-import { tryBatch } from '../../backend/state/state_rows.ts';
 import { formatAddress } from '../../base/http/address.ts';
 
 const lateMs = 5 * 60_000;
+const lossWarningMinutes = 60;
 
 /** Records the events of buckets, and delivers them to their destinations. */
-export const events: Feature<FollowingDelivery> = {
+export const events: Feature<FollowingDelivery & { hasLostEvents(): boolean }> = {
   check: ({ config }) => {
     const missing = config.notifications.some(({ type }) => type === 'nats') ? missingNatsPackages() : [];
     if (missing.length > 0) {
@@ -38,11 +38,21 @@ export const events: Feature<FollowingDelivery> = {
   observer: (ports, { context }) => observerOf(ports, context),
   worker: (engine, { context, registry, jobs, holder }) => {
     const { config, settings, logger } = context;
-    const rowsOf = observerOf(engine, context);
-    const reportEvent: EventReporter = async (event) => {
-      const { operations } = await rowsOf(event);
-      if (operations.length > 0) await tryBatch(engine.state, { conditions: [], operations });
+    const lossMinute = (context.threads ?? context.mainThread)?.eventLossMinute ?? new Int32Array(1);
+    const minute = (): number => Math.floor(engine.clock() / 60_000);
+    const hasLostEvents = (): boolean => {
+      const last = Atomics.load(lossMinute, 0);
+      return last > 0 && minute() - last <= lossWarningMinutes;
     };
+    const reportEvent = eventReporter({
+      state: engine.state,
+      rowsOf: observerOf(engine, context),
+      onLoss: (error) => {
+        const now = minute();
+        if (Atomics.exchange(lossMinute, 0, now) !== now)
+          logger.warn({ err: error }, 'events were dropped: they could not be queued');
+      },
+    });
     // The metrics exist only once there is a destination.
     let observe: ReturnType<typeof queueMetrics> | undefined;
     const open = (destinations: Config['notifications']): DeliveryWorker =>
@@ -54,8 +64,18 @@ export const events: Feature<FollowingDelivery> = {
         retentionMs: config.events.retention,
         observe: (observe ??= queueMetrics(registry)),
       });
-    return Object.assign(new FollowingDelivery({ settings, jobs, logger, open }), { reportEvent });
+    return Object.assign(new FollowingDelivery({ settings, jobs, logger, open }), {
+      reportEvent,
+      hasLostEvents,
+    });
   },
+  ownHealth: ({ worker }) => ({
+    obstacles: () => [],
+    warnings: () =>
+      worker.hasLostEvents()
+        ? ['events of reads, tags or locks were dropped in the last hour; the log says why']
+        : [],
+  }),
   warnings: ({ context: { settings }, engine }) => {
     const names = (): string[] => settings.current.notifications.map(({ name }) => name);
     const read = sharedReading(() => oldestEventMs(engine.state, names()), healthReading);

@@ -49,8 +49,15 @@ export function disksViewOf({
   engine,
   state,
   remotes,
+  identities: { directory },
 }: Gateway): Promise<MinioDisksView | undefined> {
-  return viewDisks({ control: worker.control, state: engine.state, users: state, source: remotes.disks });
+  return viewDisks({
+    control: worker.control,
+    state: engine.state,
+    users: state,
+    directory,
+    source: remotes.disks,
+  });
 }
 
 export function openFreeing({ context, engine, state, remotes }: Gateway): Freeing | undefined {

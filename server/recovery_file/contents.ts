@@ -41,6 +41,9 @@ export interface Setup {
   readonly members?: RecoveryContents['members'];
 }
 
+/** The settings of MinIO's stored config, as variables. They are sealed because they have passwords, and outlast MinIO's files. */
+export const minioFileName = 'minio-settings.json';
+
 /** Key file that takes the place of a `key_command`. Without one, a recovered store would stop encrypting. */
 const standInKeyFile = 'encryption.keys';
 
@@ -64,7 +67,7 @@ export async function collectContents(setup: Setup, recipients: Recipients): Pro
   const optional = [
     config.admin.metrics_token_file,
     disksFilePath(config),
-    ...['db-replicas.json', 'start'].map((name) => join(config.base_path, name)),
+    ...['db-replicas.json', 'start', minioFileName].map((name) => join(config.base_path, name)),
     // With a cluster's CA, one host could pose as any other.
     roles.isWholeStore && hosts.size === 1 ? join(certs, 'ca.key') : '',
   ].filter((path) => path !== '');

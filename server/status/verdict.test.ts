@@ -178,7 +178,12 @@ describe.each<[string, () => Promise<never>]>([
     for (const warnings of [
       () => jobs.delays(),
       async () => jobs.warnings(),
-      migration.warnings!({ worker: { control: { list: fault } }, engine: {}, remotes: {} } as never),
+      migration.warnings!({
+        worker: { control: { list: fault } },
+        engine: {},
+        remotes: {},
+        identities: {},
+      } as never),
       replication.warnings!({ worker: { status: fault } } as never),
     ])
       expect((await afterTimeouts(describeFindings({ ...storeOf().view, warnings }))).verdict).toBe(

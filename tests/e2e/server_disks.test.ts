@@ -3,6 +3,9 @@ import { existsSync } from 'node:fs';
 import { copyFile, cp, mkdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { expect, test } from 'vitest';
 import { formatDisks } from '../../backend/minio_disks/testing/written_disks.ts';
+import { makeSecretFiles, sealFor } from '../../provision/volumes/secrets.ts';
+import { openDisks, placeDisks, saveStoreFiles } from '../../provision/volumes/store.ts';
+import { minioFileName } from '../../server/recovery_file/contents.ts';
 import { FolderServer, rootKey } from '../harness/folder_server.ts';
 
 const object = { Bucket: 'photos', Key: 'cat' };
@@ -13,9 +16,22 @@ async function expectObject(server: FolderServer, secretAccessKey: string): Prom
   expect(Body.equals(await answer.Body!.transformToByteArray())).toBe(true);
 }
 
+/** Leaves the disks as a first start does that has sealed a setting of MinIO's stored config. */
+async function sealSetting(paths: readonly string[]): Promise<void> {
+  const files = {
+    ...(await makeSecretFiles()),
+    [minioFileName]: '{"MINIO_API_CORS_ALLOW_ORIGIN":"https://own.test"}',
+  };
+  const secrets = await sealFor(files, { user: rootKey.accessKeyId, password: rootKey.secretAccessKey });
+  const { disks, lock } = await openDisks(paths);
+  await saveStoreFiles(placeDisks(disks), { secrets, count: paths.length, isFounded: false });
+  await lock.release();
+}
+
 test('a store on four disks outlives their paths, its password, and the majority of its databases', async () => {
   await using server = await FolderServer.create();
   const storeFile = (disk: string): string => server.path(disk, '.s3d.sys/store.json');
+  await sealSetting([1, 2, 3, 4].map((at) => server.path(`d${at}`)));
   expect(await server.start(['d{1...4}'])).toContain('4 disks with erasure code 2+2');
   await server.client().createBucket({ Bucket: object.Bucket });
   await server.client().putObject({ ...object, Body, ServerSideEncryption: 'AES256' });
@@ -36,7 +52,7 @@ test('a store on four disks outlives their paths, its password, and the majority
   const disks = ['a', 'b', 'c', 'd'];
   const first = server.env;
   server.env = { ...first, MINIO_ROOT_PASSWORD: 'another password' };
-  await server.start(disks, { MINIO_ROOT_PASSWORD_OLD: recoveryKey });
+  expect(await server.start(disks, { MINIO_ROOT_PASSWORD_OLD: recoveryKey })).toContain('CORS_ALLOW_ORIGIN');
   await expectObject(server, 'another password');
   await server.stop();
 
@@ -52,7 +68,9 @@ test('a store on four disks outlives their paths, its password, and the majority
 
   // The recovery has moved a database, whose folder must follow its disk.
   await rename(server.path('b'), server.path('e'));
-  expect(await server.start(['e', 'a', 'c', 'd'])).toContain(`s3d disk replace ${server.path('a')}`);
+  const afterRecovery = await server.start(['e', 'a', 'c', 'd']);
+  expect(afterRecovery).toContain('CORS_ALLOW_ORIGIN');
+  expect(afterRecovery).toContain(`s3d disk replace ${server.path('a')}`);
   await expectObject(server, 'another password');
   expect(await readFile(storeFile('e'))).not.toEqual(oldFile);
   for (const disk of ['a', 'c']) expect((await server.run(['disk', 'replace', disk])).code).toBe(0);

@@ -11,7 +11,7 @@ import type { MinioRoute } from '../route.ts';
 import { inTransaction, noSuch, policyNames, Scope, timeOf, unlessEmpty } from './entities.ts';
 import { refuseConfigKey } from './key_owners.ts';
 import { findPolicy, policyArnOf } from './policies.ts';
-import { groupOfDn, isDn } from '../../../iam/minio/directory_groups.ts';
+import { groupOfDn, isDn } from '../../../iam/store/dn_groups.ts';
 
 const maxPolicies = 100;
 const association = z.strictObject({

@@ -40,10 +40,6 @@ const rules: readonly Rule[] = [
     protects: always,
   },
   {
-    name: /^AUDIT_WEBHOOK_QUEUE_DIR/,
-    instead: 'entries wait in memory, so a crash loses those that are not sent',
-  },
-  {
     name: /^AUDIT_WEBHOOK_/,
     instead: 'its webhook is off or has no ENDPOINT, or s3d has no such setting for it',
   },

@@ -8,7 +8,7 @@ import { renewCertificates } from '../../../provision/volumes/renewal.ts';
 import { RunFolder } from '../../../provision/volumes/run_folder.ts';
 import { processMark, runNames } from '../../../provision/volumes/running.ts';
 import { confineTempFolder, prepareStore, writeDisks } from '../../../provision/volumes/start.ts';
-import { minioFileName } from '../../../provision/volumes/secrets.ts';
+import { minioFileName } from '../../../server/recovery_file/contents.ts';
 import { stateFiles } from '../../../provision/volumes/state_files.ts';
 import { shellQuote } from '../../../server/config/command_line.ts';
 import { parseFlags } from '../../../server/config/flags.ts';

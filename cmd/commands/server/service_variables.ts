@@ -143,8 +143,12 @@ function ldapTable(target: Target, { notices, authorities }: ServiceReading): Ta
   return checked(table, { schema: ldapSchema, target });
 }
 
-function auditTable(target: Target, { authorities }: ServiceReading): Tables {
+function auditTable(target: Target, { notices, authorities }: ServiceReading): Tables {
   const { name, read } = target;
+  if (read('QUEUE_DIR') !== undefined)
+    notices.push(
+      `${target.variable('QUEUE_DIR')} has no effect: entries wait in memory, so a crash or a stop loses those that are not sent, and those that MinIO has left in the folder are never sent`,
+    );
   const [batch, queue] = [read('BATCH_SIZE'), read('QUEUE_SIZE')];
   const table = {
     name,

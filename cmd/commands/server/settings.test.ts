@@ -234,3 +234,16 @@ test("the variable can shorten the console's sessions", () => {
     'session_duration',
   );
 });
+
+test("the start says that audit entries wait in memory, also if MinIO's stored config names their folder", () => {
+  const audit = {
+    MINIO_AUDIT_WEBHOOK_ENABLE: 'on',
+    MINIO_AUDIT_WEBHOOK_ENDPOINT: 'http://audit.test',
+    MINIO_AUDIT_WEBHOOK_QUEUE_DIR: '/queue',
+  };
+  for (const { notices } of [
+    read(audit),
+    readSettings({ args: ['/data'], env: {}, text: () => undefined }, audit),
+  ])
+    expect(notices).toEqual([expect.stringMatching(/QUEUE_DIR.*in memory/)]);
+});

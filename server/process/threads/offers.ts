@@ -31,6 +31,8 @@ export interface SharedByThreads {
   readonly gateways: number;
   /** Number of threads among which the cache and the memory for transfers are divided now, in shared memory. */
   readonly sharers: Int32Array;
+  /** Minute since 1970 in which a thread last could not queue an event, or 0, in shared memory. */
+  readonly eventLossMinute: Int32Array;
 }
 
 /** Arguments of a thread. */

@@ -16,6 +16,7 @@ export class Threads implements SharedByThreads {
   /** Number of gateway threads. It may be lowered until they are started. */
   gateways: number;
   readonly sharers: Int32Array = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
+  readonly eventLossMinute: Int32Array = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
   /** Whether the main thread serves S3 until the load needs gateway threads. */
   readonly areOnDemand: boolean;
   /** Whether shard nodes and replicas get threads of their own. */
@@ -83,7 +84,12 @@ export class Threads implements SharedByThreads {
   }
 
   #shared(): SharedByThreads {
-    return { identityChanges: this.identityChanges, sharers: this.sharers, gateways: this.gateways };
+    return {
+      identityChanges: this.identityChanges,
+      sharers: this.sharers,
+      eventLossMinute: this.eventLossMinute,
+      gateways: this.gateways,
+    };
   }
 
   #all(): Pick<Thread<object>, 'stop' | 'useSettings'>[] {

@@ -84,7 +84,7 @@ async function messages({ client }: Store): Promise<unknown> {
 }
 
 /** Returns the statuses of a read, a write, and a write into Ann's folder, with the session of a login. */
-async function rights({ url }: Store, form: Values): Promise<string> {
+async function rights({ url }: Store, form: Values, afterLogin?: () => Promise<unknown>): Promise<string> {
   const answer = await fetch(url, {
     method: 'POST',
     body: new URLSearchParams({ Version: '2011-06-15', ...form }),
@@ -98,6 +98,7 @@ async function rights({ url }: Store, form: Values): Promise<string> {
     secretAccessKey: field('SecretAccessKey'),
     sessionToken: field('SessionToken'),
   };
+  await afterLogin?.();
   await using client = new PlainClient({ url, keys });
   const status = async (method: string, key: string): Promise<number> =>
     (await client.send(method, { bucket: 'files', key })).status;
@@ -230,6 +231,7 @@ beforeAll(async () => {
     'idp ldap policy attach old consoleAdmin --user',
     String.raw`cn=Doe\, Dan (*),${ldapNames.people}`,
   );
+  await old('idp ldap accesskey create old bob --access-key key-of-bob --secret-key secret-of-the-key');
   for (const bucket of ['events', 'files']) {
     await minio.client.ok('PUT', { bucket });
     await minio.client.ok('PUT', { bucket, key: 'old' });
@@ -288,10 +290,20 @@ test('logins get the same rights', async () => {
   });
   expect(await logins(s3d)).toEqual(before.logins);
   await mc(`admin policy create new own ${join(minio.directory, 'home')}`);
+  const ofAnn = `new readwrite --user uid=ann,${ldapNames.people}`;
+  // The first policy of a DN applies to a session that is running.
+  expect(await rights(s3d, byLdap('ann'), () => mc(`idp ldap policy attach ${ofAnn}`))).toBe('200,200,200');
+  await mc(`idp ldap policy detach ${ofAnn}`);
   await mc(`idp ldap policy detach new home readonly --group CN=Analysts,${ldapNames.groups}`);
   expect(await rights(s3d, byLdap('ann'))).toBe('refused');
   await mc(`idp ldap policy attach new own --user uid=ann,${ldapNames.people}`);
   expect(await rights(s3d, byLdap('ann'))).toBe('403,403,200');
+});
+
+test('health warns of the service account of a person, until its key is there again', async () => {
+  expect(await health()).toContain('service accounts');
+  await mc('admin user add new key-of-bob secret-of-the-key');
+  await expect.poll(health, patient).not.toContain('service accounts');
 });
 
 test('only the metrics at the addresses of MinIO are public', async () => {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { groupOfDn, minioDn } from './directory_groups.ts';
+import { groupOfDn, minioDn } from './dn_groups.ts';
 
 test('all spellings of a DN have one group, which no other DN has', () => {
   const stored = String.raw`cn=M\c3\bcller\, Jo,dc=x`;

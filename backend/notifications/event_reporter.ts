@@ -1,0 +1,45 @@
+import { withTimeout } from '../../base/async/waiting.ts';
+import type { ChangeRows, EventReporter, ReportedEvent } from '../object_changes.ts';
+import type { GlobalState } from '../state/global_state.ts';
+import { isReadEvent } from './minio_rules.ts';
+
+const readWaitMs = 250;
+const maxWaitingReads = 2000;
+const readsPerBatch = 64;
+
+interface ReporterOptions {
+  readonly state: Pick<GlobalState, 'batch'>;
+  readonly rowsOf: (event: ReportedEvent) => Promise<ChangeRows>;
+  readonly onLoss: (error: unknown) => void;
+}
+
+/**
+ * Returns a reporter that never rejects. Reads share one batch at a time, so that they can't crowd out writes. They wait
+ * for it only briefly, and not at all while it is late.
+ */
+export function eventReporter({ state, rowsOf, onLoss }: ReporterOptions): EventReporter {
+  const reads: { readonly event: ReportedEvent; readonly done: () => void }[] = [];
+  let isLate = false;
+  const write = async (events: readonly ReportedEvent[]): Promise<void> => {
+    const operations = (await Promise.all(events.map(rowsOf))).flatMap((rows) => rows.operations);
+    if (operations.length > 0) await state.batch({ conditions: [], operations });
+  };
+  const writeReads = async (): Promise<void> => {
+    while (reads.length > 0) {
+      const events = reads.slice(0, readsPerBatch).map(({ event }) => event);
+      await write(events).catch(onLoss);
+      isLate = false;
+      for (const { done } of reads.splice(0, events.length)) done();
+    }
+  };
+  return async (event) => {
+    if (!isReadEvent(event.event)) await write([event]).catch(onLoss);
+    else if (reads.length >= maxWaitingReads)
+      onLoss(new Error('too many events of reads wait for the metadata'));
+    else {
+      const written = new Promise<void>((done) => void reads.push({ event, done }));
+      if (reads.length === 1) void writeReads();
+      if (!isLate) await withTimeout(written, { ms: readWaitMs, late: () => (isLate = true) });
+    }
+  };
+}
