@@ -1,5 +1,6 @@
 import { hash } from 'node:crypto';
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { widenedWarning } from '../../auth/policy/anonymous_only.ts';
 import { idleParts, type IdlePart, type PolicyUse, type SignInFacts } from '../../auth/policy/warnings.ts';
 import type { EngineContext } from '../../backend/engine/context.ts';
 import { findBucket } from '../../backend/engine/read_bucket.ts';
@@ -17,6 +18,8 @@ const cacheBytes = 32 * 1024 ** 2;
 const turnMs = 5;
 /** Stands among the cached parts of a policy for `needsProxy`. */
 const onAddress: IdlePart = { message: '', opensAccess: false };
+
+type Use = PolicyUse & { readonly wasMigrated?: boolean | undefined };
 
 interface IdlePolicies {
   count: number;
@@ -63,8 +66,9 @@ export class PolicySurvey {
     for await (const { items } of scanPages(engine.state, scan)) {
       survey.reads += items.length;
       const found = await mapConcurrently(items, bucketsAtOnce, async ({ value }) => {
-        const { name: bucket, settingPlaces } = decodeBucket(value);
-        const parts = await this.#ofBucket(settingPlaces.get('policy'), { kind: 'bucket', bucket, signIn });
+        const { name: bucket, settingPlaces, hasForeignIds: wasMigrated } = decodeBucket(value);
+        const use = { kind: 'bucket', bucket, signIn, wasMigrated } as const;
+        const parts = await this.#ofBucket(settingPlaces.get('policy'), use);
         return { source: `the policy of bucket '${bucket}'`, parts };
       });
       for (const { source, parts } of found) add(survey, source, parts);
@@ -91,7 +95,7 @@ export class PolicySurvey {
   /** @param place the policy or its digest, as the bucket's row has it */
   async #ofBucket(
     place: string | Uint8Array | undefined,
-    use: PolicyUse & { readonly bucket: string },
+    use: Use & { readonly bucket: string },
   ): Promise<readonly IdlePart[]> {
     const known = place === undefined ? [] : this.#parts.get(cacheKey(place, use));
     if (known !== undefined) return known;
@@ -101,7 +105,7 @@ export class PolicySurvey {
     return now === undefined || text === undefined ? [] : this.#analyse(cacheKey(now, use), text, use);
   }
 
-  async #analyse(key: string, text: string, use: PolicyUse): Promise<readonly IdlePart[]> {
+  async #analyse(key: string, text: string, use: Use): Promise<readonly IdlePart[]> {
     if (performance.now() > this.#turnEndMs) {
       await nextTurn();
       this.#turnEndMs = performance.now() + turnMs;
@@ -109,6 +113,8 @@ export class PolicySurvey {
     const { dialect, trustsProxies = false } = use.signIn ?? {};
     const needsProxy = dialect?.forwardedAddresses === true && !trustsProxies && /"aws:SourceIp"/i.test(text);
     const parts = [...idleParts(text, use), ...(needsProxy ? [onAddress] : [])];
+    const message = use.wasMigrated === true ? widenedWarning(text) : undefined;
+    if (message !== undefined) parts.push({ message, opensAccess: true });
     this.#parts.set(key, parts);
     return parts;
   }

@@ -119,6 +119,30 @@ function isMisedited(one: StatementJson): boolean {
   return concernsMc(one) && isDeepStrictEqual(spelling, ['', { AWS: ['*'] }, ['Anonymous']]);
 }
 
+/**
+ * Returns a warning if the policy of a migrated bucket may give rights that MinIO didn't. Releases before 0.17 let
+ * `bucket/*` cover the bucket too. They kept no original, so their translations are known only by their spelling.
+ */
+export function widenedWarning(text: string): string | undefined {
+  if (!text.startsWith('{"Version":"2012-10-17","Statement":[{')) return undefined;
+  const all = statementsOf(text);
+  const isTheirs =
+    withStatements(text, all) === text &&
+    all.every((one) => /Effect,Action,\w*Resource,(?:Condition,)?Principal/.test(Object.keys(one).join()));
+  return isTheirs && all.some(mayBeWidened)
+    ? "it may be an earlier release's translation of MinIO's policy, which gave strangers rights to the bucket, such as listing, " +
+        'even if the original named only BUCKET/*; remove what you did not mean, and set the policy again as indented JSON'
+    : undefined;
+}
+
+function mayBeWidened({ Effect, Action, Resource }: StatementJson): boolean {
+  if (Effect === 'Deny' || listOf(Resource).every((arn) => arn.includes('/'))) return false;
+  // On `bucket/*`, MinIO takes actions for buckets only by a wildcard. None gives the lists of `mc anonymous set`.
+  const actions = new Set(listOf(Action));
+  actions.delete('s3:ListBucketVersions');
+  return !actions.isSubsetOf(mcActions) || (actions.size > 1 && !actions.has('s3:GetBucketLocation'));
+}
+
 export function statementsOf(text: string): StatementJson[] {
   return [(JSON.parse(text) as { Statement: StatementJson | StatementJson[] }).Statement].flat();
 }

@@ -1,6 +1,8 @@
 /** Finds what a change of the dialect does to the things that a store has. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { widenedWarning } from '../../auth/policy/anonymous_only.ts';
 import type { Bucket } from '../../backend/backend.ts';
+import type { LoadedBucket } from '../../backend/engine/bucket_settings.ts';
 import type { EngineContext } from '../../backend/engine/context.ts';
 import { findBucket } from '../../backend/engine/read_bucket.ts';
 import { keyOfOrdered, orderedPrefix } from '../../backend/engine/rows/row_keys.ts';
@@ -103,11 +105,19 @@ class Search {
     }
   }
 
-  async #checkSettings(bucket: Bucket): Promise<void> {
+  async #checkSettings(bucket: LoadedBucket): Promise<void> {
     const { name, settings, owner } = bucket;
     const text = settings.get('policy');
     if (text !== undefined)
       await this.#checkPolicy({ source: `the policy of bucket '${name}'`, bucket: name, text });
+    if (bucket.hasForeignIds === true && widenedWarning(text ?? '') !== undefined)
+      this.#add(
+        [
+          'unchecked',
+          "buckets whose policy may allow more than in MinIO, in both dialects; see 's3d admin access check'",
+        ],
+        name,
+      );
     if (hasAcls(bucket)) this.#checkAcl({ acl: settings.get('acl'), owner }, { things: 'buckets', name });
     if (settings.has('migration'))
       this.#add(['unchecked', 'buckets with objects that a migration may not have copied yet'], name);

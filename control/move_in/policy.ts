@@ -49,7 +49,9 @@ export async function carriedPolicy(text: string, origin: Origin): Promise<strin
   const documentOf = (some: Readonly<typeof parts>): string => {
     const Statement = parts.filter((part) => some.includes(part)).flatMap(({ statements }) => statements);
     return JSON.stringify(
-      isTranslated ? { Version: '2012-10-17', Statement: joined(Statement) } : { ...head, Statement },
+      isTranslated
+        ? { Version: '2012-10-17', Statement: joined(Statement).map(principalFirst) }
+        : { ...head, Statement },
     );
   };
   const denies = parts.filter(({ statements }) => statements[0]?.Effect === 'Deny');
@@ -65,6 +67,11 @@ export async function carriedPolicy(text: string, origin: Origin): Promise<strin
   ];
   if (kept.length === 0) return undefined;
   return !isTranslated && kept.length === theirs.length ? text : documentOf(kept);
+}
+
+/** By this order, `widenedWarning` tells a translation from those of earlier releases. */
+function principalFirst({ Sid, Effect, Principal, ...rest }: StatementJson): StatementJson {
+  return { Sid, Effect, Principal, ...rest };
 }
 
 /** The policy of another product has AWS's meaning. */

@@ -3,10 +3,13 @@ import { PolicySurvey } from '../../admin/access/policy_survey.ts';
 import type { ClusterView } from '../../admin/cluster/cluster_view.ts';
 import { examine } from '../../admin/cluster/examination.ts';
 import { idleParts } from '../../auth/policy/warnings.ts';
-import { openStores } from '../../backend/migration/testing/stores.ts';
+import { inBucket, openStores } from '../../backend/migration/testing/stores.ts';
 import { awsPolicies } from '../../iam/store/aws_policies.ts';
 import { memoryDirectory, testActor } from '../../iam/testing/memory_directory.ts';
 import { idlePolicyLines } from './policy_warnings.ts';
+import { movedByEarlierRelease } from '../../auth/policy/testing/moved_policies.ts';
+import { findEffects } from '../../control/dialect/effects.ts';
+import { carriedPolicy } from '../../control/move_in/policy.ts';
 
 const Condition = { StringEquals: { 'jwt:team': 'guests' } };
 const document = JSON.stringify({ Statement: { Effect: 'Deny', Action: '*', Resource: '*', Condition } });
@@ -67,4 +70,41 @@ test("policies that can't be read are unknown", async () => {
 test("AWS's built-in policies have no warnings", () => {
   const versions = awsPolicies.flatMap((policy) => policy.versions);
   expect(versions.flatMap((version) => idleParts(version.document, { kind: 'identity' }))).toEqual([]);
+});
+
+test('health and the preview of a dialect name a translation that may be too wide, until it is set again', async () => {
+  const { context: engine, here, start } = await openStores();
+  const store = { engine, state: memoryDirectory().state };
+  const survey = new PolicySurvey({ ...store, signIn: () => ({ providers: [], claims: [] }) });
+  const named = async (policy: string | undefined) => {
+    await here.updateBucketSettings({ ...inBucket, change: () => ({ policy }) });
+    const effects = await findEffects(store, { to: 'minio', signal: new AbortController().signal });
+    return [
+      ...((await idlePolicyLines(survey)())?.warnings ?? []),
+      ...(effects.find(({ what }) => what.includes('more than in MinIO'))?.examples ?? []),
+    ];
+  };
+  await start();
+  const origin = {
+    product: 'minio',
+    bucket: 'photos',
+    note: vi.fn(),
+    problemOf: () => Promise.resolve(undefined),
+  } as const;
+  // These come from `s3:List*` and `s3:*`.
+  for (const action of ['s3:ListBucketMultipartUploads', 's3:DeleteBucket']) {
+    const Statement = [
+      {
+        Effect: 'Allow',
+        Action: ['s3:ListBucket', action],
+        Resource: ['arn:aws:s3:::photos'],
+        Principal: '*',
+      },
+    ];
+    const old = { Version: '2012-10-17', Statement };
+    expect(await named(JSON.stringify(old))).toEqual([expect.stringContaining("bucket 'photos'"), 'photos']);
+    expect(await named(JSON.stringify(old, null, 2))).toEqual([]);
+    expect(await named(await carriedPolicy(JSON.stringify(old), origin))).toEqual([]);
+  }
+  expect(await named(movedByEarlierRelease.replaceAll('docs', 'photos'))).toEqual([]);
 });
