@@ -113,3 +113,22 @@ test("the empty folder of one of our buckets is no bucket of MinIO's", async () 
   await rm(join(folder, 'late'), { recursive: true });
   await freeSystem(work);
 });
+
+test.each([false, true])(
+  "MinIO's own users stay without rights beside LDAP (LDAP: %s)",
+  async (hasMinioDirectory) => {
+    const work = await open(1);
+    const { directory, credentials } = memoryDirectory();
+    const add = (path: string, more = {}): void => {
+      const body = JSON.stringify({ credentials: { secretKey: 'a-forgotten-secret', ...more } });
+      writeKey(join(work.paths[0] ?? '', '.minio.sys'), `config/iam/${path}/identity.json`, [{ body }]);
+    };
+    const claims = JSON.stringify({ parent: 'ann', 'sa-policy': 'inherited-policy' });
+    add('users/ann');
+    add('service-accounts/app', { parentUser: 'ann', sessionToken: `.${btoa(claims)}.` });
+    await moveIn({ ...work, directory, signIn: { ...work.signIn, hasMinioDirectory } });
+    for (const key of ['ann', 'app'])
+      expect((await credentials.findCurrent(key)) === undefined).toBe(hasMinioDirectory);
+    expect((await diskUsers.read(work.users))?.notes.join().includes('beside LDAP')).toBe(hasMinioDirectory);
+  },
+);

@@ -116,14 +116,24 @@ async function moveUsers(work: MoveIn): Promise<void> {
   let failure: string | undefined;
   let lines: string[] = [];
   try {
-    const { user, differences, warnings } = await importExport(await readStoredUsers(source.system), {
+    const stored = await readStoredUsers(source.system);
+    // Beside LDAP, MinIO gives its own users no rights. Their forgotten keys must not begin to work again.
+    const dormant = signIn.hasMinioDirectory === true ? [...stored['users.json']] : [];
+    for (const [, one] of dormant) one.status = 'disabled';
+    const { user, differences, warnings } = await importExport(stored, {
       ...{ directory, signIn, rootUser, isRootOfConfig: true, overwrite: false, isDryRun: false },
       withAdmin: work.withAdmin,
       allowsExampleKeys: work.allowsExampleKeys,
       actor: { principal: 'the config', action: 'user import' },
       accountId: work.caller.credential.accountId,
     });
-    lines = [...differences.map(({ kind, name, reason }) => `${kind} '${name}' ${reason}`), ...warnings];
+    lines = [
+      ...differences.map(({ kind, name, reason }) => `${kind} '${name}' ${reason}`),
+      ...warnings,
+      ...dormant.map(
+        ([name]) => `user '${name}' is disabled, because MinIO's own users have no rights beside LDAP`,
+      ),
+    ];
     logger.info({ users: user.created.length }, "the users on MinIO's disks are imported");
     for (const line of lines) logger.warn({}, `from MinIO: ${line}`);
   } catch (error) {

@@ -7,6 +7,7 @@ import { isBucketKey } from '../vocabulary.ts';
 import { policyInForce } from './meaning.ts';
 
 const maxNamed = 4;
+const concernsS3 = /s3:|"NotAction"|"Action"\s*:\s*(?:\[[^\]]*)?"\*/i;
 /** Conditions that the two dialects can read differently. */
 const unlikeCondition =
   /userid|groups|principaltype|ObjectTag(?!ging)|signatureAge|copy-source|For\w+:\w*Not|"Null"|(?:Numeric|Date)Not|Binary/i;
@@ -45,12 +46,12 @@ export function policyChanges(
             `${target.forwardedAddresses ? 'also' : 'no longer'} sees forwarded addresses`,
         ]
       : []),
-    ...(/(?:aws|ldap):username/i.test(text) && text.includes('s3:')
+    ...(/(?:aws|ldap):username/i.test(text) && concernsS3.test(text)
       ? [
           `may open or close: a user and a person of LDAP with the same name ${target.policyMeaning ? 'count' : 'no longer count'} as one`,
         ]
       : []),
-    ...(unlikeCondition.test(text) && text.includes('s3:')
+    ...(unlikeCondition.test(text) && concernsS3.test(text)
       ? ['may open or close: its conditions are read differently']
       : []),
   ];

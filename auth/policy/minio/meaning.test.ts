@@ -120,3 +120,17 @@ test("the refusal of a key in AWS's spelling names MinIO's", () => {
   ];
   expect(minioMistake({ Version: '2012-10-17', Statement }, 'b')).toContain("spells 'aws:principaltype'");
 });
+
+test.each([{ Action: '*' }, { Action: 'S3:*' }, { Action: undefined, NotAction: 'iam:*' }])(
+  'a change tells that a person of a directory gets the rights of a namesake: %j',
+  (actions) => {
+    const Condition = { StringEquals: { 'aws:username': 'ann' } };
+    const text = JSON.stringify(policy({ ...actions, Resource: '*', Condition }));
+    const principal = { kind: 'external', provider: 'ldap', subject: 'uid=ann' } as const;
+    const asked = { action: 's3:ListBucket', as: { principal, context: { 'ldap:username': ['ann'] } } };
+    expect(decide(text, { ...asked, dialect: dialects.aws })).toBe('implicitDeny');
+    expect(decide(text, asked)).toBe('allowed');
+    expect(decide(text, { ...asked, action: 'iam:CreateAccessKey' })).toBe('implicitDeny');
+    expect(policyChanges(text, { target: dialects.minio }).join()).toContain('LDAP');
+  },
+);
