@@ -40,6 +40,8 @@ interface Place {
   readonly bucket: ReadRow<LoadedBucket> | undefined;
   readonly onDisks?: ReadRow<DiskBucket> | undefined;
   readonly isContinued: boolean;
+  /** Whether the store is a site of a pair. */
+  readonly isPaired: boolean;
 }
 
 export type StartPlan = Place & Pick<StartRequest, 'settings' | 'lifecycle'>;
@@ -49,8 +51,10 @@ export async function readPlace(context: EngineContext, request: StartPlace): Pr
   const { bucket: name } = request;
   checkBucketName(name);
   await context.requireFormat(3);
+  const pair = await pairRow.read(context.state);
+  const isPaired = pair !== undefined;
   // A migration that is running goes on, because clients already see its objects.
-  if (((await pairRow.read(context.state))?.order.here ?? 'open') !== 'open')
+  if ((pair?.order.here ?? 'open') !== 'open')
     refuseState(
       'This site takes no writes, because the other site of its pair has taken over. Migrate there.',
     );
@@ -64,7 +68,7 @@ export async function readPlace(context: EngineContext, request: StartPlace): Pr
   const bucket = await findBucket(context, name);
   if (migration?.row.step === 'cleanup')
     refuseState(`The last migration of bucket ${name} is still being cleaned up. Try again later.`);
-  if (bucket === undefined) return { migration, bucket, onDisks, isContinued: false };
+  if (bucket === undefined) return { migration, bucket, onDisks, isPaired, isContinued: false };
   const { owner, settings } = bucket.row;
   if (owner.id !== request.owner.id) refuseState(`Bucket ${name} belongs to another account.`);
   if (settings.has('migration')) refuseState(`Bucket ${name} is already being migrated.`);
@@ -84,7 +88,7 @@ export async function readPlace(context: EngineContext, request: StartPlace): Pr
   if (isContinued) await context.requireFormat(5);
   if (await isSameBucket(source, bucket.row))
     refuseState(`Remote ${request.remote} leads to this store, so bucket ${name} would be its own source.`);
-  return { migration, bucket, onDisks, isContinued };
+  return { migration, bucket, onDisks, isPaired, isContinued };
 }
 
 export async function planStart(context: EngineContext, request: StartRequest): Promise<StartPlan> {

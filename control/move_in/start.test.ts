@@ -5,6 +5,9 @@ import type { Engine } from '../../backend/engine/engine.ts';
 import { bucket, inBucket, openStores, write } from '../../backend/migration/testing/stores.ts';
 import { alice, aliceOwner, createHarness, region } from '../../s3/testing/harness.ts';
 import { startBucket } from './start.ts';
+import { pairRow } from '../../backend/engine/buckets/paired_buckets.ts';
+import { pairWith } from '../../backend/replication/testing/site.ts';
+import { dialects } from '../../base/dialect/dialect.ts';
 
 type Settings = Partial<Record<BucketSetting, string | undefined>>;
 
@@ -23,12 +26,16 @@ async function set(engine: Engine, settings: Settings): Promise<void> {
   await engine.updateBucketSettings({ ...inBucket, change: () => settings });
 }
 
-async function open(theirs: Settings) {
+async function open(theirs: Settings, dialect = dialects.aws) {
   const stores = await openStores();
   const { source, here, remotes, worker } = stores;
   await set(source, theirs);
   const client = { address: '127.0.0.1', scheme: 'https', tls: undefined } as const;
-  const caller = { s3: createHarness({ backend: here }).app, credential: alice, client };
+  const caller = {
+    s3: createHarness({ backend: here, dialect: () => dialect }).app,
+    credential: alice,
+    client,
+  };
   const start = (more: Partial<Parameters<typeof startBucket>[1]> = {}) =>
     startBucket(bucket, {
       ...{ control: worker.control, remotes, checkEncryption: () => undefined, caller },
@@ -120,4 +127,12 @@ test('a policy that an earlier release has translated counts as equal', async ()
     method === 'HEAD' ? new Response(null, { status: 404, headers: { server: 'MinIO' } }) : apply();
   expect((await start()).outcome).toBe('started');
   expect(await own('policy')).not.toContain('Anonymous');
+});
+
+test('a paired store tells that it ends the exclusions from versioning', async () => {
+  const unversioned = '{"prefixes":["tmp/"],"folders":false}';
+  const { context, start } = await open({ versioning: 'Enabled', unversioned }, dialects.minio);
+  expect((await start({ isDryRun: true })).notes.join()).not.toContain('excluded prefixes');
+  await pairRow.write(context.state, pairWith('open'));
+  expect((await start({ isDryRun: true })).notes.join()).toContain('excluded prefixes');
 });

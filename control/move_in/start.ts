@@ -25,6 +25,8 @@ const finishedNote =
 const hiddenKeysNote =
   "keys: MinIO doesn't list a/b while a has a version, so such keys are neither copied nor verified. " +
   'If you have any, read each of them here before you verify';
+const pairedNote =
+  'versioning: the excluded prefixes and folders get versions here, as all keys of a pair do; let a lifecycle rule delete old ones';
 const continuedNote =
   'continued: objects and versions that were deleted here can return from the source. The bucket keeps its own settings';
 
@@ -55,6 +57,7 @@ export async function startBucket(bucket: string, options: StartOptions): Promis
     if (own.obstacles.length > 0) return { ...plan, outcome: 'refused', notes, obstacles: own.obstacles };
     const allNotes = [...(taken.isContinued ? [continuedNote] : []), ...own.notes, ...notes];
     if (source.product === 'minio' && remote !== disksRemote) allNotes.push(hiddenKeysNote);
+    if (taken.isPaired && settings.has('unversioned')) allNotes.push(pairedNote);
     if (!isDryRun) await control.start({ ...request, notes: allNotes, checked: taken });
     const carried = [...settings.keys()].filter((name) =>
       name === 'lifecycle' ? taken.lifecycle !== undefined : taken.settings.has(name),
