@@ -60,7 +60,7 @@ export function hasOwnDeny(kind: Kind, holder: Holder): boolean {
 export function addsMinioTerms({ kind, before, after }: EntityChange): boolean {
   const known = new Set(before && documentsOf(kind, before).map(({ text }) => text));
   return (after === undefined ? [] : documentsOf(kind, after)).some(({ text, kind: as }) => {
-    if (known.has(text) || !/s3:(?:Listen|Force|PutObjectFan)|MinIO/i.test(text)) return false;
+    if (known.has(text)) return false;
     const policy = compiledDocument(text, as);
     if (policy.asAws === null || text.includes(sessionId)) return true;
     return (policy.asAws ?? policy).statements.some(({ effect, namedActions }) =>
