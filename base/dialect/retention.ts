@@ -70,7 +70,7 @@ export const retention = {
     forcedDeletionRights: {
       request: 'A forced deletion of a folder or bucket',
       minio: "It checks only the request's own key or bucket",
-      s3d: '403, unless the caller may delete each version in it. A presigned URL, and any signature of version 4, must cover the header',
+      s3d: '403, unless the caller may delete each version in it. A signature must cover the header, which needs version 4',
       reason: 'A Deny would protect nothing',
       isHole: true,
     },

@@ -2,6 +2,7 @@ import { hash } from 'node:crypto';
 import { expect, test } from 'vitest';
 import { historyHeader } from '../request/history.ts';
 import { openMinioBucket } from '../testing/minio_bucket.ts';
+import { bob } from '../testing/harness.ts';
 
 const forced = { headers: { 'x-minio-force-delete': 'true' } };
 
@@ -41,4 +42,17 @@ test('an import neither writes nor hides another key', async () => {
   for (const line of ['DELETE //x', 'PUT //y'])
     expect(await status(line, { headers: { [historyHeader]: 'true' } })).toBe(400);
   expect(await contents()).toBe('x=1');
+});
+
+test('only a caller with rights learns whether the source of a part has a leading slash', async () => {
+  const { fill, send, status } = await openMinioBucket();
+  await fill('/x=1');
+  const [, id = ''] = /<UploadId>(.*?)</.exec(await (await send('POST /big?uploads')).text()) ?? [];
+  const copy = (key: string, more = {}): Promise<number> =>
+    status(`PUT /big?partNumber=1&uploadId=${id}`, {
+      headers: { 'x-amz-copy-source': `photos/${key}` },
+      ...more,
+    });
+  for (const as of [bob, null]) expect(await copy('/x', { as })).toBe(await copy('/y', { as }));
+  expect([await copy('/x'), await copy('/y')]).toEqual([200, 400]);
 });

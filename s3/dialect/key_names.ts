@@ -47,15 +47,20 @@ function storedKey(asked: string): string {
  * Returns the key that a request means. A key such as `/x` can exist, from the other dialect or from a migration. It then
  * means itself, because a client that has listed it must not read or delete `x` in its place.
  * @param options.creates whether the request makes an object. Calls of s3d itself never mean another key, but add no such names.
+ * @param options.isExact whether the request is refused if it means another key
  * @throws S3Error XMinioInvalidResourceName, XMinioInvalidObjectName
  */
 export async function meantKey(
   call: Call,
-  { key, creates = false }: { readonly key: string; readonly creates?: boolean },
+  {
+    key,
+    creates = false,
+    isExact = false,
+  }: { readonly key: string; readonly creates?: boolean; readonly isExact?: boolean },
 ): Promise<string> {
   if (!call.services.dialect().keyNames || isMinioKey(key) || (call.isOwn === true && !creates)) return key;
   const isImport = historyRequest(call).keepsHistory === true;
-  const hasTwin = call.isOwn !== true && !isImport && isMinioKey(stripped(key));
+  const hasTwin = call.isOwn !== true && !isImport && !isExact && isMinioKey(stripped(key));
   const mayKnow = (bucket: Bucket): boolean => hasTwin || mayUse({ ...call, key }, bucket);
   if ((await firstKey(call, { prefix: key, mayKnow })) === key) return key;
   if (call.isOwn === true) throw new S3Error('XMinioInvalidObjectName');

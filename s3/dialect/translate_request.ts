@@ -66,10 +66,10 @@ async function checkListedNames(call: Call): Promise<void> {
 async function withMeantSource(call: Call): Promise<Call> {
   const text = (call.headers.get(sourceHeader) ?? '').replaceAll('+', '%2B').replace(/\?versionId=$/, '');
   const { bucket, key } = parseCopySource(text);
-  const meant = await meantKey({ ...call, bucket }, { key });
   // This is the one place where MinIO strips no slash, and takes no folder.
-  if ((meant !== key || key.endsWith('/')) && call.operation === 'UploadPartCopy')
-    throw new S3Error('XMinioInvalidObjectName');
+  const isExact = call.operation === 'UploadPartCopy';
+  const meant = await meantKey({ ...call, bucket }, { key, isExact });
+  if ((meant !== key || key.endsWith('/')) && isExact) throw new S3Error('XMinioInvalidObjectName');
   // Policies for MinIO compare the client's spelling, so only the surplus slashes are taken out.
   const source = meant === key ? text : text.replace(/(\/|%2f)(?:\/|%2f)+/gi, '$1');
   return {

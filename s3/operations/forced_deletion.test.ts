@@ -1,3 +1,4 @@
+import { createHmac } from 'node:crypto';
 import aws4 from 'aws4';
 import { expect, test } from 'vitest';
 import { listVersions, openStores, put } from '../../backend/migration/testing/stores.ts';
@@ -137,4 +138,24 @@ test('nothing comes back from the source of a migration', async () => {
   expect((await send({ method: 'DELETE', target: '/photos/a', ...forced })).status).toBe(204);
   await run();
   expect((await listVersions(here)).versions).toMatchObject([{ key: 'b' }]);
+});
+
+test.each([
+  ['/a', 204],
+  ['/', 409],
+])('a signature of version 2 for %s gains nothing by the header', async (path, usual) => {
+  const { fill, status, contents } = await openMinioBucket();
+  await fill('a/1=x');
+  const sign = (time: string): string =>
+    createHmac('sha1', alice.secretAccessKey).update(`DELETE\n\n\n${time}\n/photos${path}`).digest('base64');
+  const [date, Expires] = [new Date().toUTCString(), String(Math.floor(Date.now() / 1000) + 600)];
+  const link = new URLSearchParams({ AWSAccessKeyId: alice.accessKeyId, Expires, Signature: sign(Expires) });
+  for (const [line, headers] of [
+    [`DELETE ${path}`, { date, authorization: `AWS ${alice.accessKeyId}:${sign(date)}` }],
+    [`DELETE ${path}?${link.toString()}`, {}],
+  ] as const) {
+    expect(await status(line, { as: null, headers: { ...headers, ...forced.headers } })).toBe(403);
+    expect(await status(line, { as: null, headers })).toBe(usual);
+  }
+  expect(await contents()).toBe('a/1=x');
 });

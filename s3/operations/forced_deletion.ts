@@ -25,14 +25,14 @@ export function isForced(call: Call, header: 'x-minio-force-delete' | 'x-minio-f
   if (!/^(?:true|t|1)$/i.test(text)) throw new S3Error('InvalidRequest', `${header} must be true or false.`);
   // Whoever holds a link or a signed request that deletes one object must not be able to widen it.
   if (isUnsigned(call, header))
-    throw new S3Error('AccessDenied', `The signature must cover the header ${header}.`);
+    throw new S3Error('AccessDenied', `A signature of version 4 must cover the header ${header}.`);
   return true;
 }
 
-/** Version 2 can't sign such a header, so only its links count as unsigned. */
+/** Version 2 can't sign such a header, but a forced creation harms nothing. */
 function isUnsigned({ caller, headers, query }: Call, header: string): boolean {
   if (caller.kind === 'anonymous') return false;
-  if (caller.version === 2) return caller.presigned;
+  if (caller.version === 2) return caller.presigned || header === 'x-minio-force-delete';
   if (caller.presigned) return query.get('X-Amz-SignedHeaders')?.split(';').includes(header) !== true;
   const authorization = headers.get('authorization');
   return (

@@ -18,7 +18,7 @@ export const retention: Predicates = {
     isForced(step) &&
     aspect === 'outcome' &&
     s3d === '403 AccessDenied' &&
-    (step.actor.kind !== 'root' || step.signing === 'presigned-v2'),
+    (step.actor.kind !== 'root' || step.signing.endsWith('v2')),
   forcedDeletionReach: ({ step, aspect }) =>
     isForced(step) && 'versionId' in step.query && /^header:x-amz-(?:version-id|delete-marker)$/.test(aspect),
   protectedFolders: (difference) =>
