@@ -101,6 +101,8 @@ export interface S3AppOptions {
   readonly notifications?: ReadonlyMap<string, string>;
   /** Queues MinIO's events for reads, tags and locks. Absent: there are none. */
   readonly reportEvent?: EventReporter | undefined;
+  /** Removes the folder from which a start would make a deleted bucket again. */
+  readonly removeBucketFolder?: (bucket: string) => Promise<void>;
   /** Answers the health checks below `/minio/health/`. Absent: these paths are only keys. */
   readonly health?: Health;
   /** Turns on MinIO's forms of replication and lifecycle rules, and answers its reports. Default: off. */
@@ -118,6 +120,8 @@ export interface S3AppOptions {
   /** Returns a new `x-amz-request-id`; default: random. */
   readonly requestId?: () => string;
 }
+
+const probePath = /^\/minio\/(?:health\/|(?:v2\/|prometheus\/)?metrics)/;
 
 export type S3App = Hono<S3Env>;
 
@@ -172,7 +176,7 @@ export function createS3App(options: S3AppOptions): S3App {
     const exchange = c.get('exchange');
     if (c.env.incoming !== undefined) await endOfTurn();
     // Probes, and the start's check of a declaration, must work while the database is away.
-    if (c.env.translated === undefined && !exchange.target.rawPath.startsWith('/minio/')) {
+    if (c.env.translated === undefined && !probePath.test(exchange.target.rawPath)) {
       const learning = options.learnDialect?.();
       if (learning !== undefined) await learning;
     }
@@ -227,6 +231,8 @@ export function createS3App(options: S3AppOptions): S3App {
       // An archive is read and written at once, and may be far larger than its body.
       await (isSnowball(call) ? reserveMemory('copy', Infinity) : reserveForRequest(exchange, call));
       const reply = await (extensionOf(call) ?? operation.handle)(call);
+      if (call.operation === 'DeleteBucket' && services.dialect().bucketFolders)
+        await options.removeBucketFolder?.(call.bucket);
       if (call.access.bucket?.settings.has('notification') === true)
         await reportRequest(call, { reply, report: options.reportEvent });
       return await answerer.answer(c, pacedReply(exchange, reply));

@@ -6,7 +6,7 @@ export const clients = {
     bucketFolders: {
       request: '`mkdir DIR/NAME` while `s3d server DIR` runs on one folder',
       aws: "The bucket is made at the next start, unless the store was made on MinIO's disk",
-      minio: 'The bucket is made at once',
+      minio: 'The bucket is made at once. Deleting it removes the empty folder',
     },
     signatureV2: {
       request: 'A request with signature version 2',

@@ -1,6 +1,7 @@
 import { bucketSpace } from '../../admin/minio/operations/bucket_space.ts';
 import { minioUserRoutes } from '../../admin/users/minio_routes.ts';
 import type { MinioAdminApi } from '../../auth/minio_admin_api.ts';
+import { translateErrors } from '../../backend/engine/translate_errors.ts';
 import { hostOf } from '../config/roles.ts';
 import type { Feature } from './feature.ts';
 import { remoteControl } from './remotes.ts';
@@ -27,6 +28,9 @@ export const minioApi: Feature = {
     return {
       bucketSpace: bucketSpace(admin),
       minioAdmin: async (request) => {
+        // The thread that took the call knows the dialect, but this one may not. Metrics must work without the database.
+        if (request.isScrape !== true)
+          await translateErrors(gateway.context, async () => gateway.storedDialect.known());
         api ??= import('../../admin/minio/frame.ts').then(({ minioAdminApi }) => minioAdminApi(options));
         return (await api)(request);
       },

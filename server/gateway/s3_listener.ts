@@ -26,6 +26,7 @@ import { openTransferMemory } from './transfer_memory.ts';
 import type { S3Mounts } from '../process/threads/offers.ts';
 import type { StoredDialect } from '../process/stored_dialect.ts';
 import { translateErrors } from '../../backend/engine/translate_errors.ts';
+import { removeBucketFolder } from '../disks/bucket_folder.ts';
 
 /** Maximum time for running requests to finish when the process stops. */
 export const drainMs = 20_000;
@@ -128,6 +129,7 @@ export function openS3App(
       const { requests: level, rules, body_size: bodyBytes } = context.settings.current.logging;
       return { level, rules, bodyBytes };
     },
+    removeBucketFolder: (bucket) => removeBucketFolder(context, bucket),
     reportEvent: backend.reportEvent,
     notifications: notificationTypes(context.settings),
     customerKeysOverHttp: config.encryption.customer_keys_over_http,
