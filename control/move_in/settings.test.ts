@@ -283,3 +283,34 @@ it.each([
   const { notes } = await (await open({ lifecycle }, {}, dialects.minio)).carry();
   expect(notes).toEqual(Array(count).fill(expect.stringContaining('rule 1 may have had no effect in MinIO')));
 });
+
+it.each([true, false])(
+  "an s3d in the dialect minio counts as MinIO (with MinIO's API: %s)",
+  async (hasApi) => {
+    const quota = { status: 200, headers: {}, body: Buffer.from('{"size":5000}') };
+    const minioAdmin = hasApi ? () => Promise.resolve(quota) : undefined;
+    const [old, here] = [
+      await openHarness({ dialect: () => dialects.minio, minioAdmin }),
+      await openHarness(),
+    ];
+    await old.send({ method: 'PUT', target: '/photos' });
+    await old.send({
+      method: 'PUT',
+      target: '/photos?policy',
+      body: policyOf({ ...publicRead, Effect: 'Deny' }),
+    });
+    const source = await SourceBucket.open(new TestRemotes({ old }), { remote: 'old', bucket });
+    const client = { address: '127.0.0.1', scheme: 'https', tls: undefined } as const;
+    const { settings, notes, obstacles } = await reading(
+      { s3: here.app, credential: alice, client },
+      (call) =>
+        carrySettings(source, { call, without: [], owner: aliceOwner, checkEncryption: () => undefined }),
+    );
+    expect([source.product, obstacles]).toEqual(['minio', []]);
+    expect(settings.get('policy')).toMatch(/s3:GetObjectVersion.*Anonymous/);
+    expect([settings.has('quota'), notes.join().includes('quota: not carried over')]).toEqual([
+      hasApi,
+      !hasApi,
+    ]);
+  },
+);

@@ -1,4 +1,4 @@
-import { appendFile, mkdir, rm, writeFile } from 'node:fs/promises';
+import { appendFile, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import {
   CreateBucketCommand,
@@ -96,7 +96,17 @@ test('at ten random moments, a restore gives the objects of that moment byte for
   const extra = '[archive]\ntarget = "archive"\ninterval = "100ms"\nbase_interval = "1s"\nwindow = "2h"';
   await configure({ nodes: 3, databases: 1, rs: { data: 2, parity: 1 }, extra });
   const random = new Random(Number(process.env['SEED'] ?? 1));
+  // Later starts give the empty database the dialect aws, which a restore must replace.
+  const text = await readFile(config.file, 'utf8');
+  await writeFile(config.file, `initial_dialect = "minio"\n${text}`);
   let server = await start(['-backend', 'distributed']);
+  await writeFile(config.file, text);
+  const dialect = async () => (await runInProcess(['admin', 'dialect', '-config', config.file])).output;
+  const startEmpty = async (): Promise<void> => {
+    await server.kill('SIGTERM');
+    await rm(join(config.basePath, 'db'), { recursive: true });
+    server = await start(['-backend', 'distributed']);
+  };
   const s3 = clientOf(server);
   await s3.send(new CreateBucketCommand({ Bucket: bucket }));
   let archiver = await startArchiver();
@@ -117,17 +127,23 @@ test('at ten random moments, a restore gives the objects of that moment byte for
 
   for (let round = 0; round < 10; round++) {
     const moment = moments.splice(random.between(0, moments.length - 1), 1)[0]!;
-    await server.kill('SIGTERM');
-    await rm(join(config.basePath, 'db'), { recursive: true });
-    server = await start(['-backend', 'distributed']);
+    await startEmpty();
     await expect(admin('restore', '-to', await now())).rejects.toThrow("can't be restored");
     if (round > 0)
       await expect(admin('restore', '-to', moment.time)).rejects.toThrow('the history before the restore');
     await admin('restore', '--to', moment.time, ...(round > 0 ? ['-again'] : []));
     expect(await readObjects(clientOf(server, attemptsUnderFaults)), moment.time).toEqual(moment.objects);
+    expect(await dialect()).toMatch(/^minio\n/);
   }
   await expect(admin('archive', '-once')).rejects.toThrow('archive it to a new directory or prefix');
   expect(await admin('archive', join(config.directory, 'next'), '-once')).toContain('can be restored');
+
+  const backup = join(config.directory, 'backup');
+  await admin('backup', backup);
+  await startEmpty();
+  expect(await dialect()).toMatch(/^aws\n/);
+  await admin('restore', backup);
+  expect(await dialect()).toMatch(/^minio\n/);
 }, 600_000);
 
 test('an archive in a bucket of the store itself gets a warning, and is not counted', async () => {

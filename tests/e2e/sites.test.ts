@@ -60,7 +60,7 @@ async function versions(s3: aws.S3Client): Promise<string[]> {
 const attempt = (site: Site, ...args: string[]) => runS3d(['admin', ...args, '-config', site.config.file]);
 
 test('an application goes on at the second site after the first is destroyed, and the first is refilled', async () => {
-  await using east = await Site.open(filesystem);
+  await using east = await Site.open({ ...filesystem, top: 'initial_dialect = "minio"' });
   await using west = await Site.open({ ...cluster, top: 'gateways = 2' });
   const app = await addUser(east, 'app');
   await east.s3.send(new aws.CreateBucketCommand({ Bucket }));
@@ -71,9 +71,18 @@ test('an application goes on at the second site after the first is destroyed, an
     Resource: 'arn:aws:s3:::photos/closed/*',
   };
   await as(app, east, put('closed/from before the policy'));
-  await east.s3.send(new aws.PutBucketPolicyCommand({ Bucket, Policy: JSON.stringify({ Statement }) }));
+  await east.s3.send(
+    new aws.PutBucketPolicyCommand({
+      Bucket,
+      Policy: JSON.stringify({ Version: '2012-10-17', Statement: [Statement] }),
+    }),
+  );
 
   await east.pair('east west', { there: west });
+  expect(await west.admin('dialect')).toMatch(/^minio\b/);
+  // Only in this dialect does the bucket's Deny bind the user.
+  await west.admin('dialect', 'set', 'aws', '-yes');
+  expect(await as(app, east, put('closed/a'))).toBe('AccessDenied');
   expect(await as(app, east, put('after the pairing'))).toBe('stored');
   await west.s3.send(new aws.CreateBucketCommand({ Bucket: 'later' }));
   await west.s3.send(new aws.PutObjectCommand({ Bucket: 'later', Key: 'a', Body: 'of west' }));

@@ -57,6 +57,8 @@ test('a store moves from s3db to PostgreSQL and back, with all its objects', asy
     return `${stdout}${stderr}exit ${code}`;
   };
 
+  // The other configs don't name the dialect, so it must come with the rows.
+  await writeFile(config.file, `initial_dialect = "minio"\n${text}`);
   let store = await start('-config', config.file);
   await awsSdk(gateway).send(new CreateBucketCommand({ Bucket }));
   await addAndVerify();
@@ -82,6 +84,7 @@ test('a store moves from s3db to PostgreSQL and back, with all its objects', asy
   expect(await db('backup', join(config.directory, 'backup'), '-config', onPostgres)).toMatch(/exit 0$/);
   const health = () => askAdmin(gateway, { path: '/health' });
   expect((await health()).body).toMatchObject({
+    dialect: 'minio',
     writable: true,
     replication: [{ role: 'leader', up: true }],
   });
@@ -108,4 +111,5 @@ test('a store moves from s3db to PostgreSQL and back, with all its objects', asy
   await replica.kill('SIGTERM');
   await start('-config', back);
   await addAndVerify();
+  expect((await health()).body).toMatchObject({ dialect: 'minio' });
 });
