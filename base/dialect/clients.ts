@@ -69,6 +69,12 @@ export const clients = {
       reason: 'Whoever holds the request could turn it into another operation',
       isHole: true,
     },
+    validOlderSignatures: {
+      request: "boto3's signature version 2 on a listing, or on a presigned URL of a session",
+      minio: 'Refused',
+      s3d: 'Accepted',
+      reason: "The signature is valid, and the caller's rights still decide",
+    },
     hugeWrites: {
       request: 'One PUT, part or copy of more than 128 GiB',
       minio: 'Accepted up to 5 TiB',

@@ -199,7 +199,7 @@ export const requests = {
     },
     otherValues: {
       request:
-        'Owners, messages, the spelling of `Location`, the class in ListParts, and the lists in CORS headers',
+        'Owners, messages, the form of new version IDs, the spelling of `Location`, the class in ListParts, and the lists in CORS headers',
       minio: 'Its own',
       s3d: 'Its own',
       reason: 's3d has accounts, and the rest means the same',
