@@ -37,5 +37,5 @@ test('a stack trace of the bundle names the file and line of the source', async 
   await writeFile(preload, 'process.argv.slice = () => undefined;');
   const { stderr } = await runS3d([], { env: { NODE_OPTIONS: `--require=${preload}` } });
   const line = Number(/cmd\/s3d\.ts:(\d+)/.exec(stderr)?.[1]);
-  expect(readFileSync('cmd/s3d.ts', 'utf8').split('\n')[line - 1], stderr).toContain('= argv;');
+  expect(readFileSync('cmd/s3d.ts', 'utf8').split('\n')[line - 1], stderr).toContain('(argv, process.env);');
 });

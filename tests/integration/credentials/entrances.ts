@@ -3,6 +3,7 @@ import { accountId, consoleGateway, password } from '../../../admin/console/test
 import { administrators } from '../../../admin/http/authenticate.ts';
 import { serveAdmin } from '../../../admin/server.ts';
 import { algorithm, scopeText, sha256Hex, signHex, signingKeyFor } from '../../../auth/signature.ts';
+import { dialects } from '../../../base/dialect/dialect.ts';
 import { LoginThrottle } from '../../../base/http/login_throttle.ts';
 import { freePorts } from '../../../base/testing/free_ports.ts';
 import { quietLogger } from '../../../base/testing/quiet_logger.ts';
@@ -84,7 +85,8 @@ export async function openEntrances(idp: OidcProvider) {
   world.providers.add('ldap');
   const backend = await openRecordedBackend(region);
   const checkGuess = guessChecker({ passwords, throttle: loginThrottle });
-  const queryApi = openQueryApi({ config: { region }, clock, logger } as never, {
+  const settings = { dialect: dialects.aws };
+  const queryApi = openQueryApi({ config: { region }, settings, clock, logger } as never, {
     identities: { ...parts, providers, passwords, loginThrottle, checkGuess },
     ldap,
     backend,
