@@ -15,6 +15,8 @@ export class Report {
   episodes = 0;
   endedEarly = 0;
   unanswered = 0;
+  /** MinIO's last words, for each round that its crash has ended. */
+  readonly crashes: string[] = [];
   readonly #coverage = new Map<string, Map<string, number>>();
   readonly #deviations = new Map<string, number>();
   readonly #failures = new Map<string, Kind>();
@@ -57,6 +59,7 @@ export class Report {
         .sort(),
       'Requests with a deviation of the table:',
       ...counts(this.#deviations).map((line) => `  ${line}`),
+      ...this.crashes.map((log) => `MinIO crashed, which ended a round:\n${log}`),
       `${this.requests} requests in ${this.episodes} episodes, of which ${this.endedEarly} ended early. MinIO left ${this.unanswered} more unanswered. ${this.#failures.size} kinds of unexplained differences.`,
     ].join('\n');
   }

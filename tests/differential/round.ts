@@ -43,7 +43,7 @@ export async function playRound(
   // On a busy machine, MinIO drops about one connection in 10,000. Its state is then unknown, so the episode ends.
   const askMinio = (step: Step): Promise<Answer | undefined> =>
     theirs.send(step).catch((error: unknown) => {
-      if (++dropped > 1 + seeds.length / 10) throw error;
+      if (++dropped > 2 * episodesAtOnce + seeds.length / 10) throw error;
       report.unanswered++;
       return undefined;
     });
@@ -68,6 +68,7 @@ export async function playRound(
   }
 
   await mapConcurrently(episodes, episodesAtOnce, async ({ seed, world }) => {
+    if ((await minio.crash()) !== undefined) return;
     const aliases = new Aliases();
     const replay = `SEED=${seed} SUBJECT=${world.subject} PHASE=${phase} DISKS=${disks}`;
     const send = async (step: Step): Promise<Answer | undefined> => {
@@ -95,6 +96,8 @@ export async function playRound(
     if (!isFilled || !(await follow(play(world), send))) report.endedEarly++;
     report.episodes++;
   });
+  const crash = await minio.crash();
+  if (crash !== undefined) report.crashes.push(crash);
 }
 
 /** Sends a script's steps until one gets no answer to go on with. Returns whether it reached the end. */

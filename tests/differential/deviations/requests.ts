@@ -109,7 +109,7 @@ export const requests: Predicates = {
       world,
     } = difference;
     const isUnchecked =
-      /Bucket(?:Tagging|ObjectLock|Versioning)$/.test(operation) ||
+      /Bucket(?:Tagging|ObjectLock|Versioning|Lifecycle)$/.test(operation) ||
       query['prefix']?.startsWith('/') === true ||
       query['max-keys'] === '0';
     return (

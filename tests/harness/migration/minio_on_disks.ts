@@ -89,6 +89,13 @@ export class MinioOnDisks implements AsyncDisposable {
     }
   }
 
+  /** Returns the telling part of its log if MinIO has ended by itself. */
+  async crash(): Promise<string | undefined> {
+    if (this.#server?.running !== false) return undefined;
+    const log = await readFile(join(this.directory, 'log'), 'utf8');
+    return /^(?:panic|fatal error): .{0,1000}/ms.exec(log)?.[0] ?? log.slice(-1000);
+  }
+
   /** Ends MinIO, and keeps its disks. */
   async stop(): Promise<void> {
     await this.#server?.kill('SIGKILL');
