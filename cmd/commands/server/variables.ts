@@ -20,10 +20,12 @@ interface RawSecret extends Given {
 /** The variables of `s3d server`. Each has a name with `S3D_`, which goes first, and one with `MINIO_`. */
 export class Variables {
   readonly #values: Environment;
+  readonly #defaults: Environment;
   readonly #read = new Set<string>();
 
-  private constructor(values: Environment) {
+  private constructor(values: Environment, defaults: Environment = {}) {
     this.#values = values;
+    this.#defaults = defaults;
   }
 
   /**
@@ -41,8 +43,7 @@ export class Variables {
 
   /** Returns these variables, with other values for those that are not set. */
   over(defaults: Environment): Variables {
-    const own = Object.entries(this.#values).filter(([, value = '']) => value !== '');
-    const variables = new Variables({ ...defaults, ...Object.fromEntries(own) });
+    const variables = new Variables(this.#values, defaults);
     for (const name of this.#read) variables.#read.add(name);
     return variables;
   }
@@ -63,7 +64,12 @@ export class Variables {
   #find(names: readonly string[]): Given | undefined {
     const all = ['S3D_', 'MINIO_'].flatMap((prefix) => names.map((name) => prefix + name));
     for (const name of all) this.#read.add(name);
-    return all.map((name) => ({ name, value: this.#values[name] ?? '' })).find(({ value }) => value !== '');
+    return all.map((name) => this.#given(name)).find(({ value }) => value !== '');
+  }
+
+  #given(name: string): Given {
+    const own = this.#values[name] ?? '';
+    return { name, value: own === '' ? (this.#defaults[name] ?? '') : own };
   }
 
   /**
@@ -98,9 +104,9 @@ export class Variables {
 
   /** Variables that are set, and that nobody has asked for. */
   get unread(): Given[] {
-    return Object.entries(this.#values).flatMap(([name, value = '']) =>
-      value === '' || this.#read.has(name) ? [] : { name, value },
-    );
+    return Object.keys({ ...this.#defaults, ...this.#values })
+      .map((name) => this.#given(name))
+      .filter(({ name, value }) => value !== '' && !this.#read.has(name));
   }
 }
 
