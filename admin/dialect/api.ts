@@ -4,7 +4,7 @@ import { named, text, type Routes } from '../http/route.ts';
 
 const status = named('DialectStatus', {
   dialect: dialectName,
-  notes: z.array(text).describe('What is left to do.'),
+  notes: z.array(text).describe('Further steps for the operator.'),
 });
 
 /** The meaning that the store gives to requests. */

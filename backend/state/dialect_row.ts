@@ -21,7 +21,7 @@ export const dialectRow = defineRow({
 });
 export type ChosenDialect = ValueOf<typeof dialectRow>;
 
-/** What a store has that was made before there were dialects. */
+/** Dialect of a store that has no dialect row. */
 export const originalDialect: ChosenDialect = { name: 'aws', changedMs: 0 };
 
 /** Time after a change from which every gateway goes by it. */

@@ -26,7 +26,7 @@ export function dialectOfPair(own: Offer, caller: Offer | undefined): DialectNam
       'PairingRefused',
       `it has the dialect ${own.name}; upgrade this site first`,
     );
-  // Of two empty sites, only this one can't have its dialect by default.
+  // If both sites are empty, `minio` wins, because `aws` may be only the default.
   if (caller.isEmpty && (!own.isEmpty || own.name !== originalDialect.name)) return own.name;
   if (own.isEmpty) return caller.name;
   throw new ControlRefusedError(

@@ -177,7 +177,7 @@ export class Pairing {
     for (const bucket of await this.#site.buckets.list()) {
       const obstacle = ruleObstacle(bucket, remote);
       if (obstacle !== undefined) throw refusal(`bucket ${bucket.name} can't be paired: ${obstacle}`);
-      // What was meant to be overwritten would pile up unnoticed.
+      // Pairing versions all keys, so old versions of the excluded keys would fill the disks unnoticed.
       if (unversionedKeysOf(bucket) !== undefined)
         throw refusal(
           `bucket ${bucket.name} excludes keys from versioning, but in a pair all keys keep their versions; enable its versioning without exclusions, and let a lifecycle rule delete old versions`,

@@ -14,7 +14,7 @@ export interface Keys {
 export interface Actor {
   readonly kind: 'root' | 'anonymous' | 'user' | 'service' | 'session' | 'unknown';
   readonly keys?: Keys;
-  /** Those of a user and its group, or the one that narrows a service account or a session. */
+  /** Policies of a user and its group, or the inline policy of a service account or a session. */
   readonly policies: readonly string[];
   readonly parent?: Actor;
 }

@@ -11,7 +11,7 @@ import { nameWithType } from '../../../backend/notifications/minio_rules.ts';
 import { targetsOf, webhookKeys, type Read, type ServiceReading } from './targets.ts';
 import { isOff } from './variables.ts';
 
-/** Of destinations with one name, the first keeps it. Its queue goes by that name, so new kinds belong at the end. */
+/** If destinations share a name, the kind listed first keeps it. Queues are keyed by name, so add new kinds at the end. */
 const order = ['AMQP', 'KAFKA', 'MQTT', 'POSTGRES', 'REDIS', 'NATS', 'WEBHOOK'] as const;
 
 const kinds: Readonly<

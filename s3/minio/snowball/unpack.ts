@@ -107,7 +107,7 @@ async function storeAll(call: Call, body: AsyncIterable<Buffer>): Promise<void> 
     )
       continue;
     const key = posix.join('/', prefix, entry.path, isFolder ? '/' : '').slice(1);
-    // Of two files with one name, the later one must win.
+    // If a key repeats in the archive, store the earlier file first, so that the later one replaces it.
     if (waiting.has(key) || waiting.size >= smallAtOnce) await flush();
     if (entry.sizeBytes > smallBytes) await store([key, entry]);
     else

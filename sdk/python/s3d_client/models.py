@@ -376,7 +376,7 @@ DialectPreview = TypedDict("DialectPreview", {
 
 DialectStatus = TypedDict("DialectStatus", {
     "dialect": Literal["aws", "minio"],
-    # What is left to do.
+    # Further steps for the operator.
     "notes": list[str],
 })
 

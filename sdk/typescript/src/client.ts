@@ -389,7 +389,7 @@ export interface DialectPreview {
 
 export interface DialectStatus {
   dialect: 'aws' | 'minio';
-  /** What is left to do. */
+  /** Further steps for the operator. */
   notes: string[];
 }
 
