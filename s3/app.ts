@@ -42,7 +42,7 @@ import { selectOperation } from './routes.ts';
 import { serveWebsite } from './website/serve.ts';
 import { memoryReserver, reserveForRequest } from './middleware/reserve_memory.ts';
 import type { TransferMemory } from './transfer_memory.ts';
-import { extensionOf, isSnowball, refuseMissingExtensions } from './minio/extensions.ts';
+import { extensionOf, refuseMissingExtensions } from './minio/extensions.ts';
 
 export interface S3AppOptions {
   readonly backend: Backend;
@@ -101,8 +101,7 @@ export interface S3AppOptions {
   readonly notifications?: ReadonlyMap<string, string>;
   /** Queues MinIO's events for reads, tags and locks. Absent: there are none. */
   readonly reportEvent?: EventReporter | undefined;
-  /** Removes the folder from which a start would make a deleted bucket again. */
-  readonly removeBucketFolder?: (bucket: string) => Promise<void>;
+  readonly removeBucketFolder?: Services['removeBucketFolder'];
   /** Answers the health checks below `/minio/health/`. Absent: these paths are only keys. */
   readonly health?: Health;
   /** Turns on MinIO's forms of replication and lifecycle rules, and answers its reports. Default: off. */
@@ -146,6 +145,7 @@ export function createS3App(options: S3AppOptions): S3App {
     anyRegion: options.anyRegion,
     olderSignatures: () => options.olderSignatures ?? (services.dialect().signatureV2 ? 'all' : 'presigned'),
     bucketSpace: options.bucketSpace,
+    removeBucketFolder: options.removeBucketFolder,
     detectsContentType: options.detectsContentType ?? false,
     configured: options.configured ?? { hasMasterKey: true, storageClasses: [] },
     hostId: randomBytes(24).toString('base64'),
@@ -228,11 +228,8 @@ export function createS3App(options: S3AppOptions): S3App {
       await refuseBeforeBody(call);
       refuseUnsupportedFeatures(call);
       refuseMissingExtensions(call);
-      // An archive is read and written at once, and may be far larger than its body.
-      await (isSnowball(call) ? reserveMemory('copy', Infinity) : reserveForRequest(exchange, call));
+      await reserveForRequest(exchange, call);
       const reply = await (extensionOf(call) ?? operation.handle)(call);
-      if (call.operation === 'DeleteBucket' && services.dialect().bucketFolders)
-        await options.removeBucketFolder?.(call.bucket);
       if (call.access.bucket?.settings.has('notification') === true)
         await reportRequest(call, { reply, report: options.reportEvent });
       return await answerer.answer(c, pacedReply(exchange, reply));

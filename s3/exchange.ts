@@ -46,6 +46,8 @@ export interface Services {
   /** Returns where signature version 2 is accepted: nowhere, in forms and presigned URLs of objects, or everywhere. */
   readonly olderSignatures: () => 'off' | 'presigned' | 'all';
   readonly bucketSpace?: BucketSpace | undefined;
+  /** Removes the folder from which a start would make a deleted bucket again. */
+  readonly removeBucketFolder?: ((bucket: string) => Promise<void>) | undefined;
   /** Whether an object that is sent without a content type gets one by its first bytes or its key. */
   readonly detectsContentType: boolean;
   /** What the operator has set up. MinIO's dialect offers no more than that. */

@@ -1,6 +1,7 @@
 import type { ServerResponse } from 'node:http';
 import { clientNetwork } from '../../base/http/client_network.ts';
 import type { Call, Exchange } from '../exchange.ts';
+import { isSnowball } from '../minio/extensions.ts';
 import { needsMemory, type Release, type TransferMemory } from '../transfer_memory.ts';
 import { countedKey, isForm } from './in_flight_limit.ts';
 
@@ -39,7 +40,8 @@ export function memoryReserver(
 export function reserveForRequest(exchange: Exchange, call: Call): Promise<void> | undefined {
   const { method, headers } = exchange;
   if ((method !== 'PUT' && method !== 'POST') || isForm(exchange)) return undefined;
-  if (headers.get('x-amz-copy-source') !== undefined) return call.reserveMemory('copy', Infinity);
+  // An archive is read and written at once, like a copy, and may be far larger than its body.
+  if (headers.has('x-amz-copy-source') || isSnowball(call)) return call.reserveMemory('copy', Infinity);
   const unannounced = headers.get('transfer-encoding') === undefined ? 0 : Infinity;
   return call.reserveMemory('upload', Number(headers.get('content-length') ?? unannounced));
 }

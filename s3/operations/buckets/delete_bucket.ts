@@ -9,6 +9,7 @@ export const deleteBucket: Operation = {
   async handle(call) {
     if (isForced(call, 'x-minio-force-delete')) await forceDeleteBucket(call);
     else await call.services.backend.deleteBucket(bucketRequest(call, 's3:DeleteBucket'));
+    if (call.services.dialect().bucketFolders) await call.services.removeBucketFolder?.(call.bucket);
     return emptyReply(204);
   },
 };
