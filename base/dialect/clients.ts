@@ -115,9 +115,9 @@ export const clients = {
     },
     fanOutRights: {
       request:
-        'A fan-out list that is added to a form for one key, or names a key that the signer may not write',
+        'A fan-out list that is added to a form for one key, or names a key that the signer may not write; an unsigned list from a public address',
       minio: 'All keys are written',
-      s3d: 'AccessDenied',
+      s3d: 'AccessDenied; only new keys are written',
       reason: 'Whoever holds a form could overwrite the whole bucket',
       isHole: true,
     },

@@ -166,7 +166,7 @@ describe('a form', () => {
 
   function post(
     fields: Record<string, string>,
-    { key = '', conditions = [] as unknown[], path = '', as = alice } = {},
+    { key = '', conditions = [] as unknown[], path = '', as = alice, from = '203.0.113.9' } = {},
   ): Promise<string> {
     const nowMs = Date.now();
     const signedKey = { key: key || (BigInt(nowMs) * 1_000_000n).toString(16) };
@@ -186,6 +186,7 @@ describe('a form', () => {
     }).map(([name, value]) => `--x\r\nContent-Disposition: form-data; name="${name}"\r\n\r\n${value}\r\n`);
     return send(`POST ${path}`, {
       as: null,
+      from,
       body: `${parts.join('')}--x--`,
       headers: { 'content-type': 'multipart/form-data; boundary=x' },
     });
@@ -207,6 +208,19 @@ describe('a form', () => {
     dialect = 'aws';
     expect(await post(list)).toBe('NotImplemented');
     expect(await s3.backend.keysOf('in-b')).toEqual([]);
+  });
+
+  test('replaces objects only with a signed list, or from a private address', async () => {
+    const one = { 'x-minio-fanout-list': '{"key":"b"}' };
+    for (const [options, expected] of [
+      [{ from: '203.0.113.9' }, 'old'],
+      [{ from: '203.0.113.9', key: 'k', conditions: [one] }, 'content'],
+      [{ from: '10.0.0.7' }, 'content'],
+    ] satisfies [Parameters<typeof post>[1], string][]) {
+      await send('PUT /b', { body: 'old' });
+      expect(await post(one, options)).toContain(expected === 'old' ? '"error"' : '"etag"');
+      expect(await send('GET /b')).toBe(expected);
+    }
   });
 
   test("gets MinIO's errors", async () => {

@@ -58,6 +58,8 @@ export interface TestRequest {
   readonly host?: string;
   /** Region in the signature; default: the region of the app. */
   readonly region?: string;
+  /** The client's address. Default: unknown. */
+  readonly from?: string;
 }
 
 export function signedHeaders(request: TestRequest): Record<string, string> {
@@ -142,7 +144,10 @@ export function createHarness<B extends Backend>(
         ...(body === undefined || body.length === 0 ? {} : { body: Buffer.from(body) }),
       };
       // Only the scheme of this URL matters, because the app uses the raw target.
-      return app.request('https://s3.test/', init, { target });
+      return app.request('https://s3.test/', init, {
+        target,
+        client: { address: request.from, scheme: 'https', tls: undefined },
+      });
     },
   };
 }

@@ -46,13 +46,20 @@ export function isFanOutPolicy({ fields, expiresMs, maxBytes }: PostPolicy): boo
   return Math.abs(expiresMs - sdkLifetimeMs - Number(`0x${key.value}`) / 1e6) < sdkSlackMs;
 }
 
+interface FanOut {
+  readonly list: string;
+  /** Whether the form's policy has a condition for the list. */
+  readonly isListSigned: boolean;
+  readonly body: IncomingBody;
+}
+
 /** Answers with a line of JSON for each key, which has either the new version or an error. */
-export async function fanOut(
-  call: Call,
-  { list, body }: { readonly list: string; readonly body: IncomingBody },
-): Promise<Reply> {
+export async function fanOut(call: Call, { list, isListSigned, body }: FanOut): Promise<Reply> {
   if (call.caller.kind === 'anonymous') throw new S3Error('AccessDenied');
   const entries = readList(list);
+  // An application that signs forms for keys of its users' choice can be led to sign one that looks like minio-go's.
+  const mayReplace = isListSigned || call.isPrivate?.() === true;
+  const conditions: [string, string][] = mayReplace ? [] : [['if-none-match', '*']];
   await using staged = await call.services.backend.stageContent({
     bucket: call.bucket,
     authorize: authorize(call, 's3:PutObjectFanOut'),
@@ -66,7 +73,7 @@ export async function fanOut(
     try {
       const { etag, headers, lastModifiedMs } = await storeEntry(call, {
         key,
-        headers: headersOf(entry),
+        headers: [...headersOf(entry), ...conditions],
         body: { ...body, stream: call.access.rates?.pace(stream) ?? stream, sizeBytes: staged.sizeBytes },
       });
       lines.push(

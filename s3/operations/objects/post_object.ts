@@ -128,13 +128,15 @@ async function upload(call: Call, form: Form): Promise<Reply> {
   const signed = await authenticateForm(form.fields, { credentials, region, anyRegion, olderSignatures });
   let range = { minBytes: 0, maxBytes: Infinity };
   let caller: Caller = { kind: 'anonymous' };
+  let isListSigned = true;
   if (signed === undefined && call.services.dialect().anonymousCallers) throw new S3Error('AccessDenied');
   if (signed === undefined) await refuseBeforeBody({ ...call, operation: 'PutObject' });
   if (signed !== undefined) {
     refusePublicUse(signed.credential, call.isPrivate);
     const policy = parsePostPolicy(signed.policy);
     const checked = new Map([...fields, ['bucket', call.bucket]]);
-    if (isFanOutPolicy(policy)) checked.delete(fanOutField);
+    isListSigned = !isFanOutPolicy(policy);
+    if (!isListSigned) checked.delete(fanOutField);
     checkPostPolicy(policy, checked, { nowMs: clock(), dialect: call.services.dialect() });
     const { minBytes, maxBytes } = policy;
     range = { minBytes, maxBytes };
@@ -162,7 +164,8 @@ async function upload(call: Call, form: Form): Promise<Reply> {
   refuseAsMinio(posted);
   if (list !== undefined) {
     const maxBytes = Math.min(range.maxBytes, maxFanOutBytes);
-    return fanOut(posted, { list, body: formBody(posted, { stream: file.body, ...range, maxBytes }) });
+    const body = formBody(posted, { stream: file.body, ...range, maxBytes });
+    return fanOut(posted, { list, isListSigned, body });
   }
   const named = { ...posted, key: await meantKey(posted, { key, creates: true }) };
   call.access.form = { key: named.key, caller };
