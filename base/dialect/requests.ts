@@ -229,6 +229,13 @@ export const requests = {
       s3d: 'As in AWS',
       reason: 'A listing must be complete',
     },
+    partMarkers: {
+      request: "ListParts with a marker that is the last part, or isn't a part",
+      minio: 'The server crashes; it lists from the first part',
+      s3d: 'It lists the parts after the marker',
+      reason: 'Any uploader could stop the server',
+      isHole: true,
+    },
     uploadListings: {
       request: 'ListMultipartUploads',
       minio: 'The prefix must be a whole key. Without one, it lists the uploads of all buckets',

@@ -15,7 +15,7 @@ export class Report {
   episodes = 0;
   endedEarly = 0;
   unanswered = 0;
-  /** MinIO's last words, for each round that its crash has ended. */
+  /** MinIO's last words and the requests that it left unanswered, for each round that its crash has ended. */
   readonly crashes: string[] = [];
   readonly #coverage = new Map<string, Map<string, number>>();
   readonly #deviations = new Map<string, number>();
@@ -42,8 +42,9 @@ export class Report {
   }
 
   /** Returns each kind of difference that the table doesn't explain, with its shortest example. */
-  failures(): string[] {
+  failures({ skipFirst = 0 }: { skipFirst?: number } = {}): string[] {
     return [...this.#failures]
+      .slice(skipFirst)
       .map(
         ([title, kind]) =>
           `${title} (${kind.count} in ${[...kind.operations].slice(0, 8).join(', ')}) ${kind.example}`,

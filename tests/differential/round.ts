@@ -39,11 +39,13 @@ export async function playRound(
   await using s3d = await ServerOnDisks.on(paths);
   await using theirs = new Client(minio.url, 'minio');
   await using ours = new Client(s3d.url, 's3d');
-  let dropped = 0;
+  const dropped: string[] = [];
   // On a busy machine, MinIO drops about one connection in 10,000. Its state is then unknown, so the episode ends.
   const askMinio = (step: Step): Promise<Answer | undefined> =>
     theirs.send(step).catch((error: unknown) => {
-      if (++dropped > 2 * episodesAtOnce + seeds.length / 10) throw error;
+      dropped.push(`unanswered: ${describe(step)}`);
+      trace?.(`${describe(step)} -> no answer`);
+      if (dropped.length > 2 * episodesAtOnce + seeds.length / 10) throw error;
       report.unanswered++;
       return undefined;
     });
@@ -96,8 +98,9 @@ export async function playRound(
     if (!isFilled || !(await follow(play(world), send))) report.endedEarly++;
     report.episodes++;
   });
-  const crash = await minio.crash();
-  if (crash !== undefined) report.crashes.push(crash);
+  // A process loses its connections before its exit is reported.
+  const crash = await minio.crash({ withinMs: dropped.length > 0 ? 2000 : 0 });
+  if (crash !== undefined) report.crashes.push([crash, ...dropped].join('\n'));
 }
 
 /** Sends a script's steps until one gets no answer to go on with. Returns whether it reached the end. */

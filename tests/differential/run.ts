@@ -51,11 +51,14 @@ try {
     const goal = report.requests + (options.requests * share) / allShares;
     while (report.requests < goal) {
       const length = Math.min(maxEpisodesPerRound, Math.ceil((goal - report.requests) / requestsPerEpisode));
+      const [kinds, crashes] = [report.failures().length, report.crashes.length];
       print(
-        `${length} episodes from SEED=${seed} with PHASE=${phase} DISKS=${disks}; so far ${report.requests} requests, ${report.failures().length} kinds of failures`,
+        `${length} episodes from SEED=${seed} with PHASE=${phase} DISKS=${disks}; so far ${report.requests} requests, ${kinds} kinds of failures`,
       );
       const seeds = Array.from({ length }, () => seed++);
       await playRound({ phase, disks, seeds, subject: options.subject, trace }, report);
+      for (const news of [...report.failures({ skipFirst: kinds }), ...report.crashes.slice(crashes)])
+        print(news);
     }
   }
 } finally {

@@ -321,13 +321,17 @@ export const uploadOperations: Operations = {
   ],
   ListParts: [
     2,
-    ofUpload((world) => ({
-      method: 'GET',
-      query: some(world, detail(world, 0.2), {
-        'max-parts': ['1', '5', odd, '-1'],
-        'part-number-marker': ['0', '1', odd, 'x'],
-      }),
-    })),
+    ofUpload((world, { parts }) => {
+      // MinIO crashes if the marker is the last part: see the row `partMarkers`.
+      const marker = parts.size === 1 && parts.has('1') ? '0' : '1';
+      return {
+        method: 'GET',
+        query: some(world, detail(world, 0.2), {
+          'max-parts': ['1', '5', odd, '-1'],
+          'part-number-marker': ['0', marker, odd, 'x'],
+        }),
+      };
+    }),
   ],
   CompleteMultipartUpload: [
     4,

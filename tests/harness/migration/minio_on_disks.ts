@@ -89,8 +89,9 @@ export class MinioOnDisks implements AsyncDisposable {
     }
   }
 
-  /** Returns the telling part of its log if MinIO has ended by itself. */
-  async crash(): Promise<string | undefined> {
+  /** Returns the telling part of its log if MinIO has ended by itself, or does so within this time. */
+  async crash({ withinMs = 0 }: { withinMs?: number } = {}): Promise<string | undefined> {
+    await Promise.race([this.#server?.exit(), sleep(withinMs)]);
     if (this.#server?.running !== false) return undefined;
     const log = await readFile(join(this.directory, 'log'), 'utf8');
     return /^(?:panic|fatal error): .{0,1000}/ms.exec(log)?.[0] ?? log.slice(-1000);
