@@ -107,7 +107,7 @@ export interface Call {
   readonly tls: TlsSession | undefined;
   /** Address of the client; undefined if the app is called in process, or if a trusted proxy doesn't know it. */
   readonly remoteAddress: string | undefined;
-  readonly claimedAddresses?: RequestClient['claimedAddresses'];
+  readonly claimedAddresses?: (() => RequestClient['claimedAddresses']) | undefined;
   readonly isPrivate?: PrivateCheck | undefined;
   readonly headers: RequestHeaders;
   readonly query: Query;
@@ -208,7 +208,7 @@ export interface Exchange {
   readonly scheme: string;
   readonly tls: TlsSession | undefined;
   readonly remoteAddress: string | undefined;
-  readonly claimedAddresses?: RequestClient['claimedAddresses'];
+  readonly claimedAddresses?: (() => RequestClient['claimedAddresses']) | undefined;
   readonly isPrivate?: PrivateCheck | undefined;
   headers: RequestHeaders;
   readonly body: ClientBody;

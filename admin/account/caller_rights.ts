@@ -60,7 +60,8 @@ export class CallerRights {
     });
     this.#call = {
       ...{ operation: '', method, key: '', query: Query.empty, access: {} },
-      ...{ scheme, tls, remoteAddress: address, claimedAddresses, headers: RequestHeaders.fromRaw(headers) },
+      claimedAddresses: () => claimedAddresses,
+      ...{ scheme, tls, remoteAddress: address, headers: RequestHeaders.fromRaw(headers) },
       caller: isAnonymous
         ? { kind: 'anonymous' }
         : { kind: 'signed', credential, owner, presigned: false, authType: 'REST-HEADER', signedAtMs },

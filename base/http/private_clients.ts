@@ -1,5 +1,5 @@
 /** Tells clients of private networks from those that may be anybody. What is unknown counts as public. */
-import type { IncomingMessage } from 'node:http';
+import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { unmappedAddress } from './client_network.ts';
 import { networkMatcher } from './networks.ts';
 import { addressesInHeaders } from './proxy/claimed_addresses.ts';
@@ -25,12 +25,20 @@ export function isPrivateAddress(address: string | undefined): boolean {
 
 /** Returns whether the peer is private, and so is each address for which the request claims to be forwarded. */
 export function isPrivateRequest(request: IncomingMessage): boolean {
-  const { headers } = request;
+  const addresses = [socketClient(request.socket).address, requestClient(request).address];
+  return arePrivate(addresses, request.headers);
+}
+
+/** Returns whether the addresses are private, and so is each one that the headers claim. */
+export function arePrivate(
+  addresses: readonly (string | undefined)[],
+  headers: IncomingHttpHeaders,
+): boolean {
   const claimed = [
     ...addressesInHeaders(headers),
     ...vendorHeaders.flatMap((name) => addressesInHeaders({ 'x-forwarded-for': headers[name] })),
   ];
   if (claimed.length === 0 && Object.keys(headers).some((name) => proxyHeader.test(name))) return false;
-  const all = new Set([socketClient(request.socket).address, requestClient(request).address, ...claimed]);
+  const all = new Set([...addresses, ...claimed]);
   return all.values().every(isPrivateAddress);
 }

@@ -83,7 +83,7 @@ async function exchange<T>(
         outcome = work({
           ...call,
           remoteAddress,
-          claimedAddresses,
+          claimedAddresses: () => claimedAddresses,
           scheme,
           tls,
           services: services(call.services),

@@ -154,6 +154,13 @@ async function signerOf(
     throw wrongSignature();
   // The holder of a presigned URL could otherwise add parameters that the signer never saw.
   if (presigned && body.length > 0) throw wrongSignature();
+  // Any web page could load such a URL as an image, which sends no Origin, and so make itself a user.
+  if (presigned && service === 'iam' && caller.credential.isPrivateOnly === true) {
+    throw new QueryError(
+      'AccessDenied',
+      "A well-known password can't presign calls of IAM. Sign in the header, choose another password, or set S3D_ALLOW_WELL_KNOWN_PASSWORD=on.",
+    );
+  }
   // Whoever sees the headers of such a request could send them again with any other action.
   const leavesBodyOut = payload.kind === 'unsigned' && request.headers.has('x-amz-content-sha256');
   if (leavesBodyOut && body.length > 0 && !request.isSignedHere) {

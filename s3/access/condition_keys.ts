@@ -63,7 +63,7 @@ function factsOf(call: AccessCall, subject: ConditionSubject): KeyFacts {
     nowMs: call.services.clock(),
     region: call.services.region,
     address: call.remoteAddress,
-    claimedAddresses: call.services.dialect().forwardedAddresses ? call.claimedAddresses : undefined,
+    claimedAddresses: call.services.dialect().forwardedAddresses ? call.claimedAddresses?.() : undefined,
     isSecure: call.scheme === 'https',
     tlsVersion: call.tls?.version,
     headers: call.headers,

@@ -1,6 +1,7 @@
 import type { MiddlewareHandler } from 'hono';
 import { randomBytes } from '../../base/bytes/random_bytes.ts';
-import { isPrivateAddress, isPrivateRequest } from '../../base/http/private_clients.ts';
+import { isFromForeignPage } from '../../base/http/foreign_pages.ts';
+import { arePrivate, isPrivateRequest } from '../../base/http/private_clients.ts';
 import { addressesInHeaders, claimedAddresses } from '../../base/http/proxy/claimed_addresses.ts';
 import { requestClient } from '../../base/http/request_client.ts';
 import type { Exchange, S3Env, Services } from '../exchange.ts';
@@ -12,6 +13,7 @@ import { logRequest } from './request_log.ts';
 
 interface ExchangeOptions {
   readonly services: Services;
+  readonly corsOrigins?: readonly string[] | undefined;
   /** Returns a new `x-amz-request-id`; default: 16 random characters. */
   readonly requestId?: (() => string) | undefined;
 }
@@ -21,7 +23,7 @@ interface ExchangeOptions {
  * request. Logs and counts the request when its answer has been sent.
  */
 export function beginExchange(options: ExchangeOptions): MiddlewareHandler<S3Env> {
-  const { services } = options;
+  const { services, corsOrigins } = options;
   const requestId = options.requestId ?? randomId;
   return async function exchange(c, next) {
     const begun = performance.now();
@@ -39,14 +41,16 @@ export function beginExchange(options: ExchangeOptions): MiddlewareHandler<S3Env
     let exchange: Exchange;
     if (incoming === undefined || outgoing === undefined) {
       const url = c.req.raw.url;
+      const fields = (): Record<string, string> => Object.fromEntries(c.req.raw.headers);
       exchange = {
         ...common,
         method: c.req.raw.method,
         target: splitTarget(c.env.target ?? url),
         remoteAddress: c.env.client?.address,
-        claimedAddresses:
-          c.env.client?.claimedAddresses ?? addressesInHeaders(Object.fromEntries(c.req.raw.headers)),
-        isPrivate: () => isPrivateAddress(c.env.client?.address),
+        claimedAddresses: () => c.env.client?.claimedAddresses ?? addressesInHeaders(fields()),
+        isPrivate: () =>
+          arePrivate([c.env.client?.address, ...(c.env.client?.claimedAddresses ?? [])], fields()) &&
+          !isFromForeignPage(fields(), corsOrigins),
         scheme: c.env.client?.scheme ?? (url.startsWith('https:') ? 'https' : 'http'),
         tls: c.env.client?.tls,
         headers: RequestHeaders.fromWeb(c.req.raw.headers),
@@ -64,8 +68,11 @@ export function beginExchange(options: ExchangeOptions): MiddlewareHandler<S3Env
         method: translated?.method ?? incoming.method ?? 'GET',
         target: splitTarget(c.env.target ?? incoming.url ?? '/'),
         remoteAddress: client.address,
-        claimedAddresses: claimedAddresses(incoming),
-        isPrivate: () => isPrivateRequest(incoming),
+        claimedAddresses: () => claimedAddresses(incoming),
+        // The console signs only for its own page, whose names this app doesn't know.
+        isPrivate: () =>
+          isPrivateRequest(incoming) &&
+          (c.env.isSignedHere === true || !isFromForeignPage(incoming.headers, corsOrigins)),
         scheme: client.scheme,
         tls: client.tls,
         headers: translated?.headers ?? RequestHeaders.fromRaw(incoming.rawHeaders),

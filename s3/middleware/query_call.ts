@@ -31,7 +31,7 @@ export async function answerQueryCall(
     ...exchange.target,
     headers: exchange.headers.map,
     client: exchange.remoteAddress,
-    claimedAddresses: exchange.claimedAddresses,
+    claimedAddresses: exchange.claimedAddresses?.(),
     isSecure: exchange.scheme === 'https',
     isPrivate: exchange.isPrivate,
     isSignedHere,

@@ -53,7 +53,7 @@ function requestOf(exchange: Exchange): MinioAdminRequest {
     ...exchange.target,
     headers: [...exchange.headers.map],
     client: exchange.remoteAddress,
-    claimedAddresses: exchange.claimedAddresses,
+    claimedAddresses: exchange.claimedAddresses?.(),
     isPrivate: exchange.isPrivate?.() === true,
     isScrape: exchange.operation === 'MinioMetrics',
     isSecure: exchange.scheme === 'https',

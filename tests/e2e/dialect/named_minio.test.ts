@@ -41,6 +41,7 @@ beforeAll(async () => {
   );
   server.env = { MINIO_ROOT_USER: root.accessKeyId, MINIO_ROOT_PASSWORD: root.secretAccessKey };
   printed = await server.start([`http://127.0.0.1${server.path('disk{1...4}')}`], {
+    MINIO_API_CORS_ALLOW_ORIGIN: '*,https://app.firm.com',
     NOTIFY_SOCKET: `@${socketName}`,
     S3D_EXTRA_CONFIG: server.path('extra.toml'),
   });
@@ -65,7 +66,7 @@ interface Signing {
   readonly service?: string;
   readonly body?: Buffer;
   readonly signQuery?: boolean;
-  readonly key?: typeof root;
+  readonly key?: typeof root & { readonly sessionToken?: string };
 }
 
 function signed(
@@ -104,6 +105,14 @@ function postForm(headers: Headers, key: string | Blob = 'form'): Promise<Respon
   const body = new FormData();
   for (const [name, value] of Object.entries(fields)) body.set(name, value);
   return fetch(`${url}/docs`, { method: 'POST', headers, body });
+}
+
+function signIn(headers: Headers): Promise<Response> {
+  return fetch(`${adminUrl}/console/session`, {
+    method: 'POST',
+    headers: { ...headers, 'content-type': 'application/json', 'x-csrf-token': 'none' },
+    body: JSON.stringify({ access_key_id: 'minioadmin', secret_access_key: 'minioadmin' }),
+  });
 }
 
 const query = (service: string, form: string): Signing => ({
@@ -146,15 +155,7 @@ test.each<[string, (headers: Headers) => Promise<Response>]>([
         headers: { ...headers, authorization: `Basic ${btoa('minioadmin:minioadmin')}` },
       }),
   ],
-  [
-    'the console',
-    (headers) =>
-      fetch(`${adminUrl}/console/session`, {
-        method: 'POST',
-        headers: { ...headers, 'content-type': 'application/json', 'x-csrf-token': 'none' },
-        body: JSON.stringify({ access_key_id: 'minioadmin', secret_access_key: 'minioadmin' }),
-      }),
-  ],
+  ['the console', signIn],
 ])('a well-known password works only from private addresses: %s', async (_name, send) => {
   const accepted = await send({ 'x-forwarded-for': '10.1.2.3' });
   expect(accepted.ok, await accepted.text()).toBe(true);
@@ -163,6 +164,57 @@ test.each<[string, (headers: Headers) => Promise<Response>]>([
     false,
     expect.stringContaining('S3D_ALLOW_WELL_KNOWN_PASSWORD'),
   ]);
+  const ofPage = await send({ origin: 'https://other.com' });
+  expect([ofPage.ok, await ofPage.text()]).toEqual([
+    false,
+    expect.stringMatching(/MINIO_API_CORS_ALLOW_ORIGIN|page of another origin/),
+  ]);
+});
+
+test.each(['http://localhost:3000', 'https://app.firm.com'])('the page %s may use it', async (origin) => {
+  expect((await signed('/docs', { signQuery: true })({ origin })).status).toBe(200);
+});
+
+test("a link, which sends no Origin, can't call IAM with it", async () => {
+  const link = '/?Action=CreateUser&UserName=guest&X-Amz-Expires=60';
+  const answer = await signed(link, { service: 'iam', signQuery: true })({});
+  expect([answer.status, await answer.text()]).toEqual([403, expect.stringContaining('presign calls')]);
+  expect((await signed(link, { service: 'sts', signQuery: true })({})).ok).toBe(false);
+});
+
+test("temporary keys are made inside, work anywhere, and don't follow from the password", async () => {
+  const assume = signed('/', query('sts', 'Action=AssumeRole&Version=2011-06-15'));
+  for (const from of [fromPublic, { origin: 'null' }]) expect((await assume(from)).status).toBe(403);
+  const text = await (await assume({})).text();
+  const field = (name: string): string => new RegExp(`<${name}>([^<]+)`).exec(text)![1]!;
+  const key = {
+    accessKeyId: field('AccessKeyId'),
+    secretAccessKey: field('SecretAccessKey'),
+    sessionToken: field('SessionToken'),
+  };
+  expect((await signed('/docs', { key })(fromPublic)).status).toBe(200);
+  const ofMinio = await new SignJWT({ accessKey: key.accessKeyId, parent: root.accessKeyId })
+    .setProtectedHeader({ alg: 'HS512' })
+    .setExpirationTime('1h')
+    .sign(Buffer.from(root.secretAccessKey));
+  for (const forged of [
+    root,
+    { secretAccessKey: root.secretAccessKey },
+    { sessionToken: ofMinio },
+    { ...root, sessionToken: ofMinio },
+  ])
+    expect((await signed('/docs', { key: { ...key, ...forged } })(fromPublic)).status).toBeOneOf([400, 403]);
+});
+
+test("the console's session lasts outside", async () => {
+  const login = await signIn({ origin: adminUrl });
+  const { csrf_token: csrf } = (await login.json()) as { csrf_token: string };
+  const headers = {
+    ...fromPublic,
+    cookie: login.headers.getSetCookie()[0]!.split(';')[0]!,
+    'x-csrf-token': csrf,
+  };
+  expect((await fetch(`${adminUrl}/users`, { headers })).status).toBe(200);
 });
 
 test('the log and a note for administrators warn of it', async () => {
