@@ -29,6 +29,8 @@ export interface Credential {
   readonly principal?: CredentialPrincipal;
   /** Values of further condition keys, by their names in lower case: `aws:principaltag/team`, `jwt:sub`. */
   readonly context?: Readonly<Record<string, readonly string[]>>;
+  /** Condition keys in which the caller's name means a namesake. A policy must allow a request both with and without them. */
+  readonly foreignNames?: readonly string[];
   /** Differs for a key that was removed and made again with the same ID and secret, so that its tokens stay ended. */
   readonly incarnation?: string;
   /** Present for temporary credentials. Those with the same `origin`, such as the ID of their key, count as one client. */

@@ -39,6 +39,32 @@ const strength: readonly PrincipalMatch[] = ['none', 'account', 'everyone', 'rol
  * @throws StepsExceededError
  */
 export function evaluatePolicy(policy: Policy, question: PolicyQuestion): PolicyAnswer {
+  const {
+    principal: { foreignNames },
+    action,
+    values,
+  } = question;
+  if (foreignNames === undefined) return evaluateOnce(policy, question);
+  // In IAM and STS, AWS's key always means a user.
+  const isForeign = (key: string): boolean =>
+    foreignNames.includes(key) && (key !== 'aws:username' || action.startsWith('s3:'));
+  const asked: string[] = [];
+  const nameless = evaluateOnce(policy, {
+    ...question,
+    values: (key) => {
+      asked.push(key);
+      return isForeign(key) ? undefined : values(key);
+    },
+  });
+  if (nameless.denied || !asked.some(isForeign)) return nameless;
+  // The name allows nothing, but a Deny of it must still hold.
+  const named = evaluateOnce(policy, question);
+  return named.denied || strength.indexOf(named.allowed) < strength.indexOf(nameless.allowed)
+    ? named
+    : nameless;
+}
+
+function evaluateOnce(policy: Policy, question: PolicyQuestion): PolicyAnswer {
   // Policies tell anonymous callers by the lack of these keys, but a network fence needs their values. A Deny gets both.
   const isHidden = (key: string): boolean => question.principal.kind === 'anonymous' && serviceFlags.has(key);
   const values = readOnce((key) => (isHidden(key) ? undefined : question.values(key)));

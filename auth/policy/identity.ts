@@ -24,12 +24,13 @@ export function isRoot(credential: Credential): boolean {
  */
 export function principalOf(credential: Credential | undefined): Principal {
   if (credential === undefined) return { kind: 'anonymous' };
-  const { accountId, principal } = credential;
-  if (principal?.kind === 'external') return { kind: 'external', accountId, arn: principalArn(credential) };
+  const { accountId, principal, foreignNames } = credential;
+  if (principal?.kind === 'external')
+    return { kind: 'external', accountId, arn: principalArn(credential), foreignNames };
   if (principal?.kind === 'role') {
     return { kind: 'session', accountId, roleName: principal.name, sessionName: principal.sessionName };
   }
-  return { kind: 'user', accountId, userName: credential.displayName };
+  return { kind: 'user', accountId, userName: credential.displayName, foreignNames };
 }
 
 /** Returns the ARN of the caller, as GetCallerIdentity and logs show it. */

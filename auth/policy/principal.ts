@@ -1,7 +1,10 @@
+import type { Credential } from '../credentials.ts';
 import { PolicyError } from '../errors.ts';
 
 /** The caller, as policies name it. */
-export type Principal =
+export type Principal = PrincipalName & { readonly foreignNames?: Credential['foreignNames'] };
+
+type PrincipalName =
   | { readonly kind: 'anonymous' }
   | { readonly kind: 'user'; readonly accountId: string; readonly userName: string }
   | {

@@ -23,13 +23,24 @@ export function unmetConditions(
     source,
     policy: typeof rights === 'string' ? compiledDocument(rights, 'identity', question.dialect) : undefined,
   }));
-  const allows = (statement: Statement): boolean =>
-    evaluatePolicy({ statements: [statement], variables: true, byAction: new Map() }, question).allowed !==
-    'none';
+  const allows = (statement: Statement, principal = question.principal): boolean =>
+    evaluatePolicy(
+      { statements: [statement], variables: true, byAction: new Map() },
+      { ...question, principal },
+    ).allowed !== 'none';
+  const { foreignNames, ...namesake } = question.principal;
   const lines: string[] = [];
   for (const { source, policy } of [...own, ofResource]) {
     for (const statement of policy === undefined ? [] : statementsAbout(policy, question.action)) {
-      if (lines.length === maxNamed || !allows({ ...statement, conditions: [] })) continue;
+      if (lines.length === maxNamed) continue;
+      if (foreignNames !== undefined && !allows(statement) && allows(statement, namesake)) {
+        lines.push(
+          `${describePlace(statement.place)} of ${source} covers the request by the caller's name, but that ` +
+            `key names only ${namesake.kind === 'user' ? 'people of LDAP' : 'users; write ldap:username'}`,
+        );
+        continue;
+      }
+      if (!allows({ ...statement, conditions: [] })) continue;
       const anywhere = { ...statement, resources: [], notResources: true };
       const unmet = statement.conditions.find((one) => !allows({ ...anywhere, conditions: [one] }));
       if (unmet === undefined) continue;

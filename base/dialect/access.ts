@@ -7,7 +7,7 @@ export const access = {
       request: 'A policy of a user, group, role, key, session or bucket',
       aws: "It has AWS's meaning. One that came from MinIO's disks or by `mc admin` is translated",
       minio:
-        "It has MinIO's meaning: `s3:GetObject`, `s3:DeleteObject` and `s3:ListBucket` also cover versions, and outside bucket policies `bucket/*` also covers the bucket. `aws:username` is also the name of a person of LDAP. Actions and condition keys that MinIO lacks keep AWS's meaning, but `s3:*` doesn't allow such actions. A session keeps this meaning after a change to `aws`, and so does a policy that only MinIO accepts",
+        "It has MinIO's meaning: `s3:GetObject`, `s3:DeleteObject` and `s3:ListBucket` also cover versions, and outside bucket policies `bucket/*` also covers the bucket. With MinIO's LDAP settings, `aws:username` [names people of LDAP](minio-services.md#names-in-policies) instead of users. Actions and condition keys that MinIO lacks keep AWS's meaning, but `s3:*` doesn't allow such actions. A session keeps this meaning after a change to `aws`, and so does a policy that only MinIO accepts",
     },
     acceptedPolicies: {
       request: 'A new policy',

@@ -3,6 +3,7 @@
  * a change between two reads can hide a Deny that it only moves.
  */
 import type { Credential, Limit, NamedPolicy } from '../../auth/credentials.ts';
+import { foreignNamesOfPerson, foreignNamesOfUser } from '../../auth/policy/minio/foreign_names.ts';
 import { given } from '../../base/given.ts';
 import { arnOf } from '../store/arns.ts';
 import type { DirectoryView, KeyHolder } from '../store/directory.ts';
@@ -54,6 +55,8 @@ export async function rightsOfUser(view: DirectoryView, user: User): Promise<Cre
   const policies = distinct([...own, ...ofGroups.flat(), ...(external?.policies ?? [])]);
   const context = { ...external?.context, ...principalTags(user.tags) };
   const principal = { kind: 'user' as const, path, ...(user.hasAwsId && { id: user.id }) };
+  // MinIO serves its root beside LDAP, so the root's service accounts keep their name.
+  const names = external ?? (isOfConfigKey(user) ? undefined : foreignNamesOfUser(accountId, view.naming()));
   const rights = {
     accountId,
     displayName: external?.displayName ?? user.name,
@@ -61,6 +64,7 @@ export async function rightsOfUser(view: DirectoryView, user: User): Promise<Cre
     policy: user.grants,
     ...given({
       email: user.email,
+      foreignNames: names?.foreignNames,
       policies: policies.length === 0 ? undefined : policies,
       principal: external?.principal ?? (user.hasAwsId || path !== '/' ? principal : undefined),
       context: Object.keys(context).length === 0 ? undefined : context,
@@ -114,6 +118,7 @@ export async function rightsOfExternal(
   const policies = whole === undefined ? lost('the list of groups of this login') : distinct(found.flat());
   return {
     ...{ accountId, displayName, policy: [], policies, context },
+    ...foreignNamesOfPerson(context, view.naming()),
     // No Deny binds an administrator at the admin listener.
     admin: admin && isWhole,
     principal: { kind: 'external', provider, subject },

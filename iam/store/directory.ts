@@ -1,3 +1,4 @@
+import type { Naming } from '../../auth/policy/minio/foreign_names.ts';
 import type {
   AccessKey,
   Entities,
@@ -36,6 +37,8 @@ export interface NameRules {
 
 /** Reads entities as they are now. Names ignore case, but of two older users that differ only in case, the exact one counts. */
 export interface DirectoryView {
+  /** Returns the settings that decide whom a name in a policy means. */
+  naming(): Naming;
   find<K extends Kind>(name: EntityName<K>): Promise<Entities[K] | undefined>;
   /** @throws UserRefusedError NoSuchEntity */
   get<K extends Kind>(name: EntityName<K>): Promise<Entities[K]>;

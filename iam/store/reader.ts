@@ -1,3 +1,5 @@
+import type { Naming } from '../../auth/policy/minio/foreign_names.ts';
+import type { Dialect } from '../../base/dialect/dialect.ts';
 import { awsAccount, awsPolicies } from './aws_policies.ts';
 import type { DirectoryView, HolderQuery, Holding, KeyHolder } from './directory.ts';
 import type {
@@ -31,15 +33,28 @@ import { UserRefusedError } from './user_refusals.ts';
 const possibleName = /^[!-~]{1,255}$/;
 const maxParallelReads = 64;
 
+export interface ReaderOptions {
+  /** Returns the store's dialect. Default: `aws`. */
+  readonly dialect?: (() => Dialect) | undefined;
+  /** Returns the present LDAP server. Default: none. */
+  readonly ldap?: (() => Naming['ldap']) | undefined;
+}
+
 /**
  * Reads entities from their rows. An earlier version may have removed or replaced a user without the rows that it doesn't
  * know, so an extended user counts only with its placeholder, and an index row only if its entity agrees.
  */
 export class Reader implements DirectoryView {
   protected readonly rows: Rows;
+  readonly #options: ReaderOptions;
 
-  constructor(rows: Rows) {
+  constructor(rows: Rows, options: ReaderOptions) {
     this.rows = rows;
+    this.#options = options;
+  }
+
+  naming(): Naming {
+    return { ldap: this.#options.ldap?.(), dialect: this.#options.dialect?.() };
   }
 
   async find<K extends Kind>(name: EntityName<K>): Promise<Entities[K] | undefined> {

@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { Naming } from '../../auth/policy/minio/foreign_names.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
 import type { Logger } from '../../base/logger.ts';
 import { ConditionFailedError, UnknownOutcomeError } from '../../s3db/errors.ts';
@@ -49,6 +50,10 @@ export class StoredDirectory implements Directory {
     this.#uses = new KeyUses(options);
   }
 
+  naming(): Naming {
+    return this.#reader().naming();
+  }
+
   find<K extends Kind>(name: EntityName<K>): Promise<Entities[K] | undefined> {
     return this.#reader().find(name);
   }
@@ -62,7 +67,7 @@ export class StoredDirectory implements Directory {
   }
 
   allUsers(): AsyncIterable<User> {
-    return new Reader(new Rows(this.#options.state, { isLarge: true })).allUsers();
+    return new Reader(new Rows(this.#options.state, { isLarge: true }), this.#options).allUsers();
   }
 
   all<K extends Exclude<Kind, 'user'>>(kind: K): AsyncIterable<Entities[K]> {
@@ -129,7 +134,7 @@ export class StoredDirectory implements Directory {
   async read<T>(work: (view: DirectoryView) => Promise<T>): Promise<T> {
     for (let attempt = 0; attempt < maxReadAttempts; attempt += 1) {
       const rows = new Rows(this.#options.state);
-      const result = await work(new Reader(rows));
+      const result = await work(new Reader(rows, this.#options));
       if (await rows.areUnchanged()) return result;
     }
     throw busy();
@@ -195,7 +200,7 @@ export class StoredDirectory implements Directory {
   }
 
   #reader(): Reader {
-    return new Reader(new Rows(this.#options.state));
+    return new Reader(new Rows(this.#options.state), this.#options);
   }
 }
 

@@ -1,7 +1,6 @@
 import { setImmediate } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import type { Credential } from '../../auth/credentials.ts';
-import type { Dialect } from '../../base/dialect/dialect.ts';
 import type { Operation } from '../../s3db/database.ts';
 import { arnOf } from './arns.ts';
 import type { EntityChange } from './audit.ts';
@@ -30,7 +29,7 @@ import {
   type Stored,
 } from './entity_rows.ts';
 import { isPossibleKeyId, makeKeyPair, type NewKey } from './key_pair.ts';
-import { noSuchEntity, Reader } from './reader.ts';
+import { noSuchEntity, Reader, type ReaderOptions } from './reader.ts';
 import { isSame, textOf, type Rows } from './rows.ts';
 import { findRuleName, type RuleName } from './rule_names.ts';
 import type { SecretSealer } from './sealed_secret.ts';
@@ -40,13 +39,11 @@ import { UserRefusedError } from './user_refusals.ts';
 /** A large change has all rows in memory, so it would never let other requests run by itself. */
 const checksPerTurn = 100;
 
-export interface TransactionOptions {
+export interface TransactionOptions extends ReaderOptions {
   /** Keys of the config file. Their IDs and the names of their users are taken. */
   readonly configured: readonly Pick<Credential, 'accessKeyId' | 'accountId' | 'displayName'>[];
   /** Returns what the present sign-in rules name. Default: nothing. */
   readonly ruleNames?: (() => readonly RuleName[]) | undefined;
-  /** Returns the store's dialect. Default: `aws`. */
-  readonly dialect?: (() => Dialect) | undefined;
   readonly sealer: SecretSealer;
   readonly clock: () => number;
   readonly randomBytes: (length: number) => Uint8Array;
@@ -75,7 +72,7 @@ export class Transaction extends Reader implements DirectoryChange {
   #hasAdded = false;
 
   constructor(rows: Rows, options: TransactionOptions) {
-    super(rows);
+    super(rows, options);
     this.#options = options;
     this.nowMs = Math.floor(options.clock());
   }

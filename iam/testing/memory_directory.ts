@@ -1,5 +1,6 @@
 import { randomBytes as systemRandom } from 'node:crypto';
 import type { Credential } from '../../auth/credentials.ts';
+import type { Naming } from '../../auth/policy/minio/foreign_names.ts';
 import { staticAccounts, staticCredentials } from '../../auth/static_credentials.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
 import { MemoryState } from '../../backend/testing/memory_state.ts';
@@ -24,6 +25,7 @@ interface MemoryDirectoryOptions {
   readonly hasProvider?: (name: string, accountId: string) => boolean;
   readonly requireFormat?: (version: number) => Promise<void>;
   readonly dialect?: () => Dialect;
+  readonly ldap?: (() => Naming['ldap']) | undefined;
   readonly clusterSecret?: Uint8Array;
   readonly clock?: () => number;
   readonly randomBytes?: (length: number) => Buffer;
@@ -49,6 +51,7 @@ export function memoryDirectory(options: MemoryDirectoryOptions = {}) {
     logger,
     requireFormat: options.requireFormat,
     dialect: options.dialect,
+    ldap: options.ldap,
     onChange: () => credentials.forget(),
   });
   const siteKeys = new SiteKeys({ state, sealer, monotonicMs });

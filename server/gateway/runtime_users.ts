@@ -49,6 +49,10 @@ export function openUsers(context: ProcessContext, state: GlobalState): Identiti
     })),
     requireFormat: config.backend === 'distributed' ? formatGate(state, clock) : undefined,
     dialect: () => settings.dialect,
+    ldap: () => {
+      const { ldap } = settings.current;
+      return ldap && { accountId: ldap.account_id, isMinio: ldap.minio === true };
+    },
     ruleNames: () => providers.ruleNames(),
     ...{ state, sealer, clock, randomBytes, logger, onChange },
   });
@@ -84,6 +88,8 @@ export function openUsers(context: ProcessContext, state: GlobalState): Identiti
     hasProvider: (name, accountId) => providers.has(name, accountId),
     monotonicMs: () => performance.now(),
   });
+  // Rights depend on `[ldap]`.
+  settings.onChange(() => credentials.forget());
   const passwords = new Passwords();
   const loginThrottle = new LoginThrottle(() => performance.now());
   return {

@@ -7,6 +7,7 @@ import { isBucketKey } from '../vocabulary.ts';
 import { policyInForce } from './meaning.ts';
 
 const maxNamed = 4;
+const ownVariable = /\$\{minio:(?:ldap:)?/g;
 const concernsS3 = /s3:|"NotAction"|"Action"\s*:\s*(?:\[[^\]]*)?"\*/i;
 /** Conditions that the two dialects can read differently. */
 const unlikeCondition =
@@ -48,7 +49,7 @@ export function policyChanges(
       : []),
     ...(/(?:aws|ldap):username/i.test(text) && concernsS3.test(text)
       ? [
-          `may open or close: a user and a person of LDAP with the same name ${target.policyMeaning ? 'count' : 'no longer count'} as one`,
+          `may open or close: with MinIO's LDAP settings, aws:username names ${target.policyMeaning ? 'people of LDAP instead of users' : 'users instead of people of LDAP'}`,
         ]
       : []),
     ...(unlikeCondition.test(text) && concernsS3.test(text)
@@ -91,7 +92,7 @@ function onlyIn([one, other]: readonly [Policy, Policy], effect: Statement['effe
 function limitsOf({ principals, notPrincipals, conditions }: Statement): string {
   const names = principals.everyone ? [] : principals.written.map(({ name }) => `${notPrincipals} ${name}`);
   const values = conditions.flatMap((one) =>
-    one.values.map((value) => `=${value.replaceAll('${minio:', '${aws:')}`),
+    one.values.map((value) => `=${value.replaceAll(ownVariable, '${aws:')}`),
   );
   return [...names, ...values].sort().join();
 }
@@ -107,7 +108,7 @@ function resourcesOf(
   };
   const pathsOf = ({ resourcePatterns, notResources }: Statement): string[] => {
     const paths = resourcePatterns
-      .map((arn) => arn.replace('arn:aws:s3:::', '').replaceAll('${minio:', '${aws:'))
+      .map((arn) => arn.replace('arn:aws:s3:::', '').replaceAll(ownVariable, '${aws:'))
       .filter(fits);
     return notResources ? [`not ${paths.sort().join()}`] : paths;
   };

@@ -1,6 +1,6 @@
 /** Translates MinIO's conditions and policy variables. */
 import { strictUtf8 } from '../../../base/text/strict_utf8.ts';
-import { exactTagKey, storedTagKeys } from './key_values.ts';
+import { exactTagKey, ldapNameKey, storedTagKeys } from './key_values.ts';
 import { commonKeys, isOperator, isS3Key } from './vocabulary.ts';
 
 type Value = string | number | boolean;
@@ -42,6 +42,7 @@ const operatorForm = /^(?:(ForAllValues|ForAnyValue):)?([A-Za-z]+)$/;
 function ourKey(key: string, { hasOwnUsers, isInForce }: Terms): string {
   if (isInForce === true) {
     if (key === 's3:ExistingObjectTagKeys') return storedTagKeys;
+    if (key === 'ldap:username') return ldapNameKey;
     if (tagKey.test(key)) return exactTagKey(key);
     if (/:(?:username|groups|principaltype)$/.test(key)) return key.replace(/^\w+/, 'minio');
   }

@@ -5,6 +5,10 @@ import type { KeyFacts } from '../key_facts.ts';
 /** In a read, MinIO gives `s3:RequestObjectTagKeys` the names of the object's tags. */
 export const storedTagKeys = 'minio:existingobjecttagkeys';
 
+/** MinIO's `aws:username` and `ldap:username`. They have the same value, but can mean different kinds of callers. */
+export const userNameKey = 'minio:username';
+export const ldapNameKey = 'minio:ldap:username';
+
 /** Keys are compared in lower case, but MinIO minds the case of a tag's name. So capitals are escaped. */
 export function exactTagKey(key: string): string {
   const at = key.indexOf('/');
@@ -14,6 +18,7 @@ export function exactTagKey(key: string): string {
 
 /** Returns the key under which a simulation gives the value of one of these. */
 export function usualKey(key: string): string {
+  if (key === ldapNameKey) return 'aws:username';
   if (/^minio:(?:username|groups|principaltype)$/.test(key)) return key.replace('minio:', 'aws:');
   if (!/^minio:\w+objecttag\//.test(key)) return key;
   const plain = key.replace(/%(\d{1,6});/g, (_, code: string) => String.fromCodePoint(Number(code)));
@@ -25,7 +30,8 @@ export function minioValues(facts: KeyFacts, key: string): readonly string[] | u
   const { context = {}, principal } = credential ?? {};
   const isUser = credential !== undefined && (principal?.kind ?? 'user') === 'user';
   switch (key) {
-    case 'minio:username':
+    case userNameKey:
+    case ldapNameKey:
       return isUser ? [credential.displayName] : context['ldap:username'];
     // MinIO's own groups are not among them.
     case 'minio:groups':

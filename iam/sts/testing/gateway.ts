@@ -1,4 +1,5 @@
 import type { Credential } from '../../../auth/credentials.ts';
+import type { Naming } from '../../../auth/policy/minio/foreign_names.ts';
 import { sha256Hex } from '../../../auth/signature.ts';
 import { MemoryState } from '../../../backend/testing/memory_state.ts';
 import { dialects } from '../../../base/dialect/dialect.ts';
@@ -35,11 +36,11 @@ export function trust(statement: object = {}): string {
  * Opens a gateway with S3 and STS in process, and the bucket `data`. Its clock stands still. `change` acts through another
  * gateway, so this one learns of it only when its caches expire.
  */
-export async function openGateway(dialect = () => dialects.aws) {
+export async function openGateway(dialect = () => dialects.aws, ldap?: () => Naming['ldap']) {
   const time = { nowMs: Date.now() };
   const clock = (): number => time.nowMs;
   const providers = new Set(['corp']);
-  const shared = { state: new MemoryState(), configured: [alice, bob], clock, dialect };
+  const shared = { state: new MemoryState(), configured: [alice, bob], clock, dialect, ldap };
   const own = memoryDirectory({ ...shared, hasProvider: (name) => providers.has(name) });
   const other = memoryDirectory(shared);
   const { credentials } = own;

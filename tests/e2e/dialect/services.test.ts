@@ -39,6 +39,7 @@ function mcEnv(): NodeJS.ProcessEnv {
     ...{ HOME: s3d.directory, PATH: process.env['PATH'] },
     MC_HOST_new: alias(`${minio.keys.accessKeyId}:${minio.keys.secretAccessKey}`),
     MC_HOST_tracer: alias('tracer:secret-of-the-tracer'),
+    MC_HOST_user: alias('ann:secret-of-the-user'),
   };
 }
 
@@ -297,6 +298,16 @@ test('logins get the same rights', async () => {
   await mc(`idp ldap policy detach new home readonly --group CN=Analysts,${ldapNames.groups}`);
   expect(await rights(s3d, byLdap('ann'))).toBe('refused');
   await mc(`idp ldap policy attach new own --user uid=ann,${ldapNames.people}`);
+  expect(await rights(s3d, byLdap('ann'))).toBe('403,403,200');
+});
+
+test('a user who is added later stays out of the folder of its namesake', async () => {
+  await mc('admin user add new ann secret-of-the-user');
+  await mc('admin policy attach new own readonly --user ann');
+  await mc('cat user/files/old');
+  await expect(mc(`cp ${join(minio.directory, 'home')} user/files/ann/x`)).rejects.toThrow(
+    'Insufficient permissions',
+  );
   expect(await rights(s3d, byLdap('ann'))).toBe('403,403,200');
 });
 
