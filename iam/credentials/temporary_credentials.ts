@@ -82,9 +82,7 @@ function isSame(a: Standing, b: Standing): boolean {
 function credentialOf(session: Session, standing: Standing): Credential {
   const { accessKeyId, secretAccessKey, token, content } = session;
   const { source, issuedMs, expiresMs } = content;
-  // A session's secret follows from the cluster secret, so knowing the key's secret doesn't help a stranger.
-  const { isPrivateOnly: _, ...delegated } = standing.rights;
-  let rights = sessionRights(delegated, content);
+  let rights = sessionRights(standing.rights, content);
   for (const { kind, policy, arns } of content.limits) {
     // Nobody can list sessions before a change of the dialect, so they must not gain by it.
     const inline =

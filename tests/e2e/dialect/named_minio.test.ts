@@ -182,7 +182,7 @@ test("a link, which sends no Origin, can't call IAM with it", async () => {
   expect((await signed(link, { service: 'sts', signQuery: true })({})).ok).toBe(false);
 });
 
-test("temporary keys are made inside, work anywhere, and don't follow from the password", async () => {
+test("temporary keys work only inside, and don't follow from the password", async () => {
   const assume = signed('/', query('sts', 'Action=AssumeRole&Version=2011-06-15'));
   for (const from of [fromPublic, { origin: 'null' }]) expect((await assume(from)).status).toBe(403);
   const text = await (await assume({})).text();
@@ -192,7 +192,8 @@ test("temporary keys are made inside, work anywhere, and don't follow from the p
     secretAccessKey: field('SecretAccessKey'),
     sessionToken: field('SessionToken'),
   };
-  expect((await signed('/docs', { key })(fromPublic)).status).toBe(200);
+  expect((await signed('/docs', { key })({})).status).toBe(200);
+  expect((await signed('/docs', { key })(fromPublic)).status).toBe(403);
   const ofMinio = await new SignJWT({ accessKey: key.accessKeyId, parent: root.accessKeyId })
     .setProtectedHeader({ alg: 'HS512' })
     .setExpirationTime('1h')
