@@ -27,11 +27,10 @@ import {
   deleteBucket,
   endPublicAccess,
   ensureBucket,
-  headBucket,
   listBuckets,
   type ConfiguredBucket,
 } from './buckets/buckets.ts';
-import { updateBucketSettings } from './buckets/update_bucket_settings.ts';
+import { headShownBucket, updateShownSettings } from './buckets/shown_settings.ts';
 import { completeMultipartUpload } from './uploads/complete_upload.ts';
 import { contentControl, type ContentControl } from './content/content_control.ts';
 import { RunningReads } from './content/running_reads.ts';
@@ -474,10 +473,10 @@ class ObjectEngine implements Engine {
     return this.#run(createBucket, request);
   }
   headBucket(request: api.BucketRequest): Promise<api.Bucket> {
-    return this.#run(headBucket, request);
+    return this.#run(headShownBucket, request);
   }
   updateBucketSettings(request: api.UpdateBucketSettingsRequest): Promise<void> {
-    return this.#run(updateBucketSettings, request);
+    return this.#run(updateShownSettings, request);
   }
   deleteBucket(request: api.BucketRequest): Promise<void> {
     return this.#run(deleteBucket, request);

@@ -1,5 +1,5 @@
 import type { Dialect } from '../../base/dialect/dialect.ts';
-import type { Batch, ScanPage, ScanRequest } from '../../s3db/database.ts';
+import type { Batch, Condition, Operation, ScanPage, ScanRequest } from '../../s3db/database.ts';
 import type { Authorize, Bucket } from '../backend.ts';
 import { disksRemote } from '../remotes/remote.ts';
 import type { BucketRow } from './rows/bucket_row.ts';
@@ -12,6 +12,8 @@ export interface MigrationSource {
   readonly checkReplication?: (bucket: Bucket, setting: string) => Promise<void>;
   /** Returns what ends the migration in the batch that deletes its bucket. It refuses unless nothing is left to arrive. */
   readonly endWithBucket?: (bucket: BucketRow & Bucket, signal: AbortSignal | undefined) => Promise<Batch>;
+  /** Returns undefined if no rules of the source wait, or if the migration has been finished since the bucket was read. */
+  readonly heldRules: (bucket: Bucket) => Promise<HeldRules | undefined>;
   /** Resolves when the key's rows are complete: every version that the source has is here, or was deleted here. */
   readonly admit: (
     bucket: BucketRow & Bucket,
@@ -19,6 +21,14 @@ export interface MigrationSource {
   ) => Promise<void>;
   /** Returns the page that the scan will have when everything has arrived. */
   readonly scan: (bucket: BucketRow & Bucket, listing: Listing) => Promise<ScanPage>;
+}
+
+/** Lifecycle rules that wait for the finish of a migration. */
+export interface HeldRules {
+  /** The bucket's settings as clients see them. */
+  readonly settings: Bucket['settings'];
+  readonly unchanged: Condition;
+  readonly replace: (text: string | undefined) => Operation;
 }
 
 /** A listing, and the scan that answers it. */

@@ -18,6 +18,7 @@ import { unchanged } from '../state/state_rows.ts';
 import { comparePage, type ComparedPage } from './cross_check.ts';
 import { disksRemote } from '../remotes/remote.ts';
 import { diskBuckets } from './disks/rows.ts';
+import { notesInForce } from './notes.ts';
 import { progressOf, type Progress } from './progress.ts';
 import { migrationRows, ROWS, settingOf, storeMigration, type MigrationRow, type Problem } from './rows.ts';
 import { isSameBucket } from './source.ts';
@@ -49,6 +50,8 @@ export interface MigrationStatus
     > {
   readonly state: 'copying' | 'copied' | 'verifying' | 'verified' | 'different' | 'finished';
   readonly owner: Owner;
+  /** Whether clients see lifecycle rules, which don't run before the finish. */
+  readonly showsIdleRules: boolean;
 }
 
 interface Found {
@@ -152,7 +155,7 @@ export class MigrationControl {
             ? []
             : [ofDisks.put({ bucket: name, stage: 'started', reason: undefined, usedMs: undefined })]),
         ],
-        result: statusOf(row, base),
+        result: this.#statusOf(row, base),
       };
     });
     this.#wake();
@@ -162,14 +165,14 @@ export class MigrationControl {
   /** Returns undefined if the bucket has no migration. A finished one stays as long as its bucket. */
   async status(bucket: string): Promise<MigrationStatus | undefined> {
     const found = await this.#find(bucket);
-    return found && statusOf(found.migration.row, found.bucket.row);
+    return found && this.#statusOf(found.migration.row, found.bucket.row);
   }
 
   async list(): Promise<MigrationStatus[]> {
     const statuses: MigrationStatus[] = [];
     for (const row of await readAll(this.#context.state)) {
       const bucket = await findBucket(this.#context, row.bucket);
-      if (bucket !== undefined && belongsTo(row, bucket.row)) statuses.push(statusOf(row, bucket.row));
+      if (bucket !== undefined && belongsTo(row, bucket.row)) statuses.push(this.#statusOf(row, bucket.row));
     }
     return statuses;
   }
@@ -241,9 +244,13 @@ export class MigrationControl {
       const lifecycle = options.startsLifecycle === true ? row.lifecycle : undefined;
       const own = bucket.settings.get('lifecycle');
       // A script that runs at each start has often added the source's rules again, with other IDs.
-      if (own !== undefined && !withoutIds(lifecycle).isSubsetOf(withoutIds(own)))
+      const [missing] = own === undefined ? [] : withoutIds(lifecycle).difference(withoutIds(own));
+      if (missing !== undefined)
         refuseState(
-          `Bucket ${name} has lifecycle rules of its own, which lack some of the source's. Delete them, and add them again after the finish. ` +
+          `Bucket ${name} has lifecycle rules of its own, which lack some of the source's. ` +
+            (this.#context.dialect().rulesOfMovingBucket
+              ? `Add those, beginning with ${missing}. `
+              : 'Delete them, and add them again after the finish. ') +
             `Or drop the source's with 's3d admin migrate finish -bucket ${name} -lifecycle drop'.`,
         );
       return {
@@ -268,6 +275,22 @@ export class MigrationControl {
     }));
   }
 
+  #statusOf(row: MigrationRow, { owner, settingPlaces }: BucketRow): MigrationStatus {
+    const dialect = this.#context.dialect();
+    const state = stateOf(row);
+    const showsHeld = dialect.rulesOfMovingBucket && row.lifecycle !== undefined;
+    return {
+      ...row,
+      ...progressOf(row),
+      error: row.error,
+      lifecycle: row.lifecycle,
+      notes: notesInForce(row.notes, dialect),
+      showsIdleRules: state !== 'finished' && (showsHeld || settingPlaces.has('lifecycle')),
+      owner,
+      state,
+    };
+  }
+
   async #find(name: string): Promise<Found | undefined> {
     const migration = await migrationRows.at(name).find(this.#context.state);
     const bucket = await findBucket(this.#context, name);
@@ -287,12 +310,19 @@ export class MigrationControl {
         operations: [...storeMigration(row), ...operations],
         // An operator must be able to stop a migration that has filled the disks.
         freesSpace: true,
-        result: statusOf(row, bucket.row),
+        result: this.#statusOf(row, bucket.row),
       };
     });
     this.#wake();
     return status;
   }
+}
+
+/** Returns whether a clean verification has found all of the source's objects here, and no client has found more since. */
+export async function hasAllArrived(state: GlobalState, bucket: BucketRow): Promise<boolean> {
+  const row = await migrationRows.at(bucket.name).read(state);
+  if (row === undefined || !belongsTo(row, bucket) || stateOf(row) !== 'verified') return false;
+  return !(await state.exists('state', ROWS.newLinks(row).key));
 }
 
 /** Returns the migrations that need a remote, as `RemoteUses` does. */
@@ -328,17 +358,6 @@ function storeBucket(bucket: BucketRow, changes: Parameters<typeof changeSetting
   const { places, operations } = changeSettings(bucket, changes);
   const value = encodeBucket({ ...bucket, settingPlaces: places });
   return [...operations, { type: 'put', table: 'buckets', key: bucketKey(bucket.name), value }];
-}
-
-function statusOf(row: MigrationRow, { owner }: BucketRow): MigrationStatus {
-  return {
-    ...row,
-    ...progressOf(row),
-    error: row.error,
-    lifecycle: row.lifecycle,
-    owner,
-    state: stateOf(row),
-  };
 }
 
 function stateOf({ phase, step, problems }: MigrationRow): MigrationStatus['state'] {

@@ -18,6 +18,7 @@ import { hasBegun } from './progress.ts';
 import { scanMerged } from './merged_listing.ts';
 import { OvertakenError, Pass } from './pass.ts';
 import { checkNewRules } from './route_to_source.ts';
+import { readHeldRules } from './held_rules.ts';
 import { hasWork, migrationRows, workRows, type MigrationRow } from './rows.ts';
 import { openTransfer } from './transfer.ts';
 import { stateKey } from '../state/keys.ts';
@@ -71,6 +72,7 @@ export class MigrationWorker implements EngineWorker {
           if (!(await this.#hasEnded(bucket))) throw error;
         }),
       checkAbsent: (name) => checkNotWaiting(state, name),
+      heldRules: (bucket) => readHeldRules(state, bucket),
       checkReplication: (bucket, setting) => checkNewRules(context, bucket, setting),
       endWithBucket: async (bucket, signal) =>
         finishEmptied(await openTransfer(context, bucket, { signal, isUrgent: true })),

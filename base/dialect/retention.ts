@@ -45,6 +45,11 @@ export const retention = {
       aws: '409 BucketNotEmpty',
       minio: "It is deleted. MinIO's files stay until `s3d admin migrate free`",
     },
+    rulesOfMovingBucket: {
+      request: "The source's lifecycle rules before `s3d admin migrate finish`",
+      aws: "Clients don't see them",
+      minio: 'Clients read, change and delete them',
+    },
     blindForcedDeletions: {
       request: '`x-minio-force-delete` for a key, by a caller who may not list the folder of that name',
       aws: '403',
@@ -124,6 +129,12 @@ export const retention = {
       minio: 'The answer has `x-amz-expiration`',
       s3d: 'Only answers without a version ID have it',
       reason: 'The date depends on the newer versions, which each such request would have to read',
+    },
+    expiryDuringMove: {
+      request: 'An object under a lifecycle rule of MinIO, before `s3d admin migrate finish`',
+      minio: 'It expires, and answers have `x-amz-expiration`',
+      s3d: 'It stays, and answers lack the header. `health` warns',
+      reason: 'No rule deletes anything before the copy is verified',
     },
     lifecycleForms: {
       request: 'Lifecycle rules with `AbortIncompleteMultipartUpload`, or with only `DelMarkerExpiration`',

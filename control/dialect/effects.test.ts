@@ -1,4 +1,5 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { openStores, put, read } from '../../backend/migration/testing/stores.ts';
 import type { DialectName } from '../../base/dialect/dialect.ts';
 import { adminOf, PairedSite } from '../../tests/mobility/pair/site.ts';
 import { World } from '../../tests/mobility/world.ts';
@@ -46,4 +47,19 @@ test('lists the uploads that would expire, and says so if it has not seen all', 
   expect(await lines('aws')).toEqual([]);
   vi.spyOn(engine, 'monotonicMs').mockReturnValueOnce(0).mockReturnValue(60_000);
   expect(await lines('minio')).toEqual([expect.stringContaining('unchecked')]);
+});
+
+test('a moving bucket is unchecked, except while its verification holds', async () => {
+  const { context, source, here, start, run, verify } = await openStores();
+  const change = { to: 'minio', signal: new AbortController().signal } as const;
+  const kinds = async () =>
+    (await findEffects({ engine: context, state: context.state }, change)).map(({ kind }) => kind);
+  await start();
+  await run();
+  expect(await kinds()).toEqual(['unchecked']);
+  await verify();
+  expect(await kinds()).toEqual([]);
+  await put(source, 'late');
+  await read(here, 'late');
+  expect(await kinds()).toEqual(['unchecked']);
 });

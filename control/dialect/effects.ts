@@ -8,6 +8,7 @@ import { findBucket } from '../../backend/engine/read_bucket.ts';
 import { keyOfOrdered, orderedPrefix } from '../../backend/engine/rows/row_keys.ts';
 import { decodeUpload } from '../../backend/engine/rows/upload_rows.ts';
 import { decodeVersion } from '../../backend/engine/rows/version_row.ts';
+import { hasAllArrived } from '../../backend/migration/control.ts';
 import type { GlobalState, Table } from '../../backend/state/global_state.ts';
 import { stateKey } from '../../backend/state/keys.ts';
 import { scanPages, type Row } from '../../backend/state/state_rows.ts';
@@ -119,7 +120,7 @@ class Search {
         name,
       );
     if (hasAcls(bucket)) this.#checkAcl({ acl: settings.get('acl'), owner }, { things: 'buckets', name });
-    if (settings.has('migration'))
+    if (settings.has('migration') && !(await hasAllArrived(this.#store.engine.state, bucket)))
       this.#add(['unchecked', 'buckets with objects that a migration may not have copied yet'], name);
   }
 

@@ -68,7 +68,7 @@ export async function viewDisks(ports: ViewPorts): Promise<MinioDisksView | unde
       (count) => `the verification of ${count} from MinIO's disks has failed; ${status}`,
     ),
     ...some(
-      open.filter(({ lifecycle }) => lifecycle !== undefined),
+      open.filter(({ lifecycle, showsIdleRules }) => lifecycle !== undefined || showsIdleRules),
       (count) => `the lifecycle rules of ${count} from MinIO delete nothing until 's3d admin migrate finish'`,
     ),
     ...some(

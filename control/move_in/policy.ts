@@ -1,6 +1,7 @@
 /** Translates the bucket policy of another store. The result opens nothing that the original kept closed. */
 import { z } from 'zod';
 import type { StatementJson } from '../../auth/policy/anonymous_only.ts';
+import { policyNotes } from '../../backend/migration/notes.ts';
 import type { Dialect } from '../../base/dialect/dialect.ts';
 import { S3Error } from '../../s3/errors.ts';
 import { acceptedParts } from '../../s3/settings/parts.ts';
@@ -82,7 +83,7 @@ function refuseOtherMeaning(theirs: readonly Statement[], { note }: Origin): voi
       'MalformedPolicy',
       `statement ${at + 1} denies, and would bind no users in the dialect minio`,
     );
-  note('in the dialect minio, public access also covers old versions');
+  note(policyNotes.withVersions);
 }
 
 /** Returns a list for each statement, which is empty if it is left out. */

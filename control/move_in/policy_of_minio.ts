@@ -7,6 +7,7 @@ import {
   type StatementJson,
 } from '../../auth/policy/anonymous_only.ts';
 import { translatePolicy } from '../../auth/policy/minio/policy.ts';
+import { policyNotes } from '../../backend/migration/notes.ts';
 
 interface Options {
   readonly bucket: string;
@@ -29,10 +30,7 @@ export function fromMinio(theirs: readonly StatementJson[], { bucket, note }: Op
     parts.map((one) => {
       const plain = plainForm(one, all);
       if (plain === undefined) {
-        if (one.Effect === 'Deny')
-          notes.add(
-            `statement ${at + 1} denies only anonymous callers, but an Allow that you add here also lets users in`,
-          );
+        if (one.Effect === 'Deny') notes.add(`statement ${at + 1} ${policyNotes.anonymousDeny}`);
         if (concernsMc(one))
           notes.add(
             `statement ${at + 1} is limited to anonymous callers by a condition, so mc anonymous set is refused; edit the policy as JSON`,
@@ -41,11 +39,8 @@ export function fromMinio(theirs: readonly StatementJson[], { bucket, note }: Op
       }
       const named = [...listOf(plain.Action), ...listOf(theirs[at]?.Action)];
       const Action = listOf(one.Action).filter((action) => named.includes(action));
-      notes.add('what anybody may do without a key, users may here also do with theirs');
-      if (Action.length < listOf(one.Action).length)
-        notes.add(
-          'public access covers versions only where the policy names their actions, such as s3:GetObjectVersion',
-        );
+      notes.add(policyNotes.alsoForUsers);
+      if (Action.length < listOf(one.Action).length) notes.add(policyNotes.withoutVersions);
       return { Sid: theirs[at]?.Sid, ...plain, Action };
     }),
   );

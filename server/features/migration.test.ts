@@ -3,6 +3,7 @@ import { checkMovedPolicy } from '../../admin/access/moved_policies.ts';
 import { editedByMc, movedByEarlierRelease } from '../../auth/policy/testing/moved_policies.ts';
 import { bucket, inBucket, openStores, write } from '../../backend/migration/testing/stores.ts';
 import type { MigrationWorker } from '../../backend/migration/worker.ts';
+import { dialects } from '../../base/dialect/dialect.ts';
 import { region } from '../../s3/testing/harness.ts';
 import type { FeatureGateway } from './feature.ts';
 import { migration } from './migration.ts';
@@ -65,4 +66,11 @@ test('policies are unknown only until the first search has ended', async () => {
   await expect.poll(() => health()).toEqual(warned);
   vi.spyOn(fixture.state, 'scan').mockReturnValue(new Promise(() => undefined));
   expect(await health(hourMs)).toEqual(expect.arrayContaining(warned));
+});
+
+test('health warns of lifecycle rules that clients see, and that wait for the finish', async () => {
+  const { here, context, health } = await moved(movedByEarlierRelease);
+  vi.spyOn(context, 'dialect').mockReturnValue(dialects.minio);
+  await here.updateBucketSettings({ ...inBucket, change: () => ({ lifecycle: '[]' }) });
+  await expect.poll(() => health()).toEqual([expect.stringContaining('rules of 1 bucket delete nothing')]);
 });

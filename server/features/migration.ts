@@ -6,6 +6,8 @@ import { migrationUses } from '../../backend/migration/control.ts';
 import { lastUseMs } from '../../backend/migration/disks/activity.ts';
 import { recordChange } from '../../backend/migration/tombstones.ts';
 import { MigrationWorker } from '../../backend/migration/worker.ts';
+import { disksRemote } from '../../backend/remotes/remote.ts';
+import { userNotesInForce } from '../../control/move_in/user_notes.ts';
 import { counted } from '../../base/text/counted.ts';
 import { sharedReading } from '../metrics/reading.ts';
 import { healthReading, type Feature, type FeatureGateway } from './feature.ts';
@@ -25,12 +27,17 @@ export const migration: Feature<MigrationWorker> = {
     const ofProgress = async (): Promise<readonly Problem[]> => {
       const [statuses, disks] = (await read()) ?? [];
       if (statuses === undefined) return [unread('the state of migrations')];
-      const ofDisks = disks?.warnings ?? [];
+      const idle = statuses.filter(({ remote, showsIdleRules }) => showsIdleRules && remote !== disksRemote);
+      const others = [...(disks?.warnings ?? [])];
+      if (idle.length > 0 && engine.dialect().rulesOfMovingBucket)
+        others.push(
+          `the lifecycle rules of ${counted(idle.length, 'bucket')} delete nothing until 's3d admin migrate finish'`,
+        );
       const stuck = statuses.filter(({ error, isPaused }) => error !== undefined && !isPaused);
-      if (stuck.length === 0) return ofDisks;
+      if (stuck.length === 0) return others;
       return [
         `the migration of ${counted(stuck.length, 'bucket')} does not advance; see 's3d admin migrate status'`,
-        ...ofDisks,
+        ...others,
       ];
     };
     const ofPolicies = policyWarnings(engine);
@@ -45,7 +52,11 @@ export const migration: Feature<MigrationWorker> = {
   routes: (admin, gateway) =>
     migrationRoutes(admin, {
       ...portsOf(gateway),
-      viewDisks: () => disksViewOf(gateway),
+      viewDisks: async () => {
+        const view = await disksViewOf(gateway);
+        const store = { users: gateway.state, dialect: gateway.engine.dialect() };
+        return view && { ...view, notes: await userNotesInForce(view.notes, store) };
+      },
       freeing: openFreeing(gateway),
       minioUsedMs: () => lastUseMs(gateway.remotes.disks?.paths ?? []),
     }),

@@ -12,6 +12,8 @@ const concernsS3 = /s3:|"NotAction"|"Action"\s*:\s*(?:\[[^\]]*)?"\*/i;
 /** Conditions that the two dialects can read differently. */
 const unlikeCondition =
   /userid|groups|principaltype|ObjectTag(?!ging)|signatureAge|copy-source|For\w+:\w*Not|"Null"|(?:Numeric|Date)Not|Binary/i;
+/** Keys that both dialects treat alike if a request lacks them. */
+const plainKey = /^(?:aws:(?:principaltype|sourceip|securetransport)|s3:prefix)$/;
 
 /**
  * Returns short lines on what a policy allows and denies in the dialect `target`, unlike in the other one.
@@ -25,10 +27,11 @@ export function policyChanges(
     bucket === undefined
       ? 'identity'
       : { bucket, actions: knownActions, objectActions: knownObjectActions, knownKey: isBucketKey };
+  let asAws: Policy;
   let before: Policy;
   let after: Policy;
   try {
-    const asAws = policyInForce(text, { rules, dialect: dialects.aws });
+    asAws = policyInForce(text, { rules, dialect: dialects.aws });
     const asMinio = withVersionListing(policyInForce(text, { rules, dialect: dialects.minio }));
     [before, after] = target.policyMeaning ? [asAws, asMinio] : [asMinio, asAws];
   } catch (error) {
@@ -40,7 +43,7 @@ export function policyChanges(
     ...line('opens: it no longer denies', onlyIn([before, after], 'Deny')),
     ...line('closes: it no longer allows', onlyIn([before, after], 'Allow')),
     ...line('closes: it also denies', onlyIn([after, before], 'Deny')),
-    ...(bucket === undefined ? [] : changesForUsers(after, target)),
+    ...(bucket === undefined ? [] : changesForUsers(asAws, target)),
     ...(/"aws:SourceIp"/i.test(text)
       ? [
           `${target.forwardedAddresses ? 'closes' : 'opens'}: without [proxy] trusted, aws:SourceIp ` +
@@ -52,7 +55,7 @@ export function policyChanges(
           `may open or close: with MinIO's LDAP settings, aws:username names ${target.policyMeaning ? 'people of LDAP instead of users' : 'users instead of people of LDAP'}`,
         ]
       : []),
-    ...(unlikeCondition.test(text) && concernsS3.test(text)
+    ...(hasUnlikeCondition(text, asAws) && concernsS3.test(text)
       ? ['may open or close: its conditions are read differently']
       : []),
   ];
@@ -68,8 +71,24 @@ function withVersionListing(policy: Policy): Policy {
   return { ...policy, statements };
 }
 
+/** MinIO lacks `aws:PrincipalType` in this spelling, so it keeps AWS's meaning. Only plain policies are cleared by that. */
+function hasUnlikeCondition(text: string, { statements }: Policy): boolean {
+  const isPlain =
+    !text.includes('${') &&
+    statements.every(({ conditions }) => conditions.every(({ key }) => plainKey.test(key)));
+  return unlikeCondition.test(isPlain ? text.replaceAll('"aws:PrincipalType"', '') : text);
+}
+
+/** A migration in the dialect `aws` limits statements to anonymous callers in this way. */
+function mayBindUsers({ conditions }: Statement): boolean {
+  return !conditions.some(
+    ({ key, operator, values }) =>
+      key === 'aws:principaltype' && operator === 'StringEquals' && values.join() === 'Anonymous',
+  );
+}
+
 function changesForUsers({ statements }: Policy, { bucketPolicies }: Dialect): string[] {
-  return [...new Set(statements.map(({ effect }) => effect))].map(
+  return [...new Set(statements.filter(mayBindUsers).map(({ effect }) => effect))].map(
     (effect) =>
       `${(effect === 'Deny') === bucketPolicies ? 'opens' : 'closes'}: ` +
       `its ${effect} ${bucketPolicies ? 'no longer' : 'also'} applies to the users of the bucket's account`,

@@ -53,14 +53,17 @@ export function keepPolicy(
   const whole = withId(JSON.parse(both.document), mark + JSON.stringify(original));
   const isInForce = dialect?.policyMeaning === true;
   // The original decides then, so these gaps of the stored translation don't matter.
-  const notes = isInForce
-    ? both.notes.filter((note) => !/ on aws:(?:principaltype|groups)$|the ACLs of objects/.test(note))
-    : both.notes;
+  const notes = isInForce ? both.notes.filter((note) => !isGapOfTranslation(note)) : both.notes;
   if (both.failure === undefined && Buffer.byteLength(whole) <= maxPolicyBytes)
     return { ...both, notes, document: whole };
   const own = withId(original, ownTextId);
   if (!isInForce || options.problemOf(own) !== undefined) return translated(original, options);
   return { ...translated(original, { ...options, problemOf: () => undefined }), document: own };
+}
+
+/** Returns whether a note is true only of the stored translation, and not of the original in force. */
+export function isGapOfTranslation(note: string): boolean {
+  return / on aws:(?:principaltype|groups)$|the ACLs of objects|can't list versions, because/.test(note);
 }
 
 function translated(original: unknown, options: KeepOptions): ReturnType<typeof keepPolicy> {

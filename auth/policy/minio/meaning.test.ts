@@ -81,6 +81,25 @@ test('a change of the dialect is described', () => {
   expect(policyChanges(keepPolicy(policy({}), options).document, { target: dialects.minio })).toEqual([]);
 });
 
+test('a Deny for anonymous callers opens nothing, unless more is in doubt', () => {
+  const changes = (...conditions: object[]): string[] => {
+    const denies = conditions.map((Condition) => ({ Effect: 'Deny', Principal: '*', Condition }));
+    return policyChanges(JSON.stringify(policy(...denies)), { bucket: 'b', target: dialects.minio });
+  };
+  const type = { 'aws:PrincipalType': 'Anonymous' };
+  expect(changes({ StringEquals: type })).toEqual([]);
+  for (const other of [
+    { StringNotEquals: type },
+    { StringEquals: { 'aws:PrincipalType': ['Anonymous', 'User'] } },
+  ])
+    expect(changes({ StringEquals: type }, other).join()).toContain('opens: its Deny');
+  for (const unsure of [
+    { StringEquals: type, StringNotLike: { 'aws:Referer': '*' } },
+    { StringEquals: { 'aws:principaltype': 'Anonymous' } },
+  ])
+    expect(changes(unsure).join()).toContain('may open');
+});
+
 const inOffice = { Condition: { IpAddress: { 'aws:SourceIp': '10.0.0.0/8' } } };
 
 test.each([inOffice, { Principal: { AWS: '123456789012' } }])(

@@ -1,9 +1,10 @@
-import type { BucketSetting, UpdateBucketSettingsRequest } from '../../backend.ts';
+import type { Bucket, BucketSetting, UpdateBucketSettingsRequest } from '../../backend.ts';
 import { RemoteError } from '../../remotes/remote.ts';
 import { isPaired, type ReplicationConfiguration } from '../../replication_configuration.ts';
 import { changeSettings } from '../bucket_settings.ts';
 import { commit } from '../commit.ts';
 import { refuse, type EngineContext } from '../context.ts';
+import type { HeldRules } from '../migration_source.ts';
 import { encodeBucket } from '../rows/bucket_row.ts';
 import { bucketUnchanged, readBucket, sourceOf } from '../read_bucket.ts';
 import { restartRoutes } from '../versions/replication_queue.ts';
@@ -14,18 +15,22 @@ import { checkTransitions, resolveAliases } from './check_transitions.ts';
 /** Finds a rule of events for a broker. Gateways before format 9 have no brokers, and would drop its events. */
 const brokerArn = /:(?:kafka|amqp|mqtt|redis|postgresql)"/;
 
+interface Request extends UpdateBucketSettingsRequest {
+  /** Returns held rules that the caller sees, and changes, as the setting `lifecycle`. */
+  readonly findHeld?: (bucket: Bucket) => Promise<HeldRules | undefined>;
+}
+
 /**
  * Sets and deletes settings of a bucket in one batch. Writers that have read the old bucket row fail to commit and must
  * read it again. So every write that is acknowledged after this call used the new settings.
  * @throws BackendError NoSuchBucket, or what `authorize` and `change` throw
  */
-export async function updateBucketSettings(
-  context: EngineContext,
-  request: UpdateBucketSettingsRequest,
-): Promise<void> {
+export async function updateBucketSettings(context: EngineContext, request: Request): Promise<void> {
   await commit(context, async () => {
     const bucket = await readBucket(context, request);
-    const changes = Object.entries(request.change(bucket.row)) as [BucketSetting, string | undefined][];
+    const held = await request.findHeld?.(bucket.row);
+    const shown = held === undefined ? bucket.row : { ...bucket.row, settings: held.settings };
+    const changes = Object.entries(request.change(shown)) as [BucketSetting, string | undefined][];
     const texts = new Map(changes);
     await checkEncryptionFormat(context, texts.get('encryption'));
     await checkEventFormat(context, texts.get('notification'));
@@ -47,14 +52,24 @@ export async function updateBucketSettings(
     const rules = await resolveAliases(context, written);
     if (rules !== written) texts.set('lifecycle', encodeLifecycle(rules));
     const tiersExist = await checkTransitions(context, rules);
+    // Rules of the bucket's own hide the held ones. An edit of them leaves those alone, but a deletion removes both.
+    const editsOwn = bucket.row.settings.has('lifecycle') && texts.get('lifecycle') !== undefined;
+    const ofHeld =
+      held !== undefined && texts.has('lifecycle') && !editsOwn ? [held.replace(texts.get('lifecycle'))] : [];
+    if (ofHeld.length > 0) texts.set('lifecycle', undefined);
     const { places, operations } = changeSettings(bucket.row, texts);
     const routes = changes.flatMap(([name, text]) =>
       name === 'replication' ? restartRoutes(context, bucket.row, text) : [],
     );
     const value = encodeBucket({ ...bucket.row, settingPlaces: places, sendsDeletions });
     return {
-      conditions: [bucketUnchanged(bucket), ...tiersExist],
-      operations: [...operations, ...routes, { type: 'put', table: 'buckets', key: bucket.key, value }],
+      conditions: [bucketUnchanged(bucket), ...tiersExist, ...(held === undefined ? [] : [held.unchanged])],
+      operations: [
+        ...operations,
+        ...routes,
+        ...ofHeld,
+        { type: 'put', table: 'buckets', key: bucket.key, value },
+      ],
       // Lifecycle rules delete objects, and a setting such as a policy may be what forbids their deletion.
       freesSpace: changes.every(([name, text]) => name === 'lifecycle' || text === undefined),
       result: undefined,

@@ -20,7 +20,7 @@ test('rules, excluded prefixes and the expiry of uploads move in, and mc purges'
     'admin config set old api stale_uploads_expiry=2s',
   ])
     await minio.mc(...line.split(' '));
-  const rules: unknown = JSON.parse(await minio.mc('ilm', 'rule', 'export', 'old/data'));
+  const rules = JSON.parse(await minio.mc('ilm', 'rule', 'export', 'old/data')) as { Rules: unknown[] };
   for (const key of ['a/1', 'a/1', 'ab', 'few', 'tmp/1', 'tmp/2'])
     await minio.client.ok('PUT', { bucket, key, body: key });
   await minio.stop();
@@ -36,6 +36,10 @@ test('rules, excluded prefixes and the expiry of uploads move in, and mc purges'
   const mc = async (line: string): Promise<string> =>
     (await promisify(execFile)(program, line.split(' '), options)).stdout;
   const { client } = s3d;
+  expect(JSON.parse(await mc('ilm rule export new/data'))).toEqual(rules);
+  await mc('ilm rule add --prefix none/ --expire-days 9 new/data');
+  const edited: unknown = JSON.parse(await mc('ilm rule export new/data'));
+  expect(edited).toMatchObject({ Rules: [...rules.Rules, { Expiration: { Days: 9 } }] });
   await mc('rm --force --purge new/data/a');
   for (const key of ['few', 'few', 'tmp/1']) await client.ok('PUT', { bucket, key, body: 'new' });
   await client.ok('DELETE', { bucket, key: 'tmp/2' });
@@ -43,7 +47,7 @@ test('rules, excluded prefixes and the expiry of uploads move in, and mc purges'
   await s3d.migrate('status', '-wait');
   await s3d.migrate('finish', '-lifecycle', 'start');
 
-  expect(JSON.parse(await mc('ilm rule export new/data'))).toEqual(rules);
+  expect(JSON.parse(await mc('ilm rule export new/data'))).toEqual(edited);
   await expect
     .poll(async () => (await client.list(bucket)).map(({ key }) => key), patience)
     .toEqual(['ab', 'few', 'few', 'tmp/1']);
