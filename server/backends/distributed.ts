@@ -28,6 +28,7 @@ import { nodeDirectoryIds } from '../disks/directories.ts';
 import { listedOffers } from '../cluster/disk_changes/offers.ts';
 import type { InService, Nearby } from '../disks/in_service.ts';
 import type { OwnDisks } from '../disks/own_disks.ts';
+import { keepReleaseBarrier } from '../disks/release_barrier.ts';
 import type { ProcessContext } from '../process/context.ts';
 import { tracedDatabase } from '../process/tracing/traced_ports.ts';
 import { RecoveryKeys } from '../recovery_file/control.ts';
@@ -212,6 +213,7 @@ export async function startDistributed(
   const { disks, metrics: registry } = process;
   const parts = await openDistributed(context, process);
   const { nodes, own, database, state, jobs, registry: members } = parts;
+  keepReleaseBarrier(context, parts.storedDialect);
   const skew = new SkewWatch({ peers: () => nodes.peers, clock, logger });
   shutdown.add('clock watch', async () => skew.close());
   void skew.check();

@@ -1,8 +1,9 @@
-import { chmod, mkdir, rename } from 'node:fs/promises';
+import { chmod, mkdir, readFile, rename } from 'node:fs/promises';
 import { syncDirectory, writeSynced } from '../../base/files/durable_files.ts';
 import type { DirectoryLock } from '../../base/files/file_system.ts';
 import { NodeFileSystem } from '../../base/files/node_file_system.ts';
 import { DirectoryLockedError } from '../../base/level/lock_holder.ts';
+import { unlessMissing } from '../../base/system_errors.ts';
 import { sleep } from '../../base/time/clock.ts';
 import type { Config } from '../config/config.ts';
 import { checkConsistency } from '../config/consistency.ts';
@@ -17,6 +18,8 @@ import { saveStateCopy } from './state_copies.ts';
 
 const lockTries = 200;
 const lockPauseMs = 50;
+/** A byte-order mark. Releases before 0.17 refuse a disks file that begins with it, before they open a port. 0.17.0 skips it. */
+const barrier = '\uFEFF';
 
 /**
  * Writes entries to the disks file, each in the place of the one with its role and ID.
@@ -31,14 +34,38 @@ export async function saveDiskEntries(config: Config, entries: readonly DiskEntr
     checkConsistency(withDiskEntries(config, merged));
     const text = disksFileText(config, merged);
     await saveStateCopy(config, { name: 'disks.json', text });
-    await writeSynced(`${file}.new`, text);
-    // It has no secret, and whoever may read the config needs it for every command.
-    await chmod(`${file}.new`, 0o644);
-    await rename(`${file}.new`, file);
-    await syncDirectory(config.base_path);
+    await replaceDisksFile(config, { text, isBarred: await hasBarrier(file) });
   } finally {
     await lock.release();
   }
+}
+
+/** Sets or lifts the barrier for releases before 0.17. The entries stay as they are. */
+export async function barOlderReleases(config: Config, isBarred: boolean): Promise<void> {
+  const file = disksFilePath(config);
+  if ((await hasBarrier(file)) === isBarred) return;
+  const lock = await lockFolder(`${file}.lock`);
+  try {
+    await replaceDisksFile(config, { text: disksFileText(config, await readDiskEntries(config)), isBarred });
+  } finally {
+    await lock.release();
+  }
+}
+
+async function hasBarrier(file: string): Promise<boolean> {
+  return (await unlessMissing(readFile(file)))?.indexOf(barrier) === 0;
+}
+
+async function replaceDisksFile(
+  config: Config,
+  { text, isBarred }: { readonly text: string; readonly isBarred: boolean },
+): Promise<void> {
+  const file = disksFilePath(config);
+  await writeSynced(`${file}.new`, isBarred ? barrier + text : text);
+  // It has no secret, and whoever may read the config needs it for every command.
+  await chmod(`${file}.new`, 0o644);
+  await rename(`${file}.new`, file);
+  await syncDirectory(config.base_path);
 }
 
 /** Waits for the other processes that share `base_path`. The system frees the lock of one that is killed. */

@@ -1,0 +1,32 @@
+import { WorkLoop } from '../../base/async/work_loop.ts';
+import type { DialectName } from '../../base/dialect/dialect.ts';
+import type { ProcessContext } from '../process/context.ts';
+import { barOlderReleases } from './save_entries.ts';
+
+const pollMs = 5000;
+
+/**
+ * Keeps releases before 0.17 from starting on this host unless the store's dialect is `aws`. The barrier in the metadata
+ * comes too late for one that starts while the database is away: it serves reads until its next check.
+ */
+export function keepReleaseBarrier(
+  { config, settings, logger, shutdown }: Pick<ProcessContext, 'config' | 'settings' | 'logger' | 'shutdown'>,
+  dialect: { readonly name: DialectName | undefined },
+): void {
+  // Each start makes the disks file anew, from copies in which 0.17.0 would refuse the barrier too.
+  if (config.disks.copy_state) return;
+  const loop = new WorkLoop({
+    name: 'the barrier for older releases',
+    turn: async () => {
+      if (dialect.name !== undefined) await barOlderReleases(config, dialect.name !== 'aws');
+      return pollMs;
+    },
+    failed: (error) => {
+      logger.warn({ err: error }, 'could not record whether releases before 0.17 may start here; will retry');
+      return 12 * pollMs;
+    },
+  });
+  shutdown.add('barrier for older releases', () => loop.close());
+  settings.onChange(() => loop.wake(), loop.signal);
+  loop.start();
+}
