@@ -51,7 +51,7 @@ interface Ready extends Pick<ProcessContext, 'config' | 'roles'> {
   readonly lines: readonly string[];
 }
 
-export interface ProcessOptions {
+export interface ProcessOptions extends Pick<ProcessContext, 'suggestions'> {
   /** Whether the operator has accepted a key that everybody knows. */
   readonly allowsExampleKeys?: boolean;
   /** Called when the roles have started, before the process says that it is ready. */
@@ -131,6 +131,7 @@ export async function runProcess(flags: Flags, options: ProcessOptions): Promise
         ownServers: ownServers(roles.dbs.map(({ host, raft_port: port }) => ({ host, port }))),
         rowChanges: new RowChanges(),
         sharedThread: new SharedThread({ admission }),
+        suggestions: options.suggestions,
         fatal: ending.resolve,
         onReload: (name, reload) => reloads.add(name, reload),
       };

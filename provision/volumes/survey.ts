@@ -28,8 +28,6 @@ export interface Disk {
   /** Its store and its place there, by the file or else by the mark of its shard node. */
   readonly member?: { readonly clusterId: string; readonly position: number } | undefined;
   readonly hasMinio: boolean;
-  /** Whether it has files of neither s3d nor MinIO. */
-  readonly hasOtherFiles: boolean;
   /** Its empty folders. Scripts for MinIO make buckets by `mkdir` before the start. */
   readonly bucketFolders: readonly string[];
 }
@@ -55,7 +53,7 @@ export async function surveyDisks(paths: readonly string[]): Promise<Disk[]> {
 
 async function surveyDisk(path: string): Promise<Disk> {
   const folder = join(path, ownFolder);
-  const blank = { path, realPath: path, folder, hasMinio: false, hasOtherFiles: false, bucketFolders: [] };
+  const blank = { path, realPath: path, folder, hasMinio: false, bucketFolders: [] };
   try {
     return await inTime(path, inspect({ ...blank, state: 'empty' }));
   } catch (error) {
@@ -74,8 +72,7 @@ async function inspect(blank: Disk): Promise<Disk> {
   const hasMinio = names.includes('.minio.sys');
   const others = hasMinio ? [] : names.filter((name) => !name.startsWith('.'));
   const bucketFolders = await emptyFolders(path, others.filter(isBucketName).slice(0, maxBucketFolders));
-  const hasOtherFiles = others.length > bucketFolders.length;
-  const found = { ...blank, realPath, hasMinio, hasOtherFiles, bucketFolders };
+  const found = { ...blank, realPath, hasMinio, bucketFolders };
   if (own.every((name) => beforeStoreFile.includes(name))) {
     await refuseOtherLayout(path);
     return found;

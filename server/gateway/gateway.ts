@@ -85,7 +85,11 @@ export async function startGateway(
     policies: idlePolicyLines(policySurvey),
     suggestions: async () =>
       (
-        await Promise.all([ofStore.suggestions?.() ?? [], ...features.suggestions.map((read) => read())])
+        await Promise.all([
+          context.suggestions?.() ?? [],
+          ofStore.suggestions?.() ?? [],
+          ...features.suggestions.map((read) => read()),
+        ])
       ).flat(),
     ...(knownKeyNotes(config).length > 0 && {
       notes: async () => [...knownKeyNotes(config), ...((await ofStore.notes?.()) ?? [])],

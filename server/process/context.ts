@@ -1,3 +1,4 @@
+import type { Suggestion } from '../../admin/cluster/api.ts';
 import type { ThreadContext } from './thread_context.ts';
 import type { SharedByThreads } from './threads/offers.ts';
 import type { Threads } from './threads/threads.ts';
@@ -11,6 +12,8 @@ export interface ProcessContext extends ThreadContext {
   readonly mainThread?: SharedByThreads;
   /** Set in a gateway thread: the encryption keys of the main thread. */
   readonly handedKeys?: Handed<Uint8Array>;
+  /** Reads the notes that the command which started the process adds to `health`. */
+  readonly suggestions?: (() => Promise<readonly Suggestion[]>) | undefined;
 }
 
 /** Returns the number of threads that divide the cache and the memory for transfers now. `settings` tell of a change. */

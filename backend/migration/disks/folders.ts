@@ -10,7 +10,7 @@ import { systemFolder, unlessLost } from './activity.ts';
 
 /** A bucket's folder moves here before it is emptied. It stays as a mark, which outlasts any restore of our metadata. */
 const freedFolder = join(systemFolder, 's3d-freed');
-const fileOfMinio = /^(?:xl\.meta(?:\.bkp)?|part\.\d+(?:\.meta)?)$/;
+export const fileOfMinio = /^(?:xl\.meta(?:\.bkp)?|part\.\d+(?:\.meta)?)$/;
 
 interface Walk {
   readonly signal: AbortSignal;

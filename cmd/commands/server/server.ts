@@ -1,4 +1,4 @@
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { visibleText } from '../../../base/text/visible_text.ts';
 import { watchBucketFolders } from '../../../provision/volumes/bucket_folders.ts';
 import { blamingExtraFile, runFiles } from '../../../provision/volumes/generated_config.ts';
@@ -10,6 +10,7 @@ import { processMark, runNames } from '../../../provision/volumes/running.ts';
 import { confineTempFolder, prepareStore, writeDisks } from '../../../provision/volumes/start.ts';
 import { minioFileName } from '../../../server/recovery_file/contents.ts';
 import { stateFiles } from '../../../provision/volumes/state_files.ts';
+import { pathsIn, unservedFiles } from '../../../provision/volumes/unserved_files.ts';
 import { shellQuote } from '../../../server/config/command_line.ts';
 import { parseFlags } from '../../../server/config/flags.ts';
 import { loadConfig } from '../../../server/config/load.ts';
@@ -93,13 +94,24 @@ async function run(
       `warning: the opened secrets are in ${folder.path}, which is on a disk; S3D_RUNTIME_DIR names a folder in memory`,
     );
   startLines({ settings, store }).forEach(say);
+  const { certificates, extraFile } = settings;
+  const named = [...certificates.folders, certificates.authorities ?? [], extraFile?.value ?? []].flat();
+  const suggestions = unservedFiles(
+    store.disks.filter(({ state }) => state !== 'failed').map(({ path }) => path),
+    {
+      besideMinio: store.besideMinio,
+      used: new Set([...pathsIn(config), ...named.map((path) => resolve(path))]),
+    },
+  );
+  for (const { problem, remedy } of await suggestions()) print(`warning: ${problem}; ${remedy}`);
   return serve(flags, print, {
+    suggestions,
     isConfigFound: true,
     manager,
     allowsExampleKeys: settings.passwords.isWellKnown,
     onStarted: async (context) => {
       if (store.count > 1) await store.lock.release();
-      new Keeper(context, { store, run: folder, files, certificates: settings.certificates }).start();
+      new Keeper(context, { store, run: folder, files, certificates }).start();
       await watchBucketFolders(context, store);
       if (isNamedMinio(env)) announceAsMinio(context, store).forEach(say);
     },
@@ -115,12 +127,6 @@ function startLines({ settings, store }: Start): string[] {
       store.count === disks.length &&
       `made a new store in ${disks.map(({ folder }) => folder).join(', ')}`,
     ...store.lines,
-    ...disks.map(
-      ({ path, hasOtherFiles }) =>
-        isFounding &&
-        hasOtherFiles &&
-        `warning: the files that ${path} has already are left alone, and are not served`,
-    ),
     ...disks.map(
       ({ path, state }) =>
         !isFounding &&
