@@ -31,6 +31,7 @@ function open() {
     randomBytes,
     logger: quietLogger,
     onLoss: vi.fn(),
+    onBacklog: vi.fn(),
   };
   const rowsOf = eventObserver({ ...ports, region: '', hasDestination: () => Promise.resolve(true) });
   const report = eventReporter({ ...ports, rowsOf });
@@ -41,17 +42,19 @@ function open() {
 }
 
 test('reads go on while the metadata takes no writes, and their events wait up to a limit', async () => {
-  const { state, report, onLoss } = open();
+  const { state, report, onLoss, onBacklog } = open();
   const outage = Promise.withResolvers<never>();
   const batch = vi.spyOn(state, 'batch').mockReturnValueOnce(outage.promise);
   for (let count = 0; count < 2003; count++) await report(read);
   expect([batch.mock.calls.length, onLoss.mock.calls.length]).toEqual([1, 3]);
+  expect(onBacklog.mock.calls).toEqual([[true]]);
   await report(tag);
   outage.reject(new Error('no leader'));
   await expect
     .poll(() => batch.mock.calls.flatMap(([one]) => one.operations).length, { timeout: 20_000 })
     .toBe(2001);
   expect(onLoss).toHaveBeenCalledTimes(4);
+  await expect.poll(() => onBacklog.mock.lastCall).toEqual([false]);
 });
 
 test('in a full queue, reads displace no change', async () => {

@@ -11,13 +11,15 @@ interface ReporterOptions {
   readonly state: Pick<GlobalState, 'batch'>;
   readonly rowsOf: (event: ReportedEvent) => Promise<ChangeRows>;
   readonly onLoss: (error: unknown) => void;
+  /** Tells whether events of reads that are already answered may wait in memory. */
+  readonly onBacklog: (isWaiting: boolean) => void;
 }
 
 /**
  * Returns a reporter that never rejects. Reads share one batch at a time, so that they can't crowd out writes. They wait
  * for it only briefly, and not at all while it is late.
  */
-export function eventReporter({ state, rowsOf, onLoss }: ReporterOptions): EventReporter {
+export function eventReporter({ state, rowsOf, onLoss, onBacklog }: ReporterOptions): EventReporter {
   const reads: { readonly event: ReportedEvent; readonly done: () => void }[] = [];
   let isLate = false;
   const write = async (events: readonly ReportedEvent[]): Promise<void> => {
@@ -31,6 +33,11 @@ export function eventReporter({ state, rowsOf, onLoss }: ReporterOptions): Event
       isLate = false;
       for (const { done } of reads.splice(0, events.length)) done();
     }
+    onBacklog(false);
+  };
+  const late = (): void => {
+    isLate = true;
+    onBacklog(true);
   };
   return async (event) => {
     if (!isReadEvent(event.event)) await write([event]).catch(onLoss);
@@ -39,7 +46,7 @@ export function eventReporter({ state, rowsOf, onLoss }: ReporterOptions): Event
     else {
       const written = new Promise<void>((done) => void reads.push({ event, done }));
       if (reads.length === 1) void writeReads();
-      if (!isLate) await withTimeout(written, { ms: readWaitMs, late: () => (isLate = true) });
+      if (!isLate) await withTimeout(written, { ms: readWaitMs, late });
     }
   };
 }

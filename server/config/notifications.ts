@@ -87,7 +87,14 @@ export const auditWebhookSchema = z.strictObject({
   ...webhook,
   url: webhook.url.describe('Where entries are posted'),
   batch_size: z.int().min(1).default(1).describe('Most entries in one request, each on a line'),
-  queue_size: z.int().min(1).default(100_000).describe('Most entries that wait in memory, within 32 MiB'),
+  queue_size: z
+    .int()
+    .min(1)
+    .default(100_000)
+    .describe('Most entries that wait, within 32 MiB of memory or 1 GiB in `queue_dir`'),
+  queue_dir: text
+    .optional()
+    .describe('Folder in which waiting entries outlast a restart. Default: they wait in memory'),
 });
 
 const anyDestination = z.discriminatedUnion('type', [

@@ -1,4 +1,7 @@
-import { expect, test } from 'vitest';
+import { mkdtemp, readdir, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
 import { queuedEvents, queueKey } from '../../backend/notifications/queue_rows.ts';
 import { MemoryState } from '../../backend/testing/memory_state.ts';
 import { quietLogger } from '../../base/testing/quiet_logger.ts';
@@ -22,21 +25,36 @@ test('health warns of a destination for which events have waited five minutes', 
   ]);
 });
 
-test('health warns for an hour after any thread could not queue an event', async () => {
+test('health warns for an hour after any thread could not queue an event, also after a restart', async () => {
   let nowMs = Date.now();
   const shared = { eventLossMinute: new Int32Array(1) };
-  const config = { notifications: [], events: {}, proxy: { s3_url: '' } };
+  const folder = await mkdtemp(join(tmpdir(), 's3d-events-'));
+  onTestFinished(() => rm(folder, { recursive: true }));
+  const config = { base_path: folder, disks: {}, notifications: [], events: {}, proxy: { s3_url: '' } };
   const settings = { current: config, fromFile: config, onChange: () => undefined };
   const open = (place: object) =>
     events.worker!(
       { clock: () => nowMs } as never,
-      { context: { settings, identity: {}, logger: quietLogger, ...place } } as never,
+      {
+        context: { config, clock: () => nowMs, settings, identity: {}, logger: quietLogger, ...place },
+      } as never,
     );
   const health = events.ownHealth!({ worker: open({ threads: shared }) } as never);
   expect(health.warnings()).toEqual([]);
   const bucket = { settings: new Map([['notification', 'damaged']]) };
   await open({ mainThread: shared }).reportEvent!({ event: 'ObjectAccessed:Get', bucket } as never);
   expect(health.warnings()).toEqual([expect.stringContaining('were dropped')]);
-  nowMs += 61 * 60_000;
+  await expect.poll(() => readdir(folder)).toHaveLength(1);
+  const afterRestart = async (): Promise<string[]> => {
+    const gateway = { worker: open({}) } as never;
+    await events.prepare!({} as never, gateway);
+    return events.ownHealth!(gateway).warnings();
+  };
+  const lost = [expect.stringContaining('may have been lost')];
+  expect(await afterRestart()).toEqual(lost);
+  nowMs += 62 * 60_000;
+  expect(await afterRestart()).toEqual([]);
+  await open({}).mark.set(true);
+  expect([await afterRestart(), await afterRestart()]).toEqual([lost, lost]);
   expect(health.warnings()).toEqual([]);
 });

@@ -15,6 +15,7 @@ import type { Settings } from '../config/settings.ts';
 import { decodeValues, valuesRow } from '../config/stored_values.ts';
 import { UsageError } from '../errors.ts';
 import { sharedReading } from '../metrics/reading.ts';
+import { BacklogMark } from './backlog_mark.ts';
 import { openDestination } from './event_destinations.ts';
 import { healthReading, type Feature } from './feature.ts';
 import { FollowingDelivery } from './following_delivery.ts';
@@ -26,7 +27,7 @@ const lateMs = 5 * 60_000;
 const lossWarningMinutes = 60;
 
 /** Records the events of buckets, and delivers them to their destinations. */
-export const events: Feature<FollowingDelivery & { hasLostEvents(): boolean }> = {
+export const events: Feature<FollowingDelivery & { hasLostEvents(): boolean; readonly mark: BacklogMark }> = {
   check: ({ config }) => {
     const missing = config.notifications.some(({ type }) => type === 'nats') ? missingNatsPackages() : [];
     if (missing.length > 0) {
@@ -44,13 +45,16 @@ export const events: Feature<FollowingDelivery & { hasLostEvents(): boolean }> =
       const last = Atomics.load(lossMinute, 0);
       return last > 0 && minute() - last <= lossWarningMinutes;
     };
+    const mark = new BacklogMark('events', { context, holder });
     const reportEvent = eventReporter({
       state: engine.state,
       rowsOf: observerOf(engine, context),
+      onBacklog: (isWaiting) => void mark.set(isWaiting),
       onLoss: (error) => {
         const now = minute();
-        if (Atomics.exchange(lossMinute, 0, now) !== now)
-          logger.warn({ err: error }, 'events were dropped: they could not be queued');
+        if (Atomics.exchange(lossMinute, 0, now) === now) return;
+        logger.warn({ err: error }, 'events were dropped: they could not be queued');
+        mark.noteLoss();
       },
     });
     // The metrics exist only once there is a destination.
@@ -67,15 +71,24 @@ export const events: Feature<FollowingDelivery & { hasLostEvents(): boolean }> =
     return Object.assign(new FollowingDelivery({ settings, jobs, logger, open }), {
       reportEvent,
       hasLostEvents,
+      mark,
     });
   },
   ownHealth: ({ worker }) => ({
     obstacles: () => [],
-    warnings: () =>
-      worker.hasLostEvents()
+    warnings: () => [
+      ...(worker.hasLostEvents()
         ? ['events of reads, tags or locks were dropped in the last hour; the log says why']
-        : [],
+        : []),
+      ...(worker.mark.hasEarlierLoss
+        ? ['events of reads, tags or locks may have been lost before a restart in the last hour']
+        : []),
+    ],
   }),
+  prepare: async (_, { worker }) => {
+    await worker.mark.recover();
+    return [];
+  },
   warnings: ({ context: { settings }, engine }) => {
     const names = (): string[] => settings.current.notifications.map(({ name }) => name);
     const read = sharedReading(() => oldestEventMs(engine.state, names()), healthReading);

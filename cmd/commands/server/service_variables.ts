@@ -1,4 +1,5 @@
 /** Makes the tables for sign-in and audits from MinIO's variables. No message shows a value. */
+import { resolve } from 'node:path';
 import { isTable } from '../../../base/text/declaration_problems.ts';
 import { accountId, mergeTables, type Tables } from '../../../provision/plan/config_tables.ts';
 import { ldapSchema, oidcSchema } from '../../../server/config/identity.ts';
@@ -143,18 +144,15 @@ function ldapTable(target: Target, { notices, authorities }: ServiceReading): Ta
   return checked(table, { schema: ldapSchema, target });
 }
 
-function auditTable(target: Target, { notices, authorities }: ServiceReading): Tables {
+function auditTable(target: Target, { authorities }: ServiceReading): Tables {
   const { name, read } = target;
-  if (read('QUEUE_DIR') !== undefined)
-    notices.push(
-      `${target.variable('QUEUE_DIR')} has no effect: entries wait in memory, so a crash or a stop loses those that are not sent, and those that MinIO has left in the folder are never sent`,
-    );
-  const [batch, queue] = [read('BATCH_SIZE'), read('QUEUE_SIZE')];
+  const [batch, queue, folder] = [read('BATCH_SIZE'), read('QUEUE_SIZE'), read('QUEUE_DIR')];
   const table = {
     name,
     ...webhookKeys(read, { authorization: read('AUTH_TOKEN'), authorities }),
     batch_size: batch && Number(batch),
     queue_size: queue && Number(queue),
+    queue_dir: folder && resolve(folder),
   };
   return checked(table, { schema: auditWebhookSchema, target });
 }

@@ -235,15 +235,15 @@ test("the variable can shorten the console's sessions", () => {
   );
 });
 
-test("the start says that audit entries wait in memory, also if MinIO's stored config names their folder", () => {
+test("audit entries wait in QUEUE_DIR, also if MinIO's stored config names it", () => {
   const audit = {
     MINIO_AUDIT_WEBHOOK_ENABLE: 'on',
     MINIO_AUDIT_WEBHOOK_ENDPOINT: 'http://audit.test',
     MINIO_AUDIT_WEBHOOK_QUEUE_DIR: '/queue',
   };
-  for (const { notices } of [
+  for (const settings of [
     read(audit),
     readSettings({ args: ['/data'], env: {}, text: () => undefined }, audit),
   ])
-    expect(notices).toEqual([expect.stringMatching(/QUEUE_DIR.*in memory/)]);
+    expect(settings).toMatchObject({ notices: [], extra: { audit_webhooks: [{ queue_dir: '/queue' }] } });
 });

@@ -32,6 +32,7 @@ export async function otherFilesOn(disk: string, config: Config): Promise<OtherF
     config.metadata.password_file,
     config.backup?.path,
     config.archive.target,
+    ...config.audit_webhooks.map((one) => one.queue_dir),
   ];
   const paths = [
     resolve(config.file),

@@ -26,7 +26,7 @@ const publicKeys: ReadonlySet<string> = new Set(
     'oidc.scopes oidc.audiences oidc.name_claim oidc.policy_claim oidc.groups_claim oidc.context_claims oidc.ca_file',
     'oidc.token_file oidc.jwks_file oidc.rules.claim oidc.rules.value oidc.rules.policies oidc.rules.groups',
     'oidc.role_policies oidc.redirect_uri audit_webhooks.name audit_webhooks.ca_file',
-    'audit_webhooks.client_cert_file audit_webhooks.client_key_file',
+    'audit_webhooks.client_cert_file audit_webhooks.client_key_file audit_webhooks.queue_dir',
     'ldap.label ldap.account_id ldap.ca_file ldap.bind_dn ldap.bind_password_file ldap.bind_password_env ldap.user_base',
     'ldap.user_filter ldap.name_attribute ldap.group_base ldap.group_filter ldap.rules.dn ldap.rules.policies ldap.rules.groups',
   ].flatMap((keys) => keys.split(' ')),
