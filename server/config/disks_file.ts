@@ -29,6 +29,9 @@ const fileSchema = z.strictObject({ version: z.literal(1), entries: z.array(entr
 /** Place of a shard node or replica. If the config lists its ID, only the path and the state count. */
 export type DiskEntry = Readonly<z.infer<typeof entrySchema>>;
 
+/** A byte-order mark. Releases before 0.17 refuse a disks file that begins with it, before they open a port. */
+export const releaseBarrier = '\uFEFF';
+
 export function disksFilePath(config: Pick<Config, 'base_path'>): string {
   return join(config.base_path, 'disks.json');
 }
@@ -47,7 +50,7 @@ export async function readDiskEntries(config: Pick<Config, 'base_path'>): Promis
 export function parseDiskEntries(file: string, text: string): DiskEntry[] {
   try {
     return fileSchema
-      .parse(JSON.parse(text))
+      .parse(JSON.parse(text.startsWith(releaseBarrier) ? text.slice(1) : text))
       .entries.map((entry) => ({ ...entry, path: resolve(dirname(file), entry.path) }));
   } catch (error) {
     const reason = error instanceof z.ZodError ? z.prettifyError(error).replaceAll('\n', '') : String(error);

@@ -13,8 +13,8 @@ export function keepReleaseBarrier(
   { config, settings, logger, shutdown }: Pick<ProcessContext, 'config' | 'settings' | 'logger' | 'shutdown'>,
   dialect: { readonly name: DialectName | undefined },
 ): void {
-  // Each start makes the disks file anew, from copies in which 0.17.0 would refuse the barrier too.
-  if (config.disks.copy_state) return;
+  // In the copies of `s3d server`, the barrier also stops 0.17.0. A single machine has its database at hand, and is spared that.
+  if (config.disks.copy_state && new Set(config.nodes.map(({ host }) => host)).size === 1) return;
   const loop = new WorkLoop({
     name: 'the barrier for older releases',
     turn: async () => {

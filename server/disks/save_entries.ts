@@ -11,6 +11,7 @@ import {
   disksFilePath,
   disksFileText,
   readDiskEntries,
+  releaseBarrier,
   withDiskEntries,
   type DiskEntry,
 } from '../config/disks_file.ts';
@@ -18,8 +19,6 @@ import { saveStateCopy } from './state_copies.ts';
 
 const lockTries = 200;
 const lockPauseMs = 50;
-/** A byte-order mark. Releases before 0.17 refuse a disks file that begins with it, before they open a port. 0.17.0 skips it. */
-const barrier = '\uFEFF';
 
 /**
  * Writes entries to the disks file, each in the place of the one with its role and ID.
@@ -32,9 +31,7 @@ export async function saveDiskEntries(config: Config, entries: readonly DiskEntr
     const all = [...(await readDiskEntries(config)), ...entries];
     const merged = [...new Map(all.map((entry) => [`${entry.role}/${entry.id}`, entry])).values()];
     checkConsistency(withDiskEntries(config, merged));
-    const text = disksFileText(config, merged);
-    await saveStateCopy(config, { name: 'disks.json', text });
-    await replaceDisksFile(config, { text, isBarred: await hasBarrier(file) });
+    await replaceDisksFile(config, { entries: merged, isBarred: await hasBarrier(file) });
   } finally {
     await lock.release();
   }
@@ -46,22 +43,24 @@ export async function barOlderReleases(config: Config, isBarred: boolean): Promi
   if ((await hasBarrier(file)) === isBarred) return;
   const lock = await lockFolder(`${file}.lock`);
   try {
-    await replaceDisksFile(config, { text: disksFileText(config, await readDiskEntries(config)), isBarred });
+    await replaceDisksFile(config, { entries: await readDiskEntries(config), isBarred });
   } finally {
     await lock.release();
   }
 }
 
 async function hasBarrier(file: string): Promise<boolean> {
-  return (await unlessMissing(readFile(file)))?.indexOf(barrier) === 0;
+  return (await unlessMissing(readFile(file)))?.indexOf(releaseBarrier) === 0;
 }
 
 async function replaceDisksFile(
   config: Config,
-  { text, isBarred }: { readonly text: string; readonly isBarred: boolean },
+  { entries, isBarred }: { readonly entries: readonly DiskEntry[]; readonly isBarred: boolean },
 ): Promise<void> {
   const file = disksFilePath(config);
-  await writeSynced(`${file}.new`, isBarred ? barrier + text : text);
+  const text = (isBarred ? releaseBarrier : '') + disksFileText(config, entries);
+  await saveStateCopy(config, { name: 'disks.json', text });
+  await writeSynced(`${file}.new`, text);
   // It has no secret, and whoever may read the config needs it for every command.
   await chmod(`${file}.new`, 0o644);
   await rename(`${file}.new`, file);

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { CreateBucketCommand, GetObjectCommand, PutObjectCommand, S3Client } from '@aws-sdk/client-s3';
 import aws4 from 'aws4';
 import { beforeAll, expect, test } from 'vitest';
+import { readStateCopy, type StateCopy } from '../../server/disks/state_copies.ts';
 import { attemptsUnderFaults } from '../harness/aws_sdk.ts';
 import { ServerHosts } from '../harness/server_hosts.ts';
 
@@ -60,6 +61,14 @@ async function healthy(host: number): Promise<void> {
       timeout: 90_000,
     })
     .toContain('ok: nothing is wrong');
+}
+
+/** Changes the dialect, and waits until a host's disks file begins with the given character. */
+async function setDialect(name: string, first: string): Promise<void> {
+  expect(await hosts.run(3, ['admin', 'dialect', 'set', name, '-yes'])).toMatchObject({ code: 0 });
+  const folder = join(hosts.disksOf(4), 'data1/.s3d.sys');
+  const copy = () => readStateCopy(folder, 'disks.json') as Promise<StateCopy | undefined>;
+  await expect.poll(async () => (await copy())?.text[0], { timeout: 30_000 }).toBe(first);
 }
 
 test("MinIO's disks are refused before anything is written", async () => {
@@ -180,6 +189,11 @@ test('an empty first host founds nothing while the others are down, and they sta
   await expectObjects(1);
 });
 
+test("the dialect minio marks the disks, so that releases without dialects don't start", async () => {
+  await healthy(1);
+  await setDialect('minio', '\uFEFF');
+});
+
 test('after the loss of two of the three databases, the other hosts recover the cluster', async () => {
   await healthy(1);
   for (const host of all) await hosts.kill(host, 'SIGTERM');
@@ -192,4 +206,8 @@ test('after the loss of two of the three databases, the other hosts recover the 
   for (const host of all) hosts.start(host);
   await printed(all, 's3d ready');
   await expectObjects(1);
+});
+
+test('the dialect aws removes the mark, also after a restart', async () => {
+  await setDialect('aws', '{');
 });
