@@ -98,7 +98,27 @@ describe("MinIO's health checks", () => {
     const { s3, database } = await withDatabase(false);
     database.headBucket = headBucket;
     expect(await all(s3)).toEqual([200, 503, 503, 503]);
-    // A client with a key may mean an object, so it never gets an empty 200 on a guess.
-    expect((await s3.send({ target: '/minio/health/live' })).status).not.toBe(200);
   });
+});
+
+it.each([
+  ['health/live', 200],
+  ['admin/v3/info', 501],
+  ['v2/metrics/node', 501],
+])('a signed request for %s may mean an object, and is never answered on a guess', async (path, status) => {
+  const { s3, database } = await withDatabase(true);
+  const target = `/minio/${path}`;
+  const [asked, lookup] = [Promise.withResolvers<undefined>(), Promise.withResolvers<never>()];
+  database.headBucket = () => {
+    asked.resolve(undefined);
+    return lookup.promise;
+  };
+  const answer = s3.send({ target });
+  await asked.promise;
+  // The database is so slow that a later probe stops waiting for it.
+  expect(await probe(s3, 'live')).toBe(200);
+  lookup.reject(new BackendError('NoSuchBucket', 'missing'));
+  expect((await answer).status).toBe(status);
+  database.headBucket = failing;
+  expect((await s3.send({ target })).status).toBe(503);
 });

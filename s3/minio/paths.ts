@@ -25,7 +25,7 @@ interface MinioOptions {
 
 /** MinIO reserves this name for its own paths. Here a bucket may have it. */
 const bucket = 'minio';
-/** Time for which a request waits to learn whether that bucket exists. Kubernetes gives a probe one second. */
+/** Time for which an unsigned request waits to learn whether that bucket exists. Kubernetes gives a probe one second. */
 const lookupMs = 500;
 
 const checks: ReadonlyMap<string, HealthCheck | 'live'> = new Map([
@@ -139,30 +139,34 @@ function hasEmptyRegion({ headers }: Exchange): boolean {
 }
 
 /**
- * Returns a function that tells whether a request is for an object of a bucket named `minio`. While the database doesn't
- * answer, a signed request counts as one. For others the last answer counts, so that a liveness probe doesn't fail.
+ * Returns a function that tells whether a request is for an object of a bucket named `minio`. A signed request waits for the
+ * database, and fails with it. For others the last answer then counts, so that a liveness probe doesn't fail.
  */
 function bucketLookup(backend: MinioOptions['backend']): (exchange: Exchange) => Promise<boolean> {
   let existed = false;
-  const look = async (signal: AbortSignal): Promise<boolean | undefined> => {
+  const look = async (signal: AbortSignal): Promise<boolean> => {
     try {
       await backend.headBucket({ bucket, signal, authorize: () => undefined });
       return (existed = true);
     } catch (error) {
       if (error instanceof BackendError && error.code === 'NoSuchBucket') return (existed = false);
-      // The readiness checks report a database that fails.
-      if (error instanceof BackendError || signal.aborted) return undefined;
       throw error;
     }
   };
-  return async ({ headers, query }) => {
-    const lookup = new AbortController();
-    const exists = await withTimeout(look(lookup.signal), { ms: lookupMs, late: () => undefined });
-    lookup.abort();
+  return async ({ headers, query, signal }) => {
     const isSigned =
       headers.has('authorization') ||
       query?.has('X-Amz-Signature') === true ||
       query?.has('Signature') === true;
-    return exists ?? (existed || isSigned);
+    if (isSigned) return look(signal);
+    const lookup = new AbortController();
+    const looking = look(lookup.signal).catch((error: unknown) => {
+      // The readiness checks report a database that fails.
+      if (error instanceof BackendError || lookup.signal.aborted) return existed;
+      throw error;
+    });
+    const exists = await withTimeout(looking, { ms: lookupMs, late: () => existed });
+    lookup.abort();
+    return exists;
   };
 }
