@@ -84,6 +84,12 @@ export const requests = {
       minio:
         'They have `nosniff`, HSTS, metadata in plain UTF-8, no version ID `null`, and `NextMarker` in each truncated listing',
     },
+    forwardedLocation: {
+      request:
+        "The `Location` of a form or a completed upload, behind a proxy that isn't in `[proxy] trusted`",
+      aws: "It has the scheme of the proxy's connection",
+      minio: 'It also has `https` if `X-Forwarded-Proto`, `X-Forwarded-Scheme` or `Forwarded` says so',
+    },
     defaultCors: {
       request: 'A web page that `[minio] cors_origins` allows',
       aws: 'It can use existing buckets. With `*`, it must send no credentials',

@@ -8,5 +8,15 @@ export function objectLocation(call: Call): string {
   const hosted =
     domain !== undefined && domain !== '' && host.toLowerCase().startsWith(`${call.bucket}.${domain}`);
   const path = hosted ? '' : `/${call.bucket}`;
-  return `${call.scheme}://${host}${path}/${encodeForListing(call.key)}`;
+  return `${schemeOf(call)}://${host}${path}/${encodeForListing(call.key)}`;
+}
+
+/** Any client can forge these headers. That changes only a URL in its own answer, and never from HTTPS to HTTP. */
+function schemeOf({ services, headers, scheme }: Call): Call['scheme'] {
+  if (!services.dialect().forwardedLocation) return scheme;
+  const claimed =
+    headers.get('x-forwarded-proto') ??
+    headers.get('x-forwarded-scheme') ??
+    /\bproto="?(\w+)/i.exec(headers.get('forwarded') ?? '')?.[1];
+  return /^https\b/i.test(claimed ?? '') ? 'https' : scheme;
 }
