@@ -13,7 +13,7 @@ export interface MigrationSource {
   /** Returns what ends the migration in the batch that deletes its bucket. It refuses unless nothing is left to arrive. */
   readonly endWithBucket?: (bucket: BucketRow & Bucket, signal: AbortSignal | undefined) => Promise<Batch>;
   /** Returns undefined if no rules of the source wait, or if the migration has been finished since the bucket was read. */
-  readonly heldRules: (bucket: Bucket) => Promise<HeldRules | undefined>;
+  readonly heldRules?: (bucket: Bucket) => Promise<HeldRules | undefined>;
   /** Resolves when the key's rows are complete: every version that the source has is here, or was deleted here. */
   readonly admit: (
     bucket: BucketRow & Bucket,

@@ -7,7 +7,7 @@ import { updateBucketSettings } from './update_bucket_settings.ts';
 export async function headShownBucket(context: EngineContext, request: BucketRequest): Promise<Bucket> {
   const bucket = await headBucket(context, request);
   if (!showsHeldRules(context, bucket)) return bucket;
-  const held = await context.migration.source?.heldRules(bucket);
+  const held = await context.migration.source?.heldRules?.(bucket);
   // A finish between the two reads has moved the rules into the bucket.
   return held === undefined ? headBucket(context, request) : { ...bucket, settings: held.settings };
 }
@@ -19,7 +19,7 @@ export function updateShownSettings(
   return updateBucketSettings(context, {
     ...request,
     findHeld: async (bucket) =>
-      showsHeldRules(context, bucket) ? context.migration.source?.heldRules(bucket) : undefined,
+      showsHeldRules(context, bucket) ? context.migration.source?.heldRules?.(bucket) : undefined,
   });
 }
 
