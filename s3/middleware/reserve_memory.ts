@@ -1,7 +1,7 @@
 import type { ServerResponse } from 'node:http';
 import { clientNetwork } from '../../base/http/client_network.ts';
 import type { Call, Exchange } from '../exchange.ts';
-import { isSnowball } from '../minio/extensions.ts';
+import { isSnowball } from '../request/snowball.ts';
 import { needsMemory, type Release, type TransferMemory } from '../transfer_memory.ts';
 import { countedKey, isForm } from './in_flight_limit.ts';
 

@@ -1,14 +1,12 @@
 /** MinIO's own headers and parameters. In either dialect, one that asks for a change or a filter is obeyed or gets 501. */
-import { REPLICA_HEADER } from '../../backend/replication/protocol.ts';
 import { S3Error } from '../errors.ts';
 import type { Call } from '../exchange.ts';
 import type { Operation } from '../operation.ts';
+import { isSnowball, snowballHeader } from '../request/snowball.ts';
 import { veeamFile } from './veeam.ts';
 
 /** Returns whether a request may go on with this value. */
 type Rule = (call: Call, value: string) => boolean;
-
-const snowballHeader = 'x-amz-meta-snowball-auto-extract';
 
 const obeyed: Rule = () => true;
 /** The answer is right whether or not the server knows the name. */
@@ -92,16 +90,6 @@ function notHere(name: string, kind: 'Header' | 'Parameter'): S3Error {
       ? 'Only a store with the dialect minio unpacks archives.'
       : `s3d doesn't support MinIO's ${name} in this request.`;
   return new S3Error('NotImplemented', message, { [kind]: name });
-}
-
-/** Returns whether the request uploads an archive to unpack. A replica only carries the metadata of its original. */
-export function isSnowball({ operation, headers, isOwn }: Call): boolean {
-  return (
-    operation === 'PutObject' &&
-    headers.get(snowballHeader) === 'true' &&
-    !headers.has(REPLICA_HEADER) &&
-    isOwn !== true
-  );
 }
 
 /** Returns what answers the request in place of S3's operation, if anything does. */
