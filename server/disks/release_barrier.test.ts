@@ -9,7 +9,7 @@ import { loadConfig } from '../config/load.ts';
 import { Settings } from '../config/settings.ts';
 import { Shutdown } from '../process/shutdown.ts';
 import { keepReleaseBarrier } from './release_barrier.ts';
-import { saveDiskEntries } from './save_entries.ts';
+import { barrierSetter, saveDiskEntries } from './save_entries.ts';
 
 test('older releases refuse the disks file until the dialect is known to be aws, and no entry is lost', async () => {
   const basePath = await mkdtemp(join(tmpdir(), 's3d-barrier-'));
@@ -40,3 +40,18 @@ test('older releases refuse the disks file until the dialect is known to be aws,
   await run('aws');
   expect(await readAsOlder()).toEqual({ version: 1, entries: [added] });
 });
+
+test.each([true, false, undefined])(
+  'a disks file that is removed after a turn with %s is not made again without its entries',
+  async (isBarred) => {
+    const basePath = await mkdtemp(join(tmpdir(), 's3d-barrier-'));
+    onTestFinished(() => rm(basePath, { recursive: true }));
+    const config = await loadConfig('cluster.toml', { basePath });
+    const setBarrier = barrierSetter(config);
+    if (isBarred !== true) await saveDiskEntries(config, []);
+    await setBarrier(isBarred);
+    await rm(disksFilePath(config));
+    await expect(setBarrier(true)).rejects.toThrow('has been removed');
+    expect(await readdir(basePath)).not.toContain('disks.json');
+  },
+);

@@ -1,7 +1,7 @@
 import { WorkLoop } from '../../base/async/work_loop.ts';
 import type { DialectName } from '../../base/dialect/dialect.ts';
 import type { ProcessContext } from '../process/context.ts';
-import { barOlderReleases } from './save_entries.ts';
+import { barrierSetter } from './save_entries.ts';
 
 const pollMs = 5000;
 
@@ -15,10 +15,11 @@ export function keepReleaseBarrier(
 ): void {
   // In the copies of `s3d server`, the barrier also stops 0.17.0. A single machine has its database at hand, and is spared that.
   if (config.disks.copy_state && new Set(config.nodes.map(({ host }) => host)).size === 1) return;
+  const setBarrier = barrierSetter(config);
   const loop = new WorkLoop({
     name: 'the barrier for older releases',
     turn: async () => {
-      if (dialect.name !== undefined) await barOlderReleases(config, dialect.name !== 'aws');
+      await setBarrier(dialect.name === undefined ? undefined : dialect.name !== 'aws');
       return pollMs;
     },
     failed: (error) => {

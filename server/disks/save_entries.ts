@@ -31,26 +31,36 @@ export async function saveDiskEntries(config: Config, entries: readonly DiskEntr
     const all = [...(await readDiskEntries(config)), ...entries];
     const merged = [...new Map(all.map((entry) => [`${entry.role}/${entry.id}`, entry])).values()];
     checkConsistency(withDiskEntries(config, merged));
-    await replaceDisksFile(config, { entries: merged, isBarred: await hasBarrier(file) });
+    await replaceDisksFile(config, { entries: merged, isBarred: (await hasBarrier(file)) === true });
   } finally {
     await lock.release();
   }
 }
 
-/** Sets or lifts the barrier for releases before 0.17. The entries stay as they are. */
-export async function barOlderReleases(config: Config, isBarred: boolean): Promise<void> {
+/** Returns a function that sets or lifts the barrier for releases before 0.17, or for undefined only looks. No entry changes. */
+export function barrierSetter(config: Config): (isBarred: boolean | undefined) => Promise<void> {
   const file = disksFilePath(config);
-  if ((await hasBarrier(file)) === isBarred) return;
-  const lock = await lockFolder(`${file}.lock`);
-  try {
-    await replaceDisksFile(config, { entries: await readDiskEntries(config), isBarred });
-  } finally {
-    await lock.release();
-  }
+  let hasExisted = false;
+  return async (isBarred) => {
+    const found = await hasBarrier(file);
+    hasExisted ||= found !== undefined;
+    if (isBarred === undefined || isBarred === (found ?? false)) return;
+    // A file without entries would replace the copies on the disks, and `s3d recover` would not bring the right one back.
+    if (hasExisted && found === undefined) throw new Error(`${file} has been removed`);
+    const lock = await lockFolder(`${file}.lock`);
+    try {
+      await replaceDisksFile(config, { entries: await readDiskEntries(config), isBarred });
+      hasExisted = true;
+    } finally {
+      await lock.release();
+    }
+  };
 }
 
-async function hasBarrier(file: string): Promise<boolean> {
-  return (await unlessMissing(readFile(file)))?.indexOf(releaseBarrier) === 0;
+/** Returns undefined if the file is missing. */
+async function hasBarrier(file: string): Promise<boolean | undefined> {
+  const bytes = await unlessMissing(readFile(file));
+  return bytes === undefined ? undefined : bytes.indexOf(releaseBarrier) === 0;
 }
 
 async function replaceDisksFile(
