@@ -3,6 +3,7 @@ import { mkdtemp, readdir, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
+import { unlessMissing } from '../system_errors.ts';
 import { LevelStore } from './level_store.ts';
 
 const first = Uint8Array.of(0);
@@ -22,8 +23,10 @@ afterEach(async () => {
 });
 
 async function bytesOnDisk(): Promise<number> {
-  const files = await Promise.all((await readdir(directory)).map((name) => stat(join(directory, name))));
-  return files.reduce((sum, { size }) => sum + size, 0);
+  const names = await readdir(directory);
+  const files = await Promise.all(names.map((name) => unlessMissing(stat(join(directory, name)))));
+  // Level replaces files in the background, and the list may lack the new one.
+  return files.includes(undefined) ? bytesOnDisk() : files.reduce((sum, file) => sum + file!.size, 0);
 }
 
 it.each([
