@@ -77,7 +77,7 @@ async function firstFile(
     try {
       for await (const entry of await opendir(folder)) {
         if (++entries > maxEntries) {
-          // What is left of a move can have any number of entries.
+          // MinIO's leftover files can exceed the limit, and the migration reports them.
           if (!besideMinio) obstacle = `there is none among its first ${maxEntries} entries`;
           break;
         }
