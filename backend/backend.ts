@@ -3,6 +3,7 @@ import type {
   Bucket,
   UpdateBucketSettingsRequest,
   BucketRequest,
+  HeadBucketRequest,
   ListBucketsRequest,
   BucketPage,
   CreateBucketRequest,
@@ -67,7 +68,7 @@ export interface Backend {
 
   listBuckets(request: ListBucketsRequest): Promise<BucketPage>;
   createBucket(request: CreateBucketRequest): Promise<BucketInfo>;
-  headBucket(request: BucketRequest): Promise<Bucket>;
+  headBucket(request: HeadBucketRequest): Promise<Bucket>;
   updateBucketSettings(request: UpdateBucketSettingsRequest): Promise<void>;
   deleteBucket(request: BucketRequest): Promise<void>;
 

@@ -472,7 +472,7 @@ class ObjectEngine implements Engine {
   createBucket(request: api.CreateBucketRequest): Promise<api.BucketInfo> {
     return this.#run(createBucket, request);
   }
-  headBucket(request: api.BucketRequest): Promise<api.Bucket> {
+  headBucket(request: api.HeadBucketRequest): Promise<api.Bucket> {
     return this.#run(headShownBucket, request);
   }
   updateBucketSettings(request: api.UpdateBucketSettingsRequest): Promise<void> {

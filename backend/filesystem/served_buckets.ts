@@ -69,7 +69,7 @@ export class ServedBuckets implements Engine {
   createBucket(request: api.CreateBucketRequest): Promise<api.BucketInfo> {
     return this.#engine.createBucket(request);
   }
-  headBucket(request: api.BucketRequest): Promise<api.Bucket> {
+  headBucket(request: api.HeadBucketRequest): Promise<api.Bucket> {
     return this.#engine.headBucket(request);
   }
   updateBucketSettings(request: api.UpdateBucketSettingsRequest): Promise<void> {

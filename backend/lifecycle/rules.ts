@@ -27,6 +27,10 @@ export function areMinioRules(rules: readonly LifecycleRule[]): boolean {
 export const idleRuleNote =
   'may have had no effect in MinIO, but here its DelMarkerExpiration removes all versions of deleted objects';
 
+/** A migration's note at a paired site. `migrate finish` finds it by these words. */
+export const pairedRulesNote =
+  'lifecycle: the paired site gets the rules at the finish, so deleting them there before has no effect';
+
 export function onlyAborts(rule: LifecycleRule): boolean {
   return (
     (rule.expiration ??

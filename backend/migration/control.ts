@@ -13,7 +13,7 @@ import { bucketUnchanged, findBucket, type ReadRow } from '../engine/read_bucket
 import { bucketKey, currentKey, orderedPrefix } from '../engine/rows/row_keys.ts';
 import { encodeBucket, type BucketRow } from '../engine/rows/bucket_row.ts';
 import type { GlobalState } from '../state/global_state.ts';
-import { decodeLifecycle } from '../lifecycle/rules.ts';
+import { decodeLifecycle, pairedRulesNote } from '../lifecycle/rules.ts';
 import { unchanged } from '../state/state_rows.ts';
 import { comparePage, type ComparedPage } from './cross_check.ts';
 import { disksRemote } from '../remotes/remote.ts';
@@ -248,9 +248,7 @@ export class MigrationControl {
       if (missing !== undefined)
         refuseState(
           `Bucket ${name} has lifecycle rules of its own, which lack some of the source's. ` +
-            (this.#context.dialect().rulesOfMovingBucket
-              ? `Add those, beginning with ${missing}. `
-              : 'Delete them, and add them again after the finish. ') +
+            `Add those, beginning with ${missing}. ` +
             `Or drop the source's with 's3d admin migrate finish -bucket ${name} -lifecycle drop'.`,
         );
       return {
@@ -279,12 +277,15 @@ export class MigrationControl {
     const dialect = this.#context.dialect();
     const state = stateOf(row);
     const showsHeld = dialect.rulesOfMovingBucket && row.lifecycle !== undefined;
+    // The other site has no rules, so a deletion there changes nothing that it could send.
+    const mayMissDeletion =
+      row.lifecycle !== undefined && settingPlaces.has('site') && !settingPlaces.has('lifecycle');
     return {
       ...row,
       ...progressOf(row),
       error: row.error,
       lifecycle: row.lifecycle,
-      notes: notesInForce(row.notes, dialect),
+      notes: [...notesInForce(row.notes, dialect), ...(mayMissDeletion ? [pairedRulesNote] : [])],
       showsIdleRules: state !== 'finished' && (showsHeld || settingPlaces.has('lifecycle')),
       owner,
       state,

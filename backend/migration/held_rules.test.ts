@@ -96,3 +96,43 @@ test('a read that the finish overtakes still shows the rules', async () => {
   vi.spyOn(worker.migrationSource, 'heldRules').mockImplementationOnce(() => finish().then(() => undefined));
   expect((await here.headBucket(inBucket)).settings.get('lifecycle')).toBe(rulesOf('theirs', 7));
 });
+
+test.each([false, true])(
+  'the finish does not undo a deletion in the dialect aws (after a PUT: %s)',
+  async (puts) => {
+    const { chosen, send, ids, finish } = await open();
+    chosen.dialect = dialects.aws;
+    if (puts) await send('PUT', onlyDue);
+    await send('DELETE');
+    await finish();
+    expect(await ids()).toBe('NoSuchLifecycle');
+  },
+);
+
+test('the finish does not undo a replacement in the dialect aws', async () => {
+  const { chosen, send, ids, finish } = await open();
+  chosen.dialect = dialects.aws;
+  await send('PUT', onlyDue);
+  await expect(finish()).rejects.toThrow('"days":7');
+  await finish(false);
+  expect(await ids()).toBe('due');
+});
+
+test('the finish does not undo a deletion that arrives as from a paired site', async () => {
+  const { context, ids, finish } = await open();
+  for (const lifecycle of [rulesOf('ours', 9), undefined])
+    await updateBucketSettings(context, { ...inBucket, change: () => ({ lifecycle }) });
+  await finish();
+  expect(await ids()).toBe('NoSuchLifecycle');
+});
+
+test('a deletion that the finish overtakes removes the started rules', async () => {
+  const { chosen, worker, send, ids, finish } = await open();
+  chosen.dialect = dialects.aws;
+  vi.spyOn(worker.migrationSource, 'heldRules').mockImplementationOnce(() => finish().then(() => undefined));
+  await send('DELETE');
+  expect([(await worker.control.status(bucket))?.state, await ids()]).toEqual([
+    'finished',
+    'NoSuchLifecycle',
+  ]);
+});

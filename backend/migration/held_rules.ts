@@ -18,3 +18,7 @@ export async function readHeldRules(state: GlobalState, bucket: Bucket): Promise
     replace: (lifecycle) => place.put({ ...found.row, lifecycle }),
   };
 }
+
+export function idleRulesWarning(buckets: string): string {
+  return `the lifecycle rules of ${buckets} delete nothing until 's3d admin migrate finish'`;
+}

@@ -175,3 +175,8 @@ export interface CreateBucketRequest {
   /** Whether the owner's existing bucket is an error in us-east-1 too. Default: false. */
   readonly mustBeNew?: boolean;
 }
+
+export interface HeadBucketRequest extends BucketRequest {
+  /** Whether to show lifecycle rules that wait for the finish of a migration. Default: as the dialect says. */
+  readonly withHeldRules?: boolean;
+}

@@ -47,7 +47,7 @@ export const retention = {
     },
     rulesOfMovingBucket: {
       request: "The source's lifecycle rules before `s3d admin migrate finish`",
-      aws: "Clients don't see them",
+      aws: "Clients don't see them, but can delete them",
       minio: 'Clients read, change and delete them',
     },
     blindForcedDeletions: {

@@ -152,7 +152,8 @@ class BucketPlan {
     await this.#checking(place, async () => {
       const put = setting.put(declared, place);
       const found = await this.#rehearsal.find(bucket);
-      const before = found?.settings.get(setting.stored);
+      const prunesRules = setting.stored === 'lifecycle' && put === undefined && this.#options.prune;
+      const before = (prunesRules ? await this.#withHeldRules(found) : found)?.settings.get(setting.stored);
       if (put === undefined && before === undefined) return;
       if (found !== undefined && isPaired(found) && ['replication', 'versioning'].includes(setting.stored)) {
         if (put === undefined) return;
@@ -188,6 +189,12 @@ class BucketPlan {
       const action = before === undefined ? 'create' : after === undefined ? 'delete' : 'change';
       if (fields.length > 0) this.steps.push({ change: { action, place, fields }, request });
     });
+  }
+
+  /** Adds the lifecycle rules that the finish of a migration would start, which the dialect may hide. */
+  async #withHeldRules(found: Bucket | undefined): Promise<Bucket | undefined> {
+    if (found?.settings.has('migration') !== true) return found;
+    return this.#store.headBucket({ bucket: found.name, authorize: () => undefined, withHeldRules: true });
   }
 
   async #leftover(bucket: string, logTargets: ReadonlySet<string | undefined>): Promise<void> {

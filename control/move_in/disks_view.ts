@@ -12,6 +12,7 @@ import type { DirectoryView } from '../../iam/store/directory.ts';
 import type { MinioDisksView } from './shapes.ts';
 import type { MigrationPorts } from './ports.ts';
 import { decodeBucket } from '../../backend/engine/rows/bucket_row.ts';
+import { idleRulesWarning } from '../../backend/migration/held_rules.ts';
 import { bucketKey } from '../../backend/engine/rows/row_keys.ts';
 
 interface ViewPorts extends Pick<MigrationPorts, 'control'> {
@@ -69,7 +70,7 @@ export async function viewDisks(ports: ViewPorts): Promise<MinioDisksView | unde
     ),
     ...some(
       open.filter(({ lifecycle, showsIdleRules }) => lifecycle !== undefined || showsIdleRules),
-      (count) => `the lifecycle rules of ${count} from MinIO delete nothing until 's3d admin migrate finish'`,
+      (count) => idleRulesWarning(`${count} from MinIO`),
     ),
     ...some(
       await withLostEvents(state, moves),

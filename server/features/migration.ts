@@ -4,6 +4,7 @@ import { migrationRoutes } from '../../admin/migration/routes.ts';
 import { sseFor } from '../../backend/engine/content/protection.ts';
 import { migrationUses } from '../../backend/migration/control.ts';
 import { lastUseMs } from '../../backend/migration/disks/activity.ts';
+import { idleRulesWarning } from '../../backend/migration/held_rules.ts';
 import { recordChange } from '../../backend/migration/tombstones.ts';
 import { MigrationWorker } from '../../backend/migration/worker.ts';
 import { disksRemote } from '../../backend/remotes/remote.ts';
@@ -30,9 +31,7 @@ export const migration: Feature<MigrationWorker> = {
       const idle = statuses.filter(({ remote, showsIdleRules }) => showsIdleRules && remote !== disksRemote);
       const others = [...(disks?.warnings ?? [])];
       if (idle.length > 0 && engine.dialect().rulesOfMovingBucket)
-        others.push(
-          `the lifecycle rules of ${counted(idle.length, 'bucket')} delete nothing until 's3d admin migrate finish'`,
-        );
+        others.push(idleRulesWarning(counted(idle.length, 'bucket')));
       const stuck = statuses.filter(({ error, isPaused }) => error !== undefined && !isPaused);
       if (stuck.length === 0) return others;
       return [

@@ -1,4 +1,4 @@
-import type { Bucket, BucketSetting, UpdateBucketSettingsRequest } from '../../backend.ts';
+import type { BucketSetting, UpdateBucketSettingsRequest } from '../../backend.ts';
 import { RemoteError } from '../../remotes/remote.ts';
 import { isPaired, type ReplicationConfiguration } from '../../replication_configuration.ts';
 import { changeSettings } from '../bucket_settings.ts';
@@ -16,8 +16,8 @@ import { checkTransitions, resolveAliases } from './check_transitions.ts';
 const brokerArn = /:(?:kafka|amqp|mqtt|redis|postgresql)"/;
 
 interface Request extends UpdateBucketSettingsRequest {
-  /** Returns held rules that the caller sees, and changes, as the setting `lifecycle`. */
-  readonly findHeld?: (bucket: Bucket) => Promise<HeldRules | undefined>;
+  /** Whether the caller sees, and edits, a migration's held rules as the setting `lifecycle`. */
+  readonly withHeldRules?: boolean;
 }
 
 /**
@@ -28,8 +28,10 @@ interface Request extends UpdateBucketSettingsRequest {
 export async function updateBucketSettings(context: EngineContext, request: Request): Promise<void> {
   await commit(context, async () => {
     const bucket = await readBucket(context, request);
-    const held = await request.findHeld?.(bucket.row);
-    const shown = held === undefined ? bucket.row : { ...bucket.row, settings: held.settings };
+    const findHeld = async (): Promise<HeldRules | undefined> =>
+      sourceOf(context, bucket.row)?.heldRules?.(bucket.row);
+    const seen = request.withHeldRules === true ? await findHeld() : undefined;
+    const shown = seen === undefined ? bucket.row : { ...bucket.row, settings: seen.settings };
     const changes = Object.entries(request.change(shown)) as [BucketSetting, string | undefined][];
     const texts = new Map(changes);
     await checkEncryptionFormat(context, texts.get('encryption'));
@@ -52,8 +54,11 @@ export async function updateBucketSettings(context: EngineContext, request: Requ
     const rules = await resolveAliases(context, written);
     if (rules !== written) texts.set('lifecycle', encodeLifecycle(rules));
     const tiersExist = await checkTransitions(context, rules);
-    // Rules of the bucket's own hide the held ones. An edit of them leaves those alone, but a deletion removes both.
-    const editsOwn = bucket.row.settings.has('lifecycle') && texts.get('lifecycle') !== undefined;
+    // A deletion also removes held rules that the caller doesn't see, or the finish would undo it.
+    const deletesRules = texts.has('lifecycle') && texts.get('lifecycle') === undefined;
+    const held = seen ?? (deletesRules ? await findHeld() : undefined);
+    // Rules of the bucket's own hide the held ones, and the finish never replaces them.
+    const editsOwn = bucket.row.settings.has('lifecycle') && !deletesRules;
     const ofHeld =
       held !== undefined && texts.has('lifecycle') && !editsOwn ? [held.replace(texts.get('lifecycle'))] : [];
     if (ofHeld.length > 0) texts.set('lifecycle', undefined);

@@ -1,5 +1,5 @@
 import type { Migration } from '../../../admin/migration/api.ts';
-import { idleRuleNote } from '../../../backend/lifecycle/rules.ts';
+import { idleRuleNote, pairedRulesNote } from '../../../backend/lifecycle/rules.ts';
 import { readableBytes } from '../../../base/text/byte_sizes.ts';
 import { exitCodes } from '../../../server/errors.ts';
 import type { Call } from '../../cli/call.ts';
@@ -56,7 +56,7 @@ async function finishBucket(call: Call, subject: Subject): Promise<void> {
   });
 }
 
-/** Prints what the held lifecycle rules would do now, and returns whether that is anything, or may become more than at the source. */
+/** Prints what the held lifecycle rules would do now, and returns whether that is anything, or a note puts them in doubt. */
 async function showLifecycle({ output }: Call, { client, bucket, notes }: Subject): Promise<boolean> {
   const totals = effects.map(([effect, meaning]) => ({
     effect,
@@ -87,7 +87,7 @@ async function showLifecycle({ output }: Call, { client, bucket, notes }: Subjec
         `  ${meaning}: ${count} (${readableBytes(bytes)}), such as ${examples.join(', ')}`,
     ),
   ]);
-  const idle = notes.filter((note) => note.endsWith(idleRuleNote));
-  for (const note of idle) output.warn(`${bucket}: ${note}`);
-  return due.length + idle.length > 0;
+  const doubts = notes.filter((note) => note.endsWith(idleRuleNote) || note === pairedRulesNote);
+  for (const note of doubts) output.warn(`${bucket}: ${note}`);
+  return due.length + doubts.length > 0;
 }

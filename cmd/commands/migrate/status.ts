@@ -100,6 +100,12 @@ export function printStatus(
       .filter(({ state }) => state === 'copying')
       .map((one) => `${one.bucket}: ${copiedText([one])}`),
     ...errorLines(migrations),
+    ...migrations
+      .filter((one) => one.has_lifecycle)
+      .map(
+        ({ bucket }) =>
+          `${bucket}: the source's lifecycle rules start at the finish, unless it gets -lifecycle drop`,
+      ),
     ...[...new Set(migrations.map(stateOf))].map((state) => output.complete(`${state}: ${nextSteps[state]}`)),
     ...(disks === undefined ? [] : disksLines(disks).map((line) => output.complete(line))),
   ]);
