@@ -32,6 +32,10 @@ export type DiskEntry = Readonly<z.infer<typeof entrySchema>>;
 /** A byte-order mark. Releases before 0.17 refuse a disks file that begins with it, before they open a port. */
 export const releaseBarrier = '\uFEFF';
 
+export function withBarrier(text: string, isBarred: boolean): string {
+  return (isBarred ? releaseBarrier : '') + (text.startsWith(releaseBarrier) ? text.slice(1) : text);
+}
+
 export function disksFilePath(config: Pick<Config, 'base_path'>): string {
   return join(config.base_path, 'disks.json');
 }
@@ -50,7 +54,7 @@ export async function readDiskEntries(config: Pick<Config, 'base_path'>): Promis
 export function parseDiskEntries(file: string, text: string): DiskEntry[] {
   try {
     return fileSchema
-      .parse(JSON.parse(text.startsWith(releaseBarrier) ? text.slice(1) : text))
+      .parse(JSON.parse(withBarrier(text, false)))
       .entries.map((entry) => ({ ...entry, path: resolve(dirname(file), entry.path) }));
   } catch (error) {
     const reason = error instanceof z.ZodError ? z.prettifyError(error).replaceAll('\n', '') : String(error);

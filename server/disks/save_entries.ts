@@ -12,10 +12,11 @@ import {
   disksFileText,
   readDiskEntries,
   releaseBarrier,
+  withBarrier,
   withDiskEntries,
   type DiskEntry,
 } from '../config/disks_file.ts';
-import { saveStateCopy } from './state_copies.ts';
+import { rewordStateCopy, saveStateCopy } from './state_copies.ts';
 
 const lockTries = 200;
 const lockPauseMs = 50;
@@ -31,7 +32,9 @@ export async function saveDiskEntries(config: Config, entries: readonly DiskEntr
     const all = [...(await readDiskEntries(config)), ...entries];
     const merged = [...new Map(all.map((entry) => [`${entry.role}/${entry.id}`, entry])).values()];
     checkConsistency(withDiskEntries(config, merged));
-    await replaceDisksFile(config, { entries: merged, isBarred: (await hasBarrier(file)) === true });
+    const text = withBarrier(disksFileText(config, merged), (await hasBarrier(file)) === true);
+    await saveStateCopy(config, { name: 'disks.json', text });
+    await replaceDisksFile(config, text);
   } finally {
     await lock.release();
   }
@@ -45,11 +48,13 @@ export function barrierSetter(config: Config): (isBarred: boolean | undefined) =
     const found = await hasBarrier(file);
     hasExisted ||= found !== undefined;
     if (isBarred === undefined || isBarred === (found ?? false)) return;
-    // A file without entries would replace the copies on the disks, and `s3d recover` would not bring the right one back.
+    // A file without entries would hide the loss, and `s3d recover` would not bring the right one back.
     if (hasExisted && found === undefined) throw new Error(`${file} has been removed`);
     const lock = await lockFolder(`${file}.lock`);
     try {
-      await replaceDisksFile(config, { entries: await readDiskEntries(config), isBarred });
+      const text = disksFileText(config, await readDiskEntries(config));
+      await rewordStateCopy(config, 'disks.json', (copied = text) => withBarrier(copied, isBarred));
+      await replaceDisksFile(config, withBarrier(text, isBarred));
       hasExisted = true;
     } finally {
       await lock.release();
@@ -63,13 +68,8 @@ async function hasBarrier(file: string): Promise<boolean | undefined> {
   return bytes === undefined ? undefined : bytes.indexOf(releaseBarrier) === 0;
 }
 
-async function replaceDisksFile(
-  config: Config,
-  { entries, isBarred }: { readonly entries: readonly DiskEntry[]; readonly isBarred: boolean },
-): Promise<void> {
+async function replaceDisksFile(config: Config, text: string): Promise<void> {
   const file = disksFilePath(config);
-  const text = (isBarred ? releaseBarrier : '') + disksFileText(config, entries);
-  await saveStateCopy(config, { name: 'disks.json', text });
   await writeSynced(`${file}.new`, text);
   // It has no secret, and whoever may read the config needs it for every command.
   await chmod(`${file}.new`, 0o644);

@@ -21,7 +21,7 @@ export type CopiedFile = (typeof copiedFiles)[number];
 
 const copySchema = z.object({
   version: z.literal(1),
-  /** Time of the write in milliseconds, but above that of the copies before it. The highest counts. */
+  /** Time of the change in milliseconds, but above that of the copies before it. The highest counts. */
   generation: z.int(),
   /** The folder of each shard node's disk at that time, so that paths can follow disks that are mounted elsewhere. */
   folders: z.array(z.object({ node: z.int(), path: z.string() })),
@@ -31,6 +31,8 @@ export type StateCopy = z.output<typeof copySchema>;
 
 /** Long enough for a disk to spin up. */
 const answerMs = 15_000;
+/** The least step between two changes. It leaves room for the generations of `rewordStateCopy`. */
+const generationStep = 1000;
 
 /**
  * Returns the copy in a disk's folder, or undefined if it has none.
@@ -65,9 +67,36 @@ export async function hasOwnMark(
  * Writes the next text of a file to all disks of this host that work. Call it before the file itself is changed.
  * @throws unless half of the disks that are there have taken it
  */
-export async function saveStateCopy(
+export function saveStateCopy(
   config: Config,
   { name, text }: { readonly name: CopiedFile; readonly text: string },
+): Promise<void> {
+  return replaceCopies(config, name, (newest) => ({
+    text,
+    generation: Math.max(Date.now(), (newest?.generation ?? 0) + generationStep),
+  }));
+}
+
+/**
+ * Rewrites the newest copy without changing its meaning. A later change on a disk that is away stays the newest.
+ * @throws as `saveStateCopy` does
+ */
+export function rewordStateCopy(
+  config: Config,
+  name: CopiedFile,
+  reword: (text: string | undefined) => string,
+): Promise<void> {
+  return replaceCopies(config, name, (newest) => ({
+    ...newest,
+    text: reword(newest?.text),
+    generation: (newest?.generation ?? 0) + 1,
+  }));
+}
+
+async function replaceCopies(
+  config: Config,
+  name: CopiedFile,
+  next: (newest: StateCopy | undefined) => Partial<StateCopy> & Pick<StateCopy, 'text' | 'generation'>,
 ): Promise<void> {
   if (!config.disks.copy_state) return;
   const { clusterId } = await loadClusterSecret(config.cluster.secret_file);
@@ -83,11 +112,9 @@ export async function saveStateCopy(
     }),
   );
   const disks = found.flatMap((one) => (one.status === 'fulfilled' ? one.value : []));
-  const generation = Math.max(Date.now(), (newestCopy(disks.map(({ copy }) => copy))?.generation ?? 0) + 1);
+  const wanted: StateCopy = { version: 1, folders, ...next(newestCopy(disks.map(({ copy }) => copy))) };
   const written = await Promise.allSettled(
-    disks.map(({ folder }) =>
-      inTime(folder, writeStateCopy(folder, name, { version: 1, generation, folders, text })),
-    ),
+    disks.map(({ folder }) => inTime(folder, writeStateCopy(folder, name, wanted))),
   );
   const problems = written.flatMap((one) => (one.status === 'rejected' ? messageOf(one.reason) : []));
   if (disks.length === 0 || problems.length > disks.length / 2)
