@@ -69,6 +69,8 @@ export const auditWebhooks: Feature<undefined, Audit> = {
     if (diagnostics === undefined)
       throw new UsageError(`${config.file}: audit_webhooks: this server can't watch its requests`);
     const feed = await diagnostics.open({ kind: 'requests', filter: {}, withDetails: true });
+    // Even with a folder, the newest entries wait in memory. So only a clean stop can tell that none was lost.
+    await mark.set(true);
     const stop = new AbortController();
     const passing = passOn(feed, { ...part, deploymentId: identity.clusterId, signal: stop.signal }).catch(
       fatal,
@@ -106,8 +108,8 @@ async function passOn(
       if (dropped > 0) queue.lose(dropped);
       (folder ?? queue).add(lines);
     }
-    // New lines count until the next poll, so under steady load the mark also covers what the threads still hold.
-    void mark.set(waitsInMemory(queues));
+    // This tries again if no disk has taken the mark.
+    void mark.set(true);
   }
 }
 

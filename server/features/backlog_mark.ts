@@ -2,27 +2,29 @@ import { readdir, rename, rm, stat, utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { threadId } from 'node:worker_threads';
 import { withTimeout } from '../../base/async/waiting.ts';
+import { syncDirectory } from '../../base/files/durable_files.ts';
 import { unlessMissing } from '../../base/system_errors.ts';
+import type { NodeConfig } from '../config/roles.ts';
 import { diskFolder } from '../disks/directories.ts';
-import { hasOwnMark, inTime } from '../disks/state_copies.ts';
+import { hasOwnMark } from '../disks/state_copies.ts';
 import type { FeatureThread } from './feature.ts';
 
 export const warnsOfLossMs = 3_600_000;
 const retryMs = 10_000;
-/** A disk that hangs must not delay the start for long. */
+/** A disk that hangs must not delay the start for long. Its call goes on, and still counts if it ends. */
 const diskTimeout = { ms: 3000, late: () => false };
 
 /**
- * Empty files that tell the next process of a loss. `.unsent-KIND.THREAD` exists while something waits only in memory, and
- * `.unsent-KIND.lost` has the time of the last loss. They aren't in the metadata, whose outage causes backlogs, and they
- * aren't synced, because they change several times a second.
+ * Empty files on each disk that tell the next process of a loss. `.unsent-KIND.THREAD` exists while something may wait only
+ * in memory, and `.unsent-KIND.lost` has the time of the last loss. They aren't in the metadata, whose outage causes backlogs.
  */
 export class BacklogMark {
   readonly #context: FeatureThread['context'];
   readonly #prefix: string;
-  #folder: string | undefined;
+  /** Folders with a call under way. One that hangs gets no second call. */
+  readonly #busy = new Set<string>();
   #isWanted = false;
-  #isSet = false;
+  #isSet: boolean | undefined = false;
   #hasNewLoss = false;
   #saving: Promise<void> | undefined;
   #failedAtMs = -Infinity;
@@ -30,8 +32,11 @@ export class BacklogMark {
 
   constructor(kind: 'audit' | 'events', { context, holder }: Pick<FeatureThread, 'context' | 'holder'>) {
     this.#context = context;
-    // Several processes can share a `base_path`.
-    this.#prefix = context.config.disks.copy_state ? `.unsent-${kind}.` : `.unsent-${kind}-${holder}.`;
+    const { config, roles } = context;
+    // Several processes can share a `base_path`. Gateways without disks differ only in their ports.
+    const name =
+      config.backend === 'distributed' && roles.nodes.length === 0 ? `${holder}-${config.port}` : holder;
+    this.#prefix = config.disks.copy_state ? `.unsent-${kind}.` : `.unsent-${kind}-${name}.`;
   }
 
   /** Whether an earlier process may have lost something. True for an hour after that became known. */
@@ -41,9 +46,7 @@ export class BacklogMark {
 
   /** Reads the marks of earlier processes. Call it before any thread serves requests. */
   async recover(): Promise<void> {
-    const read = (folder: string): Promise<void> =>
-      inTime(folder, this.#recoverIn(folder)).catch((error: unknown) => this.#warn(error));
-    await Promise.all((await this.#folders()).map(read));
+    await this.#inEachFolder((folder) => this.#recoverIn(folder));
   }
 
   /** Resolves when the mark is saved, or the failure is logged. */
@@ -63,23 +66,20 @@ export class BacklogMark {
   }
 
   async #save(): Promise<void> {
-    try {
-      const folder = (this.#folder ??= (await this.#folders())[0]);
-      if (folder === undefined) throw new Error('no disk is in service');
-      const own = join(folder, `${this.#prefix}${threadId}`);
-      while (this.#isBehind) {
-        if (this.#hasNewLoss) {
-          await writeFile(join(folder, `${this.#prefix}lost`), '');
-          this.#hasNewLoss = false;
-        } else {
-          await (this.#isSet ? rm(own, { force: true }) : writeFile(own, ''));
-          this.#isSet = !this.#isSet;
-        }
+    while (this.#isBehind) {
+      const [isWanted, hasNewLoss] = [this.#isWanted, this.#hasNewLoss];
+      const isSaved = await this.#inEachFolder(async (folder) => {
+        const own = join(folder, `${this.#prefix}${threadId}`);
+        if (hasNewLoss) await writeFile(join(folder, `${this.#prefix}lost`), '');
+        await (isWanted ? writeFile(own, '') : rm(own, { force: true }));
+        await syncDirectory(folder);
+      });
+      this.#isSet = isSaved ? isWanted : undefined;
+      if (!isSaved) {
+        this.#failedAtMs = performance.now();
+        break;
       }
-    } catch (error) {
-      this.#folder = undefined;
-      this.#failedAtMs = performance.now();
-      this.#warn(error);
+      if (hasNewLoss) this.#hasNewLoss = false;
     }
     this.#saving = undefined;
   }
@@ -91,7 +91,7 @@ export class BacklogMark {
       const path = join(folder, name);
       if (!name.startsWith(this.#prefix) || path === lost) continue;
       this.#earlierLossMs = clock();
-      logger.warn({ path }, 'the last process ended while audit entries or events waited in memory');
+      logger.warn({ path }, 'the last process ended while audit entries or events may have waited in memory');
       await utimes(path, clock() / 1000, clock() / 1000);
       await rename(path, lost);
     }
@@ -99,22 +99,28 @@ export class BacklogMark {
     this.#earlierLossMs = Math.max(this.#earlierLossMs, lostAtMs);
   }
 
-  /** Returns the folders that outlast the process. A disk that fails is left out; `health` reports it anyway. */
-  async #folders(): Promise<string[]> {
-    const { config, roles, identity } = this.#context;
-    if (!config.disks.copy_state) return [config.base_path];
-    const found = await Promise.allSettled(
-      roles.nodes.map(async (node) =>
-        (await withTimeout(hasOwnMark(node, identity.clusterId), diskTimeout)) ? [diskFolder(node.path)] : [],
-      ),
-    );
-    return found.flatMap((one) => (one.status === 'fulfilled' ? one.value : []));
-  }
-
-  #warn(error: unknown): void {
-    this.#context.logger.warn(
-      { err: error },
-      "can't keep track of unsent audit entries or events across a restart",
-    );
+  /** Runs a step in each folder that outlasts the process. Returns whether it succeeded in any; failures are logged. */
+  async #inEachFolder(step: (folder: string) => Promise<void>): Promise<boolean> {
+    const { config, roles, identity, logger } = this.#context;
+    const attempt = async (node: NodeConfig | undefined): Promise<boolean> => {
+      const folder = node === undefined ? config.base_path : diskFolder(node.path);
+      if (this.#busy.has(folder)) return false;
+      this.#busy.add(folder);
+      try {
+        if (node !== undefined && !(await hasOwnMark(node, identity.clusterId))) return false;
+        await step(folder);
+        return true;
+      } catch (error) {
+        logger.warn(
+          { err: error, folder },
+          "can't keep track of unsent audit entries or events across a restart",
+        );
+        return false;
+      } finally {
+        this.#busy.delete(folder);
+      }
+    };
+    const places = config.disks.copy_state ? roles.nodes : [undefined];
+    return (await Promise.all(places.map((node) => withTimeout(attempt(node), diskTimeout)))).includes(true);
   }
 }

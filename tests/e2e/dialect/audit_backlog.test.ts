@@ -11,7 +11,7 @@ import { MinioOnDisks } from '../../harness/migration/minio_on_disks.ts';
 
 const patient = { timeout: 30_000 };
 
-test("entries in QUEUE_DIR outlast kill -9, MinIO's too, and health tells of those in memory", async () => {
+test("entries in QUEUE_DIR outlast kill -9, MinIO's too, and health tells of a possible loss", async () => {
   let taken = '';
   let isDown = true;
   const receiver = createServer((request, response) => {
@@ -34,8 +34,8 @@ test("entries in QUEUE_DIR outlast kill -9, MinIO's too, and health tells of tho
   const folder = server.path('queue', 'minio-http-audit-_');
   const disks = ['1', '2', '3', '4'].map((name) => server.path(name));
   for (const disk of disks) await mkdir(disk);
-  const restart = async (env: Record<string, string>): Promise<void> => {
-    await server.stop('SIGKILL');
+  const restart = async (env: Record<string, string>, signal: NodeJS.Signals = 'SIGKILL'): Promise<void> => {
+    await server.stop(signal);
     // A new container has only the disks.
     await rm(server.path('run'), { recursive: true });
     await mkdir(server.path('run'));
@@ -44,8 +44,11 @@ test("entries in QUEUE_DIR outlast kill -9, MinIO's too, and health tells of tho
   const get = async (port: number, path: string): Promise<string> =>
     (await fetch(`http://127.0.0.1:${port}/${path}`)).text();
   const health = (): Promise<string> => get(server.port + 1000, 'health');
-  const isMarked = async (): Promise<boolean> =>
-    (await readdir(server.path('1', '.s3d.sys'))).some((name) => name.startsWith('.unsent'));
+  const expectWarning = async (): Promise<void> => {
+    expect(await health()).toContain('audit entries may have been lost');
+    // Otherwise the warning lasts for an hour.
+    for (const disk of disks) await rm(join(disk, '.s3d.sys', '.unsent-audit.lost'), { force: true });
+  };
   const keysIn = (body: string): number => new Set(body.match(/key-\d+/g)).size;
   const stored = async (): Promise<string> =>
     (await Promise.all((await readdir(folder)).map((name) => readFile(join(folder, name), 'latin1')))).join();
@@ -57,16 +60,17 @@ test("entries in QUEUE_DIR outlast kill -9, MinIO's too, and health tells of tho
 
   await restart(inMemory);
   await get(server.port, 'files/lost');
-  await expect.poll(isMarked, patient).toBe(true);
+  await server.stop('SIGKILL');
+  // The warning doesn't depend on one disk.
+  await rm(server.path('1', '.s3d.sys', '.unsent-audit.0'));
   await restart(onDisk);
-  expect(await health()).toContain('audit entries may have been lost');
-  // Otherwise the warning lasts for an hour.
-  await rm(server.path('1', '.s3d.sys', '.unsent-audit.lost'));
+  await expectWarning();
 
   await Promise.all(Array.from({ length: 50 }, (_, at) => get(server.port, `files/key-${at}`)));
   await expect.poll(async () => keysIn(await stored()), patient).toBe(50);
-  await expect.poll(isMarked, patient).toBe(false);
   await restart(onDisk);
+  await expectWarning();
+  await restart(onDisk, 'SIGTERM');
   isDown = false;
   await expect.poll(() => readdir(folder), patient).toEqual([]);
   expect(keysIn(taken)).toBe(50);
