@@ -9,7 +9,7 @@ export type PrivateCheck = () => boolean;
 export const publicUseRefusal =
   'Access Denied. This password is well known, so it works only from private addresses, and this request comes from a public or unknown one, or from a foreign web page. ' +
   'Choose another password, or start the server with S3D_ALLOW_WELL_KNOWN_PASSWORD=on. ' +
-  'For a page of your own, name its origin in MINIO_API_CORS_ALLOW_ORIGIN or [minio] cors_origins; * is not enough';
+  'For a page of your own, name its origin in MINIO_API_CORS_ALLOW_ORIGIN or [minio] cors_origins; * is not enough. For the console, name its host in [admin] hosts';
 
 /** Returns the credential, limited to private networks if everybody knows its secret. */
 export function privateIfKnown(credential: Credential): Credential {

@@ -1,7 +1,6 @@
 import type { Context } from 'hono';
 import { z } from 'zod';
 import { publicUseRefusal } from '../../auth/private_use.ts';
-import { isPrivateRequest } from '../../base/http/private_clients.ts';
 import type { ExternalPerson } from '../../iam/store/people.ts';
 import { currentCredentials, type Credential } from '../../auth/credentials.ts';
 import { equalInConstantTime, sha256Hex } from '../../auth/signature.ts';
@@ -13,6 +12,7 @@ import { ProviderError } from '../../iam/providers/errors.ts';
 import { arnOf } from '../../iam/store/arns.ts';
 import { personId } from '../../iam/store/ended_sessions.ts';
 import { nameOf, type User } from '../../iam/store/entities.ts';
+import { isPrivateCall } from '../http/csrf_guard.ts';
 import { auditRefusal, clientOf, loggedKeyId, waitMessage } from '../http/login.ts';
 import { maxTokenInCookie } from '../http/session_proof.ts';
 import { sessionLifetimeMs, type Keyless } from '../http/sessions.ts';
@@ -105,7 +105,7 @@ export class Logins {
     );
     const matches = equalInConstantTime(sha256Hex(secret), sha256Hex(credential?.secretAccessKey ?? ''));
     if (credential !== undefined && matches) {
-      if (credential.isPrivateOnly === true && !isPrivateRequest(this.#c.env.incoming))
+      if (credential.isPrivateOnly === true && !isPrivateCall(this.#c.env.incoming, this.#options.ownHosts))
         throw this.#refusal({ accessKeyId }, publicUseRefusal);
       this.#count(accessKeyId, 'succeeded');
       return { credential };

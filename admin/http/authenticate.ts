@@ -11,9 +11,7 @@ import {
 import { AuthError } from '../../auth/errors.ts';
 import { signedRequest, type PayloadCheck } from '../../auth/request.ts';
 import { parseAuthorizationHeader, querySignatureVersion } from '../../auth/signature_claim.ts';
-import { isFromForeignPage } from '../../base/http/foreign_pages.ts';
-import { isOwnOrigin } from './csrf_guard.ts';
-import { isPrivateRequest } from '../../base/http/private_clients.ts';
+import { isPrivateCall } from './csrf_guard.ts';
 import type { Logger } from '../../base/logger.ts';
 import { isListenersHost } from './listener_host.ts';
 import type { AdminOptions, Audience } from '../options.ts';
@@ -105,10 +103,8 @@ async function findCredential(
   | { readonly credential: Credential; readonly signedAtMs?: number; readonly payload: PayloadCheck }
   | undefined
 > {
-  const { authorization, origin = '' } = request.headers;
-  const isPrivate = (): boolean =>
-    isPrivateRequest(request) &&
-    (isOwnOrigin(origin, options.hosts ?? []) || !isFromForeignPage(request.headers));
+  const { authorization } = request.headers;
+  const isPrivate = (): boolean => isPrivateCall(request, options.hosts);
   if (authorization !== undefined && isBasic(authorization)) {
     return {
       credential: await authenticateBasic(authorization, { ...options, isPrivate }),

@@ -1,4 +1,7 @@
+import type { IncomingMessage } from 'node:http';
 import type { MiddlewareHandler } from 'hono';
+import { isFromForeignPage } from '../../base/http/foreign_pages.ts';
+import { isPrivateRequest } from '../../base/http/private_clients.ts';
 
 const reading: ReadonlySet<string> = new Set(['GET', 'HEAD']);
 
@@ -35,4 +38,12 @@ export function isOwnOrigin(origin: string, hosts: readonly string[]): boolean {
   const { protocol, host } = new URL(origin);
   // The URL leaves out a port that is the default of the protocol.
   return hosts.some((own) => URL.parse(`${protocol}//${own}`)?.host === host);
+}
+
+/** Returns whether a request to the admin listener may use a well-known password. */
+export function isPrivateCall(request: IncomingMessage, hosts: readonly string[] = []): boolean {
+  const { headers } = request;
+  return (
+    isPrivateRequest(request) && (isOwnOrigin(headers.origin ?? '', hosts) || !isFromForeignPage(headers))
+  );
 }

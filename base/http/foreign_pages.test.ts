@@ -26,8 +26,10 @@ test.each([
 
 test.each([
   ['https://firm.com', 'docs.S3.firm.com:9000', undefined, false],
-  ['http://app.firm.co.uk', 's3.firm.co.uk', undefined, false],
-  ['http://other.co.uk', 's3.firm.co.uk', undefined, true],
+  ['http://app.firm.co.uk', 's3.firm.co.uk', 'cross-site', false],
+  ['http://other.co.uk', 's3.firm.co.uk', 'cross-site', true],
+  ['http://page.other.com', 'points-inside.other.com:9000', undefined, true],
+  ['http://rebound.other.com:9000', 'rebound.other.com:9000', undefined, true],
   ['http://203.0.113.9', '203.0.113.9:9000', undefined, false],
   ['http://203.0.113.9', '10.0.113.9', undefined, true],
   ['https://app.firm.com', 'minio:9000', 'same-site', false],

@@ -41,6 +41,8 @@ function isSameSite(page: URL, { host = '', 'sec-fetch-site': verdict }: Incomin
   // Over HTTPS the browser tells. It knows all domains that strangers share, and the Host before a proxy changed it.
   if (verdict === 'same-origin' || verdict === 'same-site') return true;
   if (verdict === 'cross-site' && page.protocol === 'https:') return false;
+  // Without HTTPS a name proves nothing: its owner can point it at the store's private address.
+  if (verdict === undefined && page.protocol === 'http:' && isIP(hostOf(page)) === 0) return false;
   const store = URL.parse(`http://${host}`);
   const ofPage = siteOf(hostOf(page));
   return store !== null && ofPage !== undefined && ofPage === siteOf(hostOf(store));

@@ -154,11 +154,12 @@ async function signerOf(
     throw wrongSignature();
   // The holder of a presigned URL could otherwise add parameters that the signer never saw.
   if (presigned && body.length > 0) throw wrongSignature();
-  // Any web page could load such a URL as an image, which sends no Origin, and so make itself a user.
-  if (presigned && service === 'iam' && caller.credential.isPrivateOnly === true) {
+  // A web page's GET can come without Origin, so the page could make itself a user.
+  const mayLackOrigin = presigned || request.method !== 'POST';
+  if (mayLackOrigin && service === 'iam' && caller.credential.isPrivateOnly === true) {
     throw new QueryError(
       'AccessDenied',
-      "A well-known password can't presign calls of IAM. Sign in the header, choose another password, or set S3D_ALLOW_WELL_KNOWN_PASSWORD=on.",
+      "A well-known password can't presign calls of IAM, or send them by GET. Sign a POST in the header, choose another password, or set S3D_ALLOW_WELL_KNOWN_PASSWORD=on.",
     );
   }
   // Whoever sees the headers of such a request could send them again with any other action.

@@ -1,4 +1,6 @@
 /** s3d under the name `minio`, started as a unit of systemd starts it. */
+import { once } from 'node:events';
+import { request as httpRequest, type IncomingMessage } from 'node:http';
 import { spawn } from 'node:child_process';
 import { createHmac, hash } from 'node:crypto';
 import { symlink, writeFile } from 'node:fs/promises';
@@ -173,6 +175,21 @@ test.each<[string, (headers: Headers) => Promise<Response>]>([
 
 test.each(['http://localhost:3000', 'https://app.firm.com'])('the page %s may use it', async (origin) => {
   expect((await signed('/docs', { signQuery: true })({ origin })).status).toBe(200);
+});
+
+test("a page whose name points at the store can't sign in, nor call IAM by a GET without Origin", async () => {
+  const host = 'rebound.other.com';
+  const headers = {
+    host,
+    origin: `http://${host}`,
+    'content-type': 'application/json',
+    'x-csrf-token': 'none',
+  };
+  const sent = httpRequest(`${adminUrl}/console/session`, { method: 'POST', headers });
+  sent.end(JSON.stringify({ access_key_id: 'minioadmin', secret_access_key: 'minioadmin' }));
+  const [login] = (await once(sent, 'response')) as [IncomingMessage];
+  expect((await login.toArray()).join('')).toContain('foreign web page');
+  expect((await signed('/?Action=CreateUser&UserName=guest', { service: 'iam' })({})).status).toBe(403);
 });
 
 test("a link, which sends no Origin, can't call IAM with it", async () => {
