@@ -21,8 +21,8 @@ export const requests = {
       minio: 'The version is missing',
     },
     bucketExists: {
-      request: 'CreateBucket for a bucket that the caller has',
-      aws: '200 in the region `us-east-1`',
+      request: 'CreateBucket for a bucket that the caller has; an anonymous one that its policy allows',
+      aws: '200 in the region `us-east-1`; 403',
       minio: '409 `BucketAlreadyOwnedByYou`',
     },
     awsSettings: {
@@ -57,6 +57,12 @@ export const requests = {
       request: 'Aborting an upload that has ended; completing one again',
       aws: '404; 200',
       minio: '204; 404',
+    },
+    completionConditions: {
+      request:
+        'Completing an upload with a condition that holds, if the key has changed since the upload began',
+      aws: '409 `ConditionalRequestConflict`',
+      minio: 'It is completed',
     },
     patientAnswers: {
       request: 'A slow copy or completion of an upload',
@@ -142,7 +148,8 @@ export const requests = {
     },
     copyOntoItself: {
       request: 'A copy onto itself',
-      minio: 'It edits the metadata, and keeps the parts and their ETag',
+      minio:
+        'It edits the metadata, and keeps the parts and their ETag. While versioning is suspended, it edits even a version that has an ID',
       s3d: 'It writes a new object, as any copy does',
       reason: 'The content of stored versions is never shared or edited',
     },
@@ -241,6 +248,12 @@ export const requests = {
       s3d: 'It lists the parts after the marker',
       reason: 'Any uploader could stop the server',
       isHole: true,
+    },
+    endlessParts: {
+      request: "The last page of parts in GetObjectAttributes, if the parts' numbers have gaps",
+      minio: '`IsTruncated` is true',
+      s3d: 'It is false',
+      reason: 'A client that follows the pages would never end',
     },
     uploadListings: {
       request: 'ListMultipartUploads',

@@ -101,7 +101,7 @@ export const retention = {
     protectedFolders: {
       request: 'A key that ends with `/`, in a bucket with Object Lock or replication',
       minio: 'It has one version, which a PUT replaces even under a legal hold',
-      s3d: 'It has versions like other keys. A locked one gets no delete marker',
+      s3d: 'Each write adds a version, which a deletion hides with a marker unless it is locked',
       reason: 'Locks and replication need versions',
       isHole: true,
     },

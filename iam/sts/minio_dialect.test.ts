@@ -119,6 +119,17 @@ test('a stranger can use multipart uploads and copies, but not turn an object in
   expect(await stranger('GET /data/a?response-content-type=text%2Fhtml')).toBe(400);
 });
 
+test('a stranger who may create a bucket learns that it exists, and makes none', async () => {
+  const { putPolicy, stranger, store } = await open();
+  await putPolicy(allow('s3:ListBucket', 'arn:aws:s3:::data', ofAll));
+  expect(await stranger('PUT /data')).toBe(403);
+  await putPolicy(allow('s3:*', 'arn:aws:s3:::data*', ofAll));
+  expect([await stranger('PUT /data'), await stranger('PUT /data2')]).toEqual([409, 403]);
+  expect(await stranger('PUT /data', { 'x-amz-bucket-object-lock-enabled': 'true' })).toBe(403);
+  store.dialect = dialects.aws;
+  expect(await stranger('PUT /data')).toBe(403);
+});
+
 test('what only MinIO accepts stays readable in aws', async () => {
   const { putPolicy, userWith, outcome, stranger, store } = await open();
   const ann = await userWith(document(allow('s3:*', objects, ofAll), deny('s3:DeleteObject')));

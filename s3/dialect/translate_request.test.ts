@@ -9,6 +9,7 @@ import {
   type Harness,
   type TestRequest,
 } from '../testing/harness.ts';
+import { openMinioBucket } from '../testing/minio_bucket.ts';
 
 let harness: Harness;
 let dialect = dialects.minio;
@@ -158,4 +159,19 @@ test('answers browsers as MinIO does', async () => {
 test('names the variable that encryption needs', async () => {
   const answer = await send('PUT /a', { headers: { 'x-amz-server-side-encryption': 'AES256' } });
   expect(await answer.text()).toContain('MINIO_KMS_SECRET_KEY');
+});
+
+test('the condition of a completion is only about the present object', async () => {
+  const { chosen, fill, status, contents, ...bucket } = await openMinioBucket();
+  const target = `/x?uploadId=${textOf(await (await bucket.send('POST /x?uploads')).text(), 'UploadId')}`;
+  await status(`PUT ${target}&partNumber=1`, { body: 'part' });
+  await fill('x=between');
+  const body = `<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>${hash('md5', 'part')}</ETag></Part></CompleteMultipartUpload>`;
+  const complete = (condition: string): Promise<number> =>
+    status(`POST ${target}`, { body, headers: { [condition]: '*' } });
+  chosen.dialect = dialects.aws;
+  expect(await complete('if-match')).toBe(409);
+  chosen.dialect = dialects.minio;
+  expect([await complete('if-none-match'), await complete('if-match')]).toEqual([412, 200]);
+  expect(await contents()).toBe('x=part x=between');
 });

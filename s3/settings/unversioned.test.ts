@@ -93,6 +93,16 @@ test('a lock comes only with a new bucket, and refuses with the code of MinIO', 
   expect(await (await send('POST ?delete', { body })).text()).toContain('<Code>InvalidRequest</Code>');
 });
 
+test('with Object Lock, deleting a folder removes its null version unless that is locked', async () => {
+  const { site, fill, status, contents } = await openMinioBucket();
+  await fill('free/=1 held/=1');
+  await site.set({ 'object-lock': '{}' });
+  await fill('new/=1');
+  await status('PUT /held/?legal-hold', { body: '<LegalHold><Status>ON</Status></LegalHold>' });
+  for (const key of ['free/', 'held/', 'new/']) await status(`DELETE /${key}`);
+  expect(await contents()).toBe('held/=1 new/=(marker) new/=1');
+});
+
 test('an import gets each version and marker of a history', async () => {
   const { send, contents } = await openMinioBucket();
   for (const method of ['DELETE', 'DELETE', 'PUT', 'PUT'])

@@ -66,7 +66,8 @@ async function propose(
   ]);
   checkNotBlocked(target.bucket.row, upload.row.sse);
   checkWritePreconditions(request.preconditions, target.current?.row);
-  if (request.preconditions !== undefined) checkSameSince(upload.row, target);
+  if (request.preconditions !== undefined && !context.dialect().completionConditions)
+    checkSameSince(upload.row, target);
   const object = assemble(context, { request, upload, parts });
   const { conditions, operations, row, head, growth } = await replaceCurrent(context, target, {
     contentId,

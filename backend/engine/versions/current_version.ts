@@ -73,7 +73,10 @@ export async function replaceCurrent(
   let change = await (foreign === undefined
     ? putOnTop(context, target, {
         versionAt: lockedAt,
-        isNull: version.keepsHistory !== true && isPlainFolder(context, target),
+        isNull:
+          version.keepsHistory !== true &&
+          !target.bucket.row.settings.has('object-lock') &&
+          isPlainFolder(context, target),
       })
     : insertVersion(context, target, { foreign, fields }));
   if (foreign?.standing === 'overtaken' && target.current === undefined)
@@ -184,8 +187,7 @@ async function putOnTop(
 /** Returns whether the key is a folder that has only a `null` version, as in MinIO. One that has a history keeps it up. */
 export function isPlainFolder(context: EngineContext, target: Target): boolean {
   if (!target.key.endsWith('/') || !context.dialect().unversionedFolders) return false;
-  const { settings } = target.bucket.row;
-  if (settings.has('object-lock') || settings.has('replication')) return false;
+  if (target.bucket.row.settings.has('replication')) return false;
   return (headOf(target)?.row.versionId ?? NULL_VERSION) === NULL_VERSION;
 }
 

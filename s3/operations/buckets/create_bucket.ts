@@ -10,6 +10,7 @@ import type { Call } from '../../exchange.ts';
 import { emptyReply } from '../../http/reply.ts';
 import type { Operation } from '../../operation.ts';
 import { headerAcl, namesGrantees } from '../../access/acl_request.ts';
+import { bucketRequest } from '../../request/bucket_request.ts';
 import { maxBucketTags, readTagSet } from '../../request/tags.ts';
 import { readXmlBody } from '../../request/xml_body.ts';
 import { readDocument } from '../../xml/documents.ts';
@@ -27,6 +28,7 @@ const knownElements: ReadonlySet<string> = new Set(['LocationConstraint', 'Tags'
 export const createBucket: Operation = {
   name: 'CreateBucket',
   async handle(call) {
+    if (call.caller.kind === 'anonymous' && call.services.dialect().bucketExists) return refuseStranger(call);
     const owner = signedOwner(call);
     if (!mayHaveRight(call, 's3:CreateBucket')) throw new S3Error('AccessDenied');
     const configuration = await readConfiguration(call);
@@ -56,6 +58,12 @@ export const createBucket: Operation = {
     return emptyReply(200, { location: `/${encodeURIComponent(call.bucket)}` });
   },
 };
+
+/** Only the policy of an existing bucket can allow this. Clients that make their bucket before an upload go on after a 409. */
+async function refuseStranger(call: Call): Promise<never> {
+  await call.services.backend.headBucket(bucketRequest(call, 's3:CreateBucket'));
+  throw new S3Error(lockSettings(call).size === 0 ? 'BucketAlreadyOwnedByYou' : 'AccessDenied');
+}
 
 /** A bucket that existed already stays as it is, so a success must not promise an object lock that it lacks. */
 async function requireLock({ services, bucket, signal }: Call): Promise<void> {

@@ -1,4 +1,5 @@
 import { matchesWildcard } from '../../../auth/policy/grants.ts';
+import { factsOf } from '../facts.ts';
 import type { Difference, Predicates } from './difference.ts';
 
 interface Statement {
@@ -29,7 +30,11 @@ function statementsOf({ step: { actor, bucket, headers }, world }: Difference): 
 }
 
 function denies(difference: Difference, action: string): boolean {
-  return statementsOf(difference).some(
+  return denialsOf(difference, action).length > 0;
+}
+
+function denialsOf(difference: Difference, action: string): Statement[] {
+  return statementsOf(difference).filter(
     ({ Effect, Action }) =>
       Effect === 'Deny' && [Action].flat().some((pattern) => matchesWildcard(pattern, `s3:${action}`)),
   );
@@ -50,20 +55,37 @@ function closed(when: (difference: Difference, step: Difference['step']) => bool
   return (difference: Difference): boolean => isClosed(difference) && when(difference, difference.step);
 }
 
+const refusesByDeny = closed((one, { operation, actor, query }) => {
+  if ((one.step.key === '' || /Acl|Attributes/.test(operation)) && deniesByBucketEnd(one)) return true;
+  if (operation === 'ListObjectVersions')
+    return denies(one, 'ListBucket') || denies(one, 'ListBucketVersions');
+  if (operation === 'GetObjectAttributes') return 'versionId' in query && denies(one, 'GetObject');
+  return (
+    /^DeleteObjects?$/.test(operation) && actor.kind === 'anonymous' && denies(one, 'DeleteObjectVersion')
+  );
+});
+
+/** Returns whether ListBuckets lacks only buckets that a Deny names by their end. If it hides all, the request is refused. */
+function omitsDeniedBuckets(difference: Difference): boolean {
+  if (!/^xml:Buckets\.Bucket\.(?:Name|CreationDate)$/.test(difference.aspect)) return false;
+  const namesOf = (side: 'minio' | 's3d'): Set<string> =>
+    new Set(factsOf(difference.answers[side], difference).get('xml:Buckets.Bucket.Name')?.split('\n'));
+  const [theirs, ours] = [namesOf('minio'), namesOf('s3d')];
+  const patterns = ['ListBucket', 'GetBucketLocation']
+    .flatMap((action) => denialsOf(difference, action))
+    .flatMap(({ Resource = [] }) => Resource)
+    .filter((arn) => arn.endsWith('-?'));
+  const isHidden = (name: string): boolean =>
+    patterns.some((arn) => matchesWildcard(arn, `arn:aws:s3:::${name}`));
+  return ours.size < theirs.size && ours.isSubsetOf(theirs) && [...theirs.difference(ours)].every(isHidden);
+}
+
 export const access: Predicates = {
   forgedAddress: closed(
     (one, { headers }) =>
       tests(one, /SourceIp/) && ['x-forwarded-for', 'x-real-ip', 'forwarded'].some((name) => name in headers),
   ),
-  evadedDeny: closed((one, { operation, actor, query }) => {
-    if ((one.step.key === '' || /Acl|Attributes/.test(operation)) && deniesByBucketEnd(one)) return true;
-    if (operation === 'ListObjectVersions')
-      return denies(one, 'ListBucket') || denies(one, 'ListBucketVersions');
-    if (operation === 'GetObjectAttributes') return 'versionId' in query && denies(one, 'GetObject');
-    return (
-      /^DeleteObjects?$/.test(operation) && actor.kind === 'anonymous' && denies(one, 'DeleteObjectVersion')
-    );
-  }),
+  evadedDeny: (one) => refusesByDeny(one) || omitsDeniedBuckets(one),
   evadedCondition: closed((one, { operation }) => {
     if (operation === 'DeleteObjects') return tests(one, /versionid/);
     return (

@@ -1,4 +1,4 @@
-import { succeeded, type Step } from '../step.ts';
+import { element, succeeded, type Step } from '../step.ts';
 import type { Difference, Effects, Exchange, Predicates } from './difference.ts';
 import { generalErrors, hasOddKey, hasTwoFaults } from './faults.ts';
 import { listings } from './listings.ts';
@@ -108,9 +108,11 @@ export const requests: Predicates = {
       step: { operation, bucket, query },
       world,
     } = difference;
+    const { prefix = '', 'start-after': after = '' } = query;
     const isUnchecked =
       /Bucket(?:Tagging|ObjectLock|Versioning|Lifecycle)$/.test(operation) ||
-      query['prefix']?.startsWith('/') === true ||
+      prefix.startsWith('/') ||
+      (after > prefix && !after.startsWith(prefix)) ||
       query['max-keys'] === '0';
     return (
       isUnchecked &&
@@ -118,7 +120,16 @@ export const requests: Predicates = {
       !world.buckets.some(({ name, wasDeleted }) => name === bucket && !wasDeleted)
     );
   },
-  copyOntoItself: ({ step, aspect }) => copiesOntoItself(step) && /checksum|etag/i.test(aspect),
+  copyOntoItself: ({ step, aspect, minio, s3d, world }) =>
+    copiesOntoItself(step) &&
+    (/checksum|etag/i.test(aspect) ||
+      // MinIO names an old version, so it has edited that one.
+      (aspect === 'header:x-amz-version-id' && s3d === '' && world.versions.some(({ id }) => id === minio))),
+  endlessParts: ({ aspect, minio, s3d, answers }) =>
+    aspect === 'xml:ObjectParts.IsTruncated' &&
+    minio === 'true' &&
+    s3d === 'false' &&
+    answers.minio.body.match(/<Part>/g)?.length === Number(element(answers.minio, 'PartsCount')),
   generalCodes: ({ aspect, minio, s3d, step, phase }) =>
     (aspect === 'outcome' && phase !== 'new' && step.query['versionId'] === 'bad' && s3d.startsWith('404')) ||
     (aspect === 'header:x-minio-error-code' &&
