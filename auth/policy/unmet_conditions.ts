@@ -5,6 +5,7 @@ import { whyNoValue } from './condition_keys.ts';
 import type { Policy, Statement } from './document.ts';
 import { evaluatePolicy, statementsAbout, type PolicyQuestion } from './evaluate.ts';
 import { usualKey } from './minio/key_values.ts';
+import { ldapNameKey } from './minio/key_values.ts';
 import { describePlace } from './places.ts';
 
 const maxNamed = 10;
@@ -34,9 +35,12 @@ export function unmetConditions(
     for (const statement of policy === undefined ? [] : statementsAbout(policy, question.action)) {
       if (lines.length === maxNamed) continue;
       if (foreignNames !== undefined && !allows(statement) && allows(statement, namesake)) {
+        const ofPerson = foreignNames.includes(ldapNameKey)
+          ? 'people whose name no user has'
+          : 'users; write ldap:username';
         lines.push(
           `${describePlace(statement.place)} of ${source} covers the request by the caller's name, but that ` +
-            `key names only ${namesake.kind === 'user' ? 'people of LDAP' : 'users; write ldap:username'}`,
+            `key names only ${namesake.kind === 'user' ? 'people of LDAP' : ofPerson}`,
         );
         continue;
       }

@@ -80,6 +80,13 @@ export const access = {
       reason: 'Any client can send these headers',
       isHole: true,
     },
+    namesakeOfUser: {
+      request: 'A person of LDAP asks for the folder of their name, and a user has that name too',
+      minio: 'Allowed',
+      s3d: '403, [unless the user came from a MinIO with LDAP](minio-services.md#names-in-policies)',
+      reason: "Turning LDAP on would give the user's files to somebody else",
+      isHole: true,
+    },
     evadedDeny: {
       request:
         "A request that gets around a Deny: listing versions or watching if a listing is denied, a version's attributes of a denied object, an anonymous deletion of a denied version, or a bucket that `*-old` names",

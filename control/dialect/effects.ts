@@ -14,7 +14,9 @@ import { stateKey } from '../../backend/state/keys.ts';
 import { scanPages, type Row } from '../../backend/state/state_rows.ts';
 import { dialects, type Dialect, type DialectName } from '../../base/dialect/dialect.ts';
 import { ownText } from '../../base/files/text_file.ts';
+import type { DirectoryView } from '../../iam/store/directory.ts';
 import { allDocuments } from '../../iam/store/documents.ts';
+import { usersBesideLdap } from '../../iam/users/beside_ldap.ts';
 import { decodeAcl, isOwnersAlone, isPublicAcl } from '../../s3/access/acl.ts';
 import { hasAcls } from '../../s3/access/bucket_access.ts';
 import { effectKind, type Effect } from './shapes.ts';
@@ -32,6 +34,8 @@ export interface Store {
   readonly engine: EngineContext;
   /** Database of the users. On the filesystem backend, it is not the engine's. */
   readonly state: GlobalState;
+  /** Needed if the store can have `[ldap]`. */
+  readonly directory?: DirectoryView;
 }
 
 /** Returns the effects, the gravest first. The store must have the other dialect. */
@@ -57,7 +61,8 @@ class Search {
   }
 
   async run(): Promise<Effect[]> {
-    const { engine, state } = this.#store;
+    const { engine, state, directory } = this.#store;
+    if (directory !== undefined) await this.#checkNames(directory);
     if (this.#to.staleUploads) await this.#findStaleUploads();
     for await (const document of allDocuments(state))
       if (document.kind === 'identity') await this.#checkPolicy(document);
@@ -70,6 +75,17 @@ class Search {
     }
     const found = [...this.#found.values()];
     return effectKind.options.flatMap((kind) => found.filter((effect) => effect.kind === kind));
+  }
+
+  async #checkNames(directory: DirectoryView): Promise<void> {
+    const { nameless, reserving } = await usersBesideLdap(directory);
+    const [kind, verb] = this.#to.policyMeaning
+      ? (['closes', 'lose'] as const)
+      : (['opens', 'gain'] as const);
+    for (const name of nameless)
+      this.#add([kind, `users beside LDAP who may ${verb} the folders of their names`], name);
+    for (const name of reserving)
+      this.#add([kind, `users whose namesakes in LDAP, if any, may ${verb} folders by ldap:username`], name);
   }
 
   async #findStaleUploads(): Promise<void> {

@@ -44,6 +44,7 @@ export class OwnSite {
   readonly engine: EngineContext;
   /** Database of the users. */
   readonly state: GlobalState;
+  readonly directory: Directory;
   readonly keys: SiteKeys;
   readonly buckets: Buckets;
   readonly shared: Readonly<Record<SubjectName, SharedSubject>>;
@@ -57,6 +58,7 @@ export class OwnSite {
     };
     this.engine = engine;
     this.state = options.state;
+    this.directory = options.directory;
     this.keys = options.siteKeys;
     this.buckets = new Buckets(options);
     this.shared = {

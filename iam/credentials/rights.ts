@@ -3,7 +3,12 @@
  * a change between two reads can hide a Deny that it only moves.
  */
 import type { Credential, Limit, NamedPolicy } from '../../auth/credentials.ts';
-import { foreignNamesOfPerson, foreignNamesOfUser } from '../../auth/policy/minio/foreign_names.ts';
+import {
+  foreignNamesOfNamesake,
+  foreignNamesOfPerson,
+  foreignNamesOfUser,
+} from '../../auth/policy/minio/foreign_names.ts';
+import { ldapNameKey } from '../../auth/policy/minio/key_values.ts';
 import { given } from '../../base/given.ts';
 import { arnOf } from '../store/arns.ts';
 import type { DirectoryView, KeyHolder } from '../store/directory.ts';
@@ -18,6 +23,7 @@ import {
   isOfConfigKey,
 } from '../store/entities.ts';
 import { defaultDocument } from '../store/policy_versions.ts';
+import { cameWithLdap, firstDnGroups, isLocal, readsKeys } from './namesakes.ts';
 
 /** A credential without what proves it. */
 export type CredentialRights = Omit<Credential, 'accessKeyId' | 'secretAccessKey' | 'temporary'>;
@@ -73,6 +79,12 @@ export async function rightsOfUser(view: DirectoryView, user: User): Promise<Cre
   return boundary === undefined ? rights : limited(rights, boundary);
 }
 
+/** Returns the policies and the boundary of a user, also of a disabled one. */
+export async function allPoliciesOf(view: DirectoryView, user: User): Promise<NamedPolicy[]> {
+  const { policies = [], limits = [] } = (await rightsOfUser(view, { ...user, disabled: false })) ?? {};
+  return [...policies, ...limits.flatMap((limit) => limit.policies)];
+}
+
 /** Returns the rights of a session of a role. */
 export async function rightsOfRole(
   view: DirectoryView,
@@ -116,13 +128,32 @@ export async function rightsOfExternal(
     }),
   ]);
   const policies = whole === undefined ? lost('the list of groups of this login') : distinct(found.flat());
+  const name = context['ldap:username']?.[0];
+  const isNamesake = name !== undefined && (await isNameOfUser(view, { accountId, name, ofDns }));
   return {
     ...{ accountId, displayName, policy: [], policies, context },
-    ...foreignNamesOfPerson(context, view.naming()),
+    ...(isNamesake ? foreignNamesOfNamesake(view.naming()) : foreignNamesOfPerson(context, view.naming())),
     // No Deny binds an administrator at the admin listener.
     admin: admin && isWhole,
     principal: { kind: 'external', provider, subject },
   };
+}
+
+/** A disabled user counts too, so that locking somebody out gives their folder to nobody. */
+async function isNameOfUser(
+  view: DirectoryView,
+  {
+    accountId,
+    name,
+    ofDns,
+  }: { readonly accountId: string; readonly name: string; readonly ofDns: readonly Group[] },
+): Promise<boolean> {
+  const user = (await view.usersNamed(name)).find((one) => one.accountId === accountId && isLocal(one));
+  if (user === undefined || cameWithLdap(user, ofDns)) return false;
+  // Without MinIO's settings, the two can only meet in `ldap:username`.
+  const canMeet =
+    view.naming().ldap?.isMinio === true || readsKeys(await allPoliciesOf(view, user), [ldapNameKey]);
+  return canMeet && !cameWithLdap(user, await firstDnGroups(view, accountId));
 }
 
 /** Returns the user that a credential acts as. Roles, people of a provider and keys of the config have none. */

@@ -7,7 +7,10 @@ import { dialects } from '../../base/dialect/dialect.ts';
 import { accessExplainer } from '../../s3/access/explain.ts';
 import { bob, region } from '../../s3/testing/harness.ts';
 import { rightsOfUser } from '../credentials/rights.ts';
+import { checkExport } from '../minio/archive.ts';
+import { importExport } from '../minio/import.ts';
 import { problemOf } from '../minio/plan.ts';
+import { groupOfDn } from '../store/dn_groups.ts';
 import { testActor } from '../testing/memory_directory.ts';
 import { accountId, allow, document, openGateway, type Keys } from './testing/gateway.ts';
 
@@ -17,6 +20,7 @@ const homes = document(allow('s3:PutObject', folders));
 const asMinio = { accountId, isMinio: true };
 const plain = { accountId, isMinio: false };
 const cacheMs = 5000;
+const ann = { kind: 'user', accountId, name: 'ann' } as const;
 
 async function open(policy: string, ldap: Naming['ldap']) {
   const store = { dialect: dialects.minio, ldap };
@@ -48,8 +52,8 @@ async function open(policy: string, ldap: Naming['ldap']) {
 test.each([
   ['IAM', homes],
   ['mc', keepPolicy(JSON.parse(homes), { problemOf }).document],
-])('each folder of a policy from %s has one owner, also for running sessions', async (_, policy) => {
-  const { store, time, user, person, signIn, assume, addUser, reach } = await open(policy, undefined);
+])('no change of [ldap] gives a person the folder that a policy from %s gave a user', async (_, policy) => {
+  const { store, time, user, person, signIn, assume, addUser, reach, change } = await open(policy, undefined);
   const users = [user, await assume(user)];
   const people = [
     person,
@@ -57,8 +61,8 @@ test.each([
   ];
   expect(await reach(user)).toBe('aws,ldap');
   for (const [ldap, ofUsers, ofPeople] of [
-    [asMinio, '', 'aws,ldap'],
-    [plain, 'aws', 'ldap'],
+    [asMinio, '', ''],
+    [plain, 'aws', ''],
   ] as const) {
     store.ldap = ldap;
     time.nowMs += cacheMs;
@@ -66,6 +70,50 @@ test.each([
     for (const keys of people) expect(await reach(keys)).toBe(ofPeople);
     expect(await reach(signIn('corp', 'jwt:username'))).toBe('');
   }
+  await change((one) => one.update(ann, () => ({ name: 'anna' })));
+  for (const ldap of [asMinio, plain]) {
+    store.ldap = ldap;
+    time.nowMs += cacheMs;
+    for (const keys of people) expect(await reach(keys)).toBe(ldap.isMinio ? 'aws,ldap' : 'ldap');
+  }
+});
+
+test('a user without rights keeps its name, except for the key that is meant for people', async () => {
+  const { store, time, person, reach, change } = await open(homes, asMinio);
+  await change((one) => one.update(ann, () => ({ disabled: true, groups: [] })));
+  expect(await reach(person)).toBe('');
+  store.ldap = plain;
+  time.nowMs += cacheMs;
+  expect(await reach(person)).toBe('ldap');
+});
+
+test('only a user who came from MinIO together with LDAP leaves its name to the person', async () => {
+  const { time, person, reach, change, directory } = await open(homes, asMinio);
+  time.nowMs += cacheMs;
+  // The import of s3d's own export makes users anew, with their old keys.
+  await change(async (one) => {
+    const { keys } = await one.get(ann);
+    await one.update(ann, () => ({ name: 'first', keys: [] }));
+    await one.create(ann, { keys });
+    await one.create({ kind: 'group', accountId, name: groupOfDn('group', 'cn=other') }, {});
+  });
+  expect(await reach(person)).toBe('');
+  await change((one) => one.update(ann, () => ({ name: 'second' })));
+  time.nowMs += cacheMs;
+  const files = {
+    ...{ 'groups.json': {}, 'svcaccts.json': {}, 'user_mappings.json': {}, 'stsuser_mappings.json': {} },
+    'policies.json': { homes: JSON.parse(homes) as unknown },
+    'users.json': { ann: { secretKey: 'a-forgotten-secret', status: 'disabled' } },
+    'group_mappings.json': { 'cn=staff': { policy: 'homes' } },
+  };
+  const { user } = await importExport(
+    checkExport(files, (reason) => expect.unreachable(reason)),
+    {
+      ...{ directory, accountId, actor: testActor, overwrite: false, isDryRun: false },
+      signIn: { providers: ['ldap'], claims: [], hasMinioDirectory: true },
+    },
+  );
+  expect([user.created, await reach(person)]).toEqual([['ann'], 'aws,ldap']);
 });
 
 test('users keep their name in the dialect aws, and beside the directory of another account', async () => {
@@ -74,12 +122,15 @@ test('users keep their name in the dialect aws, and beside the directory of anot
   Object.assign(store, { dialect: dialects.aws, ldap: asMinio });
   time.nowMs += cacheMs;
   expect([await reach(user), await reach(person)]).toEqual(['aws', 'ldap']);
+  store.dialect = dialects.minio;
+  time.nowMs += cacheMs;
+  expect([await reach(user), await reach(person)]).toEqual(['', '']);
 });
 
 test.each([
   [{ Resource: folders[0] }, 'ldap', 'ldap'],
   [{ Condition: { StringEquals: { 'aws:username': 'ann' } } }, '', ''],
-  [{ Condition: { StringNotEquals: { 'aws:username': 'ann' } } }, '', 'aws,ldap'],
+  [{ Condition: { StringNotEquals: { 'aws:username': 'ann' } } }, '', ''],
 ])('a Deny binds the namesake, and its exception does not: %j', async (fields, ofUser, ofPerson) => {
   const all = allow('s3:PutObject', `${data}/*`);
   const { user, person, reach } = await open(document(all, { ...all, Effect: 'Deny', ...fields }), asMinio);

@@ -35,9 +35,9 @@ export const dialect: Feature = {
       `dialect ${name}: only a new store would get ${asked}; 's3d admin dialect set ${asked}' changes this one`,
     ];
   },
-  routes: (_admin, { context, engine, state }) =>
+  routes: (_admin, { context, engine, state, identities: { directory } }) =>
     dialectRoutes(
-      new DialectControl({ engine, state, paired: (signal) => pairedStore(engine, signal) }),
+      new DialectControl({ engine, state, directory, paired: (signal) => pairedStore(engine, signal) }),
       (name) => notesOn(name, context.config),
     ),
 };

@@ -4,6 +4,7 @@ import type { MinioAdminApi } from '../../auth/minio_admin_api.ts';
 import { translateErrors } from '../../backend/engine/translate_errors.ts';
 import { hostOf } from '../config/roles.ts';
 import type { Feature } from './feature.ts';
+import { ldapNameNotes } from './ldap_names.ts';
 import { remoteControl } from './remotes.ts';
 
 /** Imports MinIO's users, and answers its admin API, which is loaded for the first call. */
@@ -18,6 +19,7 @@ export const minioApi: Feature = {
           ]
         : [],
   }),
+  suggestions: ({ identities }) => ldapNameNotes(identities.directory),
   mounts: (admin, gateway) => {
     const { config, roles, clock } = gateway.context;
     const { credentials, loginThrottle } = gateway.identities;

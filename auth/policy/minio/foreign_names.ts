@@ -1,7 +1,7 @@
 /**
  * Keeps users and people of LDAP apart. MinIO gives both `aws:username` and `ldap:username` to either, but never serves
- * them side by side. Here each key belongs to one kind of caller. The config alone says to which: a namesake can appear in
- * the directory at any time, and a folder outlasts its owner.
+ * them side by side. Here each key belongs to one kind of caller. The config says to which, because a namesake can appear in
+ * the directory at any time. The config can change, so a person whose name a user has gets neither key.
  */
 import type { Dialect } from '../../../base/dialect/dialect.ts';
 import type { Credential } from '../../credentials.ts';
@@ -20,6 +20,11 @@ export function foreignNamesOfUser(accountId: string, { ldap, dialect }: Naming)
   if (!ldap.isMinio || ldap.accountId !== accountId) return { foreignNames: [ldapNameKey] };
   // The actions that MinIO lacks read AWS's key, and reach the same folders.
   const ofAws = dialect?.policyMeaning === true ? ['aws:username'] : [];
+  return { foreignNames: [ldapNameKey, userNameKey, ...ofAws] };
+}
+
+export function foreignNamesOfNamesake({ dialect }: Naming): Names {
+  const ofAws = dialect?.policyMeaning === true ? ['ldap:username'] : [];
   return { foreignNames: [ldapNameKey, userNameKey, ...ofAws] };
 }
 

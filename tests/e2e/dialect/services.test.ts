@@ -301,13 +301,15 @@ test('logins get the same rights', async () => {
   expect(await rights(s3d, byLdap('ann'))).toBe('403,403,200');
 });
 
-test('a user who is added later stays out of the folder of its namesake', async () => {
+test('a folder is closed to both while a user has the name of a person', async () => {
   await mc('admin user add new ann secret-of-the-user');
   await mc('admin policy attach new own readonly --user ann');
   await mc('cat user/files/old');
   await expect(mc(`cp ${join(minio.directory, 'home')} user/files/ann/x`)).rejects.toThrow(
     'Insufficient permissions',
   );
+  expect(await rights(s3d, byLdap('ann'))).toBe('403,403,403');
+  await mc('admin user remove new ann');
   expect(await rights(s3d, byLdap('ann'))).toBe('403,403,200');
 });
 
