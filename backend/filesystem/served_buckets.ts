@@ -138,6 +138,7 @@ export class ServedBuckets implements Engine {
     const algorithm = request.checksumAlgorithm ?? read.checksum?.algorithm ?? 'CRC64NVME';
     return ingestFrom({ source, body: read.body }, (stream) =>
       this.putObject({
+        ...(request.fallbackTags !== undefined && { tags: request.fallbackTags }),
         ...request,
         metadata: metadataOfCopy(request, read.metadata),
         body: { stream, sizeBytes: read.sizeBytes, checksum: { algorithm, value: () => undefined } },

@@ -282,6 +282,8 @@ export interface CopyObjectRequest extends BucketRequest {
   readonly encryption?: EncryptionRequest;
   /** New tags (`x-amz-tagging-directive: REPLACE`). Absent: copy the source's tags. */
   readonly tags?: Tags;
+  /** Tags of the copy if `tags` is absent and the source has none. */
+  readonly fallbackTags?: Tags;
   /** Object lock of the copy. The source's is never copied. */
   readonly lock?: ObjectLock;
 }

@@ -154,10 +154,10 @@ export const access = {
     },
     lenientPolicies: {
       request:
-        'A new policy with the resource `*`, `NotAction`, a condition on the action `*`, an unknown `admin:` action, an impossible value in a condition, or a `Service` as principal; a session policy of 2 to 10 KiB',
-      minio: 'Refused',
-      s3d: 'Accepted',
-      reason: 'Later releases of MinIO accept some of these, and access logs need the principal',
+        "A policy with forms such as the resource `*` or a `Service` as principal, from the console, `s3d admin`, the IAM API, a migration, or for a role's session",
+      minio: 'It has none of these entrances, and refuses the forms',
+      s3d: 'Accepted. mc, PutBucketPolicy and other sessions refuse them',
+      reason: 'Later releases of MinIO store some of these, and access logs need the principal',
     },
     earlyRefusal: {
       request: 'An anonymous DeleteObjects where strangers may delete nothing, or a form without a signature',

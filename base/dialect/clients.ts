@@ -73,7 +73,7 @@ export const clients = {
       request: "boto3's signature version 2 on a listing, or on a presigned URL of a session",
       minio: 'Refused',
       s3d: 'Accepted',
-      reason: "The signature is valid, and the caller's rights still decide",
+      reason: 'MinIO accepts the same signature with a slash after the bucket, or with the token in a header',
     },
     hugeWrites: {
       request: 'One PUT, part or copy of more than 128 GiB',

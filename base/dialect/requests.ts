@@ -53,6 +53,11 @@ export const requests = {
       aws: 'It is `STANDARD`; 400 and 200',
       minio: 'It keeps `REDUCED_REDUNDANCY`; 200 and 400',
     },
+    tagsInMetadata: {
+      request: 'A copy with `x-amz-tagging` that replaces only the metadata',
+      aws: "It gets the source's tags",
+      minio: "It gets the request's tags if its source has none",
+    },
     endedUploads: {
       request: 'Aborting an upload that has ended; completing one again',
       aws: '404; 200',
@@ -172,10 +177,10 @@ export const requests = {
       reason: 'A mistyped name must not look like an empty bucket',
     },
     tagsOfCopies: {
-      request: 'A copy with `x-amz-tagging` that replaces only the metadata',
-      minio: 'It gets these tags if its source has none',
-      s3d: "It gets the source's tags",
-      reason: 'Only `x-amz-tagging-directive: REPLACE` asks for new tags',
+      request: 'A copy with invalid tags in `x-amz-tagging` that replaces only the metadata',
+      minio: 'Accepted',
+      s3d: '400',
+      reason: 'No other request can store such tags',
     },
     settingsOfUploads: {
       request: 'Versioning or the default retention changes during an upload in parts',

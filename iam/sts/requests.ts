@@ -2,6 +2,7 @@
 import { PolicyError } from '../../auth/errors.ts';
 import { checkDocument } from '../../auth/policy/access.ts';
 import { sessionId, withId } from '../../auth/policy/minio/documents.ts';
+import { checkStrictly } from '../../auth/policy/minio/strict_acceptance.ts';
 import { refuseAsMinio, usualText } from '../../auth/policy/new_policy.ts';
 import { given } from '../../base/given.ts';
 import { maxTokenLength, type Session, type SessionLimit } from '../credentials/tokens.ts';
@@ -74,9 +75,13 @@ function sessionPolicyOf(
     return sent;
   }
   try {
-    const policy = withId(JSON.parse(usualText(sent)), sessionId);
+    const json: unknown = JSON.parse(usualText(sent));
+    const policy = withId(json, sessionId);
     // MinIO has no roles, so their sessions may also use what only AWS has.
-    if (kind === 'key') refuseAsMinio(policy);
+    if (kind === 'key') {
+      refuseAsMinio(policy);
+      checkStrictly(json, 'session');
+    }
     checkDocument(policy, 'session', dialect);
     return policy;
   } catch (error) {

@@ -92,6 +92,14 @@ test("a bucket policy can name AWS's actions, and they grant nothing", async () 
     expect(await ask(line, { as: null, headers: { 'x-amz-acl': 'private' } })).toBe('AccessDenied');
 });
 
+test('a policy that MinIO refuses is taken only from the console, and then holds in both dialects', async () => {
+  const Statement = [{ Effect: 'Allow', Principal: '*', Action: 's3:GetObject', Resource: '*' }];
+  const body = JSON.stringify({ Version: '2012-10-17', Statement });
+  expect(await ask('PUT /?policy', { body })).toBe('MalformedPolicy');
+  expect(await ask('PUT /?policy', { body, isSignedHere: true })).toBe('');
+  for (dialect of [dialects.minio, dialects.aws]) expect(await ask('GET /x', { as: null })).toBe('plain');
+});
+
 test('a key from the other dialect still means itself', async () => {
   dialect = dialects.aws;
   for (const key of ['/x', 'a//b']) await ask(`PUT /${key}`, { body: key });
@@ -174,4 +182,20 @@ test('the condition of a completion is only about the present object', async () 
   chosen.dialect = dialects.minio;
   expect([await complete('if-none-match'), await complete('if-match')]).toEqual([412, 200]);
   expect(await contents()).toBe('x=part x=between');
+});
+
+test("a copy with new metadata gets the request's tags if its source has none", async () => {
+  const copy = async (source: string, tags: string): Promise<string[]> => {
+    const headers = {
+      'x-amz-copy-source': source,
+      'x-amz-metadata-directive': 'REPLACE',
+      'x-amz-tagging': tags,
+    };
+    await ask('PUT /y', { headers });
+    return textsOf(await ask('GET /y?tagging'), 'Key');
+  };
+  expect(await copy('docs/x', 'secret=yes')).toEqual(['secret']);
+  expect(await copy('docs/y', 'other=yes')).toEqual(['secret']);
+  dialect = dialects.aws;
+  expect(await copy('docs/x', 'secret=yes')).toEqual([]);
 });

@@ -2,6 +2,7 @@ import type { Policy } from '../../auth/policy/document.ts';
 import { usualText } from '../../auth/policy/new_policy.ts';
 import { strictUtf8 } from '../../base/text/strict_utf8.ts';
 import { PolicyError } from '../../auth/errors.ts';
+import { checkStrictly } from '../../auth/policy/minio/strict_acceptance.ts';
 import { findMisedited, shownPolicy } from '../../auth/policy/anonymous_only.ts';
 import { narrowerPolicy } from '../../auth/policy/narrower.ts';
 import { isPublicPolicy } from '../../auth/policy/public_policy.ts';
@@ -124,13 +125,15 @@ function refuseMisedited(text: string): void {
 }
 
 function compile(
-  { services, bucket }: Call,
+  { services, bucket, isOwn }: Call,
   sent: string,
 ): { readonly text: string; readonly compiled: Policy } {
   const dialect = services.dialect();
   try {
     const text = dialect.acceptedPolicies ? usualText(sent) : sent;
-    return { text, compiled: services.policies.read(text, bucket, dialect) };
+    const compiled = services.policies.read(text, bucket, dialect);
+    if (dialect.acceptedPolicies && isOwn !== true) checkStrictly(JSON.parse(text), 'bucket');
+    return { text, compiled };
   } catch (error) {
     if (error instanceof PolicyError) throw new S3Error('MalformedPolicy', error.message);
     throw error;

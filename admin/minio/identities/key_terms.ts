@@ -45,7 +45,7 @@ export function keyPolicyOf(call: MinioCall, json: unknown): string | null | und
   if (json === undefined || json === null) return undefined;
   const isEmpty =
     typeof json === 'object' && Object.values(json).every((value) => value === '' || value === null);
-  return isEmpty ? null : documentFor(call, json);
+  return isEmpty ? null : documentFor(call, json, 'key');
 }
 
 /** Returns one policy with the statements of all. */

@@ -9,6 +9,7 @@ import {
   shownPolicy,
   unknownAction,
 } from '../../../auth/policy/minio/documents.ts';
+import { checkStrictly, type PolicyUse } from '../../../auth/policy/minio/strict_acceptance.ts';
 import { problemOf } from '../../../iam/minio/plan.ts';
 import { arnOf } from '../../../iam/store/arns.ts';
 import { nameOf, type ManagedPolicy } from '../../../iam/store/entities.ts';
@@ -56,9 +57,9 @@ export const policyRoutes: readonly MinioRoute[] = [
  * Returns the document for a policy that a call has sent. Parts that s3d can't express are logged.
  * @throws HttpError if it is no policy of MinIO
  */
-export function documentFor(call: MinioCall, sent: unknown): string {
+export function documentFor(call: MinioCall, sent: unknown, use: PolicyUse): string {
   const dialect = call.options.dialect?.();
-  const json = dialect?.acceptedPolicies === true ? acceptedByMinio(sent) : sent;
+  const json = dialect?.acceptedPolicies === true ? acceptedByMinio(sent, use) : sent;
   const { document, notes, failure } = keepPolicy(json, { problemOf, dialect });
   if (failure !== undefined) throw malformed(failure);
   const action = unknownAction(json);
@@ -73,12 +74,13 @@ export function documentFor(call: MinioCall, sent: unknown): string {
   return document;
 }
 
-function acceptedByMinio(sent: unknown): unknown {
+function acceptedByMinio(sent: unknown, use: PolicyUse): unknown {
   try {
     const json = withUsualNames(sent) as { Version?: string } | null;
     // The policy of a service account may lack the version.
     const mistake = minioMistake({ ...json, Version: json?.Version || '2012-10-17' });
     if (mistake !== undefined) throw malformed(mistake);
+    checkStrictly(json, use);
     return withoutPrincipals(json);
   } catch (error) {
     throw error instanceof PolicyError ? malformed(error.message) : error;
@@ -101,7 +103,7 @@ async function putPolicy(call: MinioCall): Promise<void> {
       ...(entity === undefined ? ['CreatePolicy'] : []),
       ...(isReplaced ? ['CreatePolicyVersion'] : []),
     ]);
-    document ??= documentFor(call, json);
+    document ??= documentFor(call, json, 'named');
     const versions = withVersion(entity, { document, createdMs: change.nowMs });
     if (entity !== undefined) return change.update(nameOf('policy', entity), () => versions);
     refuseAwsName(iam.credential, name);

@@ -150,6 +150,6 @@ function actionsOf(pattern: string): string[] {
   return theirActions.filter(wildcardMatcher(pattern));
 }
 
-function quoted(text: string): string {
+export function quoted(text: string): string {
   return `'${text.slice(0, 64)}'`;
 }

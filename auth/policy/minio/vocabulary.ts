@@ -59,3 +59,28 @@ const operators = words(
 export function isOperator(name: string): boolean {
   return operators.has(name.replace(/^For(?:AllValues|AnyValue):/, ''));
 }
+
+const adminActions = words(
+  '* AddUserToGroup AttachUserOrGroupPolicy BandwidthMonitor CancelBatchJob ConfigUpdate ConsoleLog',
+  'CreatePolicy CreateServiceAccount CreateUser DataUsageInfo Decommission DeletePolicy DeleteUser',
+  'DescribeBatchJob DisableGroup DisableUser EnableGroup EnableUser ExportBucketMetadata ExportIAM',
+  'GetBucketQuota GetBucketTarget GetGroup GetPolicy GetUser Heal ImportBucketMetadata ImportIAM',
+  'KMSCreateKey KMSKeyStatus ListBatchJobs ListGroups ListServiceAccounts ListTemporaryAccounts ListTier',
+  'ListUserPolicies ListUsers OBDInfo Profiling Prometheus Rebalance RemoveServiceAccount',
+  'RemoveUserFromGroup ReplicationDiff ServerInfo ServerTrace ServerUpdate ServiceFreeze ServiceRestart',
+  'ServiceStop SetBucketQuota SetBucketTarget SetTier SiteReplicationAdd SiteReplicationDisable',
+  'SiteReplicationInfo SiteReplicationOperation SiteReplicationRemove SiteReplicationResync StartBatchJob',
+  'StorageInfo TopLocksInfo UpdatePolicyAssociation UpdateServiceAccount',
+);
+const kmsActions = words(
+  '* API AssignPolicy AuditLog CreateKey DeleteIdentity DeleteKey DeletePolicy DescribeIdentity',
+  'DescribePolicy DescribeSelfIdentity ErrorLog GetPolicy ImportKey KeyStatus ListIdentities ListKeys',
+  'ListPolicies Metrics SetPolicy Status Version',
+);
+
+/** The actions outside S3. MinIO takes no other patterns for them. */
+export const serviceActions: ReadonlySet<string> = new Set([
+  ...[...adminActions].map((name) => `admin:${name}`),
+  ...[...kmsActions].map((name) => `kms:${name}`),
+  'sts:AssumeRoleWithWebIdentity',
+]);

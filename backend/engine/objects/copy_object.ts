@@ -72,7 +72,7 @@ export async function copyObject(context: EngineContext, request: CopyObjectRequ
       signal: request.signal,
     }),
   );
-  const tags = request.tags ?? found.head.tags;
+  const tags = request.tags ?? ((found.head.tags?.size ?? 0) > 0 ? found.head.tags : request.fallbackTags);
   const written = await commitContent(context, {
     ...request,
     event: 'ObjectCreated:Copy',

@@ -2,6 +2,7 @@ import { given } from '../../../base/given.ts';
 import type { Authorize, ObjectMetadata, ObjectSource, Tags } from '../../../backend/backend.ts';
 import { BackendError } from '../../../backend/errors.ts';
 import { authorize, authorizeSource, copyingObject, renewCaller, uploaderOf } from '../../authorization.ts';
+import { checkTagsAsMinio } from '../../dialect/refusals.ts';
 import { invalidArgument, S3Error } from '../../errors.ts';
 import type { Call } from '../../exchange.ts';
 import { expirationHeader, quoted } from '../../request/object_headers.ts';
@@ -21,6 +22,7 @@ import { originOf } from '../../request/origin.ts';
 import { lockHeaders } from '../../request/object_lock.ts';
 import { objectMarks } from '../../request/object_marks.ts';
 import { writePreconditions } from '../../request/preconditions.ts';
+import { taggingHeader } from '../../request/tags.ts';
 import { element, isoTime, root } from '../../xml/write.ts';
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_CopyObject.html */
@@ -38,11 +40,12 @@ export const copyObject: Operation = {
     const asked = await refusedToTheAuthorized(call, marks.authorize, () => ({
       source: copySource(call),
       encryption: encryptionRequest(call.headers, transportOf(call)),
+      fallbackTags: newTags ? undefined : tagsInMetadata(call),
     }));
-    const { encryption } = asked;
+    const { encryption, fallbackTags } = asked;
     const { source, authorize: check } = newTags
       ? { source: asked.source, authorize: marks.authorize }
-      : copyingTags(call, { source: asked.source, authorize: marks.authorize });
+      : copyingTags(call, { source: asked.source, authorize: marks.authorize, fallbackTags });
     const metadata = newMetadata(call);
     const websiteRedirectLocation = readRedirect(call.headers);
     const algorithm = call.headers.get('x-amz-checksum-algorithm');
@@ -64,6 +67,7 @@ export const copyObject: Operation = {
         checksumAlgorithm: algorithm === undefined ? undefined : parseAlgorithm(algorithm),
         preconditions,
         encryption,
+        fallbackTags,
       }),
     });
     return keepAliveXmlReply(call, asCopyRefusal(call, copying), (written) => ({
@@ -84,13 +88,27 @@ export const copyObject: Operation = {
   },
 };
 
+/** MinIO takes `x-amz-tagging` for a part of the new metadata, and a policy may rely on these tags. */
+function tagsInMetadata(call: Call): Tags | undefined {
+  const { headers, services } = call;
+  if (!services.dialect().tagsInMetadata || headers.get('x-amz-metadata-directive') !== 'REPLACE')
+    return undefined;
+  const tags = taggingHeader(headers);
+  checkTagsAsMinio(call, tags);
+  return tags;
+}
+
 /**
  * Adds the permission checks for copying tags, which are needed only if the source has tags: one for reading them, and
  * one for setting them on the new object.
  */
 function copyingTags(
   call: Call,
-  copy: { readonly source: ObjectSource; readonly authorize: Authorize },
+  copy: {
+    readonly source: ObjectSource;
+    readonly authorize: Authorize;
+    readonly fallbackTags: Tags | undefined;
+  },
 ): { readonly source: ObjectSource; readonly authorize: Authorize } {
   const { source } = copy;
   const { key, versionId } = source;
@@ -118,6 +136,7 @@ function copyingTags(
         source.authorize(bucket, object);
         tags = object?.tags ?? new Map();
         if (tags.size > 0 && needsRights) mayRead(bucket, object);
+        if (tags.size === 0) tags = copy.fallbackTags ?? tags;
         checkTarget();
       },
     },

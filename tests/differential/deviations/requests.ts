@@ -125,6 +125,10 @@ export const requests: Predicates = {
     (/checksum|etag/i.test(aspect) ||
       // MinIO names an old version, so it has edited that one.
       (aspect === 'header:x-amz-version-id' && s3d === '' && world.versions.some(({ id }) => id === minio))),
+  tagsOfCopies: (difference) =>
+    outcomes(difference, /^200 -> 400 InvalidTag$/) &&
+    difference.step.headers['x-amz-metadata-directive'] === 'REPLACE' &&
+    difference.step.headers['x-amz-tagging-directive'] !== 'REPLACE',
   endlessParts: ({ aspect, minio, s3d, answers }) =>
     aspect === 'xml:ObjectParts.IsTruncated' &&
     minio === 'true' &&
@@ -144,10 +148,6 @@ export const requestEffects: Effects = {
     step.operation === 'DeleteObjects' &&
     answers.s3d.body.includes('XMinioInvalid') &&
     /\/\/|\.\/|\.\./.test(step.body),
-  tagsOfCopies: ({ step: { headers } }) =>
-    'x-amz-tagging' in headers &&
-    headers['x-amz-metadata-directive'] === 'REPLACE' &&
-    headers['x-amz-tagging-directive'] !== 'REPLACE',
   settingsOfUploads: completesOldUpload,
   skippedRetention: ({ step, world }) =>
     (step.signing === 'form' || 'x-amz-object-lock-legal-hold' in step.headers) &&
