@@ -4,8 +4,7 @@ import { compiledDocument } from './compiled.ts';
 import { whyNoValue } from './condition_keys.ts';
 import type { Policy, Statement } from './document.ts';
 import { evaluatePolicy, statementsAbout, type PolicyQuestion } from './evaluate.ts';
-import { usualKey } from './minio/key_values.ts';
-import { ldapNameKey } from './minio/key_values.ts';
+import { ldapNameKey, usualKey } from './minio/key_values.ts';
 import { describePlace } from './places.ts';
 
 const maxNamed = 10;

@@ -154,10 +154,16 @@ export const access = {
     },
     lenientPolicies: {
       request:
-        "A policy with forms such as the resource `*` or a `Service` as principal, from the console, `s3d admin`, the IAM API, a migration, or for a role's session",
+        "A policy with forms such as `NotAction` or a `Service` as principal, from the console, `s3d admin`, the IAM API, a migration, or for a role's session",
       minio: 'It has none of these entrances, and refuses the forms',
       s3d: 'Accepted. mc, PutBucketPolicy and other sessions refuse them',
-      reason: 'Later releases of MinIO store some of these, and access logs need the principal',
+      reason: 'They are valid in AWS, and access logs need the principal',
+    },
+    anyResource: {
+      request: 'A new policy with the resource `*`',
+      minio: 'Refused',
+      s3d: 'Accepted',
+      reason: "MinIO's last releases accept it",
     },
     earlyRefusal: {
       request: 'An anonymous DeleteObjects where strangers may delete nothing, or a form without a signature',

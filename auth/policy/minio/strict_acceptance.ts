@@ -6,7 +6,7 @@ import { parseDate } from '../../../base/time/parse_date.ts';
 import { PolicyError } from '../../errors.ts';
 import { principalPatterns, quoted, withoutPrincipals } from './acceptance.ts';
 import type { ConditionLine } from './conditions.ts';
-import { arnPrefix, linesOf, readStatements, type Source } from './source.ts';
+import { linesOf, readStatements, type Source } from './source.ts';
 import { serviceActions } from './vocabulary.ts';
 
 /** `named` is a policy for users and groups, and `key` that of a service account. */
@@ -45,7 +45,6 @@ function fieldMistake(
   if (empty !== undefined) return `${empty} is empty`;
   if (NotAction.length > 0 && use !== 'named')
     return `the policy of a ${use} needs Action instead of NotAction`;
-  if ([...Resource, ...NotResource].includes('*')) return `Resource '*' must be written as '${arnPrefix}*'`;
   if (use !== 'bucket') return undefined;
   if (Resource.length > 0 && NotResource.length > 0) return 'it needs either Resource or NotResource';
   return principalPatterns(written['Principal']).length === 0
@@ -70,7 +69,7 @@ function serviceMistake(source: Source): string | undefined {
       ? keyMistake((key) => key !== 'sts:DurationSeconds')
       : "Action '*' needs a statement of its own";
   const form = first.startsWith('kms:') ? /^arn:minio:kms:::[^/\\.]+$/ : /^arn:aws:s3:/;
-  const foreign = [...Resource, ...NotResource].find((arn) => !form.test(arn));
+  const foreign = [...Resource, ...NotResource].find((arn) => arn !== '*' && !form.test(arn));
   return foreign === undefined ? undefined : `Resource ${quoted(foreign)} doesn't fit the actions`;
 }
 

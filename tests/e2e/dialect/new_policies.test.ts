@@ -21,8 +21,6 @@ const statements: readonly object[] = [
   notAction,
   { ...notAction, Effect: 'Deny' },
   { NotAction: [] },
-  { Resource: '*' },
-  { Resource: undefined, NotResource: '*' },
   { Resource: undefined, NotResource: objects },
   { Resource: 'arn:minio:kms:::key' },
   { Action: '*' },
@@ -135,11 +133,13 @@ test('s3d takes the policies that MinIO takes, and the action * allows no more',
   await compare(request({}));
   for (const entrance of Object.values(entrances)) {
     expect(await compare(entrance({}))).toBe(true);
+    // The row `anyResource`: only releases after this one accept it.
+    expect(succeeded(await ours.send(entrance({ Resource: '*' })))).toBe(true);
     for (const one of statements) await compare(entrance(one));
   }
   for (const one of around(2048)) await compare(entrances.session(one));
   // Only a few, because MinIO seals its answer with Argon2.
-  for (const one of [notAction, { Resource: '*' }, ...around(4096)]) await compare(newKey(one));
+  for (const one of [notAction, ...around(4096)]) await compare(newKey(one));
 
   await compare(entrances.user({ Action: '*' }));
   await compare(
