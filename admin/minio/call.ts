@@ -2,6 +2,7 @@ import type { z } from 'zod';
 import type { Credential } from '../../auth/credentials.ts';
 import type { MinioAdminRequest } from '../../auth/minio_admin_api.ts';
 import { decodeBody } from '../../base/files/text_file.ts';
+import { whereJsonFails } from '../../base/text/json_mistake.ts';
 import { repeatedName } from '../../base/text/repeated_name.ts';
 import { IamAccess } from '../../iam/api/access.ts';
 import type { SignedCall } from '../../iam/query/actions.ts';
@@ -62,7 +63,7 @@ export class MinioCall {
     try {
       json = JSON.parse(text);
     } catch {
-      throw invalidArgument('The body is not valid JSON');
+      throw invalidArgument(`The body is not valid JSON${whereJsonFails(text)}`);
     }
     if (repeatedName(text) !== undefined) throw invalidArgument('The body has a field twice in one object');
     const { data, error } = schema.safeParse(json);

@@ -4,7 +4,10 @@ import { describe, expect, it } from 'vitest';
 import type { Credential } from '../../auth/credentials.ts';
 import { evaluateAccess } from '../../auth/policy/access.ts';
 import { BackendError } from '../../backend/errors.ts';
+import { dialects } from '../../base/dialect/dialect.ts';
 import { LoginThrottle } from '../../base/http/login_throttle.ts';
+import { importMinio } from '../../iam/minio/import.ts';
+import { exportZip } from '../../iam/minio/testing/export_zip.ts';
 import { changeWarnings } from '../../iam/store/documents.ts';
 import type { User } from '../../iam/store/entities.ts';
 import type { NewKey } from '../../iam/store/key_pair.ts';
@@ -31,6 +34,7 @@ function setUp(options: Parameters<typeof memoryDirectory>[0] = {}) {
   const access = { configured, clock: Date.now };
   const api = minioAdminApi({
     ...{ directory, credentials, access, region: 'eu', clock: Date.now, view: {} },
+    dialect: options.dialect,
     loginThrottle: new LoginThrottle(() => 0),
     logger: { info: write, warn: write, error: write },
   } as unknown as MinioAdminOptions);
@@ -39,7 +43,7 @@ function setUp(options: Parameters<typeof memoryDirectory>[0] = {}) {
   async function send(keys: NewKey, line: string, { json, sent }: { json?: object; sent?: Buffer } = {}) {
     const [method = '', target = ''] = line.split(' ');
     const [path = '', rawQuery = ''] = target.split('?');
-    const plain = Buffer.from(json === undefined ? '' : JSON.stringify(json));
+    const plain = Buffer.isBuffer(json) ? json : Buffer.from(json === undefined ? '' : JSON.stringify(json));
     const isSealed = minioRoutes.some((row) => row.path === path && row.body === 'sealed');
     const body = isSealed ? sealQuickly(plain, keys.secretAccessKey) : plain;
     const hash = { 'x-amz-content-sha256': createHash('sha256').update(body).digest('hex') };
@@ -382,4 +386,56 @@ describe('policies', () => {
     );
     expect([made.length, ...changeWarnings(made, { providers: [], claims: [] })]).toEqual([6]);
   });
+});
+
+describe('names that IAM refuses', () => {
+  const reading = (Effect: string): object =>
+    policy({ Effect, Action: ['s3:GetObject'], Resource: ['arn:aws:s3:::b/*'] });
+
+  it.each(['team:read', 'Twin', 'readonly'])('detaches the renamed policy %s', async (name) => {
+    const { directory, call, decide } = setUp({ dialect: () => dialects.minio });
+    const zip = exportZip({
+      policies: { [name]: reading('Allow'), [name.toUpperCase()]: reading('Deny') },
+      users: { ann: { secretKey: 'secret-of-ann', status: 'enabled' } },
+      user_mappings: { ann: { policy: name } },
+    });
+    await importMinio(zip, { directory, actor: testActor, accountId, overwrite: false, isDryRun: false });
+    for (const verb of ['detach', 'attach']) {
+      expect(await call(root, `POST idp/builtin/policy/${verb}`, { user: 'ann', policies: [name] })).toBe(
+        'ok',
+      );
+      expect((await decide('ann', 's3:GetObject')) === 'allowed').toBe(verb === 'attach');
+    }
+  });
+
+  it('work in every call, also when a script runs again', async () => {
+    const { send, call, user, decide } = setUp({ dialect: () => dialects.minio });
+    await user('ann');
+    const group = 'Data Team';
+    const ok = async (line: string, json?: object): Promise<void> =>
+      expect(await call(root, line, json), line).toBe('ok');
+    for (const effect of ['Deny', 'Allow']) {
+      await ok('PUT add-canned-policy?name=a%3Ab', reading(effect));
+      await ok('PUT update-group-members', { group, members: ['ann'] });
+      await ok('PUT set-user-or-group-policy?policyName=a%3Ab&userOrGroup=Data%20Team&isGroup=true');
+    }
+    expect(await decide('ann', 's3:GetObject')).toBe('allowed');
+    expect((await send(root, 'GET info-canned-policy?name=a%3Ab&v=2')).text).toContain('"a:b"');
+    expect((await send(root, 'GET group?group=Data%20Team')).text).toContain('"Data Team"');
+    await ok('PUT set-group-status?group=Data%20Team&status=disabled');
+    for (const members of [['ann'], []])
+      await ok('PUT update-group-members', { group, members, isRemove: true });
+    await ok('DELETE remove-canned-policy?name=a%3Ab');
+    expect(await call(root, 'GET info-canned-policy?name=a%3Ab')).toBe('XMinioAdminNoSuchPolicy');
+    for (const name of ['', ' a', 'a =b', 'B\ufffdro'])
+      expect(await call(root, 'PUT update-group-members', { group: name }), name).not.toBe('ok');
+    expect(await setUp().call(root, 'PUT update-group-members', { group })).not.toBe('ok');
+  });
+});
+
+it('says where a body is not JSON', async () => {
+  const { text } = await setUp().send(root, 'PUT add-canned-policy?name=a', {
+    json: Buffer.from('{\n"a": 1,}'),
+  });
+  expect(text).toContain('not valid JSON in line 2, column');
 });

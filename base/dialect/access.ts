@@ -70,8 +70,27 @@ export const access = {
       minio:
         'Both give the caller its own rights for up to 365 days. Service accounts and sessions are refused',
     },
+    substituteNames: {
+      request: '`mc admin` with a policy or group whose name IAM refuses, such as `team:read` or `Data Team`',
+      aws: 'There is none, and none can be made',
+      minio: 'The name stands for the one that the import gives, such as `team-read-6af867b5`',
+    },
   },
   deviations: {
+    listedNames: {
+      request:
+        'A list of policies or groups, with a name such as `team:read`, or two that differ only in case',
+      minio: 'It has these names',
+      s3d: "It has names such as `team-read-6af867b5`. A new name can't differ from another only in case. If the import has renamed a built-in policy, the old name means the built-in one, except for those who hold the renamed one",
+      reason: "Only names that follow IAM's rules are stored",
+    },
+    userNames: {
+      request:
+        'A user or access key with other characters than ASCII letters, digits and `_.@+-`, a user with more than 64, or `bob` beside `Bob`',
+      minio: 'It works',
+      s3d: "It can't be made, and is not carried over. `health` warns, and [MinIO's system folder stays](minio-disks.md#freeing)",
+      reason: 'Under another name, `aws:username` would open other folders, or miss a Deny',
+    },
     forgedAddress: {
       request:
         'A request that a policy allows for its first forwarded address, but not for the peer or a later one',

@@ -11,6 +11,7 @@ import type { MinioRoute } from '../route.ts';
 import { inTransaction, noSuch, policyNames, Scope, timeOf, unlessEmpty } from './entities.ts';
 import { refuseConfigKey } from './key_owners.ts';
 import { findPolicy, policyArnOf } from './policies.ts';
+import { storedName } from './stored_names.ts';
 import { groupOfDn, isDn } from '../../../iam/store/dn_groups.ts';
 
 const maxPolicies = 100;
@@ -100,8 +101,8 @@ function hasDirectory({ options }: MinioCall): boolean {
 }
 
 /** Returns the user or group that holds the policies. */
-function holderOf(call: MinioCall, { kind, name, isOfDn }: Edit): Pick<Edit, 'kind' | 'name'> {
-  if (!isOfDn) return { kind, name };
+async function holderOf(call: MinioCall, { kind, name, isOfDn }: Edit): Promise<Pick<Edit, 'kind' | 'name'>> {
+  if (!isOfDn) return { kind, name: kind === 'user' ? name : await storedName(call, { kind, name }) };
   if (!hasDirectory(call)) throw unsupported('This needs MINIO_IDENTITY_LDAP_*, or minio = true in [ldap]');
   if (!isDn(name)) throw invalidArgument('Give the whole DN');
   return { kind: 'group', name: groupOfDn(kind, name) };
@@ -110,13 +111,17 @@ function holderOf(call: MinioCall, { kind, name, isOfDn }: Edit): Pick<Edit, 'ki
 /** Returns those of the named policies that it has attached or detached. */
 async function edit(call: MinioCall, asked: Edit): Promise<string[]> {
   const { verb, policies, isOfDn } = asked;
-  const { kind, name } = holderOf(call, asked);
+  const { kind, name } = await holderOf(call, asked);
   const word = kind === 'user' ? 'User' : 'Group';
   const result = await inTransaction(call, async ({ scope, change, iam }) => {
     let entity = await scope.find({ kind, name });
     const held = entity?.attachedPolicies ?? [];
-    const arns = new Map<string, string>();
-    for (const policy of policies) arns.set(await policyArnOf(scope, policy), policy);
+    const heldNames = policyNames({ attachedPolicies: held });
+    const arns = new Map<string, { policy: string; stored: string }>();
+    for (const policy of policies) {
+      const stored = await storedName(call, { kind: 'policy', name: policy, held: heldNames, scope });
+      arns.set(await policyArnOf(scope, stored), { policy, stored });
+    }
     const attached = verb === 'detach' ? [] : [...arns.keys()];
     const detached: string[] = {
       attach: [],
@@ -137,10 +142,10 @@ async function edit(call: MinioCall, asked: Edit): Promise<string[]> {
     if ('keys' in entity) refuseProtectedUser(iam.credential, { user: entity, action: 'AttachUserPolicy' });
     if ('keys' in entity && verb !== 'detach') refuseConfigKey(call, entity);
     if (verb !== 'detach')
-      for (const policy of arns.values()) await requireStored(scope, { change, name: policy });
+      for (const { stored } of arns.values()) await requireStored(scope, { change, name: stored });
     const attachedPolicies = [...new Set([...held, ...attached])].filter((arn) => !detached.includes(arn));
     await change.update(nameOf(kind, entity), () => ({ attachedPolicies }));
-    return [...arns].flatMap(([arn, policy]) =>
+    return [...arns].flatMap(([arn, { policy }]) =>
       held.includes(arn) === attachedPolicies.includes(arn) ? [] : [policy],
     );
   });
@@ -162,14 +167,15 @@ async function requireStored(
 /** Without a question, it answers for all policies. */
 async function listEntities(call: MinioCall): Promise<object> {
   const scope = new Scope(call.iam());
-  const [askedUsers, askedGroups, askedPolicies] = ['user', 'group', 'policy'].map(
-    (name) => new Set(call.query.all(name)),
-  );
-  const isAll = [askedUsers, askedGroups, askedPolicies].every((asked) => asked?.size === 0);
+  const askedFor = async (kind: 'group' | 'policy'): Promise<Set<string>> =>
+    new Set(await Array.fromAsync(call.query.all(kind), (name) => storedName(call, { kind, name, scope })));
+  const askedUsers = new Set(call.query.all('user'));
+  const [askedGroups, askedPolicies] = [await askedFor('group'), await askedFor('policy')];
+  const isAll = [askedUsers, askedGroups, askedPolicies].every((asked) => asked.size === 0);
   const holders = new Map<string, Record<'users' | 'groups', string[]>>();
   const note = (holder: Group, sort: 'users' | 'groups'): string[] => {
     const policies = policyNames(holder);
-    for (const policy of policies.filter((name) => isAll || askedPolicies?.has(name))) {
+    for (const policy of policies.filter((name) => isAll || askedPolicies.has(name))) {
       const lists = holders.get(policy) ?? { users: [], groups: [] };
       holders.set(policy, lists);
       lists[sort].push(holder.name);
@@ -188,7 +194,7 @@ async function listEntities(call: MinioCall): Promise<object> {
   for await (const user of scope.list('user')) {
     const policies = unlessEmpty(note(user, 'users')) ?? null;
     const memberOfMappings = mappingsOf(user.groups);
-    if (askedUsers?.has(user.name) === true && (policies ?? memberOfMappings) !== undefined)
+    if (askedUsers.has(user.name) && (policies ?? memberOfMappings) !== undefined)
       userMappings.push({ user: user.name, policies, memberOfMappings });
   }
   const policyMappings = [...holders]
@@ -201,7 +207,7 @@ async function listEntities(call: MinioCall): Promise<object> {
   return {
     timestamp: timeOf(call.nowMs),
     userMappings: unlessEmpty(userMappings),
-    groupMappings: mappingsOf(askedGroups ?? []),
+    groupMappings: mappingsOf(askedGroups),
     policyMappings: unlessEmpty(policyMappings),
   };
 }

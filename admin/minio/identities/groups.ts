@@ -16,6 +16,7 @@ import {
   timeOf,
 } from './entities.ts';
 import { refuseConfigKey } from './key_owners.ts';
+import { storedName } from './stored_names.ts';
 
 const membersEdit = z.strictObject({
   group: z.string(),
@@ -47,7 +48,8 @@ export const groupRoutes: readonly MinioRoute[] = [
 
 /** Adding makes the group if it is missing. Removing nobody deletes it. */
 async function updateMembers(call: MinioCall): Promise<void> {
-  const { group: name, members, isRemove } = call.json(membersEdit);
+  const { group: asked, members, isRemove } = call.json(membersEdit);
+  const name = await storedName(call, { kind: 'group', name: asked });
   await inTransaction(call, async ({ scope, change, iam }) => {
     const named = { kind: 'group', name } as const;
     if (isRemove && (members ?? []).length === 0) return deleteGroup(scope, { change, name });
@@ -86,12 +88,10 @@ async function deleteGroup(
 
 async function groupInfo(call: MinioCall): Promise<object> {
   const scope = new Scope(call.iam());
-  const group = await scope.get({ kind: 'group', name: call.parameter('group') }, [
-    'GetGroup',
-    'ListAttachedGroupPolicies',
-  ]);
+  const name = await storedName(call, { kind: 'group', name: call.parameter('group') });
+  const group = await scope.get({ kind: 'group', name }, ['GetGroup', 'ListAttachedGroupPolicies']);
   return {
-    name: group.name,
+    name: call.parameter('group'),
     status: statusOf(group),
     members: await membersOf(scope, group),
     policy: policyNames(group).join(','),
@@ -106,7 +106,8 @@ function listGroups(call: MinioCall): Promise<string[]> {
 }
 
 async function setStatus(call: MinioCall): Promise<void> {
-  const [name, disabled] = [call.parameter('group'), asksToDisable(call)];
+  const name = await storedName(call, { kind: 'group', name: call.parameter('group') });
+  const disabled = asksToDisable(call);
   await inTransaction(call, async ({ scope, change }) => {
     // Disabling is like an inline policy that denies everything.
     const actions = ['UpdateGroup', disabled ? 'PutGroupPolicy' : 'DeleteGroupPolicy'];

@@ -20,6 +20,7 @@ import type { MinioCall } from '../call.ts';
 import { badRequest } from '../refusals.ts';
 import type { MinioRoute } from '../route.ts';
 import { inTransaction, noSuch, Scope, timeOf } from './entities.ts';
+import { storedName } from './stored_names.ts';
 
 export const policyRoutes: readonly MinioRoute[] = [
   {
@@ -92,7 +93,7 @@ function malformed(reason: string): Error {
 }
 
 async function putPolicy(call: MinioCall): Promise<void> {
-  const name = call.parameter('name');
+  const name = await storedName(call, { kind: 'policy', name: call.parameter('name') });
   const json = call.json(z.looseObject({ Version: z.literal('2012-10-17') }));
   let document: string | undefined;
   await inTransaction(call, async ({ scope, change, iam }) => {
@@ -113,7 +114,7 @@ async function putPolicy(call: MinioCall): Promise<void> {
 }
 
 async function policyInfo(call: MinioCall): Promise<unknown> {
-  const name = call.parameter('name');
+  const name = await storedName(call, { kind: 'policy', name: call.parameter('name') });
   const scope = new Scope(call.iam());
   const entity = await findPolicy(scope, name);
   scope.authorize({ kind: 'policy', name, entity }, ['GetPolicy', 'GetPolicyVersion']);
@@ -124,7 +125,7 @@ async function policyInfo(call: MinioCall): Promise<unknown> {
     CreateDate: timeOf(entity.createdMs),
     UpdateDate: timeOf(Math.max(...entity.versions.map(({ createdMs }) => createdMs))),
   };
-  return { PolicyName: name, Policy, ...dates };
+  return { PolicyName: call.parameter('name'), Policy, ...dates };
 }
 
 async function listPolicies(call: MinioCall): Promise<object> {
@@ -138,7 +139,7 @@ async function listPolicies(call: MinioCall): Promise<object> {
 }
 
 async function removePolicy(call: MinioCall): Promise<void> {
-  const name = call.parameter('name');
+  const name = await storedName(call, { kind: 'policy', name: call.parameter('name') });
   await inTransaction(call, async ({ scope, change }) => {
     const entity = await scope.find({ kind: 'policy', name });
     scope.authorize({ kind: 'policy', name, entity }, ['DeletePolicy']);
