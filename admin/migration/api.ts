@@ -75,6 +75,12 @@ export const migrations = {
     grants: ['s3:DeleteBucket'],
     body: z.strictObject({
       bucket: text.nullable().describe("Null for MinIO's system folder, which goes after the last bucket."),
+      accept_losses: z
+        .boolean()
+        .optional()
+        .describe(
+          'Deletes the system folder even with users, keys, groups or policies that were not imported.',
+        ),
     }),
     answer: named('MinioDisksFreeing', {
       done: z.boolean(),

@@ -48,7 +48,11 @@ export function migrationRoutes(
   router.serve('POST /migrations/free', async ({ body }, c) => {
     c.set('subject', body);
     if (ports.freeing === undefined) throw invalid('this gateway has no [minio] disks in its config');
-    const progress = await ports.freeing.advance(body.bucket ?? undefined);
+    if (body.accept_losses === true && body.bucket !== null)
+      throw invalid("accept_losses is only for MinIO's system folder");
+    const progress = await ports.freeing.advance(body.bucket ?? undefined, {
+      acceptsLosses: body.accept_losses,
+    });
     return { done: progress === undefined, progress: progress ?? null };
   });
   router.serve('GET /migrations/{bucket}/report', async ({ path, query }) => {

@@ -11,6 +11,7 @@ import { counted } from '../../base/text/counted.ts';
 import type { DirectoryView } from '../../iam/store/directory.ts';
 import type { MinioDisksView } from './shapes.ts';
 import type { MigrationPorts } from './ports.ts';
+import { userLosses } from './user_losses.ts';
 import { decodeBucket } from '../../backend/engine/rows/bucket_row.ts';
 import { idleRulesWarning } from '../../backend/migration/held_rules.ts';
 import { bucketKey } from '../../backend/engine/rows/row_keys.ts';
@@ -27,6 +28,7 @@ type Step = MinioDisksView['steps'][number];
 
 const status = "see 's3d admin migrate status'";
 const free = "'s3d admin migrate free -all'";
+const freeAnyway = "'s3d admin migrate free -all -accept-losses'";
 
 /** Returns undefined if the store has not moved in from such disks, or is done with them. Warnings name no bucket. */
 export async function viewDisks(ports: ViewPorts): Promise<MinioDisksView | undefined> {
@@ -45,7 +47,7 @@ export async function viewDisks(ports: ViewPorts): Promise<MinioDisksView | unde
   );
   const open = moves.filter(({ state }) => state !== 'finished');
   const imported = await diskUsers.read(users);
-  const lostKeys = await missingKeys(ports.directory, imported?.notes ?? []);
+  const losses = await userLosses(imported?.notes ?? [], ports.directory);
   const waiting = buckets.filter(({ stage }) => stage === 'waiting');
   const freed = buckets.filter(({ stage }) => stage === 'freed').map(({ bucket }) => bucket);
   const returned = await returnedFolders(source?.paths ?? [], freed);
@@ -78,9 +80,11 @@ export async function viewDisks(ports: ViewPorts): Promise<MinioDisksView | unde
         `the event rules of ${count} from MinIO were not carried over, so no events are sent; see 's3d admin migrate report', and add them again`,
     ),
     ...(imported?.failure === undefined ? [] : [`MinIO's users were not imported; ${status}`]),
-    ...(lostKeys.length === 0
+    ...(losses.length === 0
       ? []
-      : [`MinIO's service accounts of people of OpenID or LDAP don't work here; ${status}`]),
+      : [
+          `some of MinIO's users, service accounts, groups or policies were not carried over, so clients may be refused; ${status}`,
+        ]),
     ...(source === undefined
       ? some(
           open,
@@ -102,16 +106,15 @@ export async function viewDisks(ports: ViewPorts): Promise<MinioDisksView | unde
       : [
           {
             problem: imported.failure,
-            remedy: "export the users with MinIO, and run 's3d admin user import'",
+            remedy: `export the users with MinIO, and run 's3d admin user import'; at the end of the move, run ${freeAnyway}`,
           },
         ]),
-    ...(lostKeys.length === 0
+    ...(losses.length === 0
       ? []
       : [
           {
-            problem: `these service accounts of people of OpenID or LDAP were not carried over: ${lostKeys.join(', ')}`,
-            remedy:
-              "add each to a user with 'mc admin user svcacct add --access-key', or give its program another key",
+            problem: `not carried over from MinIO: ${losses.join(', ')}`,
+            remedy: `'s3d admin migrate report' says why. Replace what you need; to do without the rest, run ${freeAnyway}`,
           },
         ]),
     ...store.notes.map((problem) => ({
@@ -139,18 +142,6 @@ export async function viewDisks(ports: ViewPorts): Promise<MinioDisksView | unde
     buckets: buckets.map(({ bucket, stage }) => ({ bucket, stage })),
     ...{ warnings, steps, notes: imported?.notes ?? [] },
   };
-}
-
-/** Returns the access key, if a note of the users' import is about the service account of a provider's person. */
-export function personKeyOf(note: string): string | undefined {
-  return /^key '(.*)' is left out, .*who must make a new key$/s.exec(note)?.[1];
-}
-
-/** Returns those of these keys that nobody has added since. */
-async function missingKeys(directory: ViewPorts['directory'], notes: readonly string[]): Promise<string[]> {
-  const keys = notes.flatMap((note) => personKeyOf(note) ?? []);
-  const holders = await Promise.all(keys.map((key) => directory.keyHolder(key)));
-  return keys.filter((_, at) => holders[at] === undefined);
 }
 
 /** Returns those buckets without a migration's status that were deleted here, and can be freed. */

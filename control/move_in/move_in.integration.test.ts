@@ -8,11 +8,12 @@ import { openStores } from '../../backend/migration/testing/stores.ts';
 import { outage } from '../../backend/minio_disks/errors.ts';
 import { formatDisks, writeKey } from '../../backend/minio_disks/testing/written_disks.ts';
 import { dialects } from '../../base/dialect/dialect.ts';
-import { memoryDirectory } from '../../iam/testing/memory_directory.ts';
+import { memoryDirectory, testActor } from '../../iam/testing/memory_directory.ts';
 import { readHead } from '../../s3/client/object_headers.ts';
 import { alice, createHarness } from '../../s3/testing/harness.ts';
 import { viewDisks } from './disks_view.ts';
 import { moveIn } from './move_in.ts';
+import { userLosses } from './user_losses.ts';
 
 /** Returns what a start works with, on disks without a bucket. */
 async function open(disks = 4) {
@@ -25,13 +26,15 @@ async function open(disks = 4) {
   const source = new DiskSource(paths, { readKey: () => Promise.resolve(undefined), readHead });
   remotes.bucket = ({ bucket }) => source.afresh().bucket(bucket);
   const { app, send } = createHarness({ backend: here, dialect });
+  const { directory } = memoryDirectory();
   return {
     ...{ context, paths, state, logger, remotes, users: state, control: worker.control, rootUser: 'root' },
     ...{ source, worker, signal: new AbortController().signal, say: () => undefined },
     status: async (method: string, target: string, headers = {}) =>
       (await send({ method, target, headers })).status,
     caller: { s3: app, credential: alice, client },
-    directory: memoryDirectory().directory,
+    directory,
+    userLosses: (notes: readonly string[]) => userLosses(notes, directory),
     signIn: { providers: [], claims: [] },
     checkEncryption: () => undefined,
   };
@@ -132,3 +135,36 @@ test.each([false, true])(
     expect((await diskUsers.read(work.users))?.notes.join().includes('beside LDAP')).toBe(hasMinioDirectory);
   },
 );
+
+test('users that were left out keep the system folder until the operator does without them', async () => {
+  const work = await open(1);
+  const {
+    directory,
+    paths: [disk = ''],
+  } = work;
+  const secretKey = 'secret-of-the-application';
+  const body = JSON.stringify({ credentials: { secretKey } });
+  for (const name of ['Bob', 'bob', 'jürgen', 'svc:ci'])
+    writeKey(join(disk, '.minio.sys'), `config/iam/users/${name}/identity.json`, [{ body }]);
+  await moveIn(work);
+  expect((await viewDisks(work))?.warnings.join()).toContain('were not carried over');
+  await expect(freeSystem(work)).rejects.toThrow(": user 'bob', user 'jürgen', user 'svc:ci'.");
+  await directory.change(testActor, (change) => {
+    const { key } = change.makeKey({ accessKeyId: 'bob', secretAccessKey: secretKey });
+    return change.create({ kind: 'user', accountId: alice.accountId, name: 'bob2' }, { keys: [key] });
+  });
+  await expect(freeSystem(work)).rejects.toThrow(": user 'jürgen', user 'svc:ci'.");
+  expect(await readdir(disk)).toContain('.minio.sys');
+  await freeSystem(work, { acceptsLosses: true });
+  expect(await readdir(disk)).not.toContain('.minio.sys');
+  expect(await viewDisks(work)).toBeUndefined();
+});
+
+test('the operator can do without users whose import has failed', async () => {
+  const work = await open(1);
+  await moveIn(work);
+  await diskUsers.write(work.users, { failure: 'they are encrypted', notes: [] });
+  await expect(freeSystem(work)).rejects.toThrow('-accept-losses');
+  await freeSystem(work, { acceptsLosses: true });
+  expect(await viewDisks(work)).toBeUndefined();
+});

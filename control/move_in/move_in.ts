@@ -16,13 +16,11 @@ import { readStoredUsers } from '../../iam/minio/stored_users.ts';
 import type { Directory } from '../../iam/store/directory.ts';
 import { UserRefusedError } from '../../iam/store/user_refusals.ts';
 import type { S3Caller } from '../apply/s3_calls.ts';
-import { personKeyOf } from './disks_view.ts';
 import type { MigrationPorts } from './ports.ts';
 import { startBucket } from './start.ts';
+import { maxNoteLength, notesToStore } from './user_losses.ts';
 
 const bucketsAtOnce = 8;
-const maxNotes = 200;
-const maxNoteLength = 1000;
 
 export interface MoveIn extends MigrationPorts {
   readonly source: DiskSource;
@@ -143,12 +141,5 @@ async function moveUsers(work: MoveIn): Promise<void> {
     if (!isFinal) throw error;
     failure = error.message.slice(0, maxNoteLength);
   }
-  // The health finds lost keys by their notes, so other notes must not displace them.
-  const kinds = Map.groupBy(lines, (line) => personKeyOf(line) !== undefined);
-  const notes = [...kinds.values()]
-    .flatMap((kind) => kind.slice(0, maxNotes))
-    .map((line) => line.slice(0, maxNoteLength));
-  if (lines.length > notes.length)
-    notes.push(`${lines.length - notes.length} more are in the log of the first start`);
-  await diskUsers.replace(users, { from: undefined, to: { failure, notes } });
+  await diskUsers.replace(users, { from: undefined, to: { failure, notes: notesToStore(lines) } });
 }

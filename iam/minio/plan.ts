@@ -33,6 +33,7 @@ export interface Difference {
   readonly kind: 'policy' | 'group' | 'user' | 'key';
   /** Its name in MinIO. */
   readonly name: string;
+  /** control/move_in/user_losses.ts tells a loss by these words. */
   readonly reason: string;
 }
 

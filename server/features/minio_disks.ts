@@ -6,6 +6,7 @@ import type { MinioDisksView } from '../../control/move_in/shapes.ts';
 import { viewDisks } from '../../control/move_in/disks_view.ts';
 import type { MoveIn } from '../../control/move_in/move_in.ts';
 import type { MigrationPorts } from '../../control/move_in/ports.ts';
+import { userLosses } from '../../control/move_in/user_losses.ts';
 import { BackendError } from '../../backend/errors.ts';
 import { Freeing } from '../../backend/migration/disks/freeing.ts';
 import { Room, roomBytes } from '../../backend/migration/disks/room.ts';
@@ -60,9 +61,14 @@ export function disksViewOf({
   });
 }
 
-export function openFreeing({ context, engine, state, remotes }: Gateway): Freeing | undefined {
+export function openFreeing({ context, engine, state, remotes, identities }: Gateway): Freeing | undefined {
   if (remotes.disks === undefined) return undefined;
-  const freeing = new Freeing({ context: engine, source: remotes.disks, users: state });
+  const freeing = new Freeing({
+    context: engine,
+    source: remotes.disks,
+    users: state,
+    userLosses: (notes) => userLosses(notes, identities.directory),
+  });
   context.shutdown.add("freeing of MinIO's disks", () => freeing.close());
   return freeing;
 }

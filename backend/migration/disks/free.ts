@@ -36,12 +36,20 @@ import type { DiskSource } from './source.ts';
 /** An idle MinIO writes to its disks at least once in this time. */
 const quietMs = 120_000;
 const readsAtOnce = 8;
+const maxNamedLosses = 10;
+
+export interface FreeOptions {
+  /** Whether the system folder goes even with users, keys, groups or policies that were not imported. */
+  readonly acceptsLosses?: boolean | undefined;
+}
 
 export interface FreeWork {
   readonly context: EngineContext;
   readonly source: DiskSource;
   /** Database of the users. */
   readonly users: EngineContext['state'];
+  /** Names what the import of the users has left behind, given its notes. */
+  readonly userLosses: (notes: readonly string[]) => Promise<string[]>;
   readonly signal: AbortSignal;
   /** Receives what is being done. */
   readonly say: (text: string) => void;
@@ -97,8 +105,8 @@ export async function freeBucket(work: FreeWork, bucket: string): Promise<void> 
 }
 
 /** Deletes MinIO's users, settings and unfinished uploads, when no bucket is left. */
-export async function freeSystem(work: FreeWork): Promise<void> {
-  const { context, source, users, signal, say } = work;
+export async function freeSystem(work: FreeWork, { acceptsLosses = false }: FreeOptions = {}): Promise<void> {
+  const { context, source, signal, say } = work;
   const store =
     (await diskStore.read(context.state)) ?? refuseState("Nothing has moved in from MinIO's disks.");
   const left = (await readDiskBuckets(context.state)).find(({ stage }) => stage !== 'freed');
@@ -110,15 +118,23 @@ export async function freeSystem(work: FreeWork): Promise<void> {
   // An interrupted removal has changed the times of the folders itself.
   await (store.isFreed ? requireNoProcess(work) : requireQuiet(work));
   if (!store.isFreed) {
-    const imported = await diskUsers.read(users);
-    if (imported === undefined || imported.failure !== undefined)
-      refuseState(
-        "MinIO's users were not imported, so its folder .minio.sys stays. Remove it by hand if you can do without them.",
-      );
+    if (!acceptsLosses) await requireImportedUsers(work);
     await diskStore.write(context.state, { ...store, isFreed: true });
   }
   say("deleting MinIO's system folder");
   await removeSystemFolders(disks, signal);
+}
+
+async function requireImportedUsers({ users, userLosses }: FreeWork): Promise<void> {
+  const remedy = "To do without them, run 's3d admin migrate free -all -accept-losses'.";
+  const imported = await diskUsers.read(users);
+  if (imported === undefined || imported.failure !== undefined)
+    refuseState(`MinIO's users were not imported. ${remedy}`);
+  const losses = await userLosses(imported.notes);
+  if (losses.length === 0) return;
+  const named =
+    losses.slice(0, maxNamedLosses).join(', ') + (losses.length > maxNamedLosses ? ' and more' : '');
+  refuseState(`These were not imported: ${named}. 's3d admin migrate report' says why. ${remedy}`);
 }
 
 async function proofOf(

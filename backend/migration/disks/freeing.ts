@@ -1,6 +1,6 @@
 import { withTimeout } from '../../../base/async/waiting.ts';
 import { refuseState } from '../start_plan.ts';
-import { freeBucket, freeSystem, type FreeWork } from './free.ts';
+import { freeBucket, freeSystem, type FreeOptions, type FreeWork } from './free.ts';
 
 const waitMs = 5000;
 /** A failure waits this long for the next call. A later call tries again. */
@@ -28,13 +28,13 @@ export class Freeing {
    * @returns what is being done, or undefined when it is done
    * @throws BackendError InvalidBucketState
    */
-  async advance(bucket: string | undefined): Promise<string | undefined> {
+  async advance(bucket: string | undefined, options: FreeOptions): Promise<string | undefined> {
     let run = this.#run;
     const ageMs = run?.endedMs === undefined ? undefined : this.#ports.context.monotonicMs() - run.endedMs;
     if (run !== undefined && run.bucket !== bucket && ageMs === undefined)
       refuseState(`${run.bucket ?? "MinIO's system folder"} is being freed. Try again afterwards.`);
     if (run === undefined || run.bucket !== bucket || (ageMs ?? 0) > keepFailureMs)
-      run = this.#run = this.#start(bucket);
+      run = this.#run = this.#start(bucket, options);
     const current = run;
     try {
       return await withTimeout(
@@ -51,7 +51,7 @@ export class Freeing {
     await Promise.allSettled([this.#run?.ended]);
   }
 
-  #start(bucket: string | undefined): Run {
+  #start(bucket: string | undefined, options: FreeOptions): Run {
     const { logger, monotonicMs } = this.#ports.context;
     const work = {
       ...this.#ports,
@@ -59,7 +59,7 @@ export class Freeing {
       signal: this.#closing.signal,
       say: (text: string) => void (run.progress = text),
     };
-    const working = bucket === undefined ? freeSystem(work) : freeBucket(work, bucket);
+    const working = bucket === undefined ? freeSystem(work, options) : freeBucket(work, bucket);
     const run: Run = {
       bucket,
       progress: 'checking',

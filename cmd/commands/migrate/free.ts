@@ -11,10 +11,14 @@ const systemFolder = "MinIO's system folder";
 export async function free(call: Call): Promise<number> {
   const [named] = call.args;
   if ((named === undefined) !== call.has('all')) throw call.mistake('name one bucket, or give -all');
+  const acceptsLosses = call.has('accept-losses');
+  if (acceptsLosses && named !== undefined) throw call.mistake('-accept-losses needs -all');
   const client = await AdminClient.open(call);
   const { minio_disks: disks } = await client.call('GET /migrations');
   if (disks === undefined)
     throw new UsageError('this store has no files of MinIO to free', { kind: 'not_found' });
+  // The first freed bucket ends the way back, so the operator must know of losses before it.
+  for (const warning of disks.warnings) call.output.warn(warning);
   const left = disks.buckets.filter(({ stage }) => stage !== 'freed').map(({ bucket }) => bucket);
   const what =
     named === undefined
@@ -30,11 +34,12 @@ export async function free(call: Call): Promise<number> {
   for (const bucket of named === undefined ? [...left, null] : [named]) {
     if (bucket === null && code !== exitCodes.ok) break;
     const name = bucket ?? systemFolder;
+    const body = bucket === null && acceptsLosses ? { bucket, accept_losses: true } : { bucket };
     try {
       const interrupted = await follow(call.output, {
-        again: `s3d admin migrate free ${named ?? '-all'}`,
+        again: `s3d admin migrate free ${named ?? '-all'}${acceptsLosses ? ' -accept-losses' : ''}`,
         read: async () => {
-          const { done, progress } = await client.call('POST /migrations/free', { body: { bucket } });
+          const { done, progress } = await client.call('POST /migrations/free', { body });
           return { stage: done ? 'done' : 'running', text: `${name}: ${progress ?? ''}` };
         },
       });

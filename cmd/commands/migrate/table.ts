@@ -90,6 +90,9 @@ export const migrateCommands: readonly Command[] = [
       'The exit code is 1 if something stays.',
     flags: {
       all: { help: "all buckets that can be freed, and then MinIO's system folder" },
+      'accept-losses': {
+        help: 'do without the users, keys, groups and policies that were not imported; needs -all',
+      },
       yes: { help: "don't ask for confirmation" },
     },
     shared: accessFlags,

@@ -1131,12 +1131,22 @@ class Client(Transport):
         """Lists the migrations, also the finished ones."""
         return self._json("GET", "/migrations")
 
-    def free_minio_disks(self, bucket: str | None) -> models.MinioDisksFreeing:
+    def free_minio_disks(
+        self,
+        bucket: str | None,
+        *,
+        accept_losses: bool | None = None,
+    ) -> models.MinioDisksFreeing:
         """Deletes a bucket's files on MinIO's disks, after it has checked the copies. Repeat it until it is done.
 
         :param bucket: Null for MinIO's system folder, which goes after the last bucket.
+        :param accept_losses: Deletes the system folder even with users, keys, groups or policies that were not imported.
         """
-        return self._json("POST", "/migrations/free", fields={"bucket": bucket})
+        return self._json(
+            "POST",
+            "/migrations/free",
+            fields={"bucket": bucket, "accept_losses": accept_losses},
+        )
 
     def get_migration_report(self, bucket: str, *, marker: str | None = None) -> models.MigrationReport:
         """Lists a page of the versions that could not be carried over, or that differ.

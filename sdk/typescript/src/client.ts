@@ -3449,13 +3449,15 @@ export class Client {
     request: {
       /** Null for MinIO's system folder, which goes after the last bucket. */
       bucket: string | null;
+      /** Deletes the system folder even with users, keys, groups or policies that were not imported. */
+      accept_losses?: boolean | undefined;
     },
     options?: CallOptions,
   ): Promise<MinioDisksFreeing> {
     return this.#transport.json({
       method: 'POST',
       route: '/migrations/free',
-      fields: { bucket: request.bucket },
+      fields: { bucket: request.bucket, accept_losses: request.accept_losses },
       options,
     });
   }
