@@ -4,6 +4,7 @@ import type { LoginThrottle } from '../../base/http/login_throttle.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
 import { assetRoutes } from './asset_routes.ts';
 import { eventRoutes } from './event_routes.ts';
+import { minioPaths } from './minio_paths.ts';
 import { ownRoutes } from './own_routes.ts';
 import { s3Routes } from './s3_routes.ts';
 import { sessionRoutes } from './session_routes.ts';
@@ -30,6 +31,7 @@ export function consoleApplication(admin: AdminOptions, throttle: LoginThrottle)
     c.header('Cache-Control', 'no-store');
     return c.redirect('/console/');
   });
+  app.route('/', minioPaths(admin));
   // Providers that were set up for MinIO send browsers here.
   app.use('/oauth_callback', async (c) => {
     c.header('Cache-Control', 'no-store');

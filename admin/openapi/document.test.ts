@@ -17,7 +17,7 @@ const featureRoutes = features.map(
   (feature) => (admin: AdminOptions) => feature.routes?.(admin, everything as never) ?? new Hono(),
 );
 /** Pages for browsers are not part of the API. */
-const ofConsole = /^\/(?:$|console|oauth_callback|browse\/)/;
+const ofConsole = /^\/(?:$|console|oauth_callback|browse\/|browser|login$|minio\/health\/)/;
 const document = openApiDocument();
 
 it('has exactly the routes of the admin listener', () => {

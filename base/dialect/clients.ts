@@ -59,6 +59,12 @@ export const clients = {
       aws: '501 for the first, and the usual errors of forms',
       minio: "MethodNotAllowed, MalformedPOSTRequest, and MinIO's wording",
     },
+    consolePaths: {
+      request:
+        "`/`, `/login`, `/browser` and `/minio/health/\u2026` at the console's port, without credentials",
+      aws: '401, but `/` leads a browser to the console',
+      minio: 'The pages lead a browser to the console. A health check gets 200 while the store serves',
+    },
   },
   deviations: {
     unsignedSubresources: {
@@ -120,6 +126,24 @@ export const clients = {
       s3d: 'AccessDenied; only new keys are written',
       reason: 'Whoever holds a form could overwrite the whole bucket',
       isHole: true,
+    },
+    consoleProbes: {
+      request: "A health check at the console's port while the store can't serve",
+      minio: '200',
+      s3d: '503, also for `live`. Check liveness at the S3 port, or at `/health/live`',
+      reason: 'Services that wait for the store would start too early',
+    },
+    maintenanceCheck: {
+      request: '`/minio/health/cluster?maintenance=true`',
+      minio: 'It says whether the host may be stopped',
+      s3d: '501. Use `s3d admin heal status`',
+      reason: 'A 200 that only means "healthy now" could cost the quorum',
+    },
+    deploymentId: {
+      request: 'The deployment ID',
+      minio: 'It stays the same',
+      s3d: 'It changes at the switch',
+      reason: "It is the ID of s3d's own store",
     },
   },
 } satisfies Subject;
