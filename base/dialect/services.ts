@@ -57,5 +57,11 @@ export const services = {
       reason: 'A reader could repeat the requests',
       isHole: true,
     },
+    auditNames: {
+      request: '`api.name` in audit entries',
+      minio: 'Its own names, such as `ServerInfo`, `ListObjectsV2M` and `PutObjectExtract`',
+      s3d: "An admin call is named after its path, such as `Info`. Some calls of S3 have AWS's name",
+      reason: "s3d's routes are not divided as MinIO's are",
+    },
   },
 } satisfies Subject;

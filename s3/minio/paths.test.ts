@@ -44,6 +44,8 @@ describe("MinIO's own APIs", () => {
     [ofMcAdmin('/minio/admin/v3/get-bucket-quota?bucket=b'), 's3d admin bucket quota'],
     [ofMcAdmin('/minio/admin/v3/set-bucket-quota?bucket=b', 'PUT'), 's3d admin bucket quota'],
     [ofMcAdmin('/minio/admin/v3/list-users'), 's3d admin user'],
+    [ofMcAdmin('/minio/admin/v3/set-config-kv', 'PUT'), 'MINIO_NOTIFY_*'],
+    [ofMcAdmin('/minio/kms/v1/key/status'), 's3d admin encryption'],
     [ofMcAdmin('/minio/admin/v4/tier'), 's3d help'],
     [ofMcAdmin('/b/?events=s3%3AObjectRemoved%3A%2A&events=s3%3AObjectAccessed%3A%2A'), 's3d admin trace'],
     [{ target: '/?events=s3%3AObjectCreated%3A%2A&ping=10' }, 's3d admin trace'],

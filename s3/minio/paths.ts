@@ -37,6 +37,7 @@ const checks: ReadonlyMap<string, HealthCheck | 'live'> = new Map([
 
 /** Our commands, by a word in the path of MinIO's admin API. The first row that fits counts. */
 const commands: readonly (readonly [RegExp, string])[] = [
+  [/kms\//, 's3d admin encryption'],
   [/site-replication/, 's3d admin site'],
   [/replication/, 's3d admin replication'],
   [/quota/, 's3d admin bucket quota'],
@@ -121,6 +122,8 @@ export function missingAdminRoute(path: string): S3Error {
 
 function commandFor(path: string): string {
   if (path.endsWith('/service')) return 'the service manager or container runtime that runs s3d';
+  if (path.endsWith('-config-kv'))
+    return "'s3d admin config', or for events the server's variables MINIO_NOTIFY_*";
   return `'${commands.find(([word]) => word.test(path))?.[1] ?? 's3d help'}'`;
 }
 

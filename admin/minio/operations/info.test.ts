@@ -25,6 +25,10 @@ function infoOf(view: Partial<ClusterView>, cluster?: object): Promise<object> {
     maintenance: { version: async () => '1', cluster },
     console: { s3Listener: { port: 9000 } },
     usages: away,
+    eventTargets: () => [
+      { name: 'A', type: 'webhook' },
+      { name: 'A-kafka', type: 'kafka' },
+    ],
   };
   return serverInfo(options as unknown as AdminOptions, 'asked:1');
 }
@@ -49,6 +53,10 @@ it('shows only the drives as ok that are known to work', async () => {
       { endpoint: 'c:9000', state: 'online', drives: drives('unknown', 'ok') },
     ],
   });
+});
+
+it('has the ARNs of the destinations for events', async () => {
+  expect(await infoOf({})).toMatchObject({ sqsARN: ['arn:minio:sqs::A:webhook', 'arn:minio:sqs::A:kafka'] });
 });
 
 it('shows nothing as online if the state of the nodes is unknown', async () => {

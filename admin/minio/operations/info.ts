@@ -1,3 +1,4 @@
+import { nameWithType } from '../../../backend/notifications/minio_rules.ts';
 import { formatAddress } from '../../../base/http/address.ts';
 import { examine, type Examination } from '../../cluster/examination.ts';
 import type { AdminOptions } from '../../options.ts';
@@ -63,10 +64,12 @@ export async function serverInfo(options: AdminOptions, asked: string): Promise<
       poolNumbers: [1],
     };
   });
+  const region = options.region === 'us-east-1' ? undefined : options.region;
   return {
     mode: health.status === 'ok' ? 'online' : 'offline',
     deploymentID: options.view.clusterId,
-    region: options.region === 'us-east-1' ? undefined : options.region,
+    region,
+    sqsARN: targetArns(options, region),
     ...usage,
     backend: {
       backendType: 'Erasure',
@@ -78,6 +81,18 @@ export async function serverInfo(options: AdminOptions, asked: string): Promise<
     },
     servers,
   };
+}
+
+/** Returns the ARNs for `mc event add`. A target whose name got its type, because another had that name, has MinIO's name again. */
+function targetArns({ eventTargets }: AdminOptions, region = ''): string[] | undefined {
+  const targets = eventTargets?.() ?? [];
+  if (targets.length === 0) return undefined;
+  return targets.map(({ name, type }) => {
+    const namesake = targets.find(
+      (one) => one.type !== type && nameWithType({ name: one.name, type }) === name,
+    );
+    return `arn:minio:sqs:${region}:${namesake?.name ?? name}:${type}`;
+  });
 }
 
 /** Returns the answer to `storageinfo`. */
