@@ -1,4 +1,5 @@
 import type { Backend } from '../backend/backend.ts';
+import { dialects } from '../base/dialect/dialect.ts';
 import { quietLogger } from '../base/testing/quiet_logger.ts';
 import { createHash, randomBytes } from 'node:crypto';
 import { mkdir, mkdtemp, rm } from 'node:fs/promises';
@@ -22,17 +23,19 @@ let harness: Harness<Backend>;
 let plain: Engine;
 let bucket = '';
 let buckets = 0;
+let dialect = dialects.aws;
 
 beforeAll(async () => {
   directory = await mkdtemp(join(tmpdir(), 's3d-sse-'));
   backend = await openFilesystemBackend({
     basePath: join(directory, 'keys'),
+    dialect: () => dialect,
     region,
     logger: quietLogger,
     encryption: { readKeyring: async () => Keyring.parse(ringText, 'test'), atRest: false },
   });
   plain = await openFilesystemBackend({ basePath: join(directory, 'none'), region, logger: quietLogger });
-  harness = createHarness({ backend });
+  harness = createHarness({ backend, dialect: () => dialect });
 });
 afterAll(async () => {
   await backend.close();
@@ -40,6 +43,7 @@ afterAll(async () => {
   await rm(directory, { recursive: true });
 });
 beforeEach(async () => {
+  dialect = dialects.aws;
   bucket = `in-${++buckets}`;
   await backend.createBucket({ bucket, owner: aliceOwner, region });
 });
@@ -572,4 +576,76 @@ it('a copy onto itself can remove the key of a client, but not SSE-KMS', async (
   expect(await (await get('k')).text()).toBe('body');
   await put('k', { [sse]: 'aws:kms' });
   expect(await refusal(await put('k', source, ''))).toBe('400 InvalidRequest');
+});
+
+describe('in the dialect minio', () => {
+  const idHeader = `${sse}-aws-kms-key-id`;
+  const arn = 'arn:aws:kms:other';
+  const under = (id: string): Headers => ({ [sse]: 'aws:kms', [idHeader]: id });
+  const set = (name: string, body: string): Promise<Response> =>
+    put(`?${name}`, { 'content-md5': createHash('md5').update(body).digest('base64') }, body);
+  const setDefault = (id: string): Promise<Response> =>
+    set(
+      'encryption',
+      `<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault><SSEAlgorithm>aws:kms</SSEAlgorithm><KMSMasterKeyID>${id}</KMSMasterKeyID></ApplyServerSideEncryptionByDefault></Rule></ServerSideEncryptionConfiguration>`,
+    );
+  beforeEach(() => {
+    dialect = dialects.minio;
+  });
+
+  it("keys have MinIO's ARNs, and what is stored outlasts the dialect", async () => {
+    expect(told(await put('a', under('')))).toEqual(under('arn:aws:kms:main'));
+    for (const id of ['other', arn]) expect(told(await put('a', under(id)))).toEqual(under(arn));
+    expect((await setDefault(arn)).status).toBe(200);
+    dialect = dialects.aws;
+    expect(told(await get('a'))).toEqual(under('other'));
+    expect(told(await put('b', {}))).toEqual(under('other'));
+    expect(await refusal(await put('c', under(arn)))).toBe('400 KMS.NotFoundException');
+  });
+
+  it.each(['none', 'alias/aws/s3', 'arn:aws:kms:r:1:key/other', `arn:aws:kms:${arn}`])(
+    '%s is no key',
+    async (id) => {
+      const begun = await harness.send({
+        method: 'POST',
+        target: `/${bucket}/a?uploads`,
+        headers: under(id),
+      });
+      for (const answer of [begun, await put('a', under(id)), await setDefault(id)])
+        expect(await refusal(answer)).toBe('404 kms:KeyNotFound');
+    },
+  );
+
+  it('a default needs its key, and a context its padding', async () => {
+    expect(await refusal(await setDefault(''))).toBe('400 MalformedXML');
+    expect(await refusal(await put('a', { ...under(arn), [`${sse}-context`]: 'e30' }))).toBe(
+      '400 InvalidArgument',
+    );
+  });
+
+  it.each([
+    ['Deny', 'StringEquals', 'other', [403, 403, 200]],
+    ['Deny', 'StringLike', arn, [403, 403, 200]],
+    ['Allow', 'StringNotEquals', 'other', [403, 403, 200]],
+    ['Allow', 'StringEquals', 'other', [200, 403, 403]],
+    ['Deny', 'StringNotEquals', arn, [403, 200, 403]],
+  ])('no spelling evades %s if %s %s', async (Effect, operator, value, expected) => {
+    const all = {
+      Effect: 'Allow',
+      Principal: '*',
+      Action: 's3:PutObject',
+      Resource: `arn:aws:s3:::${bucket}/*`,
+    };
+    const limited = { ...all, Effect, Condition: { [operator]: { [`s3:${idHeader}`]: value } } };
+    await set(
+      'policy',
+      JSON.stringify({ Version: '2012-10-17', Statement: Effect === 'Deny' ? [all, limited] : [limited] }),
+    );
+    const answers = await Promise.all(
+      ['other', arn, 'main'].map((id) =>
+        harness.send({ method: 'PUT', target: `/${bucket}/a`, headers: under(id), body: 'x', as: null }),
+      ),
+    );
+    expect(answers.map(({ status }) => status)).toEqual(expected);
+  });
 });

@@ -109,6 +109,8 @@ export interface UpdateBucketSettingsRequest extends BucketRequest {
    * refuse. Called again if another writer changed the bucket first.
    */
   readonly change: (bucket: Bucket) => Partial<Record<BucketSetting, string | undefined>>;
+  /** Whether a new default of SSE-KMS must name a key that exists. */
+  readonly checksKey?: boolean;
 }
 
 /** Owner of a new object, and its ACL if it isn't the default. Only `s3/` interprets the text of the ACL. */

@@ -38,7 +38,7 @@ export const requests = {
     },
     stricterInput: {
       request:
-        "Tags that aren't ASCII; a range that ends before its start; a list in `If-Match`; a marker outside the prefix; changing tags with signature version 2; a folder in parts; deleting replication rules that a bucket lacks; metadata above 2 KiB with each `x-amz-meta-` counted",
+        "Tags that aren't ASCII; a range that ends before its start; a list in `If-Match`; a marker outside the prefix; changing tags with signature version 2; a folder in parts; an encryption context without padding; deleting replication rules that a bucket lacks; metadata above 2 KiB with each `x-amz-meta-` counted",
       aws: 'Accepted',
       minio: 'Refused',
     },
@@ -105,6 +105,12 @@ export const requests = {
       request: 'A web page that `[minio] cors_origins` allows',
       aws: 'It can use existing buckets. With `*`, it must send no credentials',
       minio: 'It can send any request, also with credentials',
+    },
+    kmsKeys: {
+      request: 'The key ID of SSE-KMS',
+      aws: "It is the key's name, AWS's ARN or `alias/aws/s3`. A bucket's default may name no key, or a missing one",
+      minio:
+        'It is the name or `arn:aws:kms:NAME`, and answers have the latter. A new default must name a key that exists',
     },
   },
   deviations: {
@@ -266,6 +272,38 @@ export const requests = {
       s3d: "It lists the bucket's uploads with that prefix",
       reason: 'Keys of other buckets must stay secret',
       isHole: true,
+    },
+    keySpellings: {
+      request: 'A policy excludes a KMS key by its name, and a write names its ARN, or the reverse',
+      minio: 'It is allowed',
+      s3d: '403',
+      reason: 'Both mean the same key',
+      isHole: true,
+    },
+    emptyKeyId: {
+      request: 'An empty key ID of SSE-KMS, in a `Null` condition',
+      minio: 'It is present',
+      s3d: 'It is absent',
+      reason: 'It names no key',
+    },
+    movedPlainObjects: {
+      request: 'An unencrypted object in a bucket that has a default encryption at the switch',
+      minio: 'It stays unencrypted',
+      s3d: 'It gets the default',
+      reason: 'The move writes it again',
+    },
+    shownEncryption: {
+      request:
+        'In a bucket without a default of SSE-KMS, an object that had SSE-KMS before the switch, or that `MINIO_KMS_AUTO_ENCRYPTION` encrypts',
+      minio: 'It shows `aws:kms`',
+      s3d: 'It shows `AES256`',
+      reason: 'The same master key protects it',
+    },
+    encryptionContext: {
+      request: 'The context of SSE-KMS',
+      minio: 'Answers repeat it. It may be `null`',
+      s3d: "Answers lack it, and the switch doesn't carry it over. It must be an object",
+      reason: 'No reader needs it',
     },
   },
 } satisfies Subject;

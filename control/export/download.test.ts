@@ -4,7 +4,7 @@ import { text } from 'node:stream/consumers';
 import { expect, it } from 'vitest';
 import type { HttpSender } from '../../base/http/http_sender.ts';
 import { BucketClient } from '../../s3/client/bucket_client.ts';
-import { download } from './download.ts';
+import { download, readAttributes } from './download.ts';
 
 const content = '123456789';
 const foreignEtag = { etag: `"${'0'.repeat(32)}"`, 'x-amz-server-side-encryption': 'AES256' };
@@ -44,4 +44,10 @@ it.each([
 it("doesn't take the checksum of parts for that of the content", async () => {
   const headers = { ...foreignEtag, etag: `"${'0'.repeat(32)}-2"` };
   await expect(read(content, headers, { 'x-amz-checksum-crc32': 'AAAAAA==-2' })).rejects.toThrow('broke');
+});
+
+it("records a KMS key by its name, not by MinIO's ARN", async () => {
+  const name = 'x-amz-server-side-encryption-aws-kms-key-id';
+  const version = { key: 'a', versionId: 'null', headers: { [name]: 'arn:aws:kms:k1' } };
+  expect((await readAttributes({} as never, version)).headers).toEqual({ [name]: 'k1' });
 });

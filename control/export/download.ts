@@ -1,3 +1,4 @@
+import { withoutKeyArn } from '../../base/dialect/key_arn.ts';
 import { createHash } from 'node:crypto';
 import type { IncomingHttpHeaders } from 'node:http';
 import { askForChecksum, checksumOfEncrypted } from '../../backend/content/checksums/answered_checksum.ts';
@@ -51,7 +52,7 @@ export async function readAttributes(
   return {
     size: Number(headers['content-length']),
     etag: headers.etag ?? '',
-    headers: Object.fromEntries(preserved.map(([name, value]) => [name, decodeHeaderText(String(value))])),
+    headers: Object.fromEntries(preserved.map(([name, value]) => [name, archivedValue(name, String(value))])),
     tags: tags.map((tag) => [tag.requiredText('Key'), tag.requiredText('Value')]),
   };
 }
@@ -108,4 +109,11 @@ async function checkOf(headers: IncomingHttpHeaders): Promise<ContentCheck | und
   const hint =
     'x-amz-checksum-type' in headers ? '' : '; if the bucket is being migrated, wait until it is copied';
   return { hash: createHash('md5'), expected: Buffer.from(md5, 'hex'), words: `ETag "${md5}"${hint}` };
+}
+
+/** A KMS key is recorded by its name, which a store of either dialect takes. */
+function archivedValue(header: string, value: string): string {
+  return header === 'x-amz-server-side-encryption-aws-kms-key-id'
+    ? withoutKeyArn(value)
+    : decodeHeaderText(value);
 }

@@ -51,6 +51,12 @@ const renamings: readonly Renaming[] = [
     message: /must have 1 to/,
     to: [400, 'InvalidRequest'],
   },
+  { code: 'KMS.NotFoundException', to: [404, 'kms:KeyNotFound'] },
+  {
+    code: 'NotImplemented',
+    details: { Header: 'x-amz-server-side-encryption' },
+    to: [400, 'InvalidArgument'],
+  },
   { code: 'NoSuchObjectLockConfiguration', to: [400, 'NoSuchObjectLockConfiguration'] },
   { code: 'NoSuchPublicAccessBlockConfiguration', to: [501, 'NotImplemented'] },
   { code: 'OwnershipControlsNotFoundError', to: [501, 'NotImplemented'] },

@@ -85,6 +85,8 @@ function checkNewObject(call: Call): void {
   for (const [name, [value = '']] of headers.map)
     if (name.startsWith('x-amz-meta-')) sizeBytes += name.length + value.length;
   if (sizeBytes > maxMetadataBytes) throw new S3Error('MetadataTooLarge');
+  if ((headers.get('x-amz-server-side-encryption-context') ?? '').length % 4 !== 0)
+    throw new S3Error('InvalidArgument', 'The encryption context must be Base64 with padding.');
   if (operation !== 'CopyObject' || headers.get('x-amz-tagging-directive') === 'REPLACE')
     checkTagsAsMinio(call, taggingHeader(headers));
 }

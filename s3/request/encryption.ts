@@ -1,3 +1,4 @@
+import { withKeyArn } from '../../base/dialect/key_arn.ts';
 import { given } from '../../base/given.ts';
 import { repeatedName } from '../../base/text/repeated_name.ts';
 import { createHash, timingSafeEqual } from 'node:crypto';
@@ -131,7 +132,7 @@ export async function refusedToTheAuthorized<T>(
 /** Returns the response headers that describe the encryption of an object or of a part that was written. */
 export function encryptionHeaders(
   encryption: ObjectEncryption | undefined,
-  request: RequestHeaders,
+  { headers, services }: Pick<Call, 'headers' | 'services'>,
 ): Record<string, string> {
   switch (encryption?.type) {
     case undefined:
@@ -141,13 +142,13 @@ export function encryptionHeaders(
     case 'aws:kms':
       return {
         [sse]: 'aws:kms',
-        [kmsKeyId]: encryption.keyId,
+        [kmsKeyId]: services.dialect().kmsKeys ? withKeyArn(encryption.keyId) : encryption.keyId,
         ...(encryption.bucketKey ? { [bucketKeyEnabled]: 'true' } : {}),
       };
     case 'customer':
       return {
         [`${customer}algorithm`]: 'AES256',
-        ...given({ [`${customer}key-MD5`]: request.get(`${customer}key-md5`) }),
+        ...given({ [`${customer}key-MD5`]: headers.get(`${customer}key-md5`) }),
       };
   }
 }

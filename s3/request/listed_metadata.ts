@@ -30,7 +30,7 @@ export function metadataElements(call: Call, entry: ObjectSummary & { readonly v
       : '';
   const needsKey = encryption?.type === 'customer' && !call.services.dialect().listedCustomerMetadata;
   if (needsKey || !may(read)) return tags;
-  const headers = encryptionHeaders(encryption, noHeaders);
+  const headers = encryptionHeaders(encryption, { headers: noHeaders, services: call.services });
   writeMetadata({ system: metadata.system, user: {} }, headers);
   if (storageClass !== 'STANDARD') headers['x-amz-storage-class'] = storageClass;
   if (lock?.retention !== undefined && may('s3:GetObjectRetention'))

@@ -19,8 +19,11 @@ export const encryption = documentSetting({
   get: ['GetBucketEncryption', 's3:GetEncryptionConfiguration'],
   put: ['PutBucketEncryption', 's3:PutEncryptionConfiguration'],
   delete: ['DeleteBucketEncryption', 's3:PutEncryptionConfiguration'],
-  read(document, { headers }) {
+  read(document, { headers, services, operation, isOwn }) {
     const setting = readConfiguration(document);
+    const isOfClient = operation === 'PutBucketEncryption' && isOwn !== true;
+    if (isOfClient && services.dialect().kmsKeys && setting.type === 'aws:kms' && setting.keyId === undefined)
+      throw malformedXml('in the dialect minio, aws:kms needs a KMSMasterKeyID');
     return ({ settings }) => {
       const text = headers.get(replaceHeader) === 'true' ? undefined : settings.get('encryption');
       return encodeBucketEncryption({ ...keptParts(text, setting), ...setting });

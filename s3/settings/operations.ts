@@ -174,6 +174,7 @@ async function change(
   let stored: string | undefined;
   await call.services.backend.updateBucketSettings({
     ...bucketRequest(call, action),
+    checksKey: call.services.dialect().kmsKeys && call.isOwn !== true,
     change(bucket) {
       stored = typeof text === 'function' ? text(bucket) : text;
       return { [setting]: stored };

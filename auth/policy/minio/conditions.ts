@@ -1,4 +1,5 @@
 /** Translates MinIO's conditions and policy variables. */
+import { withKeyArn, withoutKeyArn } from '../../../base/dialect/key_arn.ts';
 import { strictUtf8 } from '../../../base/text/strict_utf8.ts';
 import { exactTagKey, ldapNameKey, storedTagKeys } from './key_values.ts';
 import { commonKeys, isOperator, isS3Key } from './vocabulary.ts';
@@ -70,7 +71,10 @@ export function translateVariables(text: string, terms: Terms): string | undefin
   return result;
 }
 
-export function translateCondition(line: ConditionLine, terms: Terms): Translated {
+export function translateCondition(
+  line: ConditionLine,
+  terms: Terms & { readonly isDeny: boolean },
+): Translated {
   if (terms.isInForce === true && line.operator.endsWith('BinaryEquals')) {
     const values = line.values.map((value) => strictUtf8(Buffer.from(String(value), 'base64')) ?? value);
     return translateCondition(
@@ -92,7 +96,10 @@ export function translateCondition(line: ConditionLine, terms: Terms): Translate
     return [line, { operator: 'StringEqualsIgnoreCase', key: 's3:authType', values: ['REST-QUERY-STRING'] }];
   }
   const isText = name.startsWith('String');
-  const values = line.values.map((value) => (isText ? translateVariables(String(value), terms) : value));
+  const excludes = isText && terms.isInForce === true && terms.isDeny !== name.includes('Not');
+  const values = (excludes ? allSpellings(line) : line.values).map((value) =>
+    isText ? translateVariables(String(value), terms) : value,
+  );
   if (!values.every((value) => value !== undefined)) return 'unknown';
   if (name === 'Null' || name.endsWith('IfExists')) return [{ operator: name, key, values }];
 
@@ -104,6 +111,12 @@ export function translateCondition(line: ConditionLine, terms: Terms): Translate
   else if (needsAll) operator = isNegated ? name : `ForAllValues:${name}`;
   else operator = `${isNegated ? 'ForAnyValue:' : ''}${name}IfExists`;
   return [{ operator, key, values }];
+}
+
+/** A condition that excludes a KMS key must exclude both its name and its ARN. */
+function allSpellings({ key, values }: ConditionLine): readonly Value[] {
+  if (!key.endsWith('-aws-kms-key-id')) return values;
+  return [...new Set(values.map(String).flatMap((id) => [withKeyArn(id), withoutKeyArn(id)]))];
 }
 
 /** Returns whether a condition holds in MinIO for a request that lacks its key, which MinIO may see as empty. */

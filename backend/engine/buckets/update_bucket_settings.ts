@@ -10,6 +10,8 @@ import { bucketUnchanged, readBucket, sourceOf } from '../read_bucket.ts';
 import { restartRoutes } from '../versions/replication_queue.ts';
 import { areMinioRules, decodeLifecycle, encodeLifecycle } from '../../lifecycle/rules.ts';
 import { checkEncryptionFormat } from '../content/blocked_encryption.ts';
+import { checkKeySpelling } from '../content/protection.ts';
+import { parseBucketEncryption } from '../../content/encryption/bucket_encryption.ts';
 import { checkTransitions, resolveAliases } from './check_transitions.ts';
 
 /** Finds a rule of events for a broker. Gateways before format 9 have no brokers, and would drop its events. */
@@ -34,7 +36,12 @@ export async function updateBucketSettings(context: EngineContext, request: Requ
     const shown = seen === undefined ? bucket.row : { ...bucket.row, settings: seen.settings };
     const changes = Object.entries(request.change(shown)) as [BucketSetting, string | undefined][];
     const texts = new Map(changes);
-    await checkEncryptionFormat(context, texts.get('encryption'));
+    const encryption = texts.get('encryption');
+    await checkEncryptionFormat(context, encryption);
+    if (request.checksKey === true && encryption !== undefined) {
+      const byDefault = parseBucketEncryption(encryption);
+      if (byDefault.type !== undefined) checkKeySpelling(context, byDefault, bucket.row.owner);
+    }
     await checkEventFormat(context, texts.get('notification'));
     if (isPaired(bucket.row) && texts.has('replication') && !texts.has('site')) {
       refuse(

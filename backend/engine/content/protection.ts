@@ -1,3 +1,4 @@
+import { withoutKeyArn } from '../../../base/dialect/key_arn.ts';
 import { given } from '../../../base/given.ts';
 import { createHmac } from 'node:crypto';
 import type { Condition } from '../../../s3db/database.ts';
@@ -68,6 +69,7 @@ export async function protectionOf(
 ): Promise<Protection> {
   await context.protection.start.passed();
   checkNotBlocked(object.bucket, object.asked);
+  checkKeySpelling(context, object.asked, object.writer);
   const sse = sseFor(
     context,
     object.asked ?? defaultEncryption(context, object.bucket, object.foreign),
@@ -203,7 +205,7 @@ export function sseFor(
       return { type: 'customer', check: checkOfCustomerKey(asked.key, context.randomBytes(saltBytes)) };
     case 'aws:kms': {
       const keys = keysOf(context);
-      const keyId = asked.keyId ?? keys.ring.kmsDefault?.id ?? managedKeyId;
+      const keyId = ownKeyId(keys.ring, asked.keyId) ?? keys.ring.kmsDefault?.id ?? managedKeyId;
       if (!isManaged(keys.ring, keyId) && !keys.mayBeNamed(kmsKey(keys.ring, keyId).id)) refuseKey(keyId);
       checkAccount(keys.ring, keyId, writer);
       return {
@@ -264,6 +266,34 @@ function keysOf(context: EngineContext): MasterKeys {
 
 function isManaged(ring: Keyring, keyId: string): boolean {
   return keyId === managedKeyId && ring.current(keyId) === undefined;
+}
+
+/**
+ * Returns the ID that is stored for a key, or undefined for the default key. MinIO's ARN is understood in either dialect,
+ * because a bucket's default outlasts a change of the dialect.
+ */
+function ownKeyId(ring: Keyring, keyId = ''): string | undefined {
+  const id = ring.current(keyId) === undefined ? withoutKeyArn(keyId) : keyId;
+  return id === '' ? undefined : id;
+}
+
+/**
+ * Refuses a client that names a key as only the other dialect does, because policies don't expect that spelling.
+ * @throws BackendError KMS.NotFoundException
+ */
+export function checkKeySpelling(
+  context: EngineContext,
+  asked: EncryptionRequest | undefined,
+  writer: Owner,
+): void {
+  if (asked?.type !== 'aws:kms' || asked.keyId === undefined || writer.id === siteAccountId) return;
+  const { ring } = keysOf(context);
+  const id = ownKeyId(ring, asked.keyId);
+  const isDefault = id === undefined || id === (ring.kmsDefault?.id ?? managedKeyId);
+  const isKnown = context.dialect().kmsKeys
+    ? isDefault || ring.current(id) !== undefined
+    : id === asked.keyId;
+  if (!isKnown) refuseKey(asked.keyId);
 }
 
 /** Finds a master key for SSE-KMS by its ID or by an ARN that ends with the ID. */

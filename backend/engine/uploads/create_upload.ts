@@ -8,7 +8,7 @@ import { checkKey } from '../object_keys.ts';
 import { checkLockAsked, requireLockOf } from '../versions/object_lock.ts';
 import { ownershipOf } from '../objects/commit_content.ts';
 import { encryptionOf, type SseRow } from '../../content/encryption/sse_row.ts';
-import { defaultEncryption, protectUpload } from '../content/protection.ts';
+import { checkKeySpelling, defaultEncryption, protectUpload } from '../content/protection.ts';
 import { uploadKey } from '../rows/row_keys.ts';
 import { encodeUpload } from '../rows/upload_rows.ts';
 import { storedAt } from '../store_time.ts';
@@ -33,6 +33,7 @@ export async function createMultipartUpload(
     if (request.foreign?.original !== undefined && request.foreign.lock !== undefined)
       requireLockOf(bucket.row);
     checkNotBlocked(bucket.row, request.encryption);
+    checkKeySpelling(context, request.encryption, request.owner);
     const asked = request.encryption ?? defaultEncryption(context, bucket.row, request.foreign);
     const { sse: encryption, conditions } = await protectUpload(
       context,

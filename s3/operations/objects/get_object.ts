@@ -14,7 +14,7 @@ export const getObject: Operation = {
       checksum: call.headers.get('x-amz-checksum-mode')?.toUpperCase() === 'ENABLED',
       part: call.query.has('partNumber'),
     });
-    Object.assign(headers, encryptionHeaders(object.encryption, call.headers), overrides);
+    Object.assign(headers, encryptionHeaders(object.encryption, call), overrides);
     return {
       status: isPartial(object) ? 206 : 200,
       headers,

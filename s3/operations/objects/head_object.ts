@@ -24,7 +24,7 @@ export const headObject: Operation = {
       checksum: call.headers.get('x-amz-checksum-mode')?.toUpperCase() === 'ENABLED',
       part: call.query.has('partNumber'),
     });
-    Object.assign(headers, encryptionHeaders(object.encryption, call.headers), overrides, access);
+    Object.assign(headers, encryptionHeaders(object.encryption, call), overrides, access);
     headers['content-length'] = String(answeredBytes(object));
     return { status: isPartial(object) ? 206 : 200, headers };
   },

@@ -72,7 +72,7 @@ export async function storeObject(
   });
   const headers: Record<string, string> = {
     etag: quoted(written.etag),
-    ...encryptionHeaders(written.encryption, call.headers),
+    ...encryptionHeaders(written.encryption, call),
     ...expirationHeader(written.expiration),
   };
   writeChecksum(written.checksum, headers);

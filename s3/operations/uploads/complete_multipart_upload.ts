@@ -72,7 +72,7 @@ export const completeMultipartUpload: Operation = {
     });
     return keepAliveXmlReply(call, completing, (written) => ({
       headers: {
-        ...encryptionHeaders(written.encryption, call.headers),
+        ...encryptionHeaders(written.encryption, call),
         ...given({ 'x-amz-version-id': written.versionId }),
         ...expirationHeader(written.expiration),
         ...(call.services.dialect().answerFields && { etag: quoted(written.etag) }),

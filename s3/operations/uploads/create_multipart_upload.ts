@@ -47,7 +47,7 @@ export const createMultipartUpload: Operation = {
         encryption,
       }),
     });
-    const headers: Record<string, string> = encryptionHeaders(upload.encryption, call.headers);
+    const headers: Record<string, string> = encryptionHeaders(upload.encryption, call);
     if (upload.checksum !== undefined) {
       headers['x-amz-checksum-algorithm'] = upload.checksum.algorithm;
       headers['x-amz-checksum-type'] = upload.checksum.type;

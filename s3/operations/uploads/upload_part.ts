@@ -33,7 +33,7 @@ export const uploadPart: Operation = {
     });
     const headers: Record<string, string> = {
       etag: quoted(part.etag),
-      ...encryptionHeaders(part.encryption, call.headers),
+      ...encryptionHeaders(part.encryption, call),
     };
     writeChecksum(part.checksum, headers);
     // S3 doesn't return the checksum type for a part, because the type belongs to the upload.

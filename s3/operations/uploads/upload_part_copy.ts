@@ -36,7 +36,7 @@ export const uploadPartCopy: Operation = {
     });
     return keepAliveXmlReply(call, asCopyRefusal(call, copying), (part) => ({
       headers: {
-        ...encryptionHeaders(part.encryption, call.headers),
+        ...encryptionHeaders(part.encryption, call),
         ...given({ 'x-amz-copy-source-version-id': source.versionId }),
       },
       root: root(
