@@ -93,7 +93,7 @@ test("a bucket policy can name AWS's actions, and they grant nothing", async () 
 });
 
 test('a policy that MinIO refuses is taken only from the console, and then holds in both dialects', async () => {
-  const Statement = [{ Effect: 'Allow', Principal: '*', Action: 's3:GetObject', Resource: '*' }];
+  const Statement = [{ Effect: 'Allow', Principal: '*', NotAction: 's3:PutObject', Resource: '*' }];
   const body = JSON.stringify({ Version: '2012-10-17', Statement });
   expect(await ask('PUT /?policy', { body })).toBe('MalformedPolicy');
   expect(await ask('PUT /?policy', { body, isSignedHere: true })).toBe('');
