@@ -118,7 +118,7 @@ export class StaticKey {
     const key = isAes ? hmac(this.#key, iv) : hChaCha20(this.#key, iv);
     return (
       unseal(bytes, { key, isAes, nonce, associated: contextBytes(context) }) ??
-      refuse('but the given key of this name is another one')
+      refuse('but the given key of this name is another one, or its encryption context is damaged')
     );
   }
 }

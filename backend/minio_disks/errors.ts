@@ -18,7 +18,7 @@ export const unreadableReasons = {
   legacy: "in MinIO's format of before 2020",
   tiered: 'stored in a remote tier',
   'customer-key': "encrypted with a client's key (SSE-C)",
-  'kms-key': "encrypted with a key of MinIO's that was not given",
+  'kms-key': "encrypted with a key of MinIO's that was not given, or with a damaged context",
 } as const;
 
 export type UnreadableReason = keyof typeof unreadableReasons;
