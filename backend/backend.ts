@@ -66,6 +66,9 @@ export type * from './requests/uploads.ts';
 export interface Backend {
   readonly type: 'filesystem' | 'distributed';
 
+  /** Returns the name of the key that one of AWS's IDs for SSE-KMS stands for. Any other ID stays as it is. */
+  kmsKeyName?(keyId: string): Promise<string>;
+
   listBuckets(request: ListBucketsRequest): Promise<BucketPage>;
   createBucket(request: CreateBucketRequest): Promise<BucketInfo>;
   headBucket(request: HeadBucketRequest): Promise<Bucket>;

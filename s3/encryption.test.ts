@@ -9,6 +9,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished }
 import { Keyring } from '../backend/content/encryption/keyring.ts';
 import type { Engine } from '../backend/engine/engine.ts';
 import { openFilesystemBackend } from '../backend/filesystem/filesystem_backend.ts';
+import { historyHeader } from './request/history.ts';
 import { aliceOwner, createHarness, dropbox, region, textOf, type Harness } from './testing/harness.ts';
 
 const sse = 'x-amz-server-side-encryption';
@@ -616,6 +617,33 @@ describe('in the dialect minio', () => {
     },
   );
 
+  it.each([
+    ['arn:aws:kms:r:1:key/other', 'other'],
+    ['alias/aws/s3', 'main'],
+    ['arn:aws:kms:alias/aws/s3', 'main'],
+  ])('an import may repeat %s, and policies see the name', async (id, name) => {
+    const headers = { ...under(id), [historyHeader]: 'true' };
+    expect(told(await put('a', headers))).toEqual(under(`arn:aws:kms:${name}`));
+    const all = {
+      Effect: 'Allow',
+      Principal: '*',
+      Action: 's3:PutObject',
+      Resource: `arn:aws:s3:::${bucket}/*`,
+    };
+    const deny = { ...all, Effect: 'Deny', Condition: { StringEquals: { [`s3:${idHeader}`]: name } } };
+    for (const Statement of [[all], [all, deny]]) {
+      await set('policy', JSON.stringify({ Version: '2012-10-17', Statement }));
+      const answer = await harness.send({
+        method: 'PUT',
+        target: `/${bucket}/a`,
+        headers,
+        body: 'x',
+        as: null,
+      });
+      expect(answer.status).toBe(Statement.includes(deny) ? 403 : 200);
+    }
+  });
+
   it('a default needs its key, and a context its padding', async () => {
     expect(await refusal(await setDefault(''))).toBe('400 MalformedXML');
     expect(await refusal(await put('a', { ...under(arn), [`${sse}-context`]: 'e30' }))).toBe(
@@ -625,6 +653,8 @@ describe('in the dialect minio', () => {
 
   it.each([
     ['Deny', 'StringEquals', 'other', [403, 403, 200]],
+    ['Deny', 'StringEquals', '${aws:Referer}', [403, 403, 200]],
+    ['Deny', 'StringEquals', 'arn:aws:kms:${aws:Referer}', [403, 403, 200]],
     ['Deny', 'StringLike', arn, [403, 403, 200]],
     ['Allow', 'StringNotEquals', 'other', [403, 403, 200]],
     ['Allow', 'StringEquals', 'other', [200, 403, 403]],
@@ -643,7 +673,13 @@ describe('in the dialect minio', () => {
     );
     const answers = await Promise.all(
       ['other', arn, 'main'].map((id) =>
-        harness.send({ method: 'PUT', target: `/${bucket}/a`, headers: under(id), body: 'x', as: null }),
+        harness.send({
+          method: 'PUT',
+          target: `/${bucket}/a`,
+          headers: { ...under(id), referer: 'other' },
+          body: 'x',
+          as: null,
+        }),
       ),
     );
     expect(answers.map(({ status }) => status)).toEqual(expected);

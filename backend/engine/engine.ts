@@ -30,6 +30,7 @@ import {
   listBuckets,
   type ConfiguredBucket,
 } from './buckets/buckets.ts';
+import { kmsKeyName } from './content/protection.ts';
 import { headShownBucket, updateShownSettings } from './buckets/shown_settings.ts';
 import { completeMultipartUpload } from './uploads/complete_upload.ts';
 import { contentControl, type ContentControl } from './content/content_control.ts';
@@ -466,6 +467,9 @@ class ObjectEngine implements Engine {
     this.#workers = behind.workers;
   }
 
+  kmsKeyName(keyId: string): Promise<string> {
+    return Promise.resolve(kmsKeyName(this.#context, keyId));
+  }
   listBuckets(request: api.ListBucketsRequest): Promise<api.BucketPage> {
     return this.#run(listBuckets, request);
   }

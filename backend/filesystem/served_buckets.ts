@@ -63,6 +63,9 @@ export class ServedBuckets implements Engine {
     this.#trees = trees;
   }
 
+  kmsKeyName(keyId: string): Promise<string> {
+    return this.#engine.kmsKeyName?.(keyId) ?? Promise.resolve(keyId);
+  }
   listBuckets(request: api.ListBucketsRequest): Promise<api.BucketPage> {
     return this.#engine.listBuckets(request);
   }

@@ -3,10 +3,17 @@ const prefix = 'arn:aws:kms:';
 
 /** Returns MinIO's ARN for a key's name. An ID with a colon, such as an ARN, stays as it is. */
 export function withKeyArn(keyId: string): string {
-  return keyId.includes(':') ? keyId : prefix + keyId;
+  return hasColon(keyId) ? keyId : prefix + keyId;
 }
 
 /** Returns the name in MinIO's ARN of a key. Any other ID stays as it is. */
 export function withoutKeyArn(keyId: string): string {
-  return keyId.startsWith(prefix) && !keyId.includes(':', prefix.length) ? keyId.slice(prefix.length) : keyId;
+  return keyId.startsWith(prefix) && !hasColon(keyId.slice(prefix.length))
+    ? keyId.slice(prefix.length)
+    : keyId;
+}
+
+/** The colon of a policy's variable, such as `${aws:username}`, doesn't count. */
+function hasColon(text: string): boolean {
+  return text.replaceAll(/\$\{[^${}]*\}/g, '').includes(':');
 }

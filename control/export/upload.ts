@@ -5,6 +5,7 @@ import { headerValue } from '../../s3/request/header_text.ts';
 import { element, parent, root } from '../../s3/xml/write.ts';
 import type { ArchivedObject } from './archive_reader.ts';
 import { contentMd5, type BucketCall, type BucketClient } from '../../s3/client/bucket_client.ts';
+import { historyHeader } from '../../s3/request/history.ts';
 import { lockHeaders } from './locks.ts';
 
 const minPartBytes = 8 * 1024 * 1024;
@@ -67,7 +68,8 @@ function labelOf({ chain, lock }: ArchivedObject): string {
 
 async function createUpload(client: BucketClient, object: ArchivedObject): Promise<OpenUpload> {
   const { key } = object;
-  const call = { method: 'POST', key, query: { uploads: '' }, headers: headersOf(object) } as const;
+  const headers = { ...headersOf(object), [historyHeader]: 'true' };
+  const call = { method: 'POST', key, query: { uploads: '' }, headers } as const;
   const upload = {
     key,
     uploadId: (await client.document(call, 'InitiateMultipartUploadResult')).requiredText('UploadId'),

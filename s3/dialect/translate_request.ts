@@ -7,12 +7,14 @@ import { S3Error } from '../errors.ts';
 import type { Call, Exchange, S3Env } from '../exchange.ts';
 import { canCarryReplica } from '../replication/replica_request.ts';
 import { parseCopySource } from '../request/copy_source.ts';
+import { historyRequest } from '../request/history.ts';
 import { firstKey, hasDotSegment, meantKey } from './key_names.ts';
 import { refuseAsMinio } from './refusals.ts';
 
 const creations: ReadonlySet<string> = new Set(['PutObject', 'CopyObject', 'CreateMultipartUpload']);
 const listActions = ['s3:ListBucket', 's3:ListBucketVersions'];
 const sourceHeader = 'x-amz-copy-source';
+const keyIdHeader = 'x-amz-server-side-encryption-aws-kms-key-id';
 
 /** Returns whether s3d itself has worded the request: the console, the admin API, `apply`, or another store's replication. */
 export function isOwnRequest({ caller, headers, operation = '' }: Exchange, env: S3Env['Bindings']): boolean {
@@ -33,7 +35,7 @@ export async function translateRequest(exchange: Exchange, asked: Call): Promise
     isOtherSite(asked.caller)
   )
     return asked;
-  const { keyNames, ignoredVersionId } = asked.services.dialect();
+  const { keyNames, ignoredVersionId, kmsKeys } = asked.services.dialect();
   let call = asked;
   const isIgnored = call.query.get('versionId') === '' || call.operation.endsWith('ObjectAcl');
   if (ignoredVersionId && call.isOwn !== true && isIgnored)
@@ -45,8 +47,23 @@ export async function translateRequest(exchange: Exchange, asked: Call): Promise
     call = { ...call, key };
     if (call.operation.includes('Copy') && call.isOwn !== true) call = await withMeantSource(call);
   }
+  if (kmsKeys && call.headers.has(keyIdHeader)) call = await withKeyName(call);
   refuseAsMinio(call);
   return call;
+}
+
+/**
+ * The console, replication and imports repeat key IDs that were stored in AWS's spelling. Any client can pass for one
+ * of them, so the header is replaced, and policies see the key's name.
+ */
+async function withKeyName(call: Call): Promise<Call> {
+  if (call.isOwn !== true && historyRequest(call).keepsHistory !== true) return call;
+  const keyId = call.headers.get(keyIdHeader) ?? '';
+  return withHeader(call, keyIdHeader, (await call.services.backend.kmsKeyName?.(keyId)) ?? keyId);
+}
+
+function withHeader(call: Call, name: string, value: string): Call {
+  return { ...call, headers: call.headers.without([name]).withDefaults(new Map([[name, [value]]])) };
 }
 
 async function checkListedNames(call: Call): Promise<void> {
@@ -72,8 +89,5 @@ async function withMeantSource(call: Call): Promise<Call> {
   if ((meant !== key || key.endsWith('/')) && isExact) throw new S3Error('XMinioInvalidObjectName');
   // Policies for MinIO compare the client's spelling, so only the surplus slashes are taken out.
   const source = meant === key ? text : text.replace(/(\/|%2f)(?:\/|%2f)+/gi, '$1');
-  return {
-    ...call,
-    headers: call.headers.without([sourceHeader]).withDefaults(new Map([[sourceHeader, [source]]])),
-  };
+  return withHeader(call, sourceHeader, source);
 }

@@ -296,10 +296,21 @@ export function checkKeySpelling(
   if (!isKnown) refuseKey(asked.keyId);
 }
 
-/** Finds a master key for SSE-KMS by its ID or by an ARN that ends with the ID. */
+export function kmsKeyName({ protection }: EngineContext, keyId: string): string {
+  const ring = protection.keys?.ring;
+  if (ring === undefined) return keyId;
+  const isOfDefault = isManaged(ring, ownKeyId(ring, keyId) ?? '');
+  return (isOfDefault ? ring.kmsDefault : findKmsKey(ring, keyId))?.id ?? keyId;
+}
+
 function kmsKey(ring: Keyring, keyId: string): RingEntry {
+  return findKmsKey(ring, keyId) ?? refuseKey(keyId);
+}
+
+/** Finds a master key for SSE-KMS by its ID or by an ARN that ends with the ID. */
+function findKmsKey(ring: Keyring, keyId: string): RingEntry | undefined {
   const short = /^arn:aws:kms:[^:]*:[^:]*:(?:key|alias)\/(.+)$/.exec(keyId)?.[1];
-  return ring.current(keyId) ?? (short === undefined ? undefined : ring.current(short)) ?? refuseKey(keyId);
+  return ring.current(keyId) ?? (short === undefined ? undefined : ring.current(short));
 }
 
 function checkAccount(ring: Keyring, keyId: string, writer: Owner): void {
