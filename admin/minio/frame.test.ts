@@ -408,6 +408,24 @@ describe('names that IAM refuses', () => {
     }
   });
 
+  it('attaches a policy that has got the old name of a renamed one', async () => {
+    const { directory, call, decide } = setUp({ dialect: () => dialects.minio });
+    const options = { directory, actor: testActor, accountId, overwrite: false, isDryRun: false };
+    const zip = exportZip({
+      policies: { Twin: reading('Allow'), TWIN: reading('Allow') },
+      users: { ann: { secretKey: 'secret-of-ann', status: 'enabled' } },
+      user_mappings: { ann: { policy: 'Twin' } },
+    });
+    await importMinio(zip, options);
+    expect(await call(root, 'DELETE remove-canned-policy?name=TWIN')).toBe('ok');
+    await importMinio(exportZip({ policies: { Twin: reading('Deny') } }), options);
+    expect(await decide('ann', 's3:GetObject')).toBe('allowed');
+    expect(await call(root, 'POST idp/builtin/policy/attach', { user: 'ann', policies: ['Twin'] })).toBe(
+      'ok',
+    );
+    expect(await decide('ann', 's3:GetObject')).not.toBe('allowed');
+  });
+
   it('work in every call, also when a script runs again', async () => {
     const { send, call, user, decide } = setUp({ dialect: () => dialects.minio });
     await user('ann');

@@ -119,7 +119,14 @@ async function edit(call: MinioCall, asked: Edit): Promise<string[]> {
     const heldNames = policyNames({ attachedPolicies: held });
     const arns = new Map<string, { policy: string; stored: string }>();
     for (const policy of policies) {
-      const stored = await storedName(call, { kind: 'policy', name: policy, held: heldNames, scope });
+      // Holding a renamed policy must not hide a new one that has its old name.
+      const prefersHeld = verb === 'detach' || builtInPolicies.has(policy);
+      const stored = await storedName(call, {
+        kind: 'policy',
+        name: policy,
+        held: prefersHeld ? heldNames : [],
+        scope,
+      });
       arns.set(await policyArnOf(scope, stored), { policy, stored });
     }
     const attached = verb === 'detach' ? [] : [...arns.keys()];
