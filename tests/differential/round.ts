@@ -39,10 +39,11 @@ export async function playRound(
   await using s3d = await ServerOnDisks.on(paths);
   await using theirs = new Client(minio.url, 'minio');
   await using ours = new Client(s3d.url, 's3d');
+  const sendToMinio = withoutBucketRace(theirs);
   const dropped: string[] = [];
   // On a busy machine, MinIO drops about one connection in 10,000. Its state is then unknown, so the episode ends.
   const askMinio = (step: Step): Promise<Answer | undefined> =>
-    theirs.send(step).catch((error: unknown) => {
+    sendToMinio(step).catch((error: unknown) => {
       dropped.push(`unanswered: ${describe(step)}`);
       trace?.(`${describe(step)} -> no answer`);
       if (dropped.length > 2 * episodesAtOnce + seeds.length / 10) throw error;
@@ -101,6 +102,17 @@ export async function playRound(
   // A process loses its connections before its exit is reported.
   const crash = await minio.crash({ withinMs: dropped.length > 0 ? 2000 : 0 });
   if (crash !== undefined) report.crashes.push([crash, ...dropped].join('\n'));
+}
+
+/** A ListBuckets during another episode's CreateBucket can make MinIO cache the new bucket without its Object Lock. */
+function withoutBucketRace(client: Client): (step: Step) => Promise<Answer> {
+  let last: Promise<unknown> = Promise.resolve();
+  return (step) => {
+    if (!['CreateBucket', 'ListBuckets'].includes(step.operation)) return client.send(step);
+    const answer = last.then(() => client.send(step));
+    last = Promise.allSettled([answer]);
+    return answer;
+  };
 }
 
 /** Sends a script's steps until one gets no answer to go on with. Returns whether it reached the end. */
