@@ -1,6 +1,6 @@
 import type { IncomingMessage } from 'node:http';
 import type { MiddlewareHandler } from 'hono';
-import { isFromForeignPage } from '../../base/http/foreign_pages.ts';
+import { isFromForeignPage, pageOrigin } from '../../base/http/foreign_pages.ts';
 import { isPrivateRequest } from '../../base/http/private_clients.ts';
 
 const reading: ReadonlySet<string> = new Set(['GET', 'HEAD']);
@@ -44,6 +44,7 @@ export function isOwnOrigin(origin: string, hosts: readonly string[]): boolean {
 export function isPrivateCall(request: IncomingMessage, hosts: readonly string[] = []): boolean {
   const { headers } = request;
   return (
-    isPrivateRequest(request) && (isOwnOrigin(headers.origin ?? '', hosts) || !isFromForeignPage(headers))
+    isPrivateRequest(request) &&
+    (isOwnOrigin(pageOrigin(headers) ?? '', hosts) || !isFromForeignPage(headers))
   );
 }

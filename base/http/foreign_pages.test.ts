@@ -44,3 +44,13 @@ test('a pattern counts only if it fixes the site', () => {
   const headers = { origin: 'https://app.firm.com:81' };
   expect([...exact, ...others].filter((one) => !isFromForeignPage(headers, [one]))).toEqual(exact);
 });
+
+test("without HTTPS, a browser's GET counts as coming from a page at its Host", () => {
+  const get = { host: 'rebound.other.com:9000', 'user-agent': 'Mozilla/5.0' };
+  expect(isFromForeignPage(get)).toBe(true);
+  expect(isFromForeignPage(get, ['http://rebound.other.com:9000'])).toBe(false);
+  expect(isFromForeignPage({ ...get, 'sec-fetch-site': 'none' })).toBe(false);
+  expect(isFromForeignPage({ ...get, 'user-agent': 'Boto3/1.35' })).toBe(false);
+  for (const host of ['localhost:9000', 'minio:9000', 'nas.lan', '10.0.0.1', '203.0.113.9'])
+    expect(isFromForeignPage({ ...get, host })).toBe(false);
+});

@@ -16,12 +16,22 @@ const site = /(?:^|\.)([^.]+\.(?:(?:ac|com?|edu|go[bv]?|net?|org?)\.[a-z]{2}|[^.
  * @param named origins that the operator trusts. A `*` counts only in place of subdomains or of the port.
  */
 export function isFromForeignPage(headers: IncomingHttpHeaders, named: readonly string[] = []): boolean {
-  const { origin } = headers;
+  const origin = pageOrigin(headers);
   if (origin === undefined || named.some((pattern) => names(pattern, origin))) return false;
   const page = URL.parse(origin);
   if (page === null) return true;
   if (!/^https?:$/.test(page.protocol)) return openScheme.test(page.protocol);
   return !isInside(hostOf(page)) && !isSameSite(page, headers);
+}
+
+/**
+ * Returns the origin of the page that may have sent a request. A same-origin GET has no `Origin`, and without HTTPS no
+ * `Sec-Fetch-Site` either. DNS rebinding relies on that, so a browser's `Host` then counts as the page.
+ */
+export function pageOrigin(headers: IncomingHttpHeaders): string | undefined {
+  const { origin, host, 'user-agent': agent = '', 'sec-fetch-site': verdict } = headers;
+  const mayBeRebound = host !== undefined && verdict === undefined && agent.startsWith('Mozilla/');
+  return origin ?? (mayBeRebound ? `http://${host}` : undefined);
 }
 
 function names(pattern: string, origin: string): boolean {
