@@ -90,7 +90,7 @@ test('a user without rights keeps its name, except for the key that is meant for
 test('only a user who came from MinIO together with LDAP leaves its name to the person', async () => {
   const { time, person, reach, change, directory } = await open(homes, asMinio);
   time.nowMs += cacheMs;
-  // The import of s3d's own export makes users anew, with their old keys.
+  // Importing an s3d export recreates each user, but its access keys keep their creation times.
   await change(async (one) => {
     const { keys } = await one.get(ann);
     await one.update(ann, () => ({ name: 'first', keys: [] }));

@@ -1,6 +1,6 @@
 /** Restores the files that s3d changes in `base_path` from their copies on the disks. */
 import { relative, join } from 'node:path';
-import { parseDiskEntries, releaseBarrier } from '../../server/config/disks_file.ts';
+import { parseDiskEntries, releaseBarrier, withBarrier } from '../../server/config/disks_file.ts';
 import {
   copiedFiles,
   inTime,
@@ -43,5 +43,5 @@ function withPresentPaths({ text, folders }: StateCopy, disks: readonly PlacedDi
     });
     return { ...entry, path: moves[0] ?? entry.path };
   });
-  return (text.startsWith(releaseBarrier) ? releaseBarrier : '') + JSON.stringify({ version: 1, entries });
+  return withBarrier(JSON.stringify({ version: 1, entries }), text.startsWith(releaseBarrier));
 }

@@ -1,5 +1,5 @@
 /**
- * What MinIO refuses although s3d could read it. Only MinIO's own entrances check this, so that a call which failed there
+ * Refuses policies that s3d can read but MinIO rejects. Only MinIO's own entrances check this, so that a call which failed there
  * grants nothing here. It isn't part of acceptance.ts, by whose rules stored policies are read.
  */
 import { parseDate } from '../../../base/time/parse_date.ts';
