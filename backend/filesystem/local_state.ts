@@ -1,5 +1,6 @@
 import { dirname } from 'node:path';
 import { makeDirectory } from '../../base/files/durable_directories.ts';
+import type { LevelIterator } from '../../base/level/level_store.ts';
 import { applyBatches } from '../../s3db/tables/batch_round.ts';
 import type { Batch, ScanPage, ScanRequest } from '../../s3db/database.ts';
 import { ConditionFailedError, UnavailableError, UnknownOutcomeError } from '../../s3db/errors.ts';
@@ -146,6 +147,12 @@ export class LocalState implements GlobalState {
   async scan(request: ScanRequest & { readonly table: Table }): Promise<ScanPage> {
     this.#assertUsable();
     return scanLevel(this.#level, tablePrefix(request.table), request);
+  }
+
+  /** Returns the stored rows of all tables as they are now, in the order of their keys. The caller closes it. */
+  snapshot(): LevelIterator<[Uint8Array, Uint8Array]> {
+    this.#assertUsable();
+    return this.#level.iterate({ highWaterMarkBytes: 256 * 1024 });
   }
 
   async batch(batch: Batch): Promise<void> {
