@@ -364,6 +364,10 @@ export const cluster = {
       port: address.port.optional(),
       weight: z.number().optional(),
       set: id.optional(),
+      more: z
+        .boolean()
+        .optional()
+        .describe('Another disk follows, for which the choice of the code waits a minute.'),
     }),
     answer: diskChange,
   },

@@ -55,6 +55,8 @@ export interface DiskToAdd extends DiskOfProcess {
   readonly port?: number | undefined;
   readonly weight?: number | undefined;
   readonly set?: number | undefined;
+  /** Whether another disk follows in the same step. The store then chooses its code once, after the last one. */
+  readonly expectsMore?: boolean | undefined;
 }
 
 /** Names a failed disk by one of its users. The path always comes from the config of that user's process. */

@@ -25,9 +25,9 @@ export function nodeRoutes({ view, control, maintenance }: AdminOptions): Hono<A
     return control.replaceDisk({ role, id, allowsSystemDisk });
   });
   router.serve('GET /disks/changes', () => control.diskChanges());
-  router.serve('POST /disks/add', ({ body: { system_disk: allowsSystemDisk = false, ...disk } }, c) => {
+  router.serve('POST /disks/add', ({ body: { system_disk: allowsSystemDisk = false, more, ...disk } }, c) => {
     c.set('subject', { node: disk.node, disk: disk.path, allowsSystemDisk });
-    return control.addDisk({ ...disk, allowsSystemDisk });
+    return control.addDisk({ ...disk, allowsSystemDisk, expectsMore: more });
   });
   router.serve('POST /disks/remove', ({ body }, c) => {
     c.set('subject', { node: body.node, disk: body.path });

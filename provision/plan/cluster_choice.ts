@@ -30,6 +30,8 @@ export interface NewCluster extends ClusterChoice {
   /** Port for S3. */
   readonly port: number;
   readonly dialect?: DialectName | undefined;
+  /** Whether the operator has chosen the code. */
+  readonly keepsCode?: boolean;
   /** Wildcard address on which all gateways listen. Undefined if each listens on the address of its host. */
   readonly listen: string | undefined;
 }

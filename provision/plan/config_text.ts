@@ -43,14 +43,17 @@ ${topKeys(top, 'All data, certificates and secrets are below this folder. If you
 export function machineText(machine: MachineChoice & Omit<Top, 'backend'>): string {
   const paths = (disks: MachineChoice['disks']): string[] => disks.map(({ path }) => path);
   const plan = planMachine({ nodes: paths(machine.disks), db: paths(machine.dbDisks) }, machine);
-  const tables = commented(storeTables(plan, newKey()), {
-    ...aboutStorage(plan),
-    metadata: aboutMoves,
-    db: `# The replicas of the metadata database. Their key and their ports are used by s3d alone.
+  const tables = commented(
+    { ...storeTables(plan, newKey()), ...keptCode },
+    {
+      ...aboutStorage(plan, machine),
+      metadata: aboutMoves,
+      db: `# The replicas of the metadata database. Their key and their ports are used by s3d alone.
 # With require_mark, nothing is written to a folder whose disk isn't mounted. To take a new disk into use, mount it in
 # the place of the old one and run: s3d disk replace MOUNT_POINT`,
-    nodes: '# The shard nodes, one for each disk. Their ports stay closed while one process runs them all.',
-  });
+      nodes: '# The shard nodes, one for each disk. Their ports stay closed while one process runs them all.',
+    },
+  );
   return `# The config of s3d on this machine. s3d reads it when it starts. Keep a copy of it on another machine.
 ${topKeys({ ...machine, backend: 'distributed' }, "The store's secret and its certificates are below this folder. Keep a copy of it too.")}
 ${tables}
@@ -117,6 +120,8 @@ const aboutObjects =
   '# Objects up to this size are stored in the metadata, which is quicker. Its disk needs space for them.';
 const aboutMoves = '# If the disk of a database replica stays dead, another disk takes the replica over.';
 
+const keptCode = { disks: { keep_code: true } };
+
 const bucketExample = `# To serve a folder that exists as a bucket:
 # [[buckets]]
 # name = "downloads"
@@ -136,9 +141,13 @@ function oneFolderText(port: number): string {
 
 function clusterText(cluster: NewCluster): string {
   const plan = planCluster(cluster, () => ({ ports: clusterPorts, nodePaths: cluster.disks }));
-  const tables = { ...storeTables(plan, newKey()), admin: { metrics_token_file: metricsTokenFile } };
+  const tables = {
+    ...storeTables(plan, newKey()),
+    ...keptCode,
+    admin: { metrics_token_file: metricsTokenFile },
+  };
   const text = commented(tables, {
-    ...aboutStorage(plan),
+    ...aboutStorage(plan, cluster),
     metadata: aboutMoves,
     admin: '# Prometheus sends the text of this file as a bearer token to read /metrics.',
     db: '# The replicas of the metadata database. Their key is used by s3d alone.',
@@ -150,10 +159,16 @@ function clusterText(cluster: NewCluster): string {
   return text.replaceAll(/\n\[\[nodes]]\n(?:[^\n]+\n)+/g, (table) => table + later);
 }
 
-function aboutStorage({ rs: { data, parity } }: StorePlan): Record<string, string> {
+function aboutStorage(
+  { rs: { data, parity } }: StorePlan,
+  { keepsCode = false }: Pick<MachineChoice, 'keepsCode'> = {},
+): Record<string, string> {
   return {
     rs: `# Each object is stored as ${data} data and ${parity} parity shards, each on another node: any ${parity} of them may be lost.
 # There must be at least data + parity nodes.`,
+    ...(keepsCode && {
+      disks: '# The code was chosen with -code, so it stays when disks or hosts are added.',
+    }),
     archive:
       "# s3d keeps an archive of the metadata on the data disks, from which 's3d recover' can bring the store back.",
     objects: aboutObjects,

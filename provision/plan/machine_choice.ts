@@ -13,6 +13,8 @@ export interface MachineChoice {
   /** Disks with a database replica. They may have a shard node too. */
   readonly dbDisks: readonly LocalDisk[];
   readonly code: CodeShape;
+  /** Whether the operator has chosen the code. */
+  readonly keepsCode?: boolean;
 }
 
 const maxReplicas = 5;

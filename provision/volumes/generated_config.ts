@@ -97,7 +97,7 @@ export function runFiles(
       ? { backend: 'filesystem', base_path: disks[0]?.folder }
       : {
           backend: 'distributed',
-          disks: { copy_state: true },
+          disks: { copy_state: true, ...(settings.parity !== undefined && { keep_code: true }) },
           ...storeTables(plan, databaseKey(secrets.files)),
         };
   const title = `# s3d server on port ${address.port}. Each start writes this file again.`;

@@ -61,6 +61,8 @@ export interface MoveView {
     readonly movesDead: boolean;
     /** Number up to which replicas are added. */
     readonly replicas: number;
+    /** Whether working replicas leave a host that has more of them than others. */
+    readonly spreads?: boolean;
     /** Waits after which a replica moves: if its disk has failed, and if it is only silent. */
     readonly failedMs: number;
     readonly silentMs: number;
@@ -173,8 +175,41 @@ export function nextMove(view: MoveView, targets: readonly Target[]): Move | und
     return { slot, from: source.slot, former: source.incarnation, node: target.node };
   }
   const isWhole = view.replicas.every(({ isVoter, state }) => isVoter && state === 'current');
-  const target = isWhole ? targetsForGrowth(view, targets).find(({ isOffered }) => isOffered) : undefined;
-  return target && { slot: view.freeSlot, node: target.node };
+  if (!isWhole) return undefined;
+  const target = targetsForGrowth(view, targets).find(({ isOffered }) => isOffered);
+  if (target !== undefined) return { slot: view.freeSlot, node: target.node };
+  // A retired replica that still votes would be counted where it no longer is.
+  if (stayingReplicas(view).length < view.replicas.length) return undefined;
+  const spread = spreadingMoves(view, targets).find(({ to }) => to.isOffered);
+  return (
+    spread && {
+      slot: view.freeSlot,
+      from: spread.from.slot,
+      former: spread.from.incarnation,
+      node: spread.to.node,
+    }
+  );
+}
+
+/**
+ * Returns the moves that take a replica from the fullest host to one with at least two fewer. With fewer than three
+ * hosts, one of them has a majority anyway. The oldest replica of a host stays, because configs name it as a seed.
+ */
+export function spreadingMoves(
+  view: MoveView,
+  targets: readonly Target[],
+): { readonly from: SeenReplica; readonly to: Target }[] {
+  const staying = stayingReplicas(view);
+  const hosts = new Set([...staying, ...targets].map(({ place }) => place.host));
+  if (view.policy.spreads !== true || hosts.size < 3) return [];
+  const countOn = ({ host }: Place): number => staying.filter(({ place }) => place.host === host).length;
+  const [from] = staying.toSorted((a, b) => countOn(b.place) - countOn(a.place) || b.slot - a.slot);
+  if (from === undefined) return [];
+  const others = staying.filter((one) => one !== from).map(({ place }) => place);
+  const better = targetsFor(from, view, targets).filter(
+    ({ place }) => countOn(place) + 1 < countOn(from.place),
+  );
+  return emptiest(others, better).map((to) => ({ from, to }));
 }
 
 /** Returns the targets that may take over from a replica. */

@@ -7,6 +7,7 @@ import { systemClock } from '../../base/time/clock.ts';
 import { newPort } from '../../base/threads/calls.ts';
 import { DistributedDataStore } from '../../backend/distributed/data_store.ts';
 import { DistributedState } from '../../backend/distributed/distributed_state.ts';
+import { shardCount } from '../../backend/distributed/erasure/codec.ts';
 import type { MemberRegistry } from '../../backend/distributed/members/member_registry.ts';
 import type { EngineContext } from '../../backend/engine/context.ts';
 import { openEngineAndContext, type Engine } from '../../backend/engine/engine.ts';
@@ -46,6 +47,7 @@ import type { ThreadFeatures } from '../features/thread_features.ts';
 import { openGatewayEngine } from '../gateway/engine.ts';
 import { startGateway } from '../gateway/gateway.ts';
 import { clusterMetrics } from '../gateway/metrics.ts';
+import { growthLoop } from '../cluster/growth.ts';
 import { StoreCode } from '../cluster/store_code.ts';
 import { startRepair } from '../cluster/repair.ts';
 import { viewFailedDisks } from '../cluster/failed_disks_view.ts';
@@ -281,6 +283,9 @@ export async function startDistributed(
   jobs.add(code.recoder.job);
   shutdown.add('recoder', () => code.recoder.close());
   code.recoder.start();
+  const growth = growthLoop({ registry: members, code, logger });
+  shutdown.add('choice of the code', () => growth.close());
+  growth.start();
   linkClusterJobs(jobs, { state, view, cluster: maintenance });
   publishDirectories(context, {
     state,
@@ -302,12 +307,15 @@ export async function startDistributed(
     state,
     nodes: () => nodes.members,
     logger,
-    shards: () => mostShards(context),
+    shards: ({ codes }) =>
+      Math.max(0, ...[...(codes ? [] : [config.rs]), ...config.storage_classes].map(shardCount)),
+    code,
   });
   const diskControl = startDiskControl(context, {
     state,
     disks,
     own,
+    code,
     registry: members,
     nodes: () => view.nodes(),
     removeNode: (id) => control.remove(id),

@@ -21,19 +21,21 @@ import { Lineage } from '../../backend/state/lineage.ts';
 import { refuseWhileHalted } from '../../admin/cluster/audit_view.ts';
 import type { ClusterControl, DiskControl } from '../../admin/cluster/cluster_control.ts';
 import { ControlRefusedError } from '../../control/refused_error.ts';
+import type { StoreCode } from './store_code.ts';
 
 interface ControlParts {
   readonly registry: MemberRegistry;
   readonly state: GlobalState;
   readonly nodes: Membership;
   readonly logger: Logger;
-  /** Returns the maximum number of nodes that a new object needs: data + parity. */
-  readonly shards: () => number;
+  /** Returns the maximum number of nodes that a new object needs, beside what the code in the members needs. */
+  readonly shards: (set: MemberSet) => number;
+  readonly code: Pick<StoreCode, 'withoutNeedFor'>;
 }
 
 /** Returns the functions with which the admin listener changes the cluster's shard nodes and decides about orphans. */
 export function clusterControl(parts: ControlParts): Omit<ClusterControl, keyof DiskControl> {
-  const { registry, state, nodes, logger, shards } = parts;
+  const { registry, state, nodes, logger, shards, code } = parts;
   const clock = systemClock;
   const lineage = new Lineage({ state, clock, randomBytes, logger });
   const marks = new NodeLineage({ lineage, nodes, clock, timing: defaultTiming, logger });
@@ -45,11 +47,13 @@ export function clusterControl(parts: ControlParts): Omit<ClusterControl, keyof 
       throw error;
     }
   };
+  const empty = (id: number, remove: boolean): Promise<void> =>
+    change((set) => emptyMember(code.withoutNeedFor(set, id), { id, remove, shards: shards(set) }));
   return {
     add: (node) => change((set) => addMember(set, node)),
     activate: (id) => change((set) => activateMember(set, id)),
-    drain: (id) => change((set) => emptyMember(set, { id, remove: false, shards: shards() })),
-    remove: (id) => change((set) => emptyMember(set, { id, remove: true, shards: shards() })),
+    drain: (id) => empty(id, false),
+    remove: (id) => empty(id, true),
     replace: (at) => change((set) => replaceMember(set, at)),
     weigh: (id, weight) => change((set) => weighMember(set, { id, weight })),
     locate: (at) => change((set) => locateHost(set, at)),

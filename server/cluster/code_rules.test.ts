@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
 import { codeText, parseCodeText } from '../../backend/distributed/erasure/codec.ts';
-import { seedMembers } from '../../backend/distributed/members/members.ts';
+import { addMember, seedMembers } from '../../backend/distributed/members/members.ts';
 import { defaultCode } from '../../provision/plan/protection.ts';
-import { betterCode, lossesOf, misfitOf, type CodedStore } from './code_rules.ts';
+import { betterCode, grownCode, isFirstCode, lossesOf, misfitOf, type CodedStore } from './code_rules.ts';
 
 /** @param hosts one letter for each disk, which is the name of its host. `zones` is the same for zones. */
 function storeOf(
@@ -62,4 +62,28 @@ it('suggests nothing to a store that init has just made', () => {
       expect(betterCode(storeOf(hosts.join('').repeat(disks.length), code))).toBeUndefined();
     }
   }
+});
+
+it.each([
+  ['aa', '1+0', '1+1'],
+  ['aaaa', '1+0', '2+2'],
+  ['aaaaaa', '2+2', '4+2'],
+  ['aaaaaabbbbbbcccccc', '4+2', '4+2'],
+  ['aaaaaabbcc', '4+2', '3+2'],
+  ['aaaaaabc', '4+2', '1+2'],
+  // A third parity shard is not given up for space.
+  ['aaabbbccc', '3+3', '3+3'],
+])('the disks %s turn the code %s into %s', (hosts, before, after) => {
+  expect(codeText(grownCode(storeOf(hosts, before)))).toBe(after);
+});
+
+it.each([
+  ['a', '1+0', true],
+  ['aaaa', '2+2', true],
+  ['aaaaaa', '2+2', false],
+  ['aabbcc', '3+3', true],
+  ['abc', '2+1', false],
+])('a store that began with %s and %s has the code that s3d chose: %s', (hosts, code, isFirst) => {
+  const { members, current } = storeOf(hosts, code);
+  expect(isFirstCode(current, addMember(members, { id: 20, host: 'a', port: 99 }))).toBe(isFirst);
 });

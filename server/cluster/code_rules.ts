@@ -1,10 +1,11 @@
 /** Judges erasure codes for the members of a store. */
 import type { MayFail } from '../../admin/cluster/protection.ts';
-import { codeText, shardCount, type CodeShape } from '../../backend/distributed/erasure/codec.ts';
+import { codeText, isSameCode, shardCount, type CodeShape } from '../../backend/distributed/erasure/codec.ts';
+import { domainLevels, domainOf } from '../../backend/distributed/placement/failure_domains.ts';
 import { usualCodes } from '../../backend/distributed/erasure/usual_codes.ts';
 import { takesShards, type MemberSet } from '../../backend/distributed/members/members.ts';
 import { counted } from '../../base/text/counted.ts';
-import { contentTolerance, levels, writeTolerance, type Level } from '../status/tolerance.ts';
+import { contentTolerance, domainNodes, levels, writeTolerance, type Level } from '../status/tolerance.ts';
 
 export interface CodedStore {
   readonly members: MemberSet;
@@ -64,6 +65,55 @@ export function betterCode(store: CodedStore): CodeShape | undefined {
   );
   if (best === undefined || shardCount(best) <= shardCount(current)) return undefined;
   return misfitOf(best, store) === undefined ? best : undefined;
+}
+
+/**
+ * Returns the code that a new store on the active members would get. Hosts of different sizes may need a narrower one
+ * than their number suggests.
+ */
+export function newStoreCode(members: MemberSet): CodeShape {
+  const active = members.members.filter(takesShards);
+  const usual = usualCodes({ hosts: new Set(active.map(({ host }) => host)).size, nodes: active.length });
+  return usual.find((code) => survivesDomains(code, members)) ?? { data: 1, parity: 2 };
+}
+
+/** Returns the code for a store that has grown. It protects less than the current one only to survive a host, rack or zone. */
+export function grownCode(store: CodedStore): CodeShape {
+  const code = newStoreCode(store.members);
+  const isWorse = survivesDomains(store.current, store.members) && lossesOf(code, store).length > 0;
+  return isWorse ? store.current : code;
+}
+
+/** Returns whether the code is the one that s3d chooses for the members with which the store began. */
+export function isFirstCode(code: CodeShape, set: MemberSet): boolean {
+  // IDs are given in rising order, and a member that has changed its state no longer shows when it came.
+  const lastId = Math.max(...set.members.flatMap(({ id, sinceVersion }) => (sinceVersion === 1 ? [id] : [])));
+  const all = set.members.map((member) => ({ ...member, state: 'active' as const }));
+  return all.some(
+    ({ id }, at) =>
+      (id === lastId || (id > lastId && set.members[at]?.state !== 'active')) &&
+      isSameCode(code, newStoreCode({ ...set, members: all.slice(0, at + 1) })),
+  );
+}
+
+/** Returns whether objects with the code survive fewer failures than those with the current one. */
+export function protectsLess(
+  code: CodeShape,
+  { members, current }: Pick<CodedStore, 'members' | 'current'>,
+): boolean {
+  const [has, wanted] = [mayFail(code, members).reads, mayFail(current, members).reads];
+  return levels.some((level) => (has[level] ?? 0) < (wanted[level] ?? 0));
+}
+
+/** Returns whether reads and writes survive the loss of a host, rack or zone, wherever there are three of them. */
+function survivesDomains(code: CodeShape, members: MemberSet): boolean {
+  const active = domainNodes(members).filter(({ emptying }) => emptying !== true);
+  const { reads, writes } = mayFail(code, members);
+  return domainLevels.every(
+    (level) =>
+      new Set(active.map((node) => domainOf(node, level))).size < 3 ||
+      Math.min(reads[level] ?? 1, writes[level] ?? 1) > 0,
+  );
 }
 
 /** Returns how many of these nodes one object can use. */

@@ -191,7 +191,11 @@ async function join(context: ProcessContext, registry: MemberRegistry, node: Nod
     if (isKnown(current, id)) return current;
     // Plan for all new nodes of the config, so that the order of their starts doesn't put a host's nodes in one set.
     const added = context.config.nodes.filter((other) => !isKnown(current, other.id));
-    return addMember(current, { ...node, set: planSets(current, added).get(id) });
+    return addMember(current, {
+      ...node,
+      set: planSets(current, added).get(id),
+      expectsMore: added.length > 1,
+    });
   });
   const member = set.members.find((candidate) => candidate.id === id);
   if (member === undefined) throw new Error(`node ${id} is not among the members that it has joined`);

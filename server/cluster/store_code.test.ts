@@ -35,7 +35,7 @@ import { contentTolerance } from '../status/tolerance.ts';
 import { garbageOptions } from './garbage_options.ts';
 import { StoreCode } from './store_code.ts';
 
-const { lifecycle } = await loadConfig('cluster.toml');
+const { lifecycle, disks } = await loadConfig('cluster.toml');
 const content = randomBytes(20_000);
 const ownClass = { name: 'OWN', data: 1, parity: 1 };
 const named = (key: string) => ({ bucket, key, authorize });
@@ -72,7 +72,7 @@ async function open(configured = '2+2', options: Partial<EngineOptions> = {}) {
   onTestFinished(() => engine.close());
   await engine.createBucket({ bucket, owner, region: 'r' });
   const openCode = (members = registry): StoreCode => {
-    const config = { rs, storage_classes: [ownClass], lifecycle };
+    const config = { rs, storage_classes: [ownClass], lifecycle, disks };
     const opened = new StoreCode({
       config,
       engine: context,

@@ -3,10 +3,10 @@ import type { Suggestion } from '../../admin/cluster/api.ts';
 import type { CodeStatus } from '../../admin/code/api.ts';
 import type { CodeControl, CodeOrder } from '../../admin/code/code_control.ts';
 import { ControlRefusedError } from '../../control/refused_error.ts';
-import { codeText, isSameCode, usablePercent } from '../../backend/distributed/erasure/codec.ts';
+import { codeText, isSameCode, shardCount, usablePercent } from '../../backend/distributed/erasure/codec.ts';
 import { withCode } from '../../backend/distributed/members/code_changes.ts';
 import type { MemberRegistry } from '../../backend/distributed/members/member_registry.ts';
-import type { MemberSet } from '../../backend/distributed/members/members.ts';
+import { advanceGrowth, takesShards, type MemberSet } from '../../backend/distributed/members/members.ts';
 import type { Membership } from '../../backend/distributed/ports.ts';
 import { recodeRow, type RecodeRow } from '../../backend/distributed/recode/recode_row.ts';
 import { Recoder } from '../../backend/distributed/recode/recoder.ts';
@@ -17,14 +17,23 @@ import { reusedFor } from '../../base/async/reused_for.ts';
 import { counted } from '../../base/text/counted.ts';
 import { RESERVE_BYTES } from '../../shards/store/shard_store.ts';
 import type { Config } from '../config/config.ts';
-import { betterCode, lossesOf, misfitOf, type CodedStore } from './code_rules.ts';
+import {
+  betterCode,
+  grownCode,
+  isFirstCode,
+  lossesOf,
+  misfitOf,
+  newStoreCode,
+  protectsLess,
+  type CodedStore,
+} from './code_rules.ts';
 import { recodeObstacle, writableDisks } from './recode_room.ts';
 
 /** Time for which the recoder reuses the answers of the disks. */
 const disksMs = 1000;
 
 interface CodeParts {
-  readonly config: Pick<Config, 'rs' | 'storage_classes' | 'lifecycle'>;
+  readonly config: Pick<Config, 'rs' | 'storage_classes' | 'lifecycle' | 'disks'>;
   readonly engine: EngineContext;
   readonly registry: MemberRegistry;
   readonly nodes: Membership;
@@ -64,13 +73,13 @@ export class StoreCode implements CodeControl {
   }
 
   async set({ code, allowsLosses, isDryRun }: CodeOrder): Promise<readonly string[]> {
-    const { config, engine, registry, nodes } = this.#parts;
+    const { config, engine, registry } = this.#parts;
     await engine.requireFormat(7);
     await registry.refresh();
-    const roomy = (await writableDisks(nodes())).filter(({ freeBytes }) => freeBytes >= RESERVE_BYTES);
+    const usable = await this.#roomyDisks();
     let losses: string[] = [];
     await registry.change((set) => {
-      const store = { ...this.#store(set), usable: roomy.map(({ id }) => id) };
+      const store = { ...this.#store(set), usable };
       const misfit = misfitOf(code, store);
       if (misfit !== undefined) throw new ControlRefusedError('unfit_code', misfit);
       losses = lossesOf(code, store);
@@ -90,10 +99,63 @@ export class StoreCode implements CodeControl {
     await engine.requireFormat(7);
     // Configs may differ between hosts, so the job needs a code that all processes follow.
     const { codes } = await registry.change((set) =>
-      withCode(set, { code: this.#store(set).current, configured: config.rs }),
+      withCode(set, {
+        code: this.#store(set).current,
+        configured: config.rs,
+        isAutomatic: this.#isAutomatic(set),
+      }),
     );
     assert(codes !== undefined, 'the members have no code although one was set');
     await this.recoder.request(codes);
+  }
+
+  /**
+   * Chooses the code after a step of growth, and has the old objects recoded that need it. Any process may call it at any time.
+   * @returns false if it must be called again, as while the new code waits for disks that are away or full
+   */
+  async followGrowth(): Promise<boolean> {
+    const { config, engine, registry } = this.#parts;
+    if (registry.current.growth?.stage === 'due') {
+      await engine.requireFormat(7);
+      const usable = await this.#roomyDisks();
+      await registry.change((set) => {
+        if (set.growth?.stage !== 'due') return set;
+        const store = { ...this.#store(set), usable };
+        const code = this.#isAutomatic(set) ? grownCode(store) : store.current;
+        if (isSameCode(code, store.current)) return advanceGrowth(set, 'done');
+        if (misfitOf(code, store) !== undefined) return set;
+        return advanceGrowth(withCode(set, { code, configured: config.rs, isAutomatic: true }), 'done');
+      });
+    }
+    const { current: members } = registry;
+    const { codes } = members;
+    const active = members.members.filter(takesShards).length;
+    const isNeeded =
+      codes?.isAutomatic === true &&
+      codes.former.some((code) => shardCount(code) > active || protectsLess(code, { members, ...codes }));
+    // A request for a later code must not be overwritten by a process that has yet to hear of that code.
+    if (isNeeded && (await recodeRow.read(engine.state))?.sinceVersion !== codes.sinceVersion) {
+      if ((await registry.refresh()).codes?.sinceVersion === codes.sinceVersion)
+        await this.recoder.request(codes);
+      return false;
+    }
+    return members.growth?.stage !== 'due';
+  }
+
+  /** Takes back an automatic widening, as far as the store needs to go on without a member. */
+  withoutNeedFor(set: MemberSet, id: number): MemberSet {
+    const { codes } = set;
+    const members = set.members.filter((member) => takesShards(member) && member.id !== id);
+    if (codes?.isAutomatic !== true || members.length >= shardCount(codes.current)) return set;
+    const hadNarrower = [...codes.former, ...codes.recoded].some(
+      (code) => shardCount(code) <= members.length,
+    );
+    if (!hadNarrower) return set;
+    return withCode(set, {
+      code: newStoreCode({ ...set, members }),
+      configured: codes.current,
+      isAutomatic: true,
+    });
   }
 
   /** Returns what `health` suggests. It reads the metadata only while objects may have a former code. */
@@ -104,7 +166,10 @@ export class StoreCode implements CodeControl {
     const store = this.#store(registry.current);
     const { current } = store;
     const { former = [], recoded = [] } = store.members.codes ?? {};
-    const better = betterCode(store);
+    const better =
+      store.members.growth?.stage === 'open' && this.#isAutomatic(store.members)
+        ? undefined
+        : betterCode(store);
     const suggestions: Suggestion[] = [];
     if (better !== undefined)
       suggestions.push({
@@ -127,6 +192,18 @@ export class StoreCode implements CodeControl {
         : { problem: `${old}; the job recode is ${recode.state}`, remedy: "see 's3d admin code status'" },
     );
     return suggestions;
+  }
+
+  /** Returns whether the code follows the disks. One that the operator has chosen doesn't. */
+  #isAutomatic(set: MemberSet): boolean {
+    const { rs, disks } = this.#parts.config;
+    if (set.setSize !== undefined || disks.keep_code) return false;
+    return set.codes === undefined ? isFirstCode(rs, set) : set.codes.isAutomatic === true;
+  }
+
+  async #roomyDisks(): Promise<number[]> {
+    const disks = await writableDisks(this.#parts.nodes());
+    return disks.flatMap(({ id, freeBytes }) => (freeBytes >= RESERVE_BYTES ? [id] : []));
   }
 
   #store(members: MemberSet): CodedStore {

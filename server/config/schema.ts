@@ -230,6 +230,7 @@ export const configSchema = z.strictObject({
   disks: z
     .strictObject({
       offered: z.array(name).max(256).default([]).describe('Mount points that the console may add as disks'),
+      keep_code: z.boolean().default(false).describe('Whether the code stays when disks or hosts are added'),
       copy_state: z.boolean().default(false).describe('Set by `s3d server`, whose `base_path` is temporary'),
     })
     .prefault({}),

@@ -51,8 +51,21 @@ export interface MemberSet {
   readonly isBalanced?: boolean;
   /** Capacity that has weight 1. Absent until a node has been measured. */
   readonly unitBytes?: number;
-  /** Absent until an operator sets a code; each process then uses that of its config. */
+  /** Absent until a code is set; each process then uses that of its config. */
   readonly codes?: StoreCodes;
+  /** Absent until a member is added. */
+  readonly growth?: Growth;
+}
+
+/**
+ * The last step of growth, which the code and the database replicas follow. It is stored by the same write that adds a
+ * member, so no crash comes between the two.
+ */
+export interface Growth {
+  /** Version of the member set that added the last member. */
+  readonly sinceVersion: number;
+  /** `open`: more members are expected. `due`: the code has yet to be chosen. `done`: it was chosen, or it stays. */
+  readonly stage: 'open' | 'due' | 'done';
 }
 
 /**
@@ -68,6 +81,8 @@ export interface StoreCodes {
   readonly former: readonly CodeShape[];
   /** Earlier codes that no object has any more. Garbage may still have them. */
   readonly recoded: readonly CodeShape[];
+  /** Set if s3d has chosen `current` for the disks, and so may choose again. */
+  readonly isAutomatic?: true;
 }
 
 /** Key of the members row in table `state`. backend/distributed/FORMAT.md describes its value. */
@@ -87,6 +102,7 @@ const placesRowVersion = 3;
 /** So have codes, because a program that ignored them would write with the code of its config. */
 const codesRowVersion = 4;
 const states: readonly MemberState[] = ['active', 'draining', 'drained', 'removing', 'removed'];
+const stages: readonly Growth['stage'][] = ['open', 'due', 'done'];
 /** Limits for weights. A larger ratio would make the hash ring too coarse or too big. */
 export const leastWeight = 0.05;
 export const mostWeight = 100;
@@ -122,18 +138,24 @@ export function encodeMembers(set: MemberSet): Uint8Array {
       member.sinceVersion,
       ...(rowVersion === ringRowVersion ? [] : [member.set ?? -1]),
       ...(rowVersion >= placesRowVersion ? [member.zone ?? '', member.rack ?? ''] : []),
-      ...trailingNumbers([member.capacityBytes, member.certifiedAs]),
+      ...trailingLists(
+        [member.capacityBytes, member.certifiedAs].map((one) => (one === undefined ? one : [one])),
+      ),
     ]),
     ...(rowVersion === ringRowVersion ? [] : [set.setSize ?? -1]),
     ...(set.codes === undefined ? [] : codeFields(set.codes)),
-    ...(isBalanced ? [[[set.unitBytes ?? -1]]] : []),
+    ...trailingLists([
+      isBalanced ? [set.unitBytes ?? -1] : undefined,
+      set.growth && [set.growth.sinceVersion, stages.indexOf(set.growth.stage)],
+      set.codes?.isAutomatic && [],
+    ]),
   ]);
 }
 
-/** Encodes optional numbers at the end of a list, each as a list of at most one list. */
-function trailingNumbers(values: readonly (number | undefined)[]): number[][][] {
+/** Encodes optional values at the end of a list, each as a list of at most one list. */
+function trailingLists(values: readonly (number[] | undefined)[]): number[][][] {
   const count = values.findLastIndex((value) => value !== undefined) + 1;
-  return values.slice(0, count).map((value) => (value === undefined ? [] : [[value]]));
+  return values.slice(0, count).map((value) => (value === undefined ? [] : [value]));
 }
 
 function codeFields({ current, sinceVersion, former, recoded }: StoreCodes): unknown[] {
@@ -157,12 +179,18 @@ export function decodeMembers(value: Uint8Array): MemberSet {
   const fields = decodeList(value, { kind: 'members', versions });
   const set = { version: fields.number(), members: fields.lists(readMember) };
   const setSize = fields.version === ringRowVersion ? undefined : optionalNumber(fields);
-  const codes = fields.version === codesRowVersion ? readCodes(fields) : undefined;
+  const stored = fields.version === codesRowVersion ? readCodes(fields) : undefined;
   const [balanced] = fields.lists((inner) => ({
     isBalanced: true,
     ...given({ unitBytes: optionalNumber(inner) }),
   }));
-  return { ...set, ...given({ setSize, codes }), ...balanced };
+  const [growth] = fields.lists((inner) => ({
+    sinceVersion: inner.number(),
+    stage: stages[inner.number()] ?? 'done',
+  }));
+  const [automatic] = fields.lists(() => ({ isAutomatic: true as const }));
+  const codes = stored && { ...stored, ...automatic };
+  return { ...set, ...given({ setSize, codes, growth }), ...balanced };
 }
 
 function readMember(fields: ListFields): Member {
@@ -220,10 +248,14 @@ export function planSets(set: MemberSet, added: readonly Seed[]): ReadonlyMap<nu
 }
 
 /**
- * Adds a new member, or a removed one again. Without a weight, it weighs by capacity if placement is balanced.
+ * Adds a new member, or a removed one again. Without a weight, it weighs by capacity if placement is balanced. With
+ * `expectsMore`, the store's code and replicas wait for the last member of the step, or for a minute without one.
  * @throws MemberChangeError
  */
-export function addMember(set: MemberSet, added: Seed): MemberSet {
+export function addMember(
+  set: MemberSet,
+  added: Seed & { readonly expectsMore?: boolean | undefined },
+): MemberSet {
   const { id, host, port, weight = 1, set: wanted } = added;
   checkWeight(weight);
   const found = set.members.find((member) => member.id === added.id);
@@ -241,7 +273,7 @@ export function addMember(set: MemberSet, added: Seed): MemberSet {
     throw new MemberChangeError('unknown_set', `there is no set ${wanted}: this cluster uses the free ring`);
   }
   const node = { id, host, port, weight, ...placeOf(set, added) };
-  return withMember(set, {
+  return withMember(growing(set, added.expectsMore === true ? 'open' : 'due'), {
     ...node,
     state: 'active',
     ...given({
@@ -249,6 +281,17 @@ export function addMember(set: MemberSet, added: Seed): MemberSet {
       capacityBytes: set.isBalanced === true && added.weight === undefined ? 0 : undefined,
     }),
   });
+}
+
+/** Moves the step of growth on to a later stage. */
+export function advanceGrowth(set: MemberSet, stage: 'due' | 'done'): MemberSet {
+  const { growth } = set;
+  if (growth === undefined || stages.indexOf(growth.stage) >= stages.indexOf(stage)) return set;
+  return { ...set, version: set.version + 1, growth: { ...growth, stage } };
+}
+
+function growing(set: MemberSet, stage: Growth['stage']): MemberSet {
+  return { ...set, growth: { sinceVersion: set.version + 1, stage } };
 }
 
 /**
@@ -273,11 +316,13 @@ export function emptyMember(
       `without node ${member.id}, ${active} active nodes are left, and each object needs ${shards} (data + parity): add a node first ('s3d disk add'), or recode to fewer shards ('s3d admin code set')`,
     );
   }
-  const wider = set.codes?.former.find((code) => active < shardCount(code));
+  // s3d recodes by itself what an automatic code has written, and this member keeps its shards until then.
+  const holders = active + (set.codes?.isAutomatic === true ? 1 : 0);
+  const wider = set.codes?.former.find((code) => holders < shardCount(code));
   if (set.setSize === undefined && wider !== undefined) {
     throw new MemberChangeError(
       'too_few_members',
-      `without node ${member.id}, ${active} active nodes are left, and objects with the former code ${codeText(wider)} need ${shardCount(wider)}: run 's3d admin code recode' first, or add a node`,
+      `without node ${member.id}, ${active} active nodes are left, and objects with the former code ${codeText(wider)} need ${shardCount(wider)}: run 's3d admin code recode -wait' first, or add a node`,
     );
   }
   return withMember(set, { ...member, state: change.remove ? 'removing' : 'draining' });
@@ -290,7 +335,11 @@ export function emptyMember(
 export function activateMember(set: MemberSet, id: number): MemberSet {
   const member = memberOf(set, id);
   if (member.state === 'active') throw new MemberChangeError('wrong_state', `node ${id} is active already`);
-  return withMember(set, { ...member, state: 'active' });
+  // The code may have been narrowed to let this member go.
+  return withMember(set.codes?.isAutomatic === true ? growing(set, 'due') : set, {
+    ...member,
+    state: 'active',
+  });
 }
 
 /**

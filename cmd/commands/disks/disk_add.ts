@@ -1,4 +1,6 @@
 import { resolve } from 'node:path';
+import type { DiskChange } from '../../../admin/cluster/api.ts';
+import { codeText, isSameCode } from '../../../backend/distributed/erasure/codec.ts';
 import { hasCode } from '../../../base/system_errors.ts';
 import type { Config } from '../../../server/config/config.ts';
 import { offerDisk } from '../../../server/cluster/disk_changes/offers.ts';
@@ -11,20 +13,66 @@ import { admitDisk } from '../../../provision/service/sandbox.ts';
 import { loadHostConfig, thisHost } from './this_host.ts';
 import { withFolderOfOwner } from '../../../server/disks/owners.ts';
 
-/** Runs `s3d disk add PATH`, which offers a path of this host and has the running process take it. */
+/** Runs `s3d disk add PATH...`, which offers paths of this host and has the running process take them. */
 export async function addDisk(call: Call): Promise<void> {
-  if (call.arg(0) === '') throw call.mistake('PATH is empty');
+  if (call.args.includes('')) throw call.mistake('PATH is empty');
+  const paths = [...new Set(call.args.map((path) => resolve(path)))];
+  if (paths.length > 1 && call.has('node-port')) throw call.mistake('-node-port is for one disk');
   const config = await loadHostConfig(call);
-  const path = resolve(call.arg(0));
+  const node = neighbour(call, config);
+  const client = await AdminClient.open(call);
+  const before = await client.call('GET /code');
+  const disks: DiskChange[] = [];
+  for (const path of paths) {
+    const more = path !== paths.at(-1);
+    const added = await addOne(call, { config, client, node, path, more }).catch((error: unknown) => {
+      if (disks.length > 0)
+        call.output.warn(
+          `${disks.map((disk) => disk.path).join(', ')} stay in service; run the command again for the rest`,
+        );
+      throw error;
+    });
+    disks.push(added);
+  }
+  const { code } = await client.call('GET /code');
+  call.output.result({ ...disks.at(-1), disks, code }, [
+    ...disks.flatMap((added) => [
+      `${added.path} is in service as shard node ${added.node}`,
+      ...(added.port === undefined
+        ? []
+        : [`the other hosts must reach port ${added.port} of ${added.host}, by UDP and TCP`]),
+      ...added.warnings.map((warning) => `warning: ${warning}`),
+    ]),
+    `${disks.length === 1 ? 'it' : 'each'} gets its share of the shards by itself; 's3d admin rebalance status' shows how far that is`,
+    ...(isSameCode(code, before.code)
+      ? []
+      : [
+          `new objects get the code ${codeText(code)}; 's3d admin health' shows what may fail, and what is still less protected`,
+        ]),
+  ]);
+  await warnIfStopped(call);
+}
+
+interface NewDisk {
+  readonly config: Config;
+  readonly client: AdminClient;
+  readonly node: number;
+  readonly path: string;
+  /** Whether another disk follows. */
+  readonly more: boolean;
+}
+
+async function addOne(call: Call, { config, client, node, path, more }: NewDisk): Promise<DiskChange> {
   const body = {
-    node: neighbour(call, config),
+    node,
     path,
     system_disk: call.has('system-disk'),
     port: call.number('node-port'),
     weight: call.number('weight'),
     set: call.number('set'),
+    // Earlier versions refuse the field.
+    ...(more && { more }),
   };
-  const client = await AdminClient.open(call);
   if (await admitDisk(config, path))
     call.output.note(
       'the service may now write to this disk; if it finds the disk read-only, restart it and run this again',
@@ -35,23 +83,12 @@ export async function addDisk(call: Call): Promise<void> {
       `can't write to ${config.base_path}; run this on the disk's host, as root or as the user that runs s3d`,
     );
   });
-  const added = await withFolderOfOwner({ config, disk: path }, () =>
-    client.call('POST /disks/add', { body }),
-  )
+  return withFolderOfOwner({ config, disk: path }, () => client.call('POST /disks/add', { body }))
     .catch((error: unknown) => {
       if (!(error instanceof AnsweredError) || error.refusal !== 'system_disk') throw error;
       throw new UsageError(`${error.message}, or add -system-disk if it belongs there`, { kind: error.kind });
     })
     .finally(withdraw);
-  call.output.result(added, [
-    `${path} is in service as shard node ${added.node}`,
-    ...(added.port === undefined
-      ? []
-      : [`the other hosts must reach port ${added.port} of ${added.host}, by UDP and TCP`]),
-    ...added.warnings.map((warning) => `warning: ${warning}`),
-    "it gets its share of the shards by itself; 's3d admin rebalance status' shows how far that is",
-  ]);
-  await warnIfStopped(call);
 }
 
 /** Returns a node of the process that is to run the disk. */

@@ -11,10 +11,10 @@ const hostFlag = {
 export const diskCommands: readonly Command[] = [
   {
     name: 'disk add',
-    args: 'PATH',
-    summary: 'add a disk to the running store',
+    args: 'PATH...',
+    summary: 'add disks to the running store',
     details:
-      'Mount the disk at PATH, and run this on its host while s3d runs. The disk gets a shard node in PATH/shards, and then its share of the shards. It is recorded in disks.json in base_path, so the config needs no edit. The command deletes nothing, and is safe to repeat.',
+      'Mount the disk at PATH, and run this on its host while s3d runs. The disk gets a shard node in PATH/shards, and then its share of the shards. Name all new disks in one command, because the store then chooses its erasure code for them. Each is recorded in disks.json in base_path, so the config needs no edit. The command deletes nothing, and is safe to repeat.',
     flags: {
       ...hostFlag,
       node: { value: 'N', help: 'add it to the process of this node, if the host has several processes' },

@@ -732,12 +732,14 @@ class Client(Transport):
         port: int | None = None,
         weight: float | None = None,
         set: int | None = None,
+        more: bool | None = None,
     ) -> models.DiskChange:
         """Adds a disk to a running process. Its path must have been offered on its host.
 
         :param node: ID of any shard node of the disk's process.
         :param path: Absolute path at which the disk is mounted.
         :param system_disk: Accepts a path on the system disk, or on the disk of another node.
+        :param more: Another disk follows, for which the choice of the code waits a minute.
         """
         return self._json(
             "POST",
@@ -749,6 +751,7 @@ class Client(Transport):
                 "port": port,
                 "weight": weight,
                 "set": set,
+                "more": more,
             },
         )
 

@@ -2912,6 +2912,8 @@ export class Client {
       port?: number | undefined;
       weight?: number | undefined;
       set?: number | undefined;
+      /** Another disk follows, for which the choice of the code waits a minute. */
+      more?: boolean | undefined;
     },
     options?: CallOptions,
   ): Promise<DiskChange> {
@@ -2925,6 +2927,7 @@ export class Client {
         port: request.port,
         weight: request.weight,
         set: request.set,
+        more: request.more,
       },
       options,
     });

@@ -5,6 +5,7 @@ import { ControlRefusedError } from '../../../control/refused_error.ts';
 import type { MemberRegistry } from '../../../backend/distributed/members/member_registry.ts';
 import {
   addMember,
+  advanceGrowth,
   certifyMember,
   memberOf,
   reserveMember,
@@ -181,12 +182,13 @@ export class DiskAdder {
           : "correct that and add it again, or give it up with 's3d disk remove'";
       throw new UsageError(`${known}, which is out of service: ${store}; ${advice}`);
     }
-    if (state === 'active') return before;
+    const { expectsMore = false } = order;
+    if (state === 'active') return expectsMore ? before : registry.change((set) => advanceGrowth(set, 'due'));
     if ((await this.#calls.run(order.path, () => store.usage())).shards > 0)
       throw new UsageError(
         `${known}, which was removed; run 's3d disk remove' for it, empty it, and add it again`,
       );
-    const added = { id, host, port, weight: order.weight, set: order.set };
+    const added = { id, host, port, weight: order.weight, set: order.set, expectsMore };
     const after = await registry.change((set) => certifyMember(addMember(set, added), { id, as: beside }));
     this.#context.logger.info({ node: id, path: node.path, port }, 'a disk was added');
     return after;

@@ -72,6 +72,7 @@ async function setUp(...argv: string[]) {
   const own = await disks.run(context, { role: 'node', members: roles.nodes, open });
   const parts = {
     ...{ state, disks, own, registry },
+    code: { followGrowth: async () => true },
     nodes: vi.fn<RemoverParts['nodes']>(async () => []),
     vacate: vi.fn<RemoverParts['vacate']>(async () => undefined),
     removeNode: async (id: number) => {

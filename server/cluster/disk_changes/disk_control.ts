@@ -1,14 +1,16 @@
 import type { DiskChange, DiskChangeList } from '../../../admin/cluster/api.ts';
-import type { DiskControl } from '../../../admin/cluster/cluster_control.ts';
+import type { DiskControl, DiskToAdd } from '../../../admin/cluster/cluster_control.ts';
 import { ControlRefusedError } from '../../../control/refused_error.ts';
 import { MemberChangeError } from '../../../backend/distributed/members/members.ts';
 import { WorkLoop } from '../../../base/async/work_loop.ts';
+import { messageOf } from '../../../base/text/error_causes.ts';
 import { formatGate } from '../../history/format_gate.ts';
 import type { ProcessContext } from '../../process/context.ts';
 import { readDirectories } from '../../disks/directory_rows.ts';
 import { DiskOrders, type ChangeOrder } from '../../disks/disk_orders.ts';
 import type { OwnDisks } from '../../disks/own_disks.ts';
 import { ownDiskReplacer, refusalOf } from '../../disks/replace_own_disk.ts';
+import type { StoreCode } from '../store_code.ts';
 import { DiskAdder, isNodeOf, type AdderParts } from './add_disk.ts';
 import { DiskRemover, removalRows, type RemoverParts } from './remove_disk.ts';
 
@@ -20,7 +22,8 @@ const mostWaiting = 8;
 /** Lets administrators replace, add and remove the disks of any process, and carries that out for this one. */
 export function startDiskControl(
   context: ProcessContext,
-  parts: AdderParts & RemoverParts & { readonly disks: OwnDisks },
+  parts: AdderParts &
+    RemoverParts & { readonly disks: OwnDisks; readonly code: Pick<StoreCode, 'followGrowth'> },
 ): DiskControl {
   const { logger, shutdown, clock } = context;
   const { state, disks } = parts;
@@ -35,8 +38,19 @@ export function startDiskControl(
       return 2 * stepMs;
     },
   });
+  // The store would choose its code a second later anyway, but the command wants to name it.
+  const add = async (order: DiskToAdd): Promise<DiskChange> => {
+    const added = await adder.add(order);
+    return parts.code.followGrowth().then(
+      () => added,
+      (error: unknown) => ({
+        ...added,
+        warnings: [...added.warnings, `the code is chosen later: ${messageOf(error)}`],
+      }),
+    );
+  };
   const changeOwn = (order: ChangeOrder): Promise<DiskChange> =>
-    inTurn(() => (order.verb === 'add' ? adder.add(order) : remover.begin(order.path)))
+    inTurn(() => (order.verb === 'add' ? add(order) : remover.begin(order.path)))
       .catch((error: unknown) => {
         if (error instanceof MemberChangeError) throw new ControlRefusedError(error.code, error.message);
         throw refusalOf(error, order.path, order.verb);

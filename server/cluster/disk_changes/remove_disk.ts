@@ -85,7 +85,7 @@ export class DiskRemover {
       .map((one) => `${nameOf(one)} stays in ${one.path}; if that is the same disk, remove it too`);
     // A disk that is dead or hangs must be removable, and the removal erases nothing.
     if (unchecked.length > 0) warnings.push(`keep the disk afterwards: ${uncheckedText(unchecked)}`);
-    if (node !== undefined) warnings.push(...oldCopyWarnings(members, node));
+    if (node !== undefined) warnings.push(...oldCopyWarnings(await registry.change((set) => set), node));
     return { host: first.host, path, node, warnings };
   }
 
@@ -166,12 +166,16 @@ function isLeaving(state: MemberState | undefined): boolean {
 /** The old copies of a recode need a disk for each of their shards until they are freed. */
 function oldCopyWarnings({ members, codes }: MemberSet, node: number): string[] {
   const { length } = members.filter(({ id, state }) => id !== node && state === 'active');
-  return (codes?.recoded ?? [])
+  if (codes === undefined) return [];
+  const wider = codes.former.filter((code) => shardCount(code) > length).map(codeText);
+  const narrowed = `the other disks are too few for ${wider.join(' and ')}, so the store's code is now ${codeText(codes.current)}; objects with a wider code are recoded first`;
+  const waits = [...codes.former, ...codes.recoded]
     .filter((code) => shardCount(code) > length)
     .map(
       (code) =>
         `if old copies with the code ${codeText(code)} are left, this waits until they are freed: after [gc] delay and the next backup`,
     );
+  return wider.length > 0 ? [narrowed, ...waits] : waits;
 }
 
 /** Refuses a removal that is known to fill the other disks, which would stop writes and never end. */

@@ -16,6 +16,8 @@ export interface MoveRow extends MoveRecord {
   /** Grows with each change, so that the row never returns to a value that a slow process has read. */
   readonly serial: number;
   readonly move?: PlannedMove | undefined;
+  /** `sinceVersion` of the last step of growth that the replicas have followed. */
+  readonly grownVersion?: number | undefined;
 }
 
 export const moveRow = defineRow<MoveRow>({
@@ -39,6 +41,7 @@ export const moveRow = defineRow<MoveRow>({
     ),
     retired: arrayOf(integer),
     leaving: arrayOf(text),
+    grownVersion: optional(integer),
   },
 });
 

@@ -1,5 +1,6 @@
 import type { DirectoryView, FailedDiskView } from '../../../admin/cluster/cluster_view.ts';
 import type { DomainNode } from '../../../backend/distributed/placement/failure_domains.ts';
+import type { Growth } from '../../../backend/distributed/members/members.ts';
 import type { GlobalState } from '../../../backend/state/global_state.ts';
 import type { ReadRow } from '../../../backend/state/row.ts';
 import { successorOf, type MoveView, type SeenReplica } from '../../../s3db/cluster/move_rules.ts';
@@ -15,6 +16,7 @@ export interface ObserverSources {
   /** Returns the status of each replica that answers. */
   readonly statuses: () => Promise<readonly StatusInfo[]>;
   readonly nodes: () => readonly DomainNode[];
+  readonly growth: () => Growth | undefined;
   readonly directories: () => Promise<readonly DirectoryView[]>;
   readonly failedDisks: () => Promise<readonly FailedDiskView[] | undefined>;
   /** Returns the slots of this process's replicas, and those of its whole config. */
@@ -31,6 +33,8 @@ export interface Observation extends MoveView {
   readonly statuses: readonly StatusInfo[];
   readonly list: ReplicaList;
   readonly layout: Layout;
+  /** The step of growth that the replicas have yet to follow. */
+  readonly growth: Growth | undefined;
 }
 
 /** Time without a message after which the leader's follower counts as down. */
@@ -39,6 +43,8 @@ const silenceMs = 5000;
 const maxLagEntries = 1000;
 const headStartMs = 15_000;
 const giveUpMs = 60_000;
+/** Number of replicas of a store that has grown to as many disks. */
+const grownReplicas = 3;
 
 /** Builds the view on which moves are decided. It takes the leader's word, so a process that is cut off moves nothing. */
 export class Observer {
@@ -71,6 +77,10 @@ export class Observer {
       throw new UnavailableError('no database says that it leads');
     const record = rowOfCluster(stored?.row, list.cluster);
     const layout = { nodes: sources.nodes(), directories };
+    const step = sources.growth();
+    const isDue = step?.stage !== 'open' && step?.sinceVersion !== record.grownVersion;
+    const growth = isDue ? step : undefined;
+    const disks = layout.nodes.filter(({ emptying }) => emptying !== true).length;
     const { own, configured } = sources.slots();
     const lastedMs = this.#nextRound();
     const replicas = list.replicas
@@ -100,10 +110,10 @@ export class Observer {
       .map(({ id }) => id)
       .filter((id) => typeof id === 'number');
     return {
-      ...{ record, stored, leader, statuses, list, layout, replicas },
+      ...{ record, stored, leader, statuses, list, layout, replicas, growth },
       freeSlot: Math.max(...known, ...list.left, ...record.retired, ...configured) + 1,
       stalledMs: Math.max(overdueMs, isStalled ? lastedMs(`move ${record.serial}`) : 0),
-      policy: policyOf(sources.settings()),
+      policy: policyOf(sources.settings(), growth !== undefined && disks >= grownReplicas),
     };
   }
 
@@ -125,10 +135,14 @@ function fillMs({ disk }: StatusInfo): number {
   return 600_000 + (disk.state_bytes ?? Infinity) / 1000;
 }
 
-function policyOf({ metadata, repair }: Pick<Config, 'metadata' | 'repair'>): MoveView['policy'] {
+function policyOf(
+  { metadata, repair }: Pick<Config, 'metadata' | 'repair'>,
+  hasGrown: boolean,
+): MoveView['policy'] {
   return {
     movesDead: metadata.move_replicas,
-    replicas: metadata.replicas,
+    replicas: Math.max(metadata.replicas, hasGrown ? grownReplicas : 0),
+    spreads: hasGrown,
     failedMs: metadata.move_after,
     silentMs: Math.max(metadata.move_after, repair.down_after),
     headStartMs,

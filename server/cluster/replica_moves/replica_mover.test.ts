@@ -42,6 +42,7 @@ function machine(change: Partial<MoverOptions> = {}) {
     state,
     statuses: async () => [...(world.leader === 0 ? [] : [leader()]), ...world.others] as StatusInfo[],
     nodes: () => disks,
+    growth: () => undefined,
     nodesUp: () => [1, 2, 3, 4],
     directories: async () =>
       disks.flatMap((disk) => (['node', 'db'] as const).map((role) => ({ ...disk, role }))),

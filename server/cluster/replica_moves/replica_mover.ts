@@ -8,6 +8,7 @@ import {
   moveRules,
   nextMove,
   nextRemoval,
+  spreadingMoves,
   stayingReplicas,
   targetsFor,
   targetsForGrowth,
@@ -109,11 +110,11 @@ export class ReplicaMover {
 
   /** Returns undefined in a store in which nothing has ever moved or may move. */
   async #look(): Promise<Observation | undefined> {
-    const { settings, state } = this.#options;
+    const { settings, state, growth } = this.#options;
     const { move_replicas: movesDead, replicas } = settings().metadata;
     let view: Observation | undefined;
     try {
-      if (movesDead || replicas > 0 || (await moveRow.find(state)) !== undefined)
+      if (movesDead || replicas > 0 || growth() !== undefined || (await moveRow.find(state)) !== undefined)
         view = await this.#observer.look();
       return view;
     } finally {
@@ -159,8 +160,14 @@ export class ReplicaMover {
 
   async #begin(view: Observation): Promise<void> {
     const { host, logger } = this.#options;
-    if (dueReplicas(view).length === 0 && stayingReplicas(view).length >= view.policy.replicas) {
+    if (
+      dueReplicas(view).length === 0 &&
+      stayingReplicas(view).length >= view.policy.replicas &&
+      !isCrowded(view)
+    ) {
       this.#notes = [];
+      // From now on, replicas that an operator takes away or places by hand stay so.
+      if (view.growth !== undefined) await this.#write(view, { grownVersion: view.growth.sinceVersion });
       return;
     }
     const obstacle = await this.#obstacle(view);
@@ -258,6 +265,18 @@ export class ReplicaMover {
   }
 }
 
+/** Returns whether a replica should move to another host, once all disks work. */
+function isCrowded(view: Observation): boolean {
+  const targets = view.layout.nodes
+    .filter(({ emptying }) => emptying !== true)
+    .map((node) => {
+      const place = placeOf(view.layout, { ...node, role: 'node' });
+      // A host that has just joined may not have reported its disks yet.
+      return { node: node.id, place: { ...place, disk: place.disk ?? `node ${node.id}` }, isOffered: false };
+    });
+  return spreadingMoves(view, targets).length > 0;
+}
+
 function hasOneVoter(view: Observation): boolean {
   return stayingReplicas(view).filter(({ isVoter }) => isVoter).length === 1;
 }
@@ -294,9 +313,11 @@ function waitingNotes(view: Observation, targets: readonly Target[]): Suggestion
     problem: `database ${one.slot} waits for another disk`,
     remedy: targetsFor(one, view, targets).length === 0 ? noTarget : check,
   }));
+  if (isCrowded(view))
+    notes.push({ problem: 'database replicas that share a host wait to move to other hosts', remedy: check });
   const { length } = stayingReplicas(view);
   if (length >= view.policy.replicas) return notes;
-  const problem = `the metadata has ${counted(length, 'replica')}, and metadata.replicas asks for ${view.policy.replicas}`;
+  const problem = `the metadata has ${counted(length, 'replica')}, and ${view.policy.spreads === true ? 'is to get' : 'metadata.replicas asks for'} ${view.policy.replicas}`;
   const remedy =
     targetsForGrowth(view, targets).length === 0
       ? 'add disks: each replica needs its own, and no host, rack or zone may gain a majority of them'

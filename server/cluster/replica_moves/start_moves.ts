@@ -42,6 +42,7 @@ export function startMoves(context: ProcessContext, sources: MoveSources): Moves
     statuses: () => control.answers(),
     post: (slot, path, body) => control.post(slot, path, body),
     nodes: () => domainNodes(sources.members()),
+    growth: () => sources.members().growth,
     nodesUp: () => idsOf(sources.nodes().filter((node) => node.state() === 'up')),
     slots: () => ({ own: idsOf(context.roles.dbs), configured: idsOf(context.config.db) }),
     settings: () => settings.current,

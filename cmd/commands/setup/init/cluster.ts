@@ -79,7 +79,7 @@ async function choosePlan(call: Call, { hosts, flags, questions }: GivenCluster)
     parse: (text) => parseVoters(text, hardware),
   });
   const port = await askPort(questions, { flags, check: (value) => checkPort(value, hardware) });
-  return { ...hardware, code, voters, port, listen, dialect: flags.dialect };
+  return { ...hardware, code, keepsCode: call.has('code'), voters, port, listen, dialect: flags.dialect };
 }
 
 function report(

@@ -63,7 +63,17 @@ export async function chooseMachine(
       requireEmpty(path, '-base-path');
     },
   });
-  return { disks, dbDisks, code, file, basePath, host, port, dialect: flags.dialect };
+  return {
+    disks,
+    dbDisks,
+    code,
+    keepsCode: call.has('code'),
+    file,
+    basePath,
+    host,
+    port,
+    dialect: flags.dialect,
+  };
 }
 
 /** @param options.serviceStart the command that starts the store, if it is a service, which needs no advice on that */
