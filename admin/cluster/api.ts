@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { erasureCode } from '../code/api.ts';
 import { anyObject, named, outcome, text, time, wholeNumber, type Json, type Routes } from '../http/route.ts';
 import { dialectName } from '../../control/dialect/shapes.ts';
 
@@ -50,6 +51,16 @@ export const protection = named('Protection', {
   may_fail_for_writes: mayFail.describe('What may fail now with writes going on.'),
   at_best: mayFail.describe('may_fail once everything is up and in place.'),
   less_protected_objects: z.int().describe('Objects that lack shards, or have too many in one domain.'),
+  weaker_code: named('WeakerCode', {
+    codes: z.array(erasureCode),
+    objects: z.int().describe('Each part of a multipart object counts as one.'),
+    bytes: z.int(),
+    estimated: z.boolean().describe('True if the figures come from a sample, which can miss a few objects.'),
+  })
+    .optional()
+    .describe(
+      'What is stored with former codes that protect less. Absent once a recode has found none left.',
+    ),
   nodes_with_losses: z.array(z.int()).describe('Nodes that lost shards, and count as failed until compared.'),
   unverified: z.array(text).describe('Checks that have not finished, one line each.'),
 });

@@ -1,4 +1,5 @@
 import type { Tolerance } from '../../backend/distributed/placement/failure_domains.ts';
+import type { OldContent } from '../../backend/distributed/recode/old_content.ts';
 import { counted } from '../../base/text/counted.ts';
 import type { MayFailAnswer, Protection } from './api.ts';
 
@@ -23,6 +24,8 @@ export interface ProtectionView {
   readonly atBest: MayFail;
   /** Number of objects that are known to lack shards, or to have too many in one failure domain. */
   readonly lessProtected: number;
+  /** Content whose code protects less than that of new objects. */
+  readonly weaker?: OldContent | undefined;
   /** Nodes that came back without shards, of which not all are known yet. */
   readonly nodesWithLosses: readonly number[];
   /** What isn't known yet, one line each. */
@@ -30,11 +33,20 @@ export interface ProtectionView {
 }
 
 export function describeProtection(view: ProtectionView): Protection {
+  const { weaker } = view;
   return {
     may_fail: describeMayFail(view.reads),
     may_fail_for_writes: describeMayFail(view.writes),
     at_best: describeMayFail(view.atBest),
     less_protected_objects: view.lessProtected,
+    ...(weaker && {
+      weaker_code: {
+        codes: weaker.codes,
+        objects: weaker.objects,
+        bytes: weaker.bytes,
+        estimated: weaker.isEstimated,
+      },
+    }),
     nodes_with_losses: view.nodesWithLosses,
     unverified: view.unverified,
   };

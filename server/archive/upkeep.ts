@@ -69,11 +69,20 @@ export class Upkeep {
     this.bytes = files.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
     const isScarce = await this.#ports.isSpaceScarce();
     const base = currentPeriod(catalog)?.bases.at(-1);
-    if (base !== undefined) await this.#tidy(catalog, { base, isScarce, signal });
+    // A file with more shards than there are disks would keep a disk from being removed.
+    const disks = this.#ports.nodes().filter(({ emptying }) => emptying !== true).length;
+    const tooWide = files.filter((file) => file.data + file.parity > disks).map(({ name }) => name);
+    if (base !== undefined)
+      await this.#tidy(catalog, { base, isScarce: isScarce || tooWide.length > 0, signal });
+    const older = new Set(base && tooWide.length > 0 ? filesBefore(catalog, base) : []);
     const { data, parity } = this.#ports.code();
     const first = base && files.find(({ name }) => name === partName(base, 0));
     const isDue =
-      first?.data !== data || first.parity !== parity || this.damage !== undefined || isBaseDue(catalog);
+      first?.data !== data ||
+      first.parity !== parity ||
+      (data + parity <= disks && tooWide.some((name) => !older.has(name))) ||
+      this.damage !== undefined ||
+      isBaseDue(catalog);
     const hadYielded = this.hasYielded;
     // A small base takes less room than the log that it replaces.
     this.hasYielded = isDue && isScarce && (this.#wasTooLarge || baseBytes(catalog) > partBytes);

@@ -230,6 +230,7 @@ export async function startDistributed(
     },
     storageClasses: config.storage_classes,
     replicas: database.replicas,
+    weakerContent: parts.code.weakerContent,
     isRepairPaused: () => jobs.isPaused('repair'),
     repairRate: () => {
       const { rate, disk_rate: diskRate } = context.settings.current.repair;

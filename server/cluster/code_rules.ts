@@ -101,6 +101,9 @@ export function protectsLess(
   code: CodeShape,
   { members, current }: Pick<CodedStore, 'members' | 'current'>,
 ): boolean {
+  // A code that is too wide for the active members still has its shards on those that are being emptied.
+  if (shardCount(code) > members.members.filter(takesShards).length && code.parity >= current.parity)
+    return false;
   const [has, wanted] = [mayFail(code, members).reads, mayFail(current, members).reads];
   return levels.some((level) => (has[level] ?? 0) < (wanted[level] ?? 0));
 }

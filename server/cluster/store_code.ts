@@ -8,12 +8,14 @@ import { withCode } from '../../backend/distributed/members/code_changes.ts';
 import type { MemberRegistry } from '../../backend/distributed/members/member_registry.ts';
 import { advanceGrowth, takesShards, type MemberSet } from '../../backend/distributed/members/members.ts';
 import type { Membership } from '../../backend/distributed/ports.ts';
+import { countOldContent, type OldContent } from '../../backend/distributed/recode/old_content.ts';
 import { recodeRow, type RecodeRow } from '../../backend/distributed/recode/recode_row.ts';
 import { Recoder } from '../../backend/distributed/recode/recoder.ts';
 import type { EngineContext } from '../../backend/engine/context.ts';
 import type { SpaceOptions } from '../../backend/engine/tiers/move_space.ts';
 import { Mover } from '../../backend/engine/tiers/mover.ts';
 import { reusedFor } from '../../base/async/reused_for.ts';
+import { readableBytes } from '../../base/text/byte_sizes.ts';
 import { counted } from '../../base/text/counted.ts';
 import { RESERVE_BYTES } from '../../shards/store/shard_store.ts';
 import type { Config } from '../config/config.ts';
@@ -31,6 +33,8 @@ import { recodeObstacle, writableDisks } from './recode_room.ts';
 
 /** Time for which the recoder reuses the answers of the disks. */
 const disksMs = 1000;
+/** Time for which the count of weaker objects is reused. */
+const countMs = 5000;
 
 interface CodeParts {
   readonly config: Pick<Config, 'rs' | 'storage_classes' | 'lifecycle' | 'disks'>;
@@ -43,12 +47,20 @@ interface CodeParts {
 /** Shows and changes the store's erasure code. The caller starts and closes `recoder`. */
 export class StoreCode implements CodeControl {
   readonly recoder: Recoder;
+  /** Returns what is stored with former codes that protect less than the current one, if there are such codes. */
+  readonly weakerContent: () => Promise<OldContent | undefined>;
   readonly #parts: CodeParts;
 
   constructor(parts: CodeParts) {
     const { config, engine, registry, nodes, space } = parts;
     const disks = reusedFor(disksMs, () => writableDisks(nodes()));
     this.#parts = parts;
+    const count = async (): Promise<OldContent | undefined> => {
+      const store = this.#store(registry.current);
+      const weaker = (store.members.codes?.former ?? []).filter((code) => protectsLess(code, store));
+      return weaker.length === 0 ? undefined : countOldContent(engine.state, weaker);
+    };
+    this.weakerContent = reusedFor(countMs, count, () => String(registry.current.version));
     this.recoder = new Recoder(engine, {
       members: registry,
       mover: new Mover(engine, { transitionRate: config.lifecycle.transition_rate }, space),
@@ -184,8 +196,14 @@ export class StoreCode implements CodeControl {
         remedy: `run 's3d admin code set ${codeText(config.rs)}', or correct the config`,
       });
     if (former.length === 0) return suggestions;
-    const { recode } = await this.status();
-    const old = `old objects may still have the code ${former.map(codeText).join(' or ')} instead of ${codeText(current)}`;
+    const [{ recode }, weaker] = await Promise.all([this.status(), this.weakerContent()]);
+    // The operator has not asked for this code, and loses nothing by objects that keep an equally safe one.
+    if (store.members.codes?.isAutomatic === true && weaker === undefined && recode === null)
+      return suggestions;
+    const old =
+      weaker === undefined || weaker.objects === 0
+        ? `old objects may still have the code ${former.map(codeText).join(' or ')} instead of ${codeText(current)}`
+        : `${weaker.isEstimated ? 'about ' : ''}${counted(weaker.objects, 'object')} (${readableBytes(weaker.bytes)}) still ${weaker.objects === 1 ? 'has' : 'have'} the code ${weaker.codes.map(codeText).join(' or ')}, which protects less than ${codeText(current)}`;
     suggestions.push(
       recode === null
         ? { problem: old, remedy: "run 's3d admin code recode'" }

@@ -9,6 +9,7 @@ import {
   rebalanceRow,
   type RebalanceRow,
 } from '../../backend/distributed/rebalance/rebalance_row.ts';
+import type { OldContent } from '../../backend/distributed/recode/old_content.ts';
 import { isRebalanceStopped } from '../../backend/distributed/repair/operator_rows.ts';
 import { fullNodesInTheWay } from '../../backend/distributed/transfer/full_nodes.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
@@ -47,6 +48,7 @@ export interface ViewSources extends LayoutSources {
   /** Returns the objects per second that all gateways together repair now. */
   readonly repairedPerSecond?: () => Promise<number | undefined>;
   readonly isRepairPaused?: () => boolean;
+  readonly weakerContent?: () => Promise<OldContent | undefined>;
 }
 
 /** Provides the data of `/cluster`, `/nodes`, `/health/ready` and the metrics for a distributed backend. */
@@ -81,8 +83,12 @@ export function distributedView(sources: ViewSources): ClusterView {
     sets: () => viewSets(sources),
     repair: async () => (await metadata()).repair,
     protection: async () => {
-      const [{ databases }, { seen, stored }] = await Promise.all([hosts(), metadata()]);
-      return viewProtection(seenSituation(sources, { nodes: seen, databases }), stored);
+      const [{ databases }, { seen, stored }, weaker] = await Promise.all([
+        hosts(),
+        metadata(),
+        sources.weakerContent?.(),
+      ]);
+      return { ...viewProtection(seenSituation(sources, { nodes: seen, databases }), stored), weaker };
     },
     protectionOf: async (content, usable) =>
       viewContent(seenSituation(sources, await hosts()), { content, usable }),

@@ -39,7 +39,7 @@ export const slices: Readonly<Record<string, readonly string[]>> = {
     'console/sites',
   ],
   dialect: ['dialect/'],
-  disks: ['disk_changes', 'full_disks', 'replica_moves', 'server_cluster', 'server_disks'],
+  disks: ['disk_changes', 'full_disks', 'growth', 'replica_moves', 'server_cluster', 'server_disks'],
   minio: ['migrate', 'migrate_with_mc', 'minio_api/', 'minio_disk_reader', 'minio_move_in', 'minio_watch/'],
   network: ['bind', 'datagrams', 'discovery', 'first_cluster', 'webtransport', 'wrong_clock'],
   packaging: ['install', 'packaging/', 'recipes', 'site'],

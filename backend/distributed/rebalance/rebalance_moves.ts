@@ -170,8 +170,8 @@ export class RebalanceMoves {
         continue;
       }
       // A later pass takes a shard that has avoided a node to where it belongs.
-      const isPlaced = outcome.state === 'gone' || (outcome.state === 'placed' && avoided.length === 0);
-      if (move.isStuck || !isPlaced) noteWaiting(move, work);
+      const isPlaced = outcome.state === 'placed' && avoided.length === 0 && !move.isStuck;
+      if (outcome.state !== 'gone' && !isPlaced) noteWaiting(move, work);
     }
     return again;
   }

@@ -160,10 +160,11 @@ export class RebalanceWalk {
   }
 
   async #plan(page: ContentPage, step: Step): Promise<void> {
-    const { goal, outage, moves } = this.#options;
+    const { contents, goal, outage, moves } = this.#options;
     const { findings } = step;
     const planning = { goal, findings };
     let plans = 0;
+    const stuck: PlannedMove[] = [];
     for (const { locator } of page.contents) {
       const content = decodeLocator(locator);
       if (content.sizeBytes === 0) continue;
@@ -185,8 +186,11 @@ export class RebalanceWalk {
       if (planned.bytes > 0) {
         step.queue.push(planned);
         if (isSample) findings.found = plus(findings.found, { objects: 1, bytes: planned.bytes });
-      } else if (planned.isStuck) noteWaiting(planned, planning);
+      } else if (planned.isStuck) stuck.push(planned);
     }
+    // Deleted content is never moved, so it holds no node either.
+    const areDeleted = await contents.areDeleted(stuck.map(({ content }) => content.contentId));
+    for (const planned of stuck.filter((_, at) => areDeleted[at] !== true)) noteWaiting(planned, planning);
     step.until = page.next;
   }
 

@@ -104,7 +104,7 @@ function reasonToWait({ objects_left: left, waiting, full_nodes: full = [] }: Re
   const objects = counted(left, 'object waits', 'objects wait');
   return full.length > 0
     ? `${objects} for room on node ${full.join(', ')}`
-    : `${objects} for a node that is down, or until [gc] delay (by default an hour) after the last move`;
+    : `${objects} for a node that is down, for 's3d admin code status' to show recoding done, or until [gc] delay (by default an hour) after the last move`;
 }
 
 function idOf(call: Call): number {

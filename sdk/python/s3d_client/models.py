@@ -1248,6 +1248,8 @@ Protection = TypedDict("Protection", {
     "at_best": "MayFail",
     # Objects that lack shards, or have too many in one domain.
     "less_protected_objects": int,
+    # What is stored with former codes that protect less. Absent once a recode has found none left.
+    "weaker_code": NotRequired["WeakerCode"],
     # Nodes that lost shards, and count as failed until compared.
     "nodes_with_losses": list[int],
     # Checks that have not finished, one line each.
@@ -1913,6 +1915,15 @@ UserKey = TypedDict("UserKey", {
 
 UserList = TypedDict("UserList", {
     "users": "list[User]",
+})
+
+WeakerCode = TypedDict("WeakerCode", {
+    "codes": "list[ErasureCode]",
+    # Each part of a multipart object counts as one.
+    "objects": int,
+    "bytes": int,
+    # True if the figures come from a sample, which can miss a few objects.
+    "estimated": bool,
 })
 
 WebsiteHost = TypedDict("WebsiteHost", {

@@ -1261,6 +1261,8 @@ export interface Protection {
   at_best: MayFail;
   /** Objects that lack shards, or have too many in one domain. */
   less_protected_objects: number;
+  /** What is stored with former codes that protect less. Absent once a recode has found none left. */
+  weaker_code?: WeakerCode | undefined;
   /** Nodes that lost shards, and count as failed until compared. */
   nodes_with_losses: number[];
   /** Checks that have not finished, one line each. */
@@ -1938,6 +1940,15 @@ export interface UserKey {
 
 export interface UserList {
   users: User[];
+}
+
+export interface WeakerCode {
+  codes: ErasureCode[];
+  /** Each part of a multipart object counts as one. */
+  objects: number;
+  bytes: number;
+  /** True if the figures come from a sample, which can miss a few objects. */
+  estimated: boolean;
 }
 
 export interface WebsiteHost {

@@ -163,7 +163,7 @@ function isLeaving(state: MemberState | undefined): boolean {
   return state === 'removing' || state === 'removed';
 }
 
-/** The old copies of a recode need a disk for each of their shards until they are freed. */
+/** The parts of old copies of a recode need a disk for each of their shards until they are freed. */
 function oldCopyWarnings({ members, codes }: MemberSet, node: number): string[] {
   const { length } = members.filter(({ id, state }) => id !== node && state === 'active');
   if (codes === undefined) return [];
@@ -173,7 +173,7 @@ function oldCopyWarnings({ members, codes }: MemberSet, node: number): string[] 
     .filter((code) => shardCount(code) > length)
     .map(
       (code) =>
-        `if old copies with the code ${codeText(code)} are left, this waits until they are freed: after [gc] delay and the next backup`,
+        `if old copies of multipart objects with the code ${codeText(code)} are left, this waits until they are freed: after [gc] delay and the next backup`,
     );
   return wider.length > 0 ? [narrowed, ...waits] : waits;
 }
