@@ -20,7 +20,7 @@ const pollMs = 10_000;
 /** Makes a private bucket for each empty folder that appears in a store of one folder. Call it when clients are served. */
 export async function watchBucketFolders(context: ProcessContext, store: PreparedStore): Promise<void> {
   const [disk] = store.disks;
-  if (disk === undefined || store.count > 1) return;
+  if (disk === undefined || store.plan !== undefined) return;
   const { path } = disk;
   const list = async (): Promise<Set<string>> =>
     new Set((await inTime(path, readdir(path))).filter(isBucketName));

@@ -38,12 +38,13 @@ export function chooseCode(
 /** Returns all files of the run folder `run` by their names. The config is the last one. */
 export function runFiles(
   settings: VolumeSettings,
-  { secrets, disks, plan, hostKeys = {}, besideMinio }: PreparedStore,
+  { secrets, disks, count, line, joining, plan, hostKeys = {}, besideMinio }: PreparedStore,
   run: string,
 ): Record<string, string> {
   const { address, region, domain, masterKey, certificates } = settings;
   const ofMinio = disks.filter(({ hasMinio }) => besideMinio && hasMinio);
-  const minioDisks = ofMinio.length > 0 ? disks.map(({ path }) => path) : [];
+  const first = disks.filter(({ position, hasMinio }) => position < count || hasMinio);
+  const minioDisks = ofMinio.length > 0 ? first.map(({ path }) => path) : [];
   // These buckets come with their own policies when s3d moves in.
   const named = settings.buckets.filter(
     ({ name }) => !ofMinio.some(({ path }) => existsSync(join(path, name))),
@@ -97,7 +98,12 @@ export function runFiles(
       ? { backend: 'filesystem', base_path: disks[0]?.folder }
       : {
           backend: 'distributed',
-          disks: { copy_state: true, ...(settings.parity !== undefined && { keep_code: true }) },
+          disks: {
+            copy_state: true,
+            ...(plan.rs.parity > 0 && settings.parity?.shards === plan.rs.parity && { keep_code: true }),
+            line,
+            joining: joining.map(({ path, isShared }) => ({ path, system_disk: isShared })),
+          },
           ...storeTables(plan, databaseKey(secrets.files)),
         };
   const title = `# s3d server on port ${address.port}. Each start writes this file again.`;

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { WorkLoop } from '../../base/async/work_loop.ts';
 import { messageOf } from '../../base/text/error_causes.ts';
+import { diskFolder, mountPointOf } from '../../server/disks/directories.ts';
 import {
   copiedFiles,
   hasOwnMark,
@@ -17,8 +18,8 @@ import { certificateCopies, type ClientCertificates } from './certs_dir.ts';
 import type { PreparedStore } from './prepared_store.ts';
 import { renewCertificates } from './renewal.ts';
 import type { RunFolder } from './run_folder.ts';
-import { stateFiles } from './state_files.ts';
-import { storeFileOf, type PlacedDisk } from './store.ts';
+import { stateFiles, type Place } from './state_files.ts';
+import { storeFileOf } from './store.ts';
 import { readStoreFile, writeStoreFile } from './store_file.ts';
 
 interface Kept {
@@ -68,9 +69,9 @@ export class Keeper {
   async #round(): Promise<void> {
     const { run, store } = this.#kept;
     await this.#attempt(run.path, () => this.#keepRunFolder());
-    if (store.count === 1) return;
+    if (store.plan === undefined) return;
     const surveyed = await Promise.all(
-      store.disks.map((disk) => this.#attempt(disk.path, () => this.#keepStoreFile(disk))),
+      this.#disks().map((disk) => this.#attempt(disk.folder, () => this.#keepStoreFile(disk))),
     );
     const disks = surveyed.filter((disk) => disk !== undefined);
     for (const [at, name] of copiedFiles.entries()) {
@@ -83,10 +84,24 @@ export class Keeper {
     }
   }
 
+  /** Returns the disks that the process has now. */
+  #disks(): Place[] {
+    return this.#context.roles.nodes.map(({ id, path }) => ({
+      position: id,
+      folder: diskFolder(path),
+      isOnLine: this.#kept.store.line.includes(mountPointOf(path)),
+    }));
+  }
+
   async #keepRunFolder(): Promise<void> {
     const { run, store, certificates } = this.#kept;
     if (Object.keys(this.#files).some((name) => !existsSync(join(run.path, name)))) {
-      run.write({ ...(await stateFiles(store.disks)), ...this.#files });
+      const { clusterId } = store.secrets;
+      const disks = this.#disks().map(async (disk) => {
+        const isThere = await this.#attempt(disk.folder, () => this.#isThere(disk));
+        return { ...disk, member: isThere === true ? { clusterId, position: disk.position } : undefined };
+      });
+      run.write({ ...(await stateFiles(await Promise.all(disks))), ...this.#files });
       await renewCertificates(this.#context.config, Date.now());
       this.#context.logger.warn(
         { path: run.path },
@@ -106,19 +121,26 @@ export class Keeper {
     Object.assign(this.#files, Object.fromEntries(renewed));
   }
 
+  #isThere({ folder, position }: Place): Promise<boolean> {
+    return hasOwnMark(
+      { id: position, path: join(folder, foldersOnDisk.node) },
+      this.#kept.store.secrets.clusterId,
+    );
+  }
+
   /** Returns the disk's copies of `copiedFiles`, or undefined if it isn't there. */
   async #keepStoreFile(
-    disk: PlacedDisk,
+    disk: Place,
   ): Promise<
     { readonly folder: string; readonly copies: Awaited<ReturnType<typeof readStateCopy>>[] } | undefined
   > {
     const { store } = this.#kept;
-    const { folder, position } = disk;
-    if (
-      !(await hasOwnMark({ id: position, path: join(folder, foldersOnDisk.node) }, store.secrets.clusterId))
-    )
-      return undefined;
-    const wanted = storeFileOf(disk, { ...store, isFounded: true });
+    const { folder } = disk;
+    if (!(await this.#isThere(disk))) return undefined;
+    const { nodes, released_nodes: released = [] } = this.#context.config;
+    const hasGrown =
+      store.hasGrown || released.length > 0 || nodes.some(({ beside }) => beside !== undefined);
+    const wanted = storeFileOf(disk, { ...store, hasGrown, isFounded: true });
     const found = await readStoreFile(folder);
     if (typeof found === 'object' && found.seal.generation > wanted.seal.generation)
       throw new Error(

@@ -1,5 +1,5 @@
 /** Prepares a store whose disks are all on this machine. */
-import { codeText, usablePercent } from '../../backend/distributed/erasure/codec.ts';
+import { codeText, usablePercent, type CodeShape } from '../../backend/distributed/erasure/codec.ts';
 import { counted } from '../../base/text/counted.ts';
 import { UsageError } from '../../server/errors.ts';
 import { markMembers } from '../plan/create.ts';
@@ -7,24 +7,28 @@ import { defaultReplicas, machineCode } from '../plan/machine_choice.ts';
 import { planMachine } from '../plan/store_plan.ts';
 import type { Reporter } from '../reporter.ts';
 import { chooseCode } from './generated_config.ts';
+import { planGrowth } from './growth.ts';
 import { checkMinioDisks } from './minio_check.ts';
 import type { PreparedStore } from './prepared_store.ts';
 import { recoverSecrets } from './recovery_key.ts';
+import { rosterOf } from './roster.ts';
 import { requireReadable, clusterFileName, makeSecretFiles, openSecrets, sealFor } from './secrets.ts';
 import type { VolumeSettings } from './settings.ts';
-import { openDisks, placeDisks } from './store.ts';
+import { openDisks } from './store.ts';
+import { surveyDisks } from './survey.ts';
 
 /** @throws UsageError */
 export async function prepareMachine(
   settings: VolumeSettings,
   { paths, say }: { readonly paths: readonly string[]; readonly say: Reporter['note'] },
 ): Promise<PreparedStore> {
-  const code = chooseCode(settings, {
-    disks: paths.length,
-    usual: machineCode(paths.map((path) => ({ path }))),
-  });
-  const ofMinio = await checkMinioDisks(settings, { paths, code }, say);
-  const { disks: found, files, isFounding, besideMinio, lock } = await openDisks(paths);
+  // A store may have more disks than the line names, so the variable for the code is checked only for a new one.
+  const isNew = (await surveyDisks(paths)).every(({ file }) => file?.isFounded !== true);
+  const ofMinio = isNew
+    ? await checkMinioDisks(settings, { paths, code: codeOf(settings, paths.length) }, say)
+    : undefined;
+  const claimed = await openDisks(paths);
+  const { disks: found, files, count, isFounding, besideMinio, lock } = claimed;
   try {
     if (files.length === 0) requireReadable(settings.passwords);
     const secrets =
@@ -35,10 +39,27 @@ export async function prepareMachine(
       throw new UsageError(
         'these are disks of a cluster, and nothing was changed; start each host with the URLs of all',
       );
-    const disks = placeDisks(found);
-    const common = { secrets, disks, count: disks.length, isFounding, besideMinio, lock, flags: [] };
-    if (disks.length === 1) return { ...common, plan: undefined, lines: [], mark: () => Promise.resolve() };
-    const nodes = disks.map(({ folder }) => folder);
+    const roster = rosterOf(
+      claimed,
+      Array.from({ length: count }, (_, at) => at),
+    );
+    const { disks, foundingFolders: nodes, hasGrown } = roster;
+    const { joining, notes } = await planGrowth(roster, settings);
+    const isConverted = files.some((file) => file.isConverted);
+    const common = {
+      ...{ secrets, disks, count, isFounding, besideMinio, lock, flags: [] },
+      ...{ line: paths, joining, hasGrown, isConverted },
+    };
+    const isGrowing = hasGrown || joining.length > 0;
+    // The variable may be meant for more disks than the founding plan has.
+    const { parity } = settings;
+    const unfit = isGrowing && parity !== undefined && (parity.shards === 0 || 2 * parity.shards > count);
+    const code = unfit ? usualCode(count) : codeOf(settings, count);
+    if (count === 1 && !isConverted) {
+      if (joining.length > 0)
+        throw new UsageError("a store in one folder can't take more folders yet, and nothing was changed");
+      return { ...common, plan: undefined, lines: [], mark: () => Promise.resolve() };
+    }
     return {
       ...common,
       plan: planMachine(
@@ -46,7 +67,19 @@ export async function prepareMachine(
         { code, port: settings.address.port },
       ),
       lines: [
-        `${counted(disks.length, 'disk')} with erasure code ${codeText(code)}: ${usablePercent(code)}% of the space is usable`,
+        // A store that has grown has chosen its code since.
+        ...(isGrowing
+          ? []
+          : [
+              `${counted(disks.length, 'disk')} with erasure code ${codeText(code)}: ${usablePercent(code)}% of the space is usable`,
+            ]),
+        ...(unfit
+          ? [
+              `warning: ${parity.name} has no effect on a store that has grown; it chooses its code by itself, and 's3d admin code set' sets another`,
+            ]
+          : []),
+        ...roster.notes,
+        ...notes,
       ],
       mark: (config) => markMembers(config, { config, clusterId: secrets.clusterId }),
     };
@@ -54,4 +87,12 @@ export async function prepareMachine(
     await lock.release();
     throw error;
   }
+}
+
+function usualCode(disks: number): CodeShape {
+  return machineCode(Array.from({ length: disks }, (_, at) => ({ path: String(at) })));
+}
+
+function codeOf(settings: VolumeSettings, disks: number): CodeShape {
+  return chooseCode(settings, { disks, usual: usualCode(disks) });
 }

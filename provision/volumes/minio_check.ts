@@ -43,7 +43,7 @@ export async function checkMinioDisks(
     const total = disks.paths.length + disks.missingDisks;
     if (paths.length < total && !accepts.missingDisks)
       throw refusal(
-        `MinIO has ${total} disks, but the line names only ${paths.length}, and a store can't get more later`,
+        `MinIO has ${total} disks, but the line names only ${paths.length}`,
         'name them all, with an empty folder in place of a dead one, or set S3D_ACCEPT_MISSING_DISKS=on',
       );
     // The store would lie in their mount points too. It outlives only one of these being covered by its disk.

@@ -1,17 +1,24 @@
 import type { Config } from '../../server/config/config.ts';
 import type { Tables } from '../plan/config_tables.ts';
 import type { StorePlan } from '../plan/store_plan.ts';
+import type { Growth } from './growth.ts';
 import type { Secrets } from './secrets.ts';
 import type { ClaimedDisks, PlacedDisk } from './store.ts';
 
 /** Secrets, disks and layout of the store that is about to start. */
-export interface PreparedStore extends Pick<ClaimedDisks, 'isFounding' | 'besideMinio' | 'lock'> {
+export interface PreparedStore extends Pick<ClaimedDisks, 'count' | 'isFounding' | 'besideMinio' | 'lock'> {
   readonly secrets: Secrets;
   /** The disks of this machine. */
   readonly disks: readonly PlacedDisk[];
-  /** Number of the store's disks, with those of other hosts. */
-  readonly count: number;
-  /** Undefined for one folder, which gets the filesystem backend. */
+  /** The folders that this machine's line names. */
+  readonly line: readonly string[];
+  /** Those of them that the process adds to the store. */
+  readonly joining: Growth['joining'];
+  /** Whether a disk was ever added or removed. */
+  readonly hasGrown: boolean;
+  /** Whether the store began with the filesystem backend, and has a plan of one disk. */
+  readonly isConverted: boolean;
+  /** The founding plan, over which the disks file is laid. Undefined for the filesystem backend. */
   readonly plan: StorePlan | undefined;
   /** Keys of the config for a host of a cluster. They replace those from the settings. */
   readonly hostKeys?: Tables;

@@ -1,7 +1,9 @@
 import { cp, mkdir, mkdtemp, readdir, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { planGrowth, type Growth } from './growth.ts';
+import { rosterOf } from './roster.ts';
 import { makeSecretFiles, sealFor } from './secrets.ts';
 import { openDisks, placeDisks, saveStoreFiles } from './store.ts';
 
@@ -22,6 +24,11 @@ async function found(...names: readonly string[]): Promise<void> {
     count: names.length,
     isFounded: true,
   });
+}
+
+async function grow(...names: readonly string[]): Promise<Growth> {
+  const opened = await open(...names);
+  return planGrowth(rosterOf(opened, [...Array(opened.count).keys()]), { allowsSystemDisk: false });
 }
 
 async function write(name: string, text = ''): Promise<void> {
@@ -51,9 +58,36 @@ test('disks that are not those of one store are refused', async () => {
   await expect(open('a', 'y')).rejects.toThrow('belong to different stores');
   await expect(open('a', 'copy')).rejects.toThrow('hold the same disk');
   await expect(open('a', 'link')).rejects.toThrow('given twice');
-  await expect(open('a')).rejects.toThrow('made with 2 folders, but the line names 1');
-  await expect(open('a', 'b', 'c')).rejects.toThrow("can't add disks");
-  expect(await readdir(root)).not.toContain('c');
+  await expect(grow('a')).rejects.toThrow('made with 2 folders, but the line names 1');
+});
+
+test('the majority outvotes a folder of another store, which may stand in for a missing disk but never joins', async () => {
+  await found('a', 'b', 'c');
+  await found('x');
+  const { disks } = rosterOf(await open('a', 'x', 'c'), [0, 1, 2]);
+  expect(disks.map(({ state }) => state)).toEqual(['used', 'foreign', 'used']);
+  await expect(grow('a', 'b', 'c', 'x')).rejects.toThrow('x holds a disk of another store');
+});
+
+test('only empty folders that exist join, and only beside all disks', async () => {
+  await found('a', 'b');
+  for (const name of ['new/lost+found', 'newer']) await mkdir(join(root, name), { recursive: true });
+  await write('home/notes');
+  expect((await grow('new', 'b', 'newer', 'a')).joining.map(({ path }) => basename(path))).toEqual([
+    'new',
+    'newer',
+  ]);
+  await expect(grow('a', 'b', 'new', 'typo')).rejects.toThrow("typo doesn't exist");
+  await expect(grow('a', 'b', 'new', 'home')).rejects.toThrow('home has other files (notes)');
+  await rm(join(root, 'b/.s3d.sys'), { recursive: true });
+  expect(await grow('a', 'b', 'newer')).toMatchObject({
+    joining: [],
+    notes: [expect.stringMatching(/newer stays unused.*\/b,/)],
+  });
+  expect([await readdir(join(root, 'newer')), await readdir(root)]).toEqual([
+    [],
+    ['a', 'b', 'home', 'new', 'newer'],
+  ]);
 });
 
 test.each([

@@ -3,22 +3,28 @@ import { isDeepStrictEqual } from 'node:util';
 import type { DirectoryLock } from '../../base/files/file_system.ts';
 import { counted } from '../../base/text/counted.ts';
 import { messageOf } from '../../base/text/error_causes.ts';
+import type { DiskEntry } from '../../server/config/disks_file.ts';
+import { mountPointOf } from '../../server/disks/directories.ts';
 import { inTime } from '../../server/disks/state_copies.ts';
 import { UsageError } from '../../server/errors.ts';
 import { claimDisks } from './claim.ts';
+import { outvoteForeign, refuseTwins } from './majority.ts';
 import type { Secrets } from './secrets.ts';
+import { recordedNodes } from './state_files.ts';
 import { storeFileName, writeStoreFile, type StoreFile } from './store_file.ts';
-import { surveyDisks, type Disk } from './survey.ts';
+import { asForeign, surveyDisks, type Disk, type PlacedDisk, type Unmounted } from './survey.ts';
 
-/** A disk with its place in the store, which is the ID of its shard node. */
-export interface PlacedDisk extends Disk {
-  readonly position: number;
-}
+export type { PlacedDisk };
 
 export interface ClaimedDisks {
+  /** The folders of the line in its order, and then those of added disks that it doesn't name. */
   readonly disks: readonly Disk[];
   /** The store files that can be read. None if the store is new. */
   readonly files: readonly StoreFile[];
+  /** Number of the disks that the store was founded with, with those of other hosts. */
+  readonly count: number;
+  /** What the newest copy of the disks file says about shard nodes. */
+  readonly entries: readonly DiskEntry[];
   /** Whether the store has never served, so that empty disks are new ones rather than missing ones. */
   readonly isFounding: boolean;
   /** Whether files of MinIO on the disks are the store's to move in. A spare disk may have those of any former MinIO. */
@@ -26,17 +32,25 @@ export interface ClaimedDisks {
   readonly lock: DirectoryLock;
 }
 
+interface OpenOptions {
+  /** Number of the disks of a store that is founded now, with those of other hosts. */
+  readonly count?: number;
+  readonly unmounted?: Unmounted;
+}
+
 /**
- * Surveys and locks the folders.
- * @param count number of the store's disks, with those of other hosts
- * @throws UsageError if they are neither all new nor of one store with so many disks
+ * Surveys and locks the folders. `rosterOf` says what they are to the store.
+ * @throws UsageError if they are neither all new nor mostly of one store
  */
-export async function openDisks(paths: readonly string[], count = paths.length): Promise<ClaimedDisks> {
-  const first = judge(await surveyDisks(paths), count);
+export async function openDisks(
+  paths: readonly string[],
+  { count = paths.length, unmounted }: OpenOptions = {},
+): Promise<ClaimedDisks> {
+  const first = judge(await findDisks(paths, unmounted), count);
   const lock = await claimDisks(first.disks, { creates: first.isFounding });
   try {
     // Another start may have come and gone before the locks were taken.
-    const second = judge(await surveyDisks(paths), count);
+    const second = judge(await findDisks(paths, unmounted), count);
     if (second.isFounding && !first.isFounding)
       throw new UsageError("the store's disks have vanished during the start", { kind: 'unavailable' });
     return { ...second, lock };
@@ -46,29 +60,51 @@ export async function openDisks(paths: readonly string[], count = paths.length):
   }
 }
 
-function judge(disks: readonly Disk[], count: number): Omit<ClaimedDisks, 'lock'> {
-  const files = disks.flatMap(({ file }) => file ?? []);
-  const had = files.find((file) => file.disks !== count)?.disks;
-  if (had !== undefined) {
-    throw new UsageError(
-      [
-        `this store was made with ${counted(had, 'folder')}, but the line names ${count}; nothing was changed`,
-        had > count
-          ? 'name all of them, also one that is dead or empty'
-          : "'s3d server' can't add disks; start a second store on all the new ones, and copy this one with 's3d admin migrate'",
-      ].join('\n'),
-    );
+type Found = Pick<ClaimedDisks, 'disks' | 'entries'>;
+
+/** Surveys the line, and the folders at which the disks file has further disks. These may have a newer disks file. */
+async function findDisks(paths: readonly string[], unmounted: Unmounted | undefined): Promise<Found> {
+  const disks = await outvoteForeign(await surveyDisks(paths, unmounted));
+  const clusterId = disks.find(({ member }) => member !== undefined)?.member?.clusterId;
+  const isKnown = (path: string): boolean => disks.some((disk) => [disk.path, disk.realPath].includes(path));
+  const asked = new Set<string>();
+  for (;;) {
+    const { entries, folders } = await recordedNodes(disks);
+    // If the whole line is elsewhere now, it may name a copy, which must not open the disks of the original.
+    const wanted = folders.map(mountPointOf).some(isKnown) ? entries : [];
+    const next = wanted
+      .flatMap(({ path, state }) => (state === 'released' ? [] : mountPointOf(path)))
+      .filter((path) => !isKnown(path) && !asked.has(path));
+    if (next.length === 0) {
+      refuseTwins(disks);
+      return { disks, entries };
+    }
+    for (const path of next) asked.add(path);
+    for (const disk of (await Promise.all(next.map((path) => surveyDisks([path])))).flat()) {
+      const isForeign = disk.member !== undefined && disk.member.clusterId !== clusterId;
+      if (!isKnown(disk.realPath))
+        disks.push({ ...(isForeign ? asForeign(disk) : disk), isOnLine: false, bucketFolders: [] });
+    }
   }
+}
+
+function judge({ disks, entries }: Found, wanted: number): Omit<ClaimedDisks, 'lock'> {
+  const files = disks.flatMap(({ file }) => file ?? []);
+  const count = files[0]?.disks ?? wanted;
   const ofMinio = disks.filter(({ hasMinio }) => hasMinio).length;
   if (files.some(({ isFounded }) => isFounded)) {
     // Most disks have such files if a MinIO was started on the store's folders.
-    const besideMinio = files.some((file) => file.besideMinio) || 2 * ofMinio > count;
-    return { disks, files, isFounding: false, besideMinio };
+    const besideMinio = files.some((file) => file.besideMinio) || 2 * ofMinio > Math.max(count, disks.length);
+    return { disks, files, count, entries, isFounding: false, besideMinio };
   }
-  const failed = disks.find(({ state }) => state === 'failed');
+  if (count !== wanted)
+    throw new UsageError(
+      `the first start of this store had ${counted(count, 'folder')} and was cut off, but the line names ${wanted}; nothing was changed; start it once with the same folders`,
+    );
+  const failed = disks.find(({ state }) => state !== 'empty' && state !== 'used');
   if (failed !== undefined) {
     throw new UsageError(
-      `${failed.path} can't be used (${failed.reason}); it may hold a store, so no new one is made`,
+      `${failed.path} can't be used (${failed.reason ?? 'it is of another store'}); it may hold a store, so no new one is made`,
       {
         kind: 'unavailable',
       },
@@ -80,11 +116,11 @@ function judge(disks: readonly Disk[], count: number): Omit<ClaimedDisks, 'lock'
       `${remains.folder} has the remains of a store, but no disk has a ${storeFileName} that can be read; mount the other disks or put back a copy of that file, or move the folder away to begin again`,
     );
   }
-  return { disks, files, isFounding: true, besideMinio: ofMinio > 0 };
+  return { disks, files, count, entries, isFounding: true, besideMinio: ofMinio > 0 };
 }
 
 /**
- * Returns the disks in the order of their places. A disk that doesn't know its own gets one that is free.
+ * Returns the disks of a new store in the order of their places. A disk that doesn't know its own gets one that is free.
  * @param positions the places of this machine's disks, in the order of the command line
  */
 export function placeDisks(
@@ -108,20 +144,23 @@ interface Recorded {
   readonly count: number;
   readonly isFounded: boolean;
   readonly besideMinio?: boolean;
+  readonly hasGrown?: boolean;
+  readonly isConverted?: boolean;
 }
 
 /** Returns what the store file of a disk should have. */
 export function storeFileOf(
   { position }: Pick<PlacedDisk, 'position'>,
-  { secrets, count, isFounded, besideMinio = false }: Recorded,
+  { secrets, count, isFounded, besideMinio = false, hasGrown = false, isConverted = false }: Recorded,
 ): StoreFile {
   return {
-    version: 1,
+    version: hasGrown || isConverted ? 2 : 1,
     clusterId: secrets.clusterId,
     disks: count,
     position,
     isFounded,
     ...(besideMinio && { besideMinio }),
+    ...(isConverted && { isConverted }),
     seal: secrets.seal,
   };
 }

@@ -33,15 +33,19 @@ const sealSchema = z.object({
 });
 
 const storeFileSchema = z.object({
-  version: z.literal(1),
+  /** 2 once the store's disks are no longer those of its first start. Releases before 0.18 refuse that. */
+  version: z.literal([1, 2]),
   clusterId: hexBytes(8),
-  /** Number of the disks on the command line, and the place of this one among them at the first start, from 0. */
+  /** Number of the disks at the first start. */
   disks: z.int().min(1),
+  /** ID of this disk's shard node. For the first disks, it is their place on the line of the first start, from 0. */
   position: z.int().min(0),
   /** False until all disks have their marks. Until then, the store has never served. */
   isFounded: z.boolean(),
   /** Whether the store was made beside files of MinIO. */
   besideMinio: z.literal(true).optional(),
+  /** Whether the store began as one folder with the filesystem backend, and has the distributed one now. */
+  isConverted: z.literal(true).optional(),
   seal: sealSchema,
 });
 

@@ -12,16 +12,20 @@ import { foldersOnDisk, ownFolder } from '../plan/store_plan.ts';
 import { configNames, fileOfStore, readNode, surveyFolder } from '../plan/survey.ts';
 import { readStoreFile, storeFileName, type StoreFile } from './store_file.ts';
 
-/** One DIR of the command line. */
+/** One DIR of the command line, or a folder that `s3d disk add` has added. */
 export interface Disk {
   readonly path: string;
+  readonly isOnLine: boolean;
   /** Path without links, if the folder can be read. */
   readonly realPath: string;
   /** Its folder `.s3d.sys`. */
   readonly folder: string;
-  /** `empty`: it has nothing of s3d, or doesn't exist. `failed`: what it has is unknown. */
-  readonly state: 'empty' | 'used' | 'failed';
-  /** Why it has failed. */
+  /**
+   * `empty`: it has nothing of s3d, or doesn't exist. `failed`: what it has is unknown. `unmounted`: its disk is missing, so
+   * what lies there doesn't count. `foreign`: it is of another store.
+   */
+  readonly state: 'empty' | 'used' | 'failed' | 'unmounted' | 'foreign';
+  /** Why it has failed, or counts as unmounted. */
   readonly reason?: string;
   /** Undefined also if the file is damaged. */
   readonly file?: StoreFile | undefined;
@@ -32,6 +36,14 @@ export interface Disk {
   readonly bucketFolders: readonly string[];
 }
 
+/** A disk with its place in the store, which is the ID of its shard node. */
+export interface PlacedDisk extends Disk {
+  readonly position: number;
+}
+
+/** The folders whose disks aren't mounted, each with the reason why one is expected. */
+export type Unmounted = ReadonlyMap<string, string>;
+
 /** Entries that `.s3d.sys` can have before the store file is written. */
 const beforeStoreFile = ['lock', 'tmp', `${storeFileName}.tmp`];
 
@@ -39,21 +51,33 @@ export const maxBucketFolders = 100;
 
 /**
  * Surveys the folders at once. One that fails or hangs is returned as such.
- * @throws UsageError if one holds a store of another kind, can't be written by this user, or is of another store than the rest
+ * @throws UsageError if one holds a store of another kind, or can't be written by this user
  */
-export async function surveyDisks(paths: readonly string[]): Promise<Disk[]> {
-  const disks = await Promise.all(paths.map(surveyDisk));
+export async function surveyDisks(paths: readonly string[], unmounted?: Unmounted): Promise<Disk[]> {
+  const disks = await Promise.all(paths.map((path) => surveyDisk(path, unmounted?.get(path))));
   checkDistinct(
     disks.map(({ realPath }) => realPath),
     'server',
   );
-  requireOneStore(disks);
   return disks;
 }
 
-async function surveyDisk(path: string): Promise<Disk> {
+/** Returns the disk as one of another store, of which nothing is used. */
+export function asForeign(disk: Disk): Disk {
+  return {
+    ...disk,
+    state: 'foreign',
+    file: undefined,
+    member: undefined,
+    hasMinio: false,
+    bucketFolders: [],
+  };
+}
+
+async function surveyDisk(path: string, whyUnmounted: string | undefined): Promise<Disk> {
   const folder = join(path, ownFolder);
-  const blank = { path, realPath: path, folder, hasMinio: false, bucketFolders: [] };
+  const blank = { path, isOnLine: true, realPath: path, folder, hasMinio: false, bucketFolders: [] };
+  if (whyUnmounted !== undefined) return { ...blank, state: 'unmounted', reason: whyUnmounted };
   try {
     return await inTime(path, inspect({ ...blank, state: 'empty' }));
   } catch (error) {
@@ -110,22 +134,6 @@ async function refuseOtherLayout(path: string): Promise<void> {
   throw new UsageError(
     `${path} holds a store that 's3d init' made (${join(path, name)}), and is left as it is; ${start}`,
   );
-}
-
-function requireOneStore(disks: readonly Disk[]): void {
-  const known = disks.filter(({ member }) => member !== undefined);
-  for (const { path, member } of known) {
-    const foreign = known.find((other) => other.member?.clusterId !== member?.clusterId);
-    if (foreign !== undefined)
-      throw new UsageError(
-        `${path} and ${foreign.path} belong to different stores, and nothing was changed; mount the right disks`,
-      );
-    const twin = known.find((other) => other.path !== path && other.member?.position === member?.position);
-    if (twin !== undefined)
-      throw new UsageError(
-        `${path} and ${twin.path} hold the same disk of the store; unmount the one that was replaced or copied`,
-      );
-  }
 }
 
 /** Returns the error for a folder that this user may not write to. It names the owner of what is in the way. */

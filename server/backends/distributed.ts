@@ -312,7 +312,7 @@ export async function startDistributed(
       Math.max(0, ...[...(codes ? [] : [config.rs]), ...config.storage_classes].map(shardCount)),
     code,
   });
-  const diskControl = startDiskControl(context, {
+  const { line, ...diskControl } = startDiskControl(context, {
     state,
     disks,
     own,
@@ -322,6 +322,7 @@ export async function startDistributed(
     removeNode: (id) => control.remove(id),
     vacate: async (id, options) => mover?.vacate(id, options),
   });
+  suggesters.push(line.suggestions);
   const { url, lines } = await startGateway(context, {
     ...parts,
     view,
@@ -340,5 +341,6 @@ export async function startDistributed(
     },
     join: joinEndpoint(context, members, database.replicas),
   });
+  await line.untilTried();
   return { url, lines: [...lines, await startTolerance(sources, await view.failedDisks())] };
 }

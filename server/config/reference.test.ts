@@ -69,6 +69,7 @@ const tableNotes: Readonly<Record<string, string>> = {
   archive:
     "The copy of the metadata's log for [point-in-time recovery](../operate/backup.md#point-in-time-recovery). If all replicas are lost, about the last `interval` is lost. A shorter `base_interval` takes more space and shortens a restore.",
   disks: 'The disks that the console may [add](disk-changes.md#who-may-choose-a-path).',
+  'disks.joining': 'One table for each new folder on the line of `s3d server`.',
   backup: '[Scheduled backups](scheduled-backups.md) of the metadata, for the distributed backend.',
   tracing: '[OpenTelemetry traces](../operate/monitor.md#opentelemetry-traces).',
   notifications:

@@ -232,6 +232,19 @@ export const configSchema = z.strictObject({
       offered: z.array(name).max(256).default([]).describe('Mount points that the console may add as disks'),
       keep_code: z.boolean().default(false).describe('Whether the code stays when disks or hosts are added'),
       copy_state: z.boolean().default(false).describe('Set by `s3d server`, whose `base_path` is temporary'),
+      line: z
+        .array(name)
+        .default([])
+        .describe('Set by `s3d server`: the folders that its line names on this host'),
+      joining: z
+        .array(
+          z.strictObject({
+            path: name.describe('A new folder'),
+            system_disk: z.boolean().describe('Whether it may share its file system'),
+          }),
+        )
+        .default([])
+        .describe('Set by `s3d server`: the folders that the start adds to the store'),
     })
     .prefault({}),
   cluster: z

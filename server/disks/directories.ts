@@ -1,7 +1,8 @@
-import { basename, dirname } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import type { FailedDiskView } from '../../admin/cluster/cluster_view.ts';
 import { directoryIds } from '../../base/files/directory_ids.ts';
 import { rememberLast } from '../../base/remember_last.ts';
+import type { Config } from '../config/config.ts';
 import type { DbConfig, NodeConfig } from '../config/roles.ts';
 
 /** Directory of a shard node or of a database replica. */
@@ -31,6 +32,11 @@ export function directoriesOf(members: {
 /** Returns the folder in which a shard node's disk keeps a replica. `init` puts `shards` and `db` side by side. */
 export function diskFolder(nodePath: string): string {
   return basename(nodePath) === 'shards' ? dirname(nodePath) : nodePath;
+}
+
+/** Returns the folder in which a store keeps `shards` on the disk that is mounted at a path. */
+export function folderOn(disk: string, { disks }: Pick<Config, 'disks'>): string {
+  return disks.copy_state ? join(disk, '.s3d.sys') : disk;
 }
 
 /** Returns where a disk is mounted. That is above the folder in which `s3d server` keeps everything, which a new disk lacks. */

@@ -58,8 +58,9 @@ export async function withFolderOfOwner<T>(
   const owner = await ownerToGiveTo(config);
   if (owner === undefined || (await unlessMissing(stat(disk)))?.isDirectory() !== true) return add();
   const names = await readdir(disk);
-  if (names.includes('shards')) return add();
-  const folder = join(disk, 'shards');
+  const name = config.disks.copy_state ? '.s3d.sys' : 'shards';
+  if (names.includes(name)) return add();
+  const folder = join(disk, name);
   await mkdir(folder, { mode: 0o700 });
   await lchown(folder, owner.uid, owner.gid);
   const added = await add().catch(async (error: unknown) => {

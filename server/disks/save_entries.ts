@@ -31,9 +31,12 @@ export async function saveDiskEntries(config: Config, entries: readonly DiskEntr
   try {
     const all = [...(await readDiskEntries(config)), ...entries];
     const merged = [...new Map(all.map((entry) => [`${entry.role}/${entry.id}`, entry])).values()];
-    checkConsistency(withDiskEntries(config, merged));
+    const next = withDiskEntries(config, merged);
+    checkConsistency(next);
     const text = withBarrier(disksFileText(config, merged), (await hasBarrier(file)) === true);
-    await saveStateCopy(config, { name: 'disks.json', text });
+    // A disk that leaves must know it too, because the line of the next start may name only that one.
+    const leaving = config.nodes.filter(({ id }) => !next.nodes.some((node) => node.id === id));
+    await saveStateCopy({ ...next, nodes: [...next.nodes, ...leaving] }, { name: 'disks.json', text });
     await replaceDisksFile(config, text);
   } finally {
     await lock.release();

@@ -37,7 +37,6 @@ test('a store on four disks outlives their paths, its password, and the majority
   await server.client().putObject({ ...object, Body, ServerSideEncryption: 'AES256' });
   const second = await server.refused(['d{1...4}', `--address=127.0.0.1:${server.port + 1}`]);
   expect(second.stderr).toContain('d1 is in use');
-  expect((await server.run(['disk', 'add', 'd5'])).stderr).toContain('keeps their number');
   const [recoveryKey = ''] =
     /S3D(?:-\w{5})+/.exec((await server.run(['admin', 'recovery-key', 'new'])).stdout) ?? [];
   await expect

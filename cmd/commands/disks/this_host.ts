@@ -11,11 +11,6 @@ export async function loadHostConfig(call: Call): Promise<Config> {
   const file = (await accessConfig(call)) ?? runningConfig(call.env);
   if (file === undefined) throw call.mistake("run this on the disk's host, and name its config with -config");
   const config = await loadConfig(file, { basePath: call.text('base-path') });
-  if (config.disks.copy_state) {
-    throw new UsageError(
-      "a store of 's3d server' has the disks of its command line, and keeps their number; 's3d disk replace' replaces one",
-    );
-  }
   if (config.nodes.length > 0) return config;
   throw new UsageError(
     `${file} has no [[nodes]]: the filesystem backend has one disk only; 's3d init -disks' makes a store for several`,

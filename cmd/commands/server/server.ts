@@ -97,7 +97,7 @@ async function run(
   const { certificates, extraFile } = settings;
   const named = [...certificates.folders, certificates.authorities ?? [], extraFile?.value ?? []].flat();
   const suggestions = unservedFiles(
-    store.disks.filter(({ state }) => state !== 'failed').map(({ path }) => path),
+    store.disks.filter(({ state }) => state === 'used' || state === 'empty').map(({ path }) => path),
     {
       besideMinio: store.besideMinio,
       used: new Set([...pathsIn(config), ...named.map((path) => resolve(path))]),
@@ -110,7 +110,7 @@ async function run(
     manager,
     allowsExampleKeys: settings.passwords.isWellKnown,
     onStarted: async (context) => {
-      if (store.count > 1) await store.lock.release();
+      if (store.plan !== undefined) await store.lock.release();
       new Keeper(context, { store, run: folder, files, certificates }).start();
       await watchBucketFolders(context, store);
       if (isNamedMinio(env)) announceAsMinio(context, store).forEach(say);
@@ -127,12 +127,7 @@ function startLines({ settings, store }: Start): string[] {
       store.count === disks.length &&
       `made a new store in ${disks.map(({ folder }) => folder).join(', ')}`,
     ...store.lines,
-    ...disks.map(
-      ({ path, state }) =>
-        !isFounding &&
-        state === 'empty' &&
-        `warning: ${path} is empty; mount its disk, or if it is a new one, run: s3d disk replace ${shellQuote(path)}`,
-    ),
+    ...disks.map((disk) => !isFounding && absenceLine(disk)),
     ...disks.map(
       ({ path, hasMinio }) =>
         hasMinio &&
@@ -162,6 +157,15 @@ function startLines({ settings, store }: Start): string[] {
     ...key,
     'whoever has a disk can read that key; MINIO_ROOT_USER and MINIO_ROOT_PASSWORD replace it, and seal the secrets',
   ];
+}
+
+function absenceLine({ path, state, reason }: PreparedStore['disks'][number]): string | false {
+  const replace = `s3d disk replace ${shellQuote(path)}`;
+  if (state === 'empty')
+    return `warning: ${path} is empty; mount its disk, or if it is a new one, run: ${replace}`;
+  const advice = `mount the right disk there, or mount an empty one and run: ${replace}`;
+  if (state === 'unmounted') return `warning: ${path} is not mounted (${reason}); ${advice}`;
+  return state === 'foreign' && `warning: ${path} belongs to another store, and is left as it is; ${advice}`;
 }
 
 function say(line: string): void {

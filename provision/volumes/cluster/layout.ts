@@ -9,7 +9,6 @@ import { foldersOnDisk, ownFolder, planCluster } from '../../plan/store_plan.ts'
 import { chooseCode } from '../generated_config.ts';
 import type { PreparedStore } from '../prepared_store.ts';
 import type { VolumeSettings } from '../settings.ts';
-import type { PlacedDisk } from '../store.ts';
 import { portsOf, type Host } from './line.ts';
 import type { OwnHost } from './own_host.ts';
 
@@ -39,19 +38,19 @@ export function positionsOf({ hosts, disks }: ClusterChoice, host: string): numb
 interface Known {
   readonly hosts: readonly Host[];
   readonly own: OwnHost;
-  /** The disks of this host, which may have changed their mount points. */
-  readonly disks: readonly PlacedDisk[];
+  /** The own folders of this host's first disks, which may have changed their mount points. */
+  readonly foundingFolders: readonly string[];
   readonly settings: VolumeSettings;
 }
 
 /** Returns the plan of the cluster as this host sees it, and the keys of the config that only this host has. */
 export function layoutOf(
   choice: ClusterChoice,
-  { hosts, own, disks, settings }: Known,
+  { hosts, own, foundingFolders, settings }: Known,
 ): Pick<PreparedStore, 'plan' | 'hostKeys'> {
   const plan = planCluster(choice, (name) => {
     const other = hosts.find(({ host }) => host === name && host !== own.host);
-    const folders = other?.disks.map((path) => join(path, ownFolder)) ?? disks.map(({ folder }) => folder);
+    const folders = other?.disks.map((path) => join(path, ownFolder)) ?? foundingFolders;
     return {
       ports: portsOf(other ?? own),
       nodePaths: folders.map((folder) => join(folder, foldersOnDisk.node)),

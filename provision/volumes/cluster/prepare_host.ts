@@ -11,10 +11,12 @@ import { LINEAGE_FILE } from '../../../shards/lineage_file.ts';
 import { markMembers } from '../../plan/create.ts';
 import { nodeCount, type ClusterChoice } from '../../plan/cluster_choice.ts';
 import { foldersOnDisk, ownMembers } from '../../plan/store_plan.ts';
+import { planGrowth } from '../growth.ts';
 import type { PreparedStore } from '../prepared_store.ts';
+import { rosterOf } from '../roster.ts';
 import { requireReadable, clusterFileName, makeSecretFiles, openSecrets, sealFor } from '../secrets.ts';
 import type { RootKey, VolumeSettings } from '../settings.ts';
-import { openDisks, placeDisks, type ClaimedDisks } from '../store.ts';
+import { openDisks, type ClaimedDisks } from '../store.ts';
 import { parseSecretFiles, type SecretFiles } from '../store_file.ts';
 import { surveyDisks, type Disk } from '../survey.ts';
 import type { HostVolume } from '../volumes.ts';
@@ -61,7 +63,7 @@ export async function prepareHost(
   try {
     const own = await findOwnHost(hosts, { address: { ...address, host: address.host ?? '' }, limitMs, say });
     refuseMinioDisks(await surveyDisks(own.disks));
-    const claimed = await openDisks(own.disks, nodeCount(choice));
+    const claimed = await openDisks(own.disks, { count: nodeCount(choice) });
     return await joinCluster(claimed, { settings, root, hosts, choice, own, mayJoin, limitMs, say }).catch(
       async (error: unknown) => {
         await claimed.lock.release();
@@ -73,10 +75,8 @@ export async function prepareHost(
   }
 }
 
-async function joinCluster(
-  { disks: found, files, isFounding, lock }: ClaimedDisks,
-  start: Start,
-): Promise<PreparedStore> {
+async function joinCluster(claimed: ClaimedDisks, start: Start): Promise<PreparedStore> {
+  const { files, isFounding, lock } = claimed;
   const { settings, root, hosts, choice, own, say } = start;
   if (isFounding && !start.mayJoin)
     throw new UsageError(
@@ -86,7 +86,9 @@ async function joinCluster(
   const line = lineText(hosts);
   const sealed = files.length === 0 ? undefined : await openSecrets(files, settings.passwords);
   if (sealed !== undefined) requireLine(sealed.files, line);
-  const disks = placeDisks(found, positionsOf(choice, own.host));
+  const roster = rosterOf(claimed, positionsOf(choice, own.host));
+  const { disks, foundingFolders, hasGrown } = roster;
+  const { joining, notes } = await planGrowth(roster, settings);
   const terms = {
     'list of URLs': line,
     region: settings.region ?? '',
@@ -126,10 +128,13 @@ async function joinCluster(
     isFounding,
     besideMinio: false,
     lock,
-    ...layoutOf(choice, { ...start, disks }),
+    ...{ line: own.disks, joining, hasGrown, isConverted: false },
+    ...layoutOf(choice, { ...start, foundingFolders }),
     flags: [`--node-host=${own.host}`],
     lines: [
       `this is ${own.host}, one of ${describeCluster(choice)}`,
+      ...roster.notes,
+      ...notes,
       ...(met.isNew ? [`made a new cluster with the ID ${secrets.clusterId}`] : []),
       ...(rejoins
         ? [

@@ -12,6 +12,7 @@ import {
   takesShards,
   type MemberSet,
 } from '../../../backend/distributed/members/members.ts';
+import { makePrivateDirectory } from '../../../base/files/private_directory.ts';
 import { sleep } from '../../../base/time/clock.ts';
 import type { Stamp } from '../../../shards/errors.ts';
 import { movePort } from '../../config/port_shift.ts';
@@ -20,7 +21,7 @@ import { UsageError } from '../../errors.ts';
 import type { ProcessContext } from '../../process/context.ts';
 import { isTaken } from '../../process/listener_failure.ts';
 import type { NearbyNode } from '../../shard_host/own_node.ts';
-import { directoriesOf, nameOf } from '../../disks/directories.ts';
+import { directoriesOf, folderOn, mountPointOf, nameOf } from '../../disks/directories.ts';
 import { DiskCalls } from '../../disks/disk_calls.ts';
 import { hangMs } from '../../disks/disk_watch.ts';
 import { isSame } from '../../disks/failed_disk_rows.ts';
@@ -69,6 +70,12 @@ export class DiskAdder {
       const message = `${path} was not offered on its host; run 's3d disk add' there, or list it in [disks] offered of its config`;
       throw new ControlRefusedError('not_offered', message);
     }
+    return this.take(order);
+  }
+
+  /** Like `add`, for a path that the operator has given to this process. */
+  async take(order: DiskToAdd): Promise<DiskChange> {
+    const { path } = order;
     const warnings = this.#nodeAt(path) === undefined ? await this.#prepare(order) : [];
     const node = this.#nodeAt(path);
     if (node === undefined) throw new Error(`${path} is missing among the nodes that it was added to`);
@@ -92,6 +99,7 @@ export class DiskAdder {
     const { config, roles, identity } = this.#context;
     const { disks, registry } = this.#parts;
     const { path: disk, allowsSystemDisk } = order;
+    const folder = folderOn(disk, config);
     const { host = config.host, bind } = roles.nodes[0] ?? {};
     const here = directoriesOf({ nodes: config.nodes, dbs: config.db }).filter((one) => one.host === host);
     const user = here.find(({ path }) => isNodeOf(disk, path));
@@ -103,17 +111,20 @@ export class DiskAdder {
       const others = here.filter((one) => !disks.failed.some((failed) => isSame(failed, one)));
       const probes = await Promise.all(others.map((one) => probe(one, { write: false })));
       const working = others.filter((_, at) => 'volume' in (probes[at] ?? {}));
-      return checkNewDisk(disk, { working, allowsSystemDisk });
+      return checkNewDisk(disk, { folder, working, allowsSystemDisk });
     });
     const before = await registry.change((set) => set);
     const port = await this.#freePort(before, { host, bind, wanted: order.port });
     let id = 0;
     await registry.change((set) => {
-      id = this.#freeId(set, { stamp, host, disk });
+      id = this.#freeId(set, { stamp, host, folder });
       return reserveMember(set, { id, host, port, weight: order.weight, set: order.set });
     });
-    const node = { id, host, port, path: join(disk, 'shards'), beside: anchorOf(roles) };
-    await this.#calls.run(disk, () => markNode(node, { config, clusterId: identity.clusterId }));
+    const node = { id, host, port, path: join(folder, 'shards'), beside: anchorOf(roles) };
+    await this.#calls.run(disk, async () => {
+      if (folder !== disk) await makePrivateDirectory(folder);
+      await markNode(node, { config, clusterId: identity.clusterId });
+    });
     await disks.place(this.#context, [{ role: 'node', ...node }]);
     return warnings;
   }
@@ -124,8 +135,8 @@ export class DiskAdder {
     {
       stamp,
       host,
-      disk,
-    }: { readonly stamp: Stamp | undefined; readonly host: string; readonly disk: string },
+      folder,
+    }: { readonly stamp: Stamp | undefined; readonly host: string; readonly folder: string },
   ): number {
     const { config, identity } = this.#context;
     const ofFiles = [...config.nodes.map(({ id }) => id), ...(config.released_nodes ?? [])];
@@ -141,7 +152,7 @@ export class DiskAdder {
     if (stamp.clusterId === identity.clusterId && isReserved && !ofFiles.includes(stamp.nodeId))
       return stamp.nodeId;
     throw new UsageError(
-      `${disk}/shards is marked for another node or store; nothing was changed. If that one doesn't need it, move it away`,
+      `${folder}/shards is marked for another node or store; nothing was changed. If that one doesn't need it, move it away`,
     );
   }
 
@@ -207,9 +218,9 @@ export class DiskAdder {
   }
 }
 
-/** Returns whether a node's directory is the disk itself, or the folder that `init` and `disk add` make on it. */
+/** Returns whether a node's directory is the disk itself, or the folder that s3d makes on it. */
 export function isNodeOf(disk: string, directory: string): boolean {
-  return [disk, join(disk, 'shards')].includes(resolve(directory));
+  return [disk, join(disk, 'shards')].includes(resolve(directory)) || mountPointOf(directory) === disk;
 }
 
 function setWarnings(members: MemberSet, id: number): string[] {

@@ -12,6 +12,7 @@ import type { OwnDisks } from '../../disks/own_disks.ts';
 import { ownDiskReplacer, refusalOf } from '../../disks/replace_own_disk.ts';
 import type { StoreCode } from '../store_code.ts';
 import { DiskAdder, isNodeOf, type AdderParts } from './add_disk.ts';
+import { growByLine, type LineGrowth } from './line_growth.ts';
 import { DiskRemover, removalRows, type RemoverParts } from './remove_disk.ts';
 
 const stepMs = 1000;
@@ -24,8 +25,8 @@ export function startDiskControl(
   context: ProcessContext,
   parts: AdderParts &
     RemoverParts & { readonly disks: OwnDisks; readonly code: Pick<StoreCode, 'followGrowth'> },
-): DiskControl {
-  const { logger, shutdown, clock } = context;
+): DiskControl & { readonly line: LineGrowth } {
+  const { config, roles, logger, shutdown, clock } = context;
   const { state, disks } = parts;
   const adder = new DiskAdder(context, parts);
   const remover = new DiskRemover(context, parts);
@@ -67,11 +68,28 @@ export function startDiskControl(
   shutdown.add('orders for disks', () => orders.close());
   orders.start();
   removals.start();
-  const requireFormat = formatGate(state, clock);
+  const gate = formatGate(state, clock);
+  // The only process of a store would wait for the report that it wrote before its upgrade.
+  const requireFormat = async (): Promise<void> =>
+    !config.disks.copy_state ? gate(7) : roles.isWholeStore ? undefined : gate(11);
   // An earlier version takes no such orders, and would drop from the members row how an added node is reached.
   const change = (order: ChangeOrder): Promise<DiskChange> =>
-    requireFormat(7).then(() => orders.change(order));
+    requireFormat().then(() => orders.change(order));
+  const addAll = async (all: readonly DiskToAdd[]): Promise<Map<string, unknown>> => {
+    await requireFormat();
+    const errors = new Map<string, unknown>();
+    for (const order of all)
+      await inTurn(() => adder.take({ ...order, expectsMore: order !== all.at(-1) })).catch(
+        (error: unknown) => errors.set(order.path, error),
+      );
+    // The first objects should get the better code. If this fails, the store's own loop tries again.
+    await parts.code
+      .followGrowth()
+      .catch((error: unknown) => logger.debug({ err: error }, 'the code is chosen later'));
+    return errors;
+  };
   return {
+    line: growByLine(context, { registry: parts.registry, addAll }),
     replaceDisk: (order) => orders.replace(order),
     addDisk: (order) => change({ ...order, verb: 'add' }),
     removeDisk: (order) => change({ ...order, verb: 'remove' }),

@@ -11,6 +11,8 @@ import { NotMountedError } from '../../disks/mark_disk.ts';
 import { isOnSystemDisk } from '../../disks/marks.ts';
 
 interface Surroundings {
+  /** The folder on the disk that gets `shards`. */
+  readonly folder: string;
   /** Directories of this host that work. One that has failed may hang, or lead to the system disk. */
   readonly working: readonly DataDirectory[];
   readonly allowsSystemDisk: boolean;
@@ -27,7 +29,8 @@ export async function checkNewDisk(
 ): Promise<{ readonly stamp: Stamp | undefined; readonly warnings: readonly string[] }> {
   if ((await unlessMissing(stat(disk)))?.isDirectory() !== true)
     throw new UsageError(`${disk} is no folder; give the folder at which the new disk is mounted`);
-  const directory = join(disk, 'shards');
+  const { folder } = surroundings;
+  const directory = join(folder, 'shards');
   const names = await unlessMissing(readdir(directory));
   // The directory may be a link or a mount point itself.
   const place = await realpath(names === undefined ? disk : directory);
@@ -35,8 +38,10 @@ export async function checkNewDisk(
     if (`${place}/`.startsWith(`${await realpath(other.path)}/`))
       throw new UsageError(`${disk} leads into ${other.path}, which ${nameOf(other)} uses`);
   }
-  if ((await readdir(disk)).some((name) => [...STAMP_FILES, identityFile].includes(name)))
-    throw new UsageError(`${disk} is a directory of a store already; nothing was changed`);
+  if (await holdsStore(disk, folder))
+    throw new UsageError(
+      `${disk} is a directory of a store already; nothing was changed. If no store needs its files, wipe it`,
+    );
   const harmless = ['lost+found', ...STAMP_FILES.flatMap((name) => [name, `${name}.tmp`])];
   const others = names?.filter((name) => !harmless.includes(name)) ?? [];
   if (others.length > 0) {
@@ -47,6 +52,19 @@ export async function checkNewDisk(
   const warnings = await checkDevice({ disk, place }, surroundings);
   await access(place, constants.W_OK);
   return { stamp: names && (await readStamp(new NodeFileSystem(), directory)), warnings };
+}
+
+/** Returns whether the disk has files of a store, other than the directory that the new node is to get. */
+async function holdsStore(disk: string, folder: string): Promise<boolean> {
+  const names = await readdir(disk);
+  if (names.some((name) => [...STAMP_FILES, identityFile].includes(name))) return true;
+  if (folder === disk) return false;
+  const own = (await unlessMissing(readdir(folder))) ?? [];
+  const ofInit = await unlessMissing(readdir(join(disk, 'shards')), 'ENOTDIR');
+  return (
+    own.some((name) => !['lock', 'tmp', 'shards'].includes(name)) ||
+    ofInit?.some((name) => STAMP_FILES.includes(name)) === true
+  );
 }
 
 /** Refuses a folder that is no disk of its own, unless the host's other nodes aren't either. Returns warnings. */

@@ -14,7 +14,7 @@ import { readableBytes } from '../../../base/text/byte_sizes.ts';
 import { essential } from '../../../s3db/database.ts';
 import { entryOf } from '../../config/disks_file.ts';
 import type { ProcessContext } from '../../process/context.ts';
-import { directoriesOf, nameOf, type DataDirectory } from '../../disks/directories.ts';
+import { directoriesOf, mountPointOf, nameOf, type DataDirectory } from '../../disks/directories.ts';
 import { isSame } from '../../disks/failed_disk_rows.ts';
 import { isOn } from '../../disks/mark_disk.ts';
 import type { OwnDisks } from '../../disks/own_disks.ts';
@@ -66,8 +66,14 @@ export class DiskRemover {
     }
     const node = first.role === 'node' ? first.id : undefined;
     const members = await registry.change((set) => set);
-    if (!roles.nodes.some(({ id }) => id !== node && !isLeaving(stateOf(members, id)))) {
+    const staying = roles.nodes.filter(({ id }) => id !== node && !isLeaving(stateOf(members, id)));
+    if (staying.length === 0) {
       const message = `${path} is the last disk of its process; add another first, or run 's3d admin node remove ${node} -wait' and stop the process`;
+      throw new ControlRefusedError('last_disk', message);
+    }
+    const { line } = this.#context.config.disks;
+    if (line.length > 0 && !staying.some((one) => line.includes(mountPointOf(one.path)))) {
+      const message = `${path} is the last disk that the line of 's3d server' names, so a start would not find the store without it; add ${staying.map((one) => mountPointOf(one.path)).join(' ')} to the line and restart s3d first`;
       throw new ControlRefusedError('last_disk', message);
     }
     for (const { id } of [first, ...more].filter(({ role }) => role === 'db')) {

@@ -20,7 +20,7 @@ const publicKeys: ReadonlySet<string> = new Set(
     'notifications.username notifications.password_file notifications.ca notifications.ca_file',
     'notifications.client_cert notifications.client_cert_file notifications.client_key_file',
     'bind db.bind nodes.bind proxy.trusted proxy.headers proxy.s3_url public_ca public_certificates.cert public_certificates.key',
-    'db.host db.path nodes.host nodes.path disks.offered buckets.name buckets.type buckets.pathname',
+    'db.host db.path nodes.host nodes.path disks.offered disks.line disks.joining.path buckets.name buckets.type buckets.pathname',
     'auth.access_key_id auth.account_id auth.name auth.policy.bucket auth.policy.actions',
     'oidc.name oidc.label oidc.issuer oidc.account_id oidc.client_id oidc.client_secret_file oidc.client_secret_env',
     'oidc.scopes oidc.audiences oidc.name_claim oidc.policy_claim oidc.groups_claim oidc.context_claims oidc.ca_file',
