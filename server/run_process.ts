@@ -3,6 +3,7 @@ import { Admission } from '../base/async/admission.ts';
 import { bufferPool } from '../base/bytes/buffer_pool.ts';
 import { exitNow } from '../base/files/exit_now.ts';
 import { formatAddress } from '../base/http/address.ts';
+import { Ownership } from '../base/level/ownership.ts';
 import type { Logger } from '../base/logger.ts';
 import { RowChanges } from '../s3db/tables/row_changes.ts';
 import { SharedThread } from '../shards/store/disk_pace.ts';
@@ -22,6 +23,7 @@ import { Settings } from './config/settings.ts';
 import { oneThread, threadPlan } from './config/threads.ts';
 import { requireUsedTables } from './config/used_tables.ts';
 import { OwnDisks } from './disks/own_disks.ts';
+import { ownedFolderOfLog, ownedFoldersOfMetadata } from './disks/owned_folders.ts';
 import { exitCodes, UsageError } from './errors.ts';
 import { budgetMetric } from './metrics/memory.ts';
 import { processMeters, type Meters } from './metrics/meters.ts';
@@ -107,6 +109,7 @@ export async function runProcess(flags: Flags, options: ProcessOptions): Promise
   const stopReload = watchReload(reloads);
   try {
     const starting = (async () => {
+      await Ownership.outwait(ownedFolders(config, disks));
       await ballast.drop();
       const tracer = await openTracer({ config, roles, logger, shutdown });
       const meters = await processMeters(config);
@@ -183,6 +186,11 @@ export async function runProcess(flags: Flags, options: ProcessOptions): Promise
       );
     });
   }
+}
+
+function ownedFolders(config: Config, { directories }: OwnDisks): string[] {
+  if (config.backend === 'filesystem') return ownedFoldersOfMetadata(config.metadata.path);
+  return directories.map(({ path }) => ownedFolderOfLog(path));
 }
 
 /** Returns the directories in which this process stores data, without those that are out of service. */

@@ -75,7 +75,6 @@ export class Log implements AppendLog {
   /** The log's disk, for the other files that its owner keeps there. */
   readonly disk: LogDisk;
   readonly #options: Required<LogOptions>;
-  readonly #lock: DirectoryLock;
   readonly #identity: LogIdentity;
   readonly #files: SegmentFiles;
   readonly #summaries: Summaries | undefined;
@@ -107,7 +106,6 @@ export class Log implements AppendLog {
     this.disk = disk;
     this.recovery = parts.recovery;
     this.#options = parts.options;
-    this.#lock = parts.lock;
     this.#identity = parts.identity;
     this.#files = parts.files;
     this.#summaries = parts.summaries;
@@ -129,15 +127,17 @@ export class Log implements AppendLog {
     const full = withDefaults(options);
     await full.fileSystem.makeDirectory(full.directory);
     const lock = await takeLock(full);
-    const disk = new LogDisk(full);
+    const disk = new LogDisk(full, lock);
     try {
-      const parts = await openLocked({ ...full, fileSystem: disk.fileSystem }, lock);
+      const parts = await openLocked({ ...full, fileSystem: disk.fileSystem });
       const log = new Log(parts, disk);
       // Never write after damage: seal the damaged segment as it is and start a new one.
-      if (parts.recovery.damaged.length > 0 || parts.active.segment.sealed) await log.roll();
+      // The same goes for a segment to whose end a paused process may still write.
+      if (parts.recovery.damaged.length > 0 || parts.active.segment.sealed || lock.wasSeized === true)
+        await log.roll();
       return log;
     } catch (error) {
-      await disk.release(lock);
+      await disk.release();
       throw error;
     }
   }
@@ -296,7 +296,7 @@ export class Log implements AppendLog {
         await this.#writeAnchor();
     } finally {
       await this.#summaries?.close();
-      this.#released = this.disk.release(this.#lock);
+      this.#released = this.disk.release();
       await Promise.race([this.#released, this.disk.calls.hanging()]);
     }
   }

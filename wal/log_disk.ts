@@ -16,14 +16,16 @@ export class LogDisk {
   /** The file system with these guards. */
   readonly fileSystem: FileSystem;
   readonly #options: Required<LogOptions>;
+  readonly #lock: DirectoryLock;
   readonly #open = new Set<File>();
   /** Places that could not be read since the last read that succeeded. */
   readonly #unreadable = new Set<string>();
   #isReleased = false;
 
-  constructor(options: Required<LogOptions>) {
+  constructor(options: Required<LogOptions>, lock: DirectoryLock) {
     const { fileSystem: inner, stallTimeoutMs: timeoutMs } = options;
     this.#options = options;
+    this.#lock = lock;
     this.calls = new DiskCalls({
       busy: (waiting) => new LogBusyError(waiting, 'reads'),
       stall: { timeoutMs, error: () => new DiskStalledError(timeoutMs) },
@@ -44,17 +46,19 @@ export class LogDisk {
    * Closes all files and then releases the lock. It first waits for the calls that are running, however long they hang:
    * a late write must not reach a file that was opened again, or whose descriptor has the same number.
    */
-  async release(lock: DirectoryLock): Promise<void> {
+  async release(): Promise<void> {
     this.#isReleased = true;
     await this.calls.idle();
     // A descriptor is gone even if closing it reports an error, and what was acknowledged has been synced.
     for (const file of this.#open) await file.close().catch(() => undefined);
     this.#open.clear();
-    await lock.release();
+    await this.#lock.release();
   }
 
   #run<T>(action: () => Promise<T>): Promise<T> {
-    return this.#isReleased ? this.#refuse() : this.calls.runEssential(action);
+    if (this.#isReleased) return this.#refuse();
+    const { guard } = this.#lock;
+    return this.calls.runEssential(guard === undefined ? action : () => guard(action));
   }
 
   #refuse(): Promise<never> {

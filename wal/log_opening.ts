@@ -1,5 +1,4 @@
 import { createSegment, type ActiveSegment } from './active_segment.ts';
-import type { DirectoryLock } from '../base/files/file_system.ts';
 import type { LogIdentity } from './format.ts';
 import type { LogOptions } from './log_options.ts';
 import {
@@ -16,7 +15,6 @@ import { Summaries } from './summaries.ts';
 /** State of a log after recovery, from which a `Log` object is created. */
 export interface OpenParts {
   readonly options: Required<LogOptions>;
-  readonly lock: DirectoryLock;
   readonly identity: LogIdentity;
   readonly files: SegmentFiles;
   readonly summaries: Summaries | undefined;
@@ -26,7 +24,7 @@ export interface OpenParts {
 }
 
 /** Recovers the log in a directory that the caller has locked. Opens its newest segment or creates one. */
-export async function openLocked(options: Required<LogOptions>, lock: DirectoryLock): Promise<OpenParts> {
+export async function openLocked(options: Required<LogOptions>): Promise<OpenParts> {
   const { fileSystem, directory, maxOpenFiles } = options;
   const found = await listSegments(options);
   const identity = await loadIdentity(options, { segments: found, randomBytes: options.randomBytes });
@@ -72,5 +70,5 @@ export async function openLocked(options: Required<LogOptions>, lock: DirectoryL
           logId: identity.id,
           reserveBytes: options.reserveBytes,
         });
-  return { options, lock, identity, files, summaries, active, sequence, recovery };
+  return { options, identity, files, summaries, active, sequence, recovery };
 }

@@ -57,7 +57,7 @@ export class NodeFileSystem implements FileSystem {
   }
 
   async lock(directory: string): Promise<DirectoryLock> {
-    const name = path.join(directory, 'lock');
+    const name = lockFolderOf(directory);
     try {
       return await holdLevelLock(name);
     } catch (error) {
@@ -67,6 +67,11 @@ export class NodeFileSystem implements FileSystem {
       throw Object.assign(new Error(`no space left for ${name}`, { cause: error }), { code: 'ENOSPC' });
     }
   }
+}
+
+/** Returns the folder with the files of a directory's lock. */
+export function lockFolderOf(directory: string): string {
+  return path.join(directory, 'lock');
 }
 
 /**

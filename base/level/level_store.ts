@@ -6,6 +6,7 @@ import { causesOf } from '../text/error_causes.ts';
 import { isThere } from '../files/is_there.ts';
 import { BackgroundCheck, forgetCheck, type CheckOptions } from './background_check.ts';
 import { checkedCursor } from './checked_cursor.ts';
+import { isLacking, probeFileSystem } from './file_system_probe.ts';
 import { createIfNew, markName } from './level_creation.ts';
 import type {
   DatabaseOptions,
@@ -17,9 +18,13 @@ import type {
 import { CursorIterator, queuedCursor, type LevelIterator } from './level_iterator.ts';
 import { LevelMemory, newestLog } from './level_memory.ts';
 import { DirectoryLockedError, lockHolder } from './lock_holder.ts';
+import { ownerFileName } from './owner_file.ts';
+import { Ownership } from './ownership.ts';
 import { RowCache } from './row_cache.ts';
 import { openOnDiskThread } from './threads/disk_threads.ts';
+import { createDirectories } from '../files/create_directories.ts';
 import { DiskCalls } from '../files/disk_calls.ts';
+import type { DirectoryLock } from '../files/file_system.ts';
 import { makePrivateDirectory } from '../files/private_directory.ts';
 import { hasCode, isNoSpace } from '../system_errors.ts';
 
@@ -52,6 +57,7 @@ export class LevelStore {
   readonly #check: BackgroundCheck | undefined;
   readonly #memory: LevelMemory;
   #rows: RowCache | undefined;
+  #ownership: Ownership | undefined;
   readonly #reads = new Set<Promise<unknown>>();
   /** Reads that began before the last write ended. */
   #olderReads: readonly Promise<unknown>[] = [];
@@ -69,10 +75,20 @@ export class LevelStore {
 
   /**
    * Opens the database in `directory` and locks it against other processes. Creates it if it is missing.
-   * @throws DirectoryLockedError, LevelDamagedError; with `options.check`, the errors of `checkLevel`
+   * @throws DirectoryLockedError, LevelDamagedError, UnsuitableFileSystemError; with `options.check`, the errors of
+   * `checkLevel`
    */
   static async open(directory: string, options: LevelStoreOptions = {}): Promise<LevelStore> {
     if (options.mustExist !== true) await makePrivateDirectory(directory);
+    const open = (): Promise<LevelStore> => LevelStore.#open(directory, options);
+    if (options.hasOwnerFile !== true) return open();
+    const { ownership, locked: store } = await Ownership.take(directory, open);
+    store.#ownership = ownership;
+    return store;
+  }
+
+  static async #open(directory: string, options: LevelStoreOptions): Promise<LevelStore> {
+    await requireSuitableFileSystem(directory);
     const isNew = await createIfNew(directory);
     const calls = new DiskCalls({
       busy: (waiting) => new Error(`${waiting} reads of a Level are waiting already`),
@@ -232,8 +248,11 @@ export class LevelStore {
     await this.#lastWrite;
     // Reads of a closed database must fail.
     this.#rows = undefined;
-    await this.#calls.runEssential(() => this.#level.close());
-    await this.#check?.close();
+    const close = async (): Promise<void> => {
+      await this.#calls.runEssential(() => this.#level.close());
+      await this.#check?.close();
+    };
+    await (this.#ownership?.release(close) ?? close());
   }
 
   async #read<T>(keys: readonly Uint8Array[], action: () => Promise<T>): Promise<T> {
@@ -253,7 +272,9 @@ export class LevelStore {
     // Waiting for reads needs no timeout: each is one call of LevelDB, and a disk that does not answer it would not
     // answer the write either.
     if (await this.#memory.mayMove()) await Promise.allSettled(this.#olderReads);
-    const write = (): Promise<void> => this.#calls.runEssential(() => this.#level.batch(operations, sync));
+    const batch = (): Promise<void> => this.#level.batch(operations, sync);
+    const write = (): Promise<void> =>
+      this.#calls.runEssential(() => this.#ownership?.guard(batch) ?? batch());
     try {
       await (this.#rows === undefined ? write() : this.#rows.write(operations, write));
     } finally {
@@ -350,6 +371,23 @@ export interface LevelStoreOptions {
   readonly compression?: boolean;
   /** Whether a missing directory is an error, instead of being created. Default false. */
   readonly mustExist?: boolean;
+  /** Whether other processes are also kept out by `Ownership`. A database beside a log has the log's. Default false. */
+  readonly hasOwnerFile?: boolean;
+}
+
+/** Options of a database that has next to no rows. */
+const smallest = { writeBufferSize: 64 * 1024, cacheSize: 0 };
+
+/**
+ * Checks the file system of a directory that no other process uses. A full disk passes, because it must still start.
+ * @throws UnsuitableFileSystemError
+ */
+export async function requireSuitableFileSystem(directory: string): Promise<void> {
+  await probeFileSystem(directory, (folder) =>
+    openUnlocked({ directory: folder, onDisk: directory }, smallest),
+  ).catch((error: unknown) => {
+    if (!isLevelFull(error)) throw error;
+  });
 }
 
 /**
@@ -368,27 +406,36 @@ async function openUnlocked(
   try {
     return (await openOnDiskThread(place, options)) ?? (await openOnThisThread(directory, options));
   } catch (error) {
-    const isLocked = error instanceof Error && hasCode(error.cause, 'LEVEL_LOCKED');
+    const isLocked = error instanceof Error && hasCode(error.cause, 'LEVEL_LOCKED') && !isLacking(error);
     throw isLocked ? new DirectoryLockedError(directory, await lockHolder(lock)) : error;
   }
 }
 
 /**
  * Locks `directory` until `release` is called or the process ends. The lock is that of an empty Level database, which
- * is created there.
+ * is created there, and its owner file.
  * @throws DirectoryLockedError
  */
-export async function holdLevelLock(directory: string): Promise<{ readonly release: () => Promise<void> }> {
+export async function holdLevelLock(directory: string): Promise<DirectoryLock> {
+  await createDirectories(directory);
+  const { ownership, locked } = await Ownership.take(directory, () => openLockLevel(directory));
+  return {
+    wasSeized: ownership.wasSeized,
+    guard: (write) => ownership.guard(write),
+    release: () => ownership.release(() => locked.close()),
+  };
+}
+
+function openLockLevel(directory: string): Promise<LevelDatabase> {
   const open = (): Promise<LevelDatabase> =>
-    openUnlocked({ directory, onDisk: dirname(directory) }, { writeBufferSize: 64 * 1024, cacheSize: 0 });
-  const holder = await open().catch(async (error: unknown) => {
+    openUnlocked({ directory, onDisk: dirname(directory) }, smallest);
+  return open().catch(async (error: unknown) => {
     if (error instanceof DirectoryLockedError || isLevelFull(error)) throw error;
     // LevelDB takes the lock before it reads anything, so this error does not mean that somebody holds it. The lock's
     // database is damaged, as a power cut can leave it. It contains no data, so delete it.
-    await destroyLevel(directory);
+    await emptyLevel(directory);
     return open();
   });
-  return { release: () => holder.close() };
 }
 
 /** Whether only LevelStore has written to the Level database in `directory`. */
@@ -403,7 +450,7 @@ export function hasLevel(directory: string): Promise<boolean> {
 
 /** Deletes the files of a Level database, which must be closed. */
 export async function destroyLevel(directory: string): Promise<void> {
-  await rm(join(directory, markName), { force: true });
+  for (const name of [markName, ownerFileName]) await rm(join(directory, name), { force: true });
   await forgetCheck(directory);
   // On Node.js, `Level` is the class of classic-level. The types of `level` only contain what browsers support too.
   await (Level as unknown as { destroy(location: string): Promise<void> }).destroy(directory);

@@ -56,12 +56,13 @@ export class DirectoryLockedError extends Error {
   override readonly name = 'DirectoryLockedError';
   /** Error code. It is stable: callers may depend on it. */
   readonly code = 'log_locked';
-  /** ID of the process that holds the lock, if known. */
-  readonly holder: number | undefined;
+  /** Who holds the lock, such as `process 7` or `another process`. */
+  readonly holder: string;
 
-  constructor(directory: string, holder?: number) {
-    const who = holder === undefined ? 'another process' : `process ${holder}`;
+  /** @param holder the ID of a process, or a name for it */
+  constructor(directory: string, holder: number | string = 'another process') {
+    const who = typeof holder === 'number' ? `process ${holder}` : holder;
     super(`${directory} is in use by ${who}`);
-    this.holder = holder;
+    this.holder = who;
   }
 }

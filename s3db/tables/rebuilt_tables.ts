@@ -37,9 +37,11 @@ export async function openRebuiltTables(
   const { logger, memory } = options;
   const onProgress = logger === undefined ? undefined : logRebuild(logger);
   const open = (place: string): Promise<BytesLevel> =>
-    openBytesLevel(place, { ...memory, check: { toleratesDamage: true } }).catch((error: unknown) => {
-      throw failureOf(directory, error) ?? error;
-    });
+    openBytesLevel(place, { ...memory, hasOwnerFile: true, check: { toleratesDamage: true } }).catch(
+      (error: unknown) => {
+        throw failureOf(directory, error) ?? error;
+      },
+    );
   try {
     const level = await openRebuilt(directory, open, { onProgress });
     level.checked.catch((error: unknown) => {

@@ -6,7 +6,17 @@ import { install, installConda, installDebian, isOnPath } from './programs.ts';
 /** Folder with the installed Python clients. It is kept between runs. */
 export const venv = resolve('artifacts/clients/venv');
 /** Programs in the Debian packages of the same names. */
-const programs = ['rclone', 's3cmd', 'restic', 'docker-registry', 'nats-server', 'redis-server', 'chromium'];
+const programs = [
+  'rclone',
+  's3cmd',
+  'restic',
+  'docker-registry',
+  'nats-server',
+  'redis-server',
+  'chromium',
+  'bindfs',
+  'mergerfs',
+];
 
 /**
  * Installs the clients: aws-cli and boto3 from PyPI into a virtual environment (versions are fixed by requirements.txt)

@@ -45,7 +45,7 @@ export const slices: Readonly<Record<string, readonly string[]>> = {
     'growth',
     'replica_moves',
     'server_cluster',
-    'server_disks',
+    'server_disks', 'shared_volumes',
     'server_growth',
   ],
   minio: ['migrate', 'migrate_with_mc', 'minio_api/', 'minio_disk_reader', 'minio_move_in', 'minio_watch/'],

@@ -60,6 +60,10 @@ export class FolderServer implements AsyncDisposable {
     return runS3d(args, { ...this.#launcher(env), limitMs: 100_000 });
   }
 
+  signal(signal: NodeJS.Signals): void {
+    this.#process?.signal(signal);
+  }
+
   async stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<void> {
     await this.#process?.kill(signal);
     this.#process = undefined;
