@@ -1,7 +1,8 @@
+import { isDeepStrictEqual } from 'node:util';
 import type { LogIndex } from '../raft/types.ts';
 import type { StateMachine } from '../state/state_machine.ts';
 import { Announcements } from './announced_replicas.ts';
-import type { DbAddress } from './db_address.ts';
+import { announcedAddress, type DbAddress } from './db_address.ts';
 import {
   currentReplicas,
   decodeReplicaList,
@@ -77,12 +78,21 @@ export class AddressBook {
     const list = this.list ?? this.#stored;
     const listed = currentReplicas(configured, list);
     const isStateBehind = list !== this.#stored;
+    const announced = this.#announced.map((address) => announcedAddress(address, configured));
     const byPrecedence = [
       ...(list === undefined ? hints : []),
       ...configured,
-      ...(isStateBehind ? [...this.#announced, ...listed] : [...listed, ...this.#announced]),
+      ...(isStateBehind ? [...announced, ...listed] : [...listed, ...announced]),
     ];
     return new Map(byPrecedence.map((address) => [address.id, address]));
+  }
+
+  /** Returns the new addresses of announced replicas whose rows still have their former ones. */
+  renamed(): DbAddress[] {
+    return this.#announced.flatMap((stored) => {
+      const address = announcedAddress(stored, this.#options.configured);
+      return isDeepStrictEqual(address, stored) ? [] : [address];
+    });
   }
 
   isAnnounced(slot: number): boolean {

@@ -9,6 +9,7 @@ import { mintRequestId } from '../request_id.ts';
 import type { StateMachine } from '../state/state_machine.ts';
 import { encodeBatch } from '../wire/command.ts';
 import type { AddressBook } from './address_book.ts';
+import { announcement } from './announced_replicas.ts';
 import type { DbAddress } from './db_address.ts';
 import type { SlotHolders } from './peer_links.ts';
 import { listedReplica, replicaListRow, type ListedReplica, type ReplicaList } from './replica_list.ts';
@@ -67,9 +68,18 @@ export class ListPublisher {
   async #write(list: ReplicaList): Promise<void> {
     const { replica, book } = this.#options;
     const { row } = book.stored;
+    // A later leader on another host has only these rows to go by.
+    const renamed = book
+      .renamed()
+      .filter(({ id, host, raftPort }) =>
+        list.replicas.some((one) => one.id === id && one.host === host && one.raftPort === raftPort),
+      );
     const body = encodeBatch({
       conditions: [{ ...replicaListRow, ...(row === undefined ? { exists: false } : { equals: row }) }],
-      operations: [{ type: 'put', ...replicaListRow, value: Buffer.from(JSON.stringify(list)) }],
+      operations: [
+        { type: 'put', ...replicaListRow, value: Buffer.from(JSON.stringify(list)) },
+        ...renamed.flatMap((address) => announcement(address).operations),
+      ],
     });
     const write = { body, requestId: mintRequestId(replica.timeMs()), isEssential: true };
     await replica.writeAsLeader(write, performance.now() + timeoutMs);

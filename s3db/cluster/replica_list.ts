@@ -1,7 +1,7 @@
 import { given } from '../../base/given.ts';
 import { jsonFields } from '../../base/text/json_fields.ts';
 import { asBuffer } from '../key_bytes.ts';
-import type { DbAddress } from './db_address.ts';
+import { announcedAddress, type DbAddress } from './db_address.ts';
 
 /** Row in which the leader publishes the replica list. */
 export const replicaListRow = { table: 's3db-replicas', key: new TextEncoder().encode('list') } as const;
@@ -50,7 +50,7 @@ export function currentReplicas(
   const replicas = new Map(remaining.map((address) => [address.id, address]));
   for (const listed of list?.replicas ?? []) {
     const { id, host, port, raftPort, certifiedAs } = listed.announced
-      ? listed
+      ? announcedAddress(listed, remaining)
       : (replicas.get(listed.id) ?? listed);
     replicas.set(id, {
       id,

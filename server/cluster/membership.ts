@@ -110,6 +110,8 @@ async function settleLater(
 
 async function settle(context: ProcessContext, registry: MemberRegistry): Promise<void> {
   requireRecordedPlacement(context, registry.current);
+  requireNoOtherHosts(context, registry.current);
+  await leaveLoopback(context, registry);
   for (const node of context.roles.nodes) {
     const member =
       registry.current.members.find((candidate) => candidate.id === node.id) ??
@@ -133,6 +135,38 @@ async function settle(context: ProcessContext, registry: MemberRegistry): Promis
     warnAboutWeight(context, { node, member });
     warnAboutPlace(context, { node, set: registry.current });
   }
+}
+
+/** Refuses the config that a machine had before it became a host of a cluster. Its nodes would serve no other host. */
+function requireNoOtherHosts({ config, roles }: ProcessContext, { members }: MemberSet): void {
+  const present = members.filter(({ state }) => state !== 'removed');
+  const isOwn = (member: Member): boolean => roles.nodes.some(({ id }) => id === member.id);
+  const renamed = present.find((member) =>
+    roles.nodes.some(({ id, host }) => id === member.id && host !== member.host),
+  );
+  const other = present.find((member) => !isOwn(member) && member.host !== renamed?.host);
+  if (!roles.isWholeStore || renamed === undefined || other === undefined) return;
+  throw new UsageError(
+    `this machine is the host ${renamed.host} of a cluster with ${other.host}, but ${config.file} is for a store on one machine; start it with the config of the cluster`,
+  );
+}
+
+/**
+ * Gives the nodes of a machine that has become a host their new address. They change together, because they would
+ * otherwise count as two hosts for a while. No other process can have them, so the old address isn't tried.
+ */
+async function leaveLoopback({ roles, logger }: ProcessContext, registry: MemberRegistry): Promise<void> {
+  const rename = (set: MemberSet): MemberSet => {
+    const present = set.members.filter(({ host, state }) => host === '127.0.0.1' && state !== 'removed');
+    const nodes = roles.nodes.filter((node) =>
+      present.some(({ id, host, port }) => id === node.id && host !== node.host && port === node.port),
+    );
+    if (nodes.length < present.length) return set;
+    return nodes.reduce((before, { id, host, port }) => replaceMember(before, { id, host, port }), set);
+  };
+  if (rename(registry.current) === registry.current) return;
+  await registry.change(rename);
+  logger.info({ host: roles.nodes[0]?.host }, 'the nodes of this machine have the address of its host now');
 }
 
 /**
