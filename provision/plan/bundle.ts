@@ -25,12 +25,12 @@ export async function copyBundle(
 }
 
 /** Returns the path of a file relative to the base path, or only its name if it is elsewhere. */
-function placeBelow(config: Config, file: string): string {
+export function placeBelow(config: Config, file: string): string {
   const place = relative(config.base_path, file);
   return place.startsWith('..') || isAbsolute(place) ? basename(file) : place;
 }
 
-async function copyPrivately(from: string, to: string): Promise<void> {
+export async function copyPrivately(from: string, to: string): Promise<void> {
   if (!from.endsWith('.pem')) await requirePrivate(from);
   const content = await readFile(from);
   await makeDirectory(dirname(to), 0o700);

@@ -153,10 +153,13 @@ function clusterText(cluster: NewCluster): string {
     db: '# The replicas of the metadata database. Their key is used by s3d alone.',
     nodes: '# The shard nodes, one for each disk.',
   });
-  // These disks are on other machines, so they get their marks only at the first start.
-  const later =
-    cluster.disks.length === 0 ? '' : '# require_mark = true    # enable this after the first start\n';
-  return text.replaceAll(/\n\[\[nodes]]\n(?:[^\n]+\n)+/g, (table) => table + later);
+  return cluster.disks.length === 0 ? text : withMarkHints(text);
+}
+
+/** The disks of other machines get their marks only at the first start. */
+export function withMarkHints(text: string): string {
+  const hint = '# require_mark = true    # enable this after the first start\n';
+  return text.replaceAll(/\n\[\[nodes]]\n(?:[^\n]+\n)+/g, (table) => table + hint);
 }
 
 function aboutStorage(

@@ -24,6 +24,7 @@ export interface HostRoles {
 interface HostsConfig {
   readonly host: string;
   readonly domain: string;
+  readonly node_host?: string | undefined;
   readonly nodes: readonly { readonly id: number; readonly host: string; readonly beside?: number }[];
   readonly db: readonly { readonly id: number; readonly host: string; readonly beside?: number }[];
 }
@@ -54,6 +55,8 @@ function namesOfThisMachine(): string[] {
 export function hostsOf(config: HostsConfig, machineNames = namesOfThisMachine): HostRoles[] {
   const gatewayNames = config.domain === '' ? [] : [config.domain, `*.${config.domain}`];
   const hosts = new Set([config.host, ...[...config.nodes, ...config.db].map(({ host }) => host)]);
+  const namesOf = (address: string): string[] =>
+    wildcardAddresses.includes(address) ? machineNames() : [address];
   return Array.from(hosts, (host) => ({
     host,
     // Added nodes and replicas use the certificate name of a configured node, even after that node was removed.
@@ -61,7 +64,12 @@ export function hostsOf(config: HostsConfig, machineNames = namesOfThisMachine):
       .filter((one) => one.host === host)
       .map(({ id, beside }) => beside ?? id),
     dbs: config.db.filter((db) => db.host === host && db.beside === undefined).map(({ id }) => id),
-    names: wildcardAddresses.includes(host) ? [...gatewayNames, ...machineNames()] : gatewayNames,
+    names: [
+      ...gatewayNames,
+      ...(wildcardAddresses.includes(host) ? machineNames() : []),
+      // The clients of a machine that has become a host go on using its former names.
+      ...(host === config.node_host ? namesOf(config.host) : []),
+    ],
   }));
 }
 

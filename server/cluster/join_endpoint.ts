@@ -19,7 +19,16 @@ import { adminUsesTls } from '../config/roles.ts';
 import { joinCredential, joinService } from '../certificates/join_credential.ts';
 
 /** Names of the settings in a config file that apply only to the host of that file. */
-const ownKeys: readonly string[] = ['host', 'bind', 'base_path', 'nodes', 'buckets', 'discovery', 'apply'];
+export const ownKeys: readonly string[] = [
+  'host',
+  'bind',
+  'node_host',
+  'base_path',
+  'nodes',
+  'buckets',
+  'discovery',
+  'apply',
+];
 
 /**
  * Returns the endpoint that gives the cluster's config to hosts that know the cluster secret. Undefined without TLS,

@@ -11,7 +11,8 @@ import { namesDatabase } from './roles.ts';
  */
 export function withEmbeddedDatabase(flags: Flags, config: Config): Config {
   const isWholeStore = config.backend === 'distributed' && flags.node === -1 && !flags.dbOnly;
-  if (!isWholeStore || namesDatabase(config) || flags.nodeHost !== undefined) return config;
+  if (!isWholeStore || namesDatabase(config) || (flags.nodeHost ?? config.node_host) !== undefined)
+    return config;
   const [auth] = config.auth;
   const database = {
     id: 1,

@@ -62,7 +62,11 @@ export async function loadConfig(file: string, overrides: Overrides = {}): Promi
     backend: overrides.backend,
     node: overrides.node ?? -1,
   });
-  const shift = portShift(data.port, { ...overrides, backend });
+  const shift = portShift(data.port, {
+    ...overrides,
+    backend,
+    nodeHost: overrides.nodeHost ?? data.node_host,
+  });
   const config: Config = {
     ...data,
     ...tlsSettings(data.tls, below),

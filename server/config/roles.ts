@@ -46,7 +46,8 @@ function usualRoles(flags: Flags, config: Config, isLocal: IsLocal): Roles {
       `-db: there is no database to run, because ${config.file} keeps the metadata in PostgreSQL; start only the nodes`,
     );
   }
-  if (flags.nodeHost !== undefined) return hostRoles(flags, config, flags.nodeHost);
+  const host = flags.nodeHost ?? (flags.node === -1 && !flags.dbOnly ? config.node_host : undefined);
+  if (host !== undefined) return hostRoles(flags, config, host);
   if (hasSeeds(config) && !flags.dbOnly && flags.node === -1) {
     throw new UsageError(
       `${config.file} has [discovery] seeds, so this process is a part of a cluster; say which with -node N, -node-host HOST or -db`,
@@ -177,11 +178,13 @@ function hostRoles(flags: Flags, config: Config, host: string): Roles {
     throw new UsageError(`-node-host: ${config.file} names no database; add [[db]] or [discovery] seeds`);
   }
   const here = config.db.filter((db) => db.host === host);
-  const beside = flags.dbNode === -1 ? here.filter(isListed) : [dbById(flags, config, config.db)];
+  const listed = flags.dbNode === -1 ? here.filter(isListed) : [dbById(flags, config, config.db)];
+  // A machine that has become a host brings all its replicas.
+  const beside = listed.length === 1 || host === config.node_host ? listed : [];
   return {
     gateway: true,
     nodes,
-    dbs: [...new Set([...(beside.length === 1 ? beside : []), ...here.filter((db) => !isListed(db))])],
+    dbs: [...new Set([...beside, ...here.filter((db) => !isListed(db))])],
     isWholeStore: false,
     certificateHost: host,
   };

@@ -109,6 +109,9 @@ export const configSchema = z.strictObject({
         .describe('Names that serve the bucket of the same name'),
     })
     .prefault({}),
+  node_host: name
+    .optional()
+    .describe('Default of `-node-host`. The process then runs all `[[db]]` of that host'),
   base_path: name.default('data/').describe('Root of all other relative paths'),
   rs: z
     .strictObject({

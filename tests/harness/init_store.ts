@@ -74,6 +74,27 @@ export class InitStore extends BaseCluster {
     await Promise.all(hosts.map((host) => this.startProcess(host.name, this.#launch(host))));
   }
 
+  /** Makes the only host a cluster with as many more hosts, each with two disks, and returns those. */
+  async addHosts(count: number): Promise<InitHost[]> {
+    const [first] = this.hosts as [InitHost];
+    // The machine gets another address than the one that its nodes had.
+    const names = Array.from({ length: count + 1 }, (_, at) => `127.0.0.${at + 2}`);
+    const disksOf = (name: string): string[] => ['a', 'b'].map((disk) => join(this.#directory, name, disk));
+    await s3dOutput(['init', '-grow', '-hosts', names.join(), '-disks', disksOf('HOST').join()], {
+      cwd: first.folder,
+    });
+    const added = names
+      .slice(1)
+      .map((name) => ({ name, folder: join(this.#directory, name, 'system'), disks: disksOf(name) }));
+    for (const { name, folder, disks } of added) {
+      for (const disk of disks) await mkdir(disk, { recursive: true });
+      await rename(join(first.folder, 'hosts', name), folder);
+      const file = join(folder, 'cluster.toml');
+      await writeFile(file, (await readFile(file, 'utf8')).replaceAll('/HOST/', `/${name}/`));
+    }
+    return added;
+  }
+
   /** Starts a host that may never become ready. */
   spawn(host: InitHost): ServerProcess {
     return this.spawnProcess(host.name, this.#launch(host));
@@ -114,7 +135,8 @@ export class InitStore extends BaseCluster {
   }
 
   #launch({ name, folder }: InitHost): { args: string[]; cwd: string } {
-    return { args: this.isCluster ? ['-config', 'cluster.toml', '-node-host', name] : [], cwd: folder };
+    const isHost = this.isCluster || name !== this.hosts[0]?.name;
+    return { args: isHost ? ['-config', 'cluster.toml', '-node-host', name] : [], cwd: folder };
   }
 
   /** Gives the host its folder, with free ports. As on real hosts, its config has the same paths for all of them. */

@@ -28,7 +28,11 @@ export function thisHost(
 ): string {
   const { config, host, what } = choice;
   const hosts = [...new Set(candidates.map((one) => one.host))];
-  const guesses = [hosts.filter((one) => one === config.host), hosts.filter(isLocalAddress), hosts];
+  const guesses = [
+    hosts.filter((one) => one === (config.node_host ?? config.host)),
+    hosts.filter(isLocalAddress),
+    hosts,
+  ];
   const [chosen] =
     (host === undefined ? guesses : [hosts.filter((one) => one === host)]).find(
       ({ length }) => length === 1,

@@ -11,6 +11,7 @@ import { loadConfig } from '../../../server/config/load.ts';
 import type { Call } from '../../cli/call.ts';
 import { serverFlagsOf } from '../server_flags.ts';
 import { initCluster } from './init/cluster.ts';
+import { growCluster } from './init/grow.ts';
 import { initMachine } from './init/machine.ts';
 import { askAddress, askBasePath, askPort, Questions, type Given } from './init/questions.ts';
 import { initService } from './init/service.ts';
@@ -28,6 +29,10 @@ export async function init(call: Call): Promise<void> {
   const given = { flags: serverFlagsOf(call), questions: new Questions(call) };
   const { flags, questions } = given;
   try {
+    if (call.has('grow')) {
+      await growCluster(call, given);
+      return;
+    }
     if (call.has('service')) {
       await initService(call, given);
       return;

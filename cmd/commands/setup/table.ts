@@ -7,7 +7,7 @@ export const setupCommands: readonly Command[] = [
     name: 'init',
     summary: 'begin here: write a config with new keys, and say how to start',
     details:
-      'With -disks it makes a store on the disks of this machine, and marks them. With -hosts it makes a whole cluster: also the CA, the certificates, and a folder to copy to each host. On a terminal it asks for what no flag says. It overwrites nothing, and leaves nothing behind if it fails.',
+      'With -disks it makes a store on the disks of this machine, and marks them. With -hosts it makes a whole cluster: also the CA, the certificates, and a folder to copy to each host. On a terminal it asks for what no flag says. Without -grow it overwrites nothing, and it leaves nothing behind if it fails.',
     flags: {
       hosts: {
         value: 'A,B,C',
@@ -17,6 +17,9 @@ export const setupCommands: readonly Command[] = [
       disks: {
         value: 'DIR,DIR',
         help: "mount points of this machine's disks, such as /mnt/disk{1...4}; with -hosts, those that each host has",
+      },
+      grow: {
+        help: 'with -hosts, of which this machine is the first: make its store a cluster, or give that more hosts. It rewrites the config, and -disks are those of each new host',
       },
       service: {
         help: "with -disks, as root: make the store for the Debian package's service, and start that. It replaces the package's config if that was never used, and is safe to repeat",

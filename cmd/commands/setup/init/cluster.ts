@@ -169,6 +169,15 @@ function nextCommands(
   { hosts }: NewCluster,
   { file, out }: Places,
 ): Record<'copy' | 'start' | 'env' | 'try', string> {
+  return {
+    ...hostCommands(hosts, out),
+    env: `eval "$(${s3dCommand('env', '-config', file === resolve('cluster.toml') ? 'cluster.toml' : file)})"`,
+    try: 'aws s3 mb s3://first && echo hello | aws s3 cp - s3://first/hello.txt',
+  };
+}
+
+/** Returns the shell commands that give the hosts their folders in `out`, and start them. */
+export function hostCommands(hosts: readonly string[], out: string): Record<'copy' | 'start', string> {
   const each = `for h in ${hosts.join(' ')}; do`;
   const target = hosts.some((host) => host.includes(':')) ? `"[$h]:${folderOnHost}"` : `$h:${folderOnHost}`;
   // scp would read other relative paths as a flag or as HOST:PATH.
@@ -176,7 +185,5 @@ function nextCommands(
   return {
     copy: `${each} scp -r ${shellQuote(folder)}/$h ${target}; done`,
     start: `${each} ssh -n $h ${folderOnHost}/start -detach & done; wait`,
-    env: `eval "$(${s3dCommand('env', '-config', file === resolve('cluster.toml') ? 'cluster.toml' : file)})"`,
-    try: 'aws s3 mb s3://first && echo hello | aws s3 cp - s3://first/hello.txt',
   };
 }
