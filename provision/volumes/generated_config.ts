@@ -100,7 +100,9 @@ export function runFiles(
           backend: 'distributed',
           disks: {
             copy_state: true,
-            ...(plan.rs.parity > 0 && settings.parity?.shards === plan.rs.parity && { keep_code: true }),
+            ...(plan.rs.parity > 0 &&
+              plan.rs.parity <= plan.rs.data &&
+              settings.parity?.shards === plan.rs.parity && { keep_code: true }),
             line,
             joining: joining.map(({ path, isShared }) => ({ path, system_disk: isShared })),
           },

@@ -83,3 +83,15 @@ test('a retired voter that works stays while another slot is between two directo
   expect(nextRemoval({ ...view, replicas: [{ ...voter(1), ...dead }, voter(3), voter(5)] })).toBe(1);
   expect(nextRemoval({ ...view, record: { retired: [1], leaving: [] } })).toBe(1);
 });
+
+test.each([
+  ['xa1 xa2 xa3', 'xa4 xb1', undefined],
+  ['xa1 xa2 xa3', 'xa4 xb1 xc1', 'xb1'],
+  ['xa1 xa2 xb1', 'xa3 xb2 xc1', 'xc1'],
+  ['xa1 xb1 xc1', 'xa2 xd1', undefined],
+  ['xa1 xa2 xb1 xb2 xc1', 'xc2', undefined],
+])('after growth, the replicas %s spread over %s to %s', (has, free, target) => {
+  expect(chosen({ has, free }, {}, { spreads: true })).toBe(target);
+  expect(chosen({ has, free }, {})).toBeUndefined();
+  expect(chosen({ has, free }, { state: 'down' }, { spreads: true })).toBeUndefined();
+});

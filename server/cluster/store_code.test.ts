@@ -6,7 +6,7 @@ import { codeText, parseCodeText } from '../../backend/distributed/erasure/codec
 import { decodeLocator } from '../../backend/distributed/locator.ts';
 import { finishRecoding } from '../../backend/distributed/members/code_changes.ts';
 import { MemberRegistry } from '../../backend/distributed/members/member_registry.ts';
-import { emptyMember, seedMembers } from '../../backend/distributed/members/members.ts';
+import { addMember, emptyMember, seedMembers } from '../../backend/distributed/members/members.ts';
 import { defaultTiming } from '../../backend/distributed/ports.ts';
 import { nodesOnHosts, openCluster } from '../../backend/distributed/testing/cluster.ts';
 import { openEngineAndContext, type Engine, type EngineOptions } from '../../backend/engine/engine.ts';
@@ -33,6 +33,7 @@ import { backupSchema } from '../config/backup.ts';
 import { loadConfig } from '../config/load.ts';
 import { contentTolerance } from '../status/tolerance.ts';
 import { garbageOptions } from './garbage_options.ts';
+import { growthLoop } from './growth.ts';
 import { StoreCode } from './store_code.ts';
 
 const { lifecycle, disks } = await loadConfig('cluster.toml');
@@ -42,10 +43,10 @@ const named = (key: string) => ({ bucket, key, authorize });
 const bodyOf = (bytes: Buffer) => ({ stream: once(bytes), sizeBytes: bytes.length });
 
 /** Opens a store with six disks. `skip` lets the pauses of the job pass. */
-async function open(configured = '2+2', options: Partial<EngineOptions> = {}) {
+async function open(configured = '2+2', options: Partial<EngineOptions> = {}, founders = 6) {
   const rs = parseCodeText(configured)!;
   const [state, nodes, logger] = [new MemoryState(), nodesOnHosts([6]), quietLogger];
-  const seeds = seedMembers(nodes.map(({ id, host }) => ({ id, host, port: id + 1 })));
+  const seeds = seedMembers(nodes.slice(0, founders).map(({ id, host }) => ({ id, host, port: id + 1 })));
   const openRegistry = () => MemberRegistry.open({ state, clock: new ManualClock(), logger, seeds });
   const registry = await openRegistry();
   const { store: data } = await openCluster(rs, {
@@ -133,6 +134,79 @@ async function changed() {
   await store.set('4+2');
   return store;
 }
+
+describe('growth', () => {
+  /** Returns a store that began with some of its six disks. `add` only records more, as a process that is then killed. */
+  async function growing(configured: string, founders: number) {
+    const store = await open(configured, {}, founders);
+    return {
+      ...store,
+      add: async (count: number, { isEnd = true } = {}) => {
+        for (let left = count; left > 0; left--) {
+          const { id, host } = store.nodes[store.registry.current.members.length]!;
+          await store.registry.change((set) =>
+            addMember(set, { id, host, port: id + 1, expectsMore: left > 1 || !isEnd }),
+          );
+        }
+      },
+      followed: async () => {
+        const other = await store.otherGateway();
+        await other.followGrowth();
+        const { code, former, recode } = await other.status();
+        return [...[code, ...former].map(codeText), ...(recode === null ? [] : ['recode'])].join(' ');
+      },
+    };
+  }
+
+  it('changes the code once for each step, and recodes only what protects less', async () => {
+    const weak = await growing('1+0', 1);
+    await weak.add(2, { isEnd: false });
+    expect(await weak.followed()).toBe('1+0');
+    await weak.add(1);
+    expect(await weak.followed()).toBe('2+2 1+0 recode');
+    const strong = await growing('2+2', 4);
+    await strong.add(2);
+    expect(await strong.followed()).toBe('4+2 2+2');
+  });
+
+  it('ends a step whose last disk never comes', async () => {
+    const { add, registry, code } = await growing('1+0', 1);
+    const clock = new ManualClock();
+    const loop = growthLoop({ registry, code: code(), logger: quietLogger, clock });
+    onTestFinished(() => loop.close());
+    await add(3, { isEnd: false });
+    loop.start();
+    await vi.waitUntil(
+      async () => {
+        await clock.advance(10_000);
+        return registry.current.codes?.current.data === 2;
+      },
+      { timeout: 30_000, interval: 5 },
+    );
+  });
+
+  it('leaves a store without new disks, and codes that the operator chose', async () => {
+    expect(await (await growing('2+2', 6)).followed()).toBe('2+2');
+    const configured = await growing('2+1', 4);
+    await configured.add(2);
+    expect(await configured.followed()).toBe('2+1');
+    const set = await growing('2+2', 4);
+    await set.set('2+2');
+    await set.add(2);
+    expect(await set.followed()).toBe('2+2');
+  });
+
+  it('is taken back by a removal, down to the first code', async () => {
+    const { add, followed, registry, code } = await growing('2+2', 4);
+    const remove = (id: number) =>
+      registry.change((set) => emptyMember(code().withoutNeedFor(set, id), { id, remove: true, shards: 0 }));
+    await add(1);
+    expect(await followed()).toBe('3+2 2+2');
+    await remove(0);
+    expect(await followed()).toBe('2+2 3+2 recode');
+    await expect(remove(1)).rejects.toThrow('each object needs 4');
+  });
+});
 
 async function beginUpload(engine: Engine, key: string) {
   const { uploadId } = await engine.createMultipartUpload({ ...named(key), owner, metadata });

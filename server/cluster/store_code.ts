@@ -190,6 +190,15 @@ export class StoreCode implements CodeControl {
           `against ${current.parity} and ${usablePercent(current)}% with ${codeText(current)}`,
         remedy: `run 's3d admin code set ${codeText(better)}'; the store then can't shrink below ${better.data + better.parity} disks without a recode`,
       });
+    if (
+      store.members.growth?.stage === 'due' &&
+      this.#isAutomatic(store.members) &&
+      !isSameCode(grownCode(store), current)
+    )
+      suggestions.push({
+        problem: `new objects get the code ${codeText(grownCode(store))} as soon as enough disks are up and have room`,
+        remedy: "see 's3d admin node status'",
+      });
     if (![current, ...former, ...recoded].some((code) => isSameCode(code, config.rs)))
       suggestions.push({
         problem: `the code ${codeText(config.rs)} in [rs] is not used, because ${codeText(current)} was set for the store`,

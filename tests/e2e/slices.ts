@@ -26,7 +26,7 @@ export const slices: Readonly<Record<string, readonly string[]>> = {
     'console/transfer',
   ],
   clients: ['bad_input', 'clients', 'clients/', 'content', 'export', 'python_sdk', 'stopping', 'tools'],
-  cluster: ['erasure_sets', 'maintenance', 'membership', 'recode', 'three_machines'],
+  cluster: ['erasure_sets', 'growth_hosts', 'maintenance', 'membership', 'recode', 'three_machines'],
   console: [
     'console/activity',
     'console/cluster',
@@ -45,7 +45,8 @@ export const slices: Readonly<Record<string, readonly string[]>> = {
     'growth',
     'replica_moves',
     'server_cluster',
-    'server_disks', 'shared_volumes',
+    'server_disks',
+    'shared_volumes',
     'server_growth',
   ],
   minio: ['migrate', 'migrate_with_mc', 'minio_api/', 'minio_disk_reader', 'minio_move_in', 'minio_watch/'],

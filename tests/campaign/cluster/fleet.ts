@@ -148,6 +148,8 @@ base_path = "${own.basePath}"
 [rs]
 data = ${this.code.data}
 parity = ${this.code.parity}
+[disks]
+keep_code = true
 [gc]
 delay = "5s"
 epoch = "40s"
