@@ -9,7 +9,7 @@ export const LINEAGE_FILE = 'lineage.json';
  * Lineage mark of a store whose `lineage.json` cannot be read. No metadata matches it, so no shards are deleted until
  * an operator decides.
  */
-const UNREADABLE: LineageMark = { lineage: '0'.repeat(32), point: 0n };
+export const UNREADABLE: LineageMark = { lineage: '0'.repeat(32), point: 0n };
 
 /**
  * The lineage mark of a store, kept in `lineage.json`. It identifies the metadata that last used the store. Metadata

@@ -6,9 +6,17 @@ import { isThere } from '../../base/files/is_there.ts';
 import { isOnLocalFileSystem } from '../../base/files/local_file_system.ts';
 import { makePrivateDirectory } from '../../base/files/private_directory.ts';
 import { unlessMissing } from '../../base/system_errors.ts';
+import { toHex } from '../../s3db/key_bytes.ts';
 import type { FileFormat } from './block_file.ts';
 
 export const fanDirectories = Array.from({ length: 256 }, (_, i) => i.toString(16).padStart(2, '0'));
+
+/** Information in the name of a content file. */
+export interface StoredContent {
+  readonly contentId: Uint8Array;
+  /** Number of the process start after which the file was written. Starts are counted from 1. */
+  readonly run: number;
+}
 
 /** The directory with the content files, ready for use. It can be sent to other threads. */
 export interface ContentDirectory {
@@ -29,10 +37,12 @@ export async function prepareDirectory(directory: string): Promise<ContentDirect
   await makeEmptyDirectory(join(path, 'tmp'));
   await makeFan(path);
   const formatMark = join(path, 'format-2');
-  if (!(await isThere(join(path, 'run')))) await writeSynced(formatMark, '');
+  let previous = await readRun(path);
+  if (previous === 0) for await (const { run } of storedContents(path)) previous = Math.max(previous, run);
+  if (previous === 0 && !(await isThere(join(path, 'run')))) await writeSynced(formatMark, '');
   return {
     path,
-    run: await countStart(path),
+    run: await countStart(path, previous),
     format: (await isThere(formatMark)) ? 2 : 1,
     isLocal: await isOnLocalFileSystem(path),
   };
@@ -47,12 +57,34 @@ async function makeFan(directory: string): Promise<void> {
   await syncDirectory(directory);
 }
 
+/** Returns the number of the last start; 0 if there was none, or if its file is damaged. */
+export async function readRun(directory: string): Promise<number> {
+  const run = Number.parseInt(
+    (await unlessMissing(readFile(join(directory, 'run'), 'utf8'), 'EIO')) ?? '',
+    10,
+  );
+  return Number.isSafeInteger(run) && run > 0 ? run : 0;
+}
+
 /** Counts the starts of the store. The number distinguishes files of earlier starts from those being written now. */
-async function countStart(directory: string): Promise<number> {
-  const path = join(directory, 'run');
-  const previous = await unlessMissing(readFile(path, 'utf8'));
-  const run = Number.parseInt(previous ?? '0', 10) + 1;
-  if (!Number.isSafeInteger(run) || run < 1) throw new Error(`${path} doesn't hold a number`);
-  await replaceFile(path, { temporary: join(directory, 'tmp', 'run'), content: `${run}\n` });
-  return run;
+async function countStart(directory: string, previous: number): Promise<number> {
+  const temporary = join(directory, 'tmp', 'run');
+  await replaceFile(join(directory, 'run'), { temporary, content: `${previous + 1}\n` });
+  return previous + 1;
+}
+
+/** Returns the path of a content file within the directory. */
+export function contentName({ contentId, run }: StoredContent): string {
+  const id = toHex(contentId);
+  return `${id.slice(0, 2)}/${id}-${run}`;
+}
+
+/** Yields what the names of all content files say, directory by directory. */
+export async function* storedContents(directory: string): AsyncIterable<StoredContent> {
+  for (const fan of fanDirectories) {
+    for (const name of (await unlessMissing(readdir(join(directory, fan)))) ?? []) {
+      const [, id, run] = /^([0-9a-f]{64})-(\d{1,15})$/.exec(name) ?? [];
+      if (id !== undefined) yield { contentId: new Uint8Array(Buffer.from(id, 'hex')), run: Number(run) };
+    }
+  }
 }

@@ -13,7 +13,8 @@ import type { GlobalState } from '../state/global_state.ts';
 import { type Lineage, type MarkedStore } from '../state/lineage.ts';
 import { isAbsenceCertain } from '../state/state_rows.ts';
 import { WorkLoop } from '../../base/async/work_loop.ts';
-import type { FileDataStore, StoredContent } from './file_data_store.ts';
+import type { StoredContent } from './content_directory.ts';
+import type { FileDataStore } from './file_data_store.ts';
 
 const filesPerPause = 100;
 const pauseMs = 20;

@@ -1,5 +1,4 @@
-import { readdir, unlink } from 'node:fs/promises';
-import { join } from 'node:path';
+import { unlink } from 'node:fs/promises';
 import { bufferPool } from '../../base/bytes/buffer_pool.ts';
 import { unobserved, type DiskObserver } from '../../base/files/disk_observer.ts';
 import type { File } from '../../base/files/file_system.ts';
@@ -32,7 +31,13 @@ import {
   type BlockFileShape,
   type BlockRead,
 } from './block_file.ts';
-import { fanDirectories, prepareDirectory, type ContentDirectory } from './content_directory.ts';
+import {
+  contentName,
+  prepareDirectory,
+  storedContents,
+  type ContentDirectory,
+  type StoredContent,
+} from './content_directory.ts';
 import type { DiskSpace } from './disk_space.ts';
 import { DiskStatus } from './disk_status.ts';
 import { NewFile, type NewFilePorts } from './new_file.ts';
@@ -42,13 +47,6 @@ type LineageFile = Awaited<ReturnType<typeof openLineageFile>>;
 const contentIdBytes = 32;
 /** Maximum size of a read that is tried without the thread pool. Other requests wait while it copies. */
 const maxCachedReadBytes = 512 * 1024;
-
-/** Information in the name of a content file. */
-export interface StoredContent {
-  readonly contentId: Uint8Array;
-  /** Number of the process start after which the file was written. Starts are counted from 1. */
-  readonly run: number;
-}
 
 interface Place extends StoredContent, BlockFileShape {
   readonly sizeBytes: number;
@@ -251,12 +249,8 @@ export class FileDataStore extends ContentFiles {
 
   /** Yields the content that was stored before this start, directory by directory. */
   async *earlierContents(): AsyncIterable<StoredContent> {
-    for (const fan of fanDirectories) {
-      for (const name of await readdir(join(this.directory.path, fan))) {
-        const stored = parseName(name);
-        if (stored !== undefined && stored.run < this.directory.run) yield stored;
-      }
-    }
+    for await (const stored of storedContents(this.directory.path))
+      if (stored.run < this.directory.run) yield stored;
   }
 
   /** Removes content that no locator references. */
@@ -266,8 +260,7 @@ export class FileDataStore extends ContentFiles {
 }
 
 function pathOf(directory: ContentDirectory, stored: StoredContent): string {
-  const name = toHex(stored.contentId);
-  return `${directory.path}/${name.slice(0, 2)}/${name}-${stored.run}`;
+  return `${directory.path}/${contentName(stored)}`;
 }
 
 async function removeIfThere(path: string): Promise<void> {
@@ -287,10 +280,4 @@ function decodePlace(locator: Locator): Place {
     sizeBytes: fields.integer('sizeBytes'),
     blockBytes: fields.integer('blockBytes'),
   };
-}
-
-function parseName(name: string): StoredContent | undefined {
-  const [, id, run] = /^([0-9a-f]{64})-(\d{1,15})$/.exec(name) ?? [];
-  if (id === undefined || run === undefined) return undefined;
-  return { contentId: new Uint8Array(Buffer.from(id, 'hex')), run: Number(run) };
 }

@@ -28,6 +28,11 @@ async function restart(meanwhile: () => Promise<void> = () => Promise.resolve())
   backend = await open();
 }
 
+/** Restarts without the archive, which would mend the metadata. */
+function restartUnarchived(meanwhile: () => Promise<void>): Promise<void> {
+  return restart(() => rm(join(basePath, 'archive'), { recursive: true }).then(meanwhile));
+}
+
 /** Returns the report of this start's audit. */
 async function report(): Promise<AuditReport> {
   const read = async (): Promise<AuditReport | undefined> => {
@@ -112,13 +117,13 @@ describe('the filesystem backend', () => {
     const where = { bucket: await newBucket(backend), key: 'k' };
     await put(backend, where, 'kept');
     const state = join(basePath, 'state');
-    await restart(() => rename(state, join(basePath, 'elsewhere')));
+    await restartUnarchived(() => rename(state, join(basePath, 'elsewhere')));
     expect(await haltedBy()).toBe('the content directory served other metadata than this');
     await opened.audit.approve();
     await put(backend, { bucket: await newBucket(backend), key: 'new' }, 'new');
     await restart();
     expect(await contentFiles()).toHaveLength(2);
-    await restart(async () => {
+    await restartUnarchived(async () => {
       await rm(state, { recursive: true });
       await rename(join(basePath, 'elsewhere'), state);
     });
@@ -132,7 +137,7 @@ describe('the filesystem backend', () => {
     const [state, older, newest] = ['state', 'older', 'newest'].map((name) => join(basePath, name));
     await restart(() => cp(state!, older!, { recursive: true }));
     await put(backend, { bucket, key: 'today' }, 'today');
-    await restart(async () => {
+    await restartUnarchived(async () => {
       await rename(state!, newest!);
       await rename(older!, state!);
     });
@@ -140,7 +145,7 @@ describe('the filesystem backend', () => {
     await backend.deleteObject({ bucket, key: 'k', authorize: anyone });
     await wallClockPasses(1);
     await backend.collectGarbage();
-    await restart(async () => {
+    await restartUnarchived(async () => {
       await rm(state!, { recursive: true });
       await rename(newest!, state!);
     });
@@ -151,13 +156,23 @@ describe('the filesystem backend', () => {
 
   it('goes on with new metadata when an operator says so', async () => {
     await put(backend, { bucket: await newBucket(backend), key: 'k' }, 'given up');
-    await restart(() => rm(join(basePath, 'state'), { recursive: true }));
+    await restartUnarchived(() => rm(join(basePath, 'state'), { recursive: true }));
     expect(await haltedBy()).not.toBe('');
     await opened.audit.resume();
     expect(await haltedBy()).toBe('');
     expect((await report()).awaitingApproval).toHaveLength(1);
     await opened.audit.approve();
     await expect.poll(contentFiles).toEqual([]);
+  });
+
+  it.each(['run', 'lineage.json'])('mends a damaged fs/%s', async (name) => {
+    const where = { bucket: await newBucket(backend), key: 'k' };
+    await put(backend, where, 'kept');
+    await restart(() => writeFile(join(basePath, 'fs', name), 'q\n'));
+    expect(await report()).toMatchObject({ shards: 1, orphans: 0 });
+    expect(await haltedBy()).toBe('');
+    expect(await opened.warnings()).toEqual([]);
+    expect((await get(backend, where)).toString()).toBe('kept');
   });
 
   it('takes over a directory of an older version, whose metadata it has', async () => {

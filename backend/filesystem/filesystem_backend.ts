@@ -11,9 +11,12 @@ import type { ConfiguredBucket } from '../engine/buckets/buckets.ts';
 import type { LifecycleOptions } from '../engine/lifecycle/lifecycle_worker.ts';
 import type { GlobalState } from '../state/global_state.ts';
 import { Lineage } from '../state/lineage.ts';
-import { LocalState, type LocalStateOptions } from './local_state.ts';
+import type { LocalState, LocalStateOptions } from './local_state.ts';
+import { openMetadata, type MetadataPlace } from './metadata.ts';
+import { removeUnreadableMark } from './open_lineage_file.ts';
 import type { DiskObserver } from '../../base/files/disk_observer.ts';
 import type { Disk } from '../../base/files/free_space.ts';
+import { damageIn, RecoveryNeededError } from './archive/damage.ts';
 import { DiskSpace } from './disk_space.ts';
 import type { ContentDirectory } from './content_directory.ts';
 import { DiskStatus } from './disk_status.ts';
@@ -31,7 +34,7 @@ export interface FilesystemBackendOptions extends Pick<
   EngineOptions,
   'compression' | 'cache' | 'verifyObjects' | 'readGcDelayMs' | 'remotes'
 > {
-  /** Directory for all data of the backend: `state/` (LevelDB) and `fs/` (content). */
+  /** Directory for all data of the backend: `state/` (LevelDB), `archive/` (its archive) and `fs/` (content). */
   readonly basePath: string;
   /** Directory for `state/`, if the metadata should be on another disk than the content. Default: `basePath`. */
   readonly metadataPath?: string;
@@ -79,8 +82,13 @@ export interface ServerOptions
   extends
     FilesystemBackendOptions,
     Pick<EngineOptions, 'onJob' | 'hasOtherGateways'>,
+    Pick<MetadataPlace, 'recoverCommand'>,
     Pick<LocalStateOptions, 'takesAnyKey'> {
   readonly disk?: DiskObserver;
+  /** Whether the database `users/` is opened too. The caller closes it. Default: false. */
+  readonly hasUsers?: boolean;
+  /** How far back the archive of the metadata reaches. Default: `gcDelayMs`. */
+  readonly archiveWindowMs?: number | undefined;
   /** Called before anything is written to the metadata. */
   readonly onState?: (state: GlobalState) => Promise<void>;
 }
@@ -117,28 +125,34 @@ export async function openAuditedBackend(
   readonly audit: Pick<FileAudit, 'approve' | 'resume'>;
   /** Metadata of the backend. The engine owns it and closes it. */
   readonly state: GlobalState;
+  readonly users: LocalState | undefined;
   readonly files: SharedFiles;
-  /** Returns the buckets whose directories are missing, and whether the disk is full, one per line. */
+  /** Returns the buckets whose directories are missing, and whether the disk is full or the archive has yielded, one per line. */
   readonly warnings: () => Promise<readonly string[]>;
   /** Free space of the disk with the content. */
   readonly space: Pick<DiskSpace, 'refusals'>;
   /** Returns the errors of the disk because of which writes are refused, one per line. */
   readonly failures: () => readonly string[];
 }> {
-  const { metadataPath = options.basePath, inlineBytes = 0 } = options;
+  const { inlineBytes = 0 } = options;
   const rowChanges = new RowChanges();
-  const state = await LocalState.open(join(metadataPath, 'state'), {
-    rowChanges,
-    logger: options.logger,
-    ...given({ memory: options.metadataMemory, takesAnyKey: options.takesAnyKey }),
+  const { state, users } = await openMetadata({
+    ...options,
+    hasUsers: options.hasUsers ?? false,
+    state: { rowChanges, ...given({ memory: options.metadataMemory, takesAnyKey: options.takesAnyKey }) },
+    archive: { windowMs: options.archiveWindowMs ?? options.gcDelayMs },
   });
-  const closing: (() => Promise<void>)[] = [() => state.close()];
+  const databases = users === undefined ? [state] : [state, users];
+  const closing = databases.map((database) => () => database.close());
   try {
     await options.onState?.(state);
     const stored = dialects[(await readDialect(state)).name];
     const disks = watchDisks(options, { status: new DiskStatus(), ...given({ measure: ports.measureDisk }) });
     const { space, metadata, status } = disks;
+    // The archive lies beside the content, so it tells the right metadata as well as the mark does.
+    if (state.archive?.wasConfirmed === true) await removeUnreadableMark(join(options.basePath, 'fs'));
     const data = await FileDataStore.open(join(options.basePath, 'fs'), { ...options, space, status });
+    for (const { archive } of databases) await archive?.noteRun(data.directory.run);
     const { logger, clock = Date.now } = options;
     const lineage = new Lineage({ state, clock: { nowMs: clock }, randomBytes, logger });
     const audit = new FileAudit({ state, data, lineage, logger, clock });
@@ -174,16 +188,18 @@ export async function openAuditedBackend(
       context,
       audit,
       state,
+      users,
       files: { directory: data.directory, status: status.memory, rowChanges: rowChanges.memory },
       warnings: async () => [
         ...(await space.warnings()),
+        ...databases.flatMap(({ archive }) => archive?.warning ?? []),
         ...[...trees.values()].flatMap(({ warning }) => warning ?? []),
       ],
       space,
       failures: () =>
-        [state.failure, status.failure]
+        [state.failure, users?.failure, status.failure]
           .filter((failure) => failure !== undefined)
-          .map((failure) => `the disk failed, restart s3d once it works again: ${failure.message}`),
+          .map(describeFailure),
     };
   } catch (error) {
     for (const close of closing) await close();
@@ -210,6 +226,13 @@ export function openThreadEngine(
     hasOtherGateways: true,
     runsBackgroundJobs: false,
   });
+}
+
+function describeFailure(failure: Error): string {
+  if (failure instanceof RecoveryNeededError) return failure.message;
+  if (damageIn(failure) !== undefined)
+    return `the metadata is damaged; restart s3d, which mends it: ${failure.message}`;
+  return `the disk failed, restart s3d once it works again: ${failure.message}`;
 }
 
 /** Returns the free space for content and for metadata, which is one object if they have one directory. */

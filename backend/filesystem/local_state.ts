@@ -18,6 +18,8 @@ import { scanLevel } from '../../s3db/tables/scan.ts';
 import { compactTables } from '../../s3db/tables/space_reclaim.ts';
 import type { GlobalState, Table } from '../state/global_state.ts';
 import { scanPages } from '../state/state_rows.ts';
+import { damageIn, markDamaged } from './archive/damage.ts';
+import { LevelArchive, type ArchiveOptions } from './archive/level_archive.ts';
 import { storedTimeKey, StoredClock, type MachineClocks } from './stored_clock.ts';
 import { refuseUndeclared } from '../state/key_guard.ts';
 
@@ -25,6 +27,8 @@ const maxWaitingBatches = 10_000;
 const maxBatchesPerRound = 256;
 const maxItemsPerRound = 40_000;
 const keysPerPage = 1000;
+/** Damage that comes back sooner waits for a restart, because the disk or the memory is likely to be bad. */
+const mendAgainMs = 600_000;
 
 const machineClocks: MachineClocks = { wall: () => Date.now(), monotonic: () => performance.now() };
 
@@ -34,6 +38,8 @@ export type LocalStateOptions = RebuiltTablesOptions & {
   readonly takesAnyKey?: boolean;
   /** Counts all writes, for threads that keep copies of rows. */
   readonly rowChanges?: RowChanges;
+  /** The archive from which damage is mended. Without one, what can be read of a damaged database is served. */
+  readonly archive?: Omit<ArchiveOptions, 'directory' | 'memory'>;
 };
 
 interface Waiting {
@@ -45,51 +51,60 @@ interface Waiting {
 /**
  * GlobalState in a LevelDB that only this process uses. Batches are applied one after another. Batches that wait during
  * a write share the next synced write. After a failed write, everything is refused until the process restarts, because
- * the state of the disk is then unknown.
+ * the state of the disk is then unknown. With an archive, damage makes it refuse everything until that is mended.
  */
 export class LocalState implements GlobalState {
-  readonly #level: BytesLevel;
+  #level: BytesLevel;
+  #archive: LevelArchive | undefined;
+  #mending: Promise<void> | undefined;
+  #mendedMs = -Infinity;
   readonly #clock: StoredClock;
   readonly #waiting: Waiting[] = [];
   #running: Promise<void> | undefined;
   #dead: Error | undefined;
   #closed = false;
   readonly #deleted = new DeletedRanges();
-  readonly #isChecked: Promise<boolean>;
+  #isChecked: Promise<boolean>;
   readonly #takesAnyKey: boolean;
   readonly #changes: RowChanges | undefined;
 
   private constructor(
     level: BytesLevel,
-    parts: LocalStateOptions & { readonly directory: string; readonly clock: StoredClock },
+    parts: LocalStateOptions & {
+      readonly directory: string;
+      readonly clock: StoredClock;
+      readonly opened: LevelArchive | undefined;
+    },
   ) {
     this.#level = level;
     this.#clock = parts.clock;
     this.#takesAnyKey = parts.takesAnyKey ?? false;
     this.#changes = parts.rowChanges;
-    this.#changes?.allowCopies();
-    this.#isChecked = level.checked.catch((error: unknown) => {
-      this.#dead ??= failureOf(parts.directory, error);
-      this.#changes?.forbidCopies();
-      return false;
-    });
+    this.#archive = parts.opened;
+    this.#isChecked = this.#begin(parts.directory);
   }
 
   /**
    * Opens the database in `directory` and locks it against other processes. Creates it if necessary. A database of an
    * older version is rebuilt first.
-   * @throws RebuildSpaceError
+   * @throws RebuildSpaceError, RecoveryNeededError
    */
   static async open(directory: string, options: LocalStateOptions = {}): Promise<LocalState> {
     await makeDirectory(dirname(directory));
-    const level = await openRebuiltTables(directory, options);
+    const { archive, memory } = options;
+    const opened = archive && (await LevelArchive.open({ ...archive, directory, memory }));
+    const level = opened?.level ?? (await openRebuiltTables(directory, options));
     try {
       const clock = new StoredClock(await readStoredTime(level), options.clocks ?? machineClocks);
-      return new LocalState(level, { ...options, directory, clock });
+      return new LocalState(level, { ...options, directory, clock, opened });
     } catch (error) {
-      await level.close();
+      await (opened ?? level).close();
       throw error;
     }
+  }
+
+  get archive(): Pick<LevelArchive, 'warning' | 'wasConfirmed' | 'noteRun'> | undefined {
+    return this.#archive;
   }
 
   /** Error of the disk after which all requests are refused; undefined while it works. */
@@ -105,16 +120,20 @@ export class LocalState implements GlobalState {
   /** Frees the disk space of deleted rows, for as long as `isWanted` says. No row changes. */
   async compact(isWanted: () => Promise<boolean>): Promise<void> {
     this.#assertUsable();
-    await compactTables(this.#level, isWanted);
+    await this.#watched(compactTables(this.#level, isWanted));
   }
 
   /** Compacts the ranges in which most rows were deleted, if that is due. No row changes. */
   async compactDeleted(isWanted: () => Promise<boolean>): Promise<void> {
-    if (this.#dead === undefined) await this.#deleted.compact(this.#level, isWanted);
+    if (this.#dead === undefined) await this.#watched(this.#deleted.compact(this.#level, isWanted));
   }
 
   isChecked(): Promise<boolean> {
     return this.#isChecked;
+  }
+
+  async syncArchive(): Promise<void> {
+    await this.#archive?.sync();
   }
 
   timeMs(): number {
@@ -123,7 +142,7 @@ export class LocalState implements GlobalState {
 
   async get(table: Table, key: Uint8Array): Promise<Uint8Array | undefined> {
     this.#assertUsable();
-    return getRow(this.#level, table, key);
+    return this.#watched(getRow(this.#level, table, key));
   }
 
   async set(table: Table, key: Uint8Array, value: Uint8Array): Promise<void> {
@@ -146,7 +165,7 @@ export class LocalState implements GlobalState {
 
   async scan(request: ScanRequest & { readonly table: Table }): Promise<ScanPage> {
     this.#assertUsable();
-    return scanLevel(this.#level, tablePrefix(request.table), request);
+    return this.#watched(scanLevel(this.#level, tablePrefix(request.table), request));
   }
 
   /** Returns the stored rows of all tables as they are now, in the order of their keys. The caller closes it. */
@@ -174,7 +193,62 @@ export class LocalState implements GlobalState {
     this.#closed = true;
     this.#changes?.forbidCopies();
     await this.#running;
-    await this.#level.close();
+    await this.#mending;
+    await (this.#archive ?? this.#level).close();
+  }
+
+  /** Begins to use the open database. Resolves with the result of its check. */
+  #begin(directory: string): Promise<boolean> {
+    this.#changes?.allowCopies();
+    const archive = this.#archive;
+    const found = (error: unknown): boolean => archive === this.#archive && this.#mendIfDamaged(error);
+    void archive?.damage.then(found);
+    return this.#level.checked.catch((error: unknown) => {
+      if (!found(error)) this.#dead ??= failureOf(directory, error);
+      this.#changes?.forbidCopies();
+      return false;
+    });
+  }
+
+  #watched<T>(read: Promise<T>): Promise<T> {
+    const archive = this.#archive;
+    if (archive === undefined) return read;
+    return read.catch((cause: unknown) => {
+      // A mend ends the reads that are under way.
+      if (archive === this.#archive && !this.#mendIfDamaged(cause) && this.#mending === undefined)
+        throw cause;
+      throw new UnavailableError('the metadata is damaged', { cause });
+    });
+  }
+
+  /** Returns whether the error shows damage that the archive is for. All requests are then refused until it is mended. */
+  #mendIfDamaged(error: unknown): boolean {
+    const [archive, damage] = [this.#archive, damageIn(error)];
+    if (archive === undefined || damage === undefined) return false;
+    if (this.#mending !== undefined) return true;
+    this.#dead = damage;
+    this.#isChecked = Promise.resolve(false);
+    this.#changes?.forbidCopies();
+    archive.distrust();
+    this.#mending = this.#mend(archive, damage).catch((cause: unknown) => {
+      this.#dead = cause instanceof Error ? cause : damage;
+      archive.options.logger.error({ err: cause }, 'the metadata could not be mended');
+    });
+    return true;
+  }
+
+  async #mend(damaged: LevelArchive, damage: Error): Promise<void> {
+    const { directory, logger } = damaged.options;
+    logger.error({ directory, damage: damage.message }, 'the metadata is damaged');
+    await markDamaged(directory, damage);
+    if (this.#closed || performance.now() - this.#mendedMs < mendAgainMs) return;
+    await this.#running;
+    // After a close, the archive has every write or is known not to. So this mend is without a loss, or refused.
+    await damaged.close();
+    this.#archive = await LevelArchive.open(damaged.options);
+    this.#level = this.#archive.level;
+    [this.#dead, this.#mending, this.#mendedMs] = [undefined, undefined, performance.now()];
+    this.#isChecked = this.#begin(directory);
   }
 
   async #run(): Promise<void> {
@@ -207,7 +281,8 @@ export class LocalState implements GlobalState {
         ...round.map(({ batch }) => batch),
         ...(time === undefined ? [] : [{ conditions: [], operations: [time] }]),
       ];
-      const apply = (): ReturnType<typeof applyBatches> => applyBatches(this.#level, batches);
+      const apply = (): ReturnType<typeof applyBatches> =>
+        applyBatches(this.#level, batches, { writer: this.#archive });
       const operations = batches.flatMap((batch) => batch.operations);
       const answers = await (this.#changes?.during(operations, apply) ?? apply());
       for (const { batch } of round) this.#deleted.note(batch);
@@ -222,13 +297,13 @@ export class LocalState implements GlobalState {
   }
 
   /**
-   * Rejects the batches after an error. A damaged row fails only the batch that read it. Any other error comes from the
+   * Rejects the batches after an error. Without an archive, a damaged row fails only the batch that read it. Any other error comes from the
    * disk, so all later requests are refused.
    */
   async #failRound(round: readonly Waiting[], error: unknown): Promise<void> {
     const cause = error instanceof Error ? error : new Error(String(error));
-    if (!(cause instanceof ValueDamagedError)) {
-      this.#dead = cause;
+    if (this.#mendIfDamaged(cause) || !(cause instanceof ValueDamagedError)) {
+      this.#dead ??= cause;
       this.#changes?.forbidCopies();
       for (const { reject } of round)
         reject(new UnknownOutcomeError('writing the state file failed', { cause }));

@@ -1,27 +1,126 @@
+import { appendFile, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { syncDirectory } from '../../base/files/durable_files.ts';
+import { ownText } from '../../base/files/text_file.ts';
 import type { Logger } from '../../base/logger.ts';
-import { LocalState } from './local_state.ts';
+import { isNoSpace, unlessMissing } from '../../base/system_errors.ts';
+import { counted } from '../../base/text/counted.ts';
+import type { GlobalState } from '../state/global_state.ts';
+import { auditHaltedKey } from '../state/lineage.ts';
+import { ArchiveFolder } from './archive/archive_folder.ts';
+import { lossName } from './archive/draft.ts';
+import type { ArchiveOptions } from './archive/level_archive.ts';
+import type { ArchivedPlace } from './archive/mend.ts';
+import type { LocalDatabases } from './backup.ts';
+import { contentName, readRun, storedContents } from './content_directory.ts';
+import { LocalState, type LocalStateOptions } from './local_state.ts';
 
-export interface MetadataPlace {
+export interface MetadataPlace extends Pick<ArchiveOptions, 'recoverCommand'> {
   readonly basePath: string;
   /** Directory with `state/` and `users/`. Default: `basePath`. */
   readonly metadataPath?: string;
   readonly logger: Logger;
 }
 
+interface MetadataOptions extends MetadataPlace {
+  /** Whether `users/` is opened too. */
+  readonly hasUsers: boolean;
+  readonly state?: LocalStateOptions;
+  readonly archive?: Pick<ArchiveOptions, 'windowMs' | 'checkEveryMs' | 'measureDisk'>;
+}
+
+/** Folder in `basePath`. It lies beside the content, so it outlives a separate disk of the metadata. */
+export const archiveName = 'archive';
+/** File in `basePath` that lists the content files which no row referenced after the last loss. */
+const keptListName = 'kept-files.txt';
+
+/** Returns where a database of a store and its archive are. */
+export async function placeOf(name: keyof LocalDatabases, store: MetadataPlace): Promise<ArchivedPlace> {
+  const { basePath, metadataPath = basePath, logger, recoverCommand } = store;
+  return {
+    directory: join(metadataPath, name),
+    folder: new ArchiveFolder(join(basePath, archiveName, name)),
+    run: await readRun(join(basePath, 'fs')),
+    logger,
+    recoverCommand,
+  };
+}
+
 /**
- * Opens both databases of a stopped store as a start does, and locks them. The caller closes both.
- * @throws DirectoryLockedError
+ * Opens both databases of a stopped store as a start does, checked and mended, and locks them. The caller closes both.
+ * @throws RecoveryNeededError, DirectoryLockedError, RebuildSpaceError
  */
-export async function openStoppedMetadata(
-  place: MetadataPlace,
-): Promise<{ readonly state: LocalState; readonly users: LocalState }> {
-  const { metadataPath = place.basePath, logger } = place;
-  const state = await LocalState.open(join(metadataPath, 'state'), { logger });
-  try {
-    return { state, users: await LocalState.open(join(metadataPath, 'users'), { logger }) };
-  } catch (error) {
-    await state.close();
-    throw error;
+export async function openStoppedMetadata(place: MetadataPlace): Promise<LocalDatabases> {
+  const { state, users } = await openMetadata({ ...place, hasUsers: true });
+  if (users === undefined) throw new Error('users/ was asked for');
+  return { state, users };
+}
+
+/**
+ * Opens the databases with their archives. Halts deletion if a mend may have lost writes.
+ * @throws like `openStoppedMetadata`
+ */
+export async function openMetadata(
+  options: MetadataOptions,
+): Promise<{ readonly state: LocalState; readonly users: LocalState | undefined }> {
+  const { logger } = options;
+  await using undo = new AsyncDisposableStack();
+  const directories: string[] = [];
+  const open = async (name: keyof LocalDatabases, more?: LocalStateOptions): Promise<LocalState> => {
+    const place = await placeOf(name, options);
+    const archive = { ...place, ...options.archive };
+    directories.push(place.directory);
+    return undo.adopt(await LocalState.open(place.directory, { ...more, logger, archive }), (one) =>
+      one.close(),
+    );
+  };
+  const state = await open('state', options.state);
+  const users = options.hasUsers ? await open('users') : undefined;
+  await haltAfterLoss(state, { ...options, directories });
+  undo.move();
+  return { state, users };
+}
+
+/** Moves the notes of possible losses into the row that halts deletion, which `health` shows. */
+async function haltAfterLoss(
+  state: GlobalState,
+  { directories, basePath, logger }: MetadataPlace & { readonly directories: readonly string[] },
+): Promise<void> {
+  const notes = await Promise.all(directories.map((one) => unlessMissing(readFile(join(one, lossName)))));
+  const losses = notes.filter((note) => note !== undefined).map(ownText);
+  if (losses.length === 0) return;
+  const reason = [...losses, ...(await keepUnreferenced(state, basePath))].join('; ');
+  await state.set('state', auditHaltedKey, Buffer.from(reason));
+  logger.error(
+    { reason },
+    "writes may be lost: nothing is deleted until an operator runs 's3d admin audit resume'",
+  );
+  for (const directory of directories) {
+    await rm(join(directory, lossName), { force: true });
+    await syncDirectory(directory);
   }
+}
+
+/** Lists the content files that no row references. Returns a sentence about them, if there are any. */
+export async function keepUnreferenced(state: GlobalState, basePath: string): Promise<string[]> {
+  const list = join(basePath, keptListName);
+  await rm(list, { force: true });
+  const lines: string[] = [];
+  let count = 0;
+  let place = `, and listed in ${list}`;
+  const flush = (): Promise<void> =>
+    appendFile(list, lines.splice(0).join(''), { mode: 0o600 }).catch((error: unknown) => {
+      if (!isNoSpace(error)) throw error;
+      place = ', but the disk has no room for their list';
+    });
+  for await (const stored of storedContents(join(basePath, 'fs'))) {
+    if (await state.exists('objects', stored.contentId)) continue;
+    count++;
+    if (lines.push(`fs/${contentName(stored)}\n`) >= 1000) await flush();
+  }
+  if (count === 0) return [];
+  await flush();
+  return [
+    `${counted(count, 'file')} that the metadata doesn't know ${count === 1 ? 'is' : 'are'} kept${place}`,
+  ];
 }

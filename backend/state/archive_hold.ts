@@ -65,6 +65,7 @@ export async function awaitArchived(
 ): Promise<Archived> {
   const { newestMs, signal, clock } = options;
   const all = { beforeMs: Infinity, stuckMs: 0 };
+  await state.syncArchive?.();
   const report = await diskArchiveRow.read(state);
   if (report?.state !== 'running' && report?.state !== 'starting') return all;
   let request: number | undefined;

@@ -31,6 +31,8 @@ export interface GlobalState {
    * passed, as each replica of s3db does.
    */
   isChecked?(): Promise<boolean>;
+  /** Resolves when the store's own archive has all rows that were read so far. Absent if it keeps none itself. */
+  syncArchive?(): Promise<void>;
   close(): Promise<void>;
 }
 

@@ -2,3 +2,6 @@
 export class LevelDamagedError extends Error {
   override readonly name = 'LevelDamagedError';
 }
+
+/** A file is missing or too short, as in a copy that was made while the database was in use. */
+export class LevelIncompleteError extends LevelDamagedError {}

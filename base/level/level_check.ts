@@ -2,7 +2,7 @@ import { open, readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { MalformedBytesError } from '../bytes/byte_codec.ts';
 import { hasCode, unlessMissing } from '../system_errors.ts';
-import { LevelDamagedError } from './damage.ts';
+import { LevelDamagedError, LevelIncompleteError } from './damage.ts';
 import { readLogFile } from './log_file.ts';
 import { firstManifest, readManifest, type LevelVersion, type TableFacts } from './manifest.ts';
 import { checkTableFile } from './table_file.ts';
@@ -19,6 +19,24 @@ export async function checkLevel(directory: string, signal?: AbortSignal): Promi
   for (const { name, sizeBytes } of (await checkAllButTables(directory)).tables) {
     signal?.throwIfAborted();
     await checkTable(join(directory, name), sizeBytes);
+  }
+}
+
+/**
+ * Checks the tables of a database that is in use. Those that a compaction removes meanwhile are left out.
+ * @throws like `checkLevel`
+ */
+export async function checkTablesInUse(directory: string, signal: AbortSignal): Promise<void> {
+  const current = async (): Promise<LevelVersion> => readCurrentVersion(directory, await readdir(directory));
+  for (const [number, { sizeBytes }] of (await current()).tables) {
+    signal.throwIfAborted();
+    try {
+      await checkTable(join(directory, `${String(number).padStart(6, '0')}.ldb`), sizeBytes);
+    } catch (error) {
+      if (!hasCode(error, 'ENOENT')) throw error;
+      if ((await current()).tables.has(number))
+        throw new LevelIncompleteError(`${directory}: table ${number} is missing`, { cause: error });
+    }
   }
 }
 
@@ -39,14 +57,19 @@ export async function checkAllButTables(
     if (present.logs.length + present.tables.size + present.manifests === 0) return { tables: [], names };
     throw new LevelDamagedError(`${directory}: CURRENT is missing`);
   }
-  const version = await readVersion(directory, names, present.logs);
+  const version = await readCurrentVersion(directory, names);
+  // LevelDB deletes a log only when the MANIFEST durably says that the log is not needed any more. So if a needed log
+  // is missing, rows are lost.
+  if (version.name !== firstManifest && !present.logs.some((log) => log.number === version.logNumber)) {
+    throw new LevelIncompleteError(`${join(directory, version.name)}: log ${version.logNumber} is missing`);
+  }
   await checkLogs(
     directory,
     present.logs.filter((log) => isLive(version, log.number)),
   );
   const tables = [...version.tables].map(([number, facts]) => {
     const name = present.tables.get(number);
-    if (name === undefined) throw new LevelDamagedError(`${directory}: table ${number} is missing`);
+    if (name === undefined) throw new LevelIncompleteError(`${directory}: table ${number} is missing`);
     return { number, name, ...facts };
   });
   return { tables, names };
@@ -64,7 +87,7 @@ interface LevelFiles {
   readonly manifests: number;
 }
 
-function filesAmong(names: readonly string[]): LevelFiles {
+export function filesAmong(names: readonly string[]): LevelFiles {
   const logs: NumberedFile[] = [];
   const tables = new Map<number, string>();
   let manifests = 0;
@@ -78,11 +101,16 @@ function filesAmong(names: readonly string[]): LevelFiles {
   return { logs: logs.sort((a, b) => a.number - b.number), tables, manifests };
 }
 
-async function readVersion(
+/**
+ * Reads the MANIFEST that CURRENT names.
+ * @param names of all files in the directory
+ * @throws like `checkLevel`
+ */
+export async function readCurrentVersion(
   directory: string,
   names: readonly string[],
-  logs: readonly NumberedFile[],
-): Promise<LevelVersion> {
+): Promise<LevelVersion & { readonly name: string }> {
+  if (!names.includes('CURRENT')) throw new LevelDamagedError(`${directory}: CURRENT is missing`);
   const current = await readFile(join(directory, 'CURRENT'), 'latin1');
   const [, name] = /^(MANIFEST-\d+)\n$/.exec(current) ?? [];
   if (name === undefined || !names.includes(name)) {
@@ -91,13 +119,7 @@ async function readVersion(
   return naming(join(directory, name), async (path) => {
     const { records, end } = readLogFile(await readFile(path));
     if (end === 'damaged' || records.length === 0) throw new LevelDamagedError('it is damaged');
-    const version = readManifest(records);
-    // LevelDB deletes a log only when the MANIFEST durably says that the log is not needed any more. So if a needed log
-    // is missing, rows are lost.
-    if (name !== firstManifest && !logs.some((log) => log.number === version.logNumber)) {
-      throw new LevelDamagedError(`log ${version.logNumber} is missing`);
-    }
-    return version;
+    return { ...readManifest(records), name };
   });
 }
 
@@ -128,7 +150,7 @@ export function checkTable(path: string, sizeBytes?: number): Promise<void> {
     try {
       const { size } = await file.stat();
       if (sizeBytes !== undefined && size !== sizeBytes)
-        throw new LevelDamagedError(`it has ${size} bytes, the MANIFEST says ${sizeBytes}`);
+        throw new LevelIncompleteError(`it has ${size} bytes, the MANIFEST says ${sizeBytes}`);
       await checkTableFile(file, size);
     } finally {
       await file.close();

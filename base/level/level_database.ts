@@ -17,6 +17,7 @@ export interface DatabaseOptions {
   readonly writeBufferSize: number;
   readonly compression?: boolean;
   readonly createIfMissing?: boolean;
+  readonly errorIfExists?: boolean;
 }
 
 export type LevelOperation =

@@ -438,6 +438,22 @@ function openLockLevel(directory: string): Promise<LevelDatabase> {
   });
 }
 
+/**
+ * Makes sure that no process has a database open now. The database is not read, so it may be damaged.
+ * @throws DirectoryLockedError
+ */
+export async function requireUnused(directory: string): Promise<void> {
+  // LevelDB takes the lock before it finds that no database fits these options.
+  const options = { ...smallest, createIfMissing: false, errorIfExists: true };
+  const { ownership, locked } = await Ownership.take(directory, () =>
+    openUnlocked({ directory, onDisk: directory }, options).catch((error: unknown) => {
+      if (error instanceof DirectoryLockedError) throw error;
+      return { close: () => Promise.resolve() };
+    }),
+  );
+  await ownership.release(() => locked.close());
+}
+
 /** Whether only LevelStore has written to the Level database in `directory`. */
 export function isWrittenSafely(directory: string): Promise<boolean> {
   return isThere(join(directory, markName));

@@ -60,6 +60,33 @@ export function readLogFile(bytes: Uint8Array): LogContents {
   return { records, end: bad || open !== undefined ? 'torn' : 'clean' };
 }
 
+/** Returns all complete records of a log file, also those behind damage. */
+export function salvageRecords(bytes: Uint8Array): Uint8Array[] {
+  const records: Uint8Array[] = [];
+  let open: Uint8Array[] | undefined;
+  for (let block = 0; block < bytes.length; block += blockBytes) {
+    const end = Math.min(block + blockBytes, bytes.length);
+    for (let at = block; end - at >= headerBytes;) {
+      const fragment = readFragment(bytes, at, end);
+      if (fragment === undefined) {
+        open = undefined;
+        // A row may look like a fragment, so the search byte by byte is the last resort.
+        const next = at + headerBytes + (bytes[at + 4] ?? 0) + 256 * (bytes[at + 5] ?? 0);
+        const fits = end - next >= headerBytes && readFragment(bytes, next, end) !== undefined;
+        at = fits ? next : at + 1;
+        continue;
+      }
+      at += headerBytes + fragment.data.length;
+      if (isFirst(fragment)) open = [];
+      open?.push(fragment.data);
+      if (open === undefined || (fragment.type !== full && fragment.type !== last)) continue;
+      records.push(Buffer.concat(open));
+      open = undefined;
+    }
+  }
+  return records;
+}
+
 /** Returns a log file with one record, which must fit into a block. */
 export function logWithRecord(record: Uint8Array): Uint8Array {
   const bytes = Buffer.concat([Buffer.alloc(headerBytes), record]);
@@ -116,5 +143,9 @@ function trailing(bytes: Uint8Array, block: number, end: number): boolean {
 export function maskedCrc(...pieces: readonly Uint8Array[]): number {
   let crc = 0;
   for (const piece of pieces) crc = crc32c(piece, crc);
+  return maskCrc(crc);
+}
+
+export function maskCrc(crc: number): number {
   return (((crc >>> 15) | (crc << 17)) + 0xa282ead8) >>> 0;
 }

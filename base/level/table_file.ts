@@ -1,6 +1,7 @@
 import type { FileHandle } from 'node:fs/promises';
-import { ByteReader } from '../bytes/byte_codec.ts';
-import { maskedCrc } from './log_file.ts';
+import { crc32c } from '@node-rs/crc32';
+import { ByteReader, MalformedBytesError } from '../bytes/byte_codec.ts';
+import { maskCrc, maskedCrc } from './log_file.ts';
 import { LevelDamagedError } from './damage.ts';
 import { snappyDecompress } from './snappy.ts';
 
@@ -43,6 +44,54 @@ export async function checkTableFile(file: FileHandle, sizeBytes: number): Promi
   await checkBlocks(file, [...data, ...meta]);
 }
 
+/** A key of a block with its value. */
+type BlockEntry = readonly [key: Buffer, value: Uint8Array];
+
+/** Yields the entries of each block of rows in a table file, in order, and undefined for each part that is damaged. */
+export function* salvageBlocks(file: Buffer): Generator<readonly BlockEntry[] | undefined> {
+  const blockAt = (handle: BlockHandle): BlockEntry[] => {
+    if (endOf(handle) > file.length) throw new LevelDamagedError('a table file that ends early');
+    return entriesOf(checkedBlock(file.subarray(handle.offset, endOf(handle)), true));
+  };
+  const handles = unlessDamaged(() => {
+    const footer = new ByteReader(file.subarray(-footerBytes));
+    readHandle(footer);
+    return blockAt(readHandle(footer)).map(([, value]) => readHandle(new ByteReader(value)));
+  });
+  if (handles !== undefined) {
+    for (const handle of handles) yield unlessDamaged(() => blockAt(handle));
+    return;
+  }
+  // Without the index, a block ends where its checksum follows. The filter comes after the rows, and is no such block.
+  for (let handle = findBlock(file, 0); handle !== undefined; handle = findBlock(file, endOf(handle))) {
+    const found = handle;
+    const entries = unlessDamaged(() => blockAt(found));
+    if (entries === undefined || entries[0]?.[0].toString().startsWith('filter.') === true) return;
+    yield entries;
+  }
+  yield undefined;
+}
+
+function findBlock(file: Buffer, offset: number): BlockHandle | undefined {
+  let [crc, summed] = [0, offset];
+  for (let at = offset; at + trailerBytes <= file.length; at++) {
+    if (file.readUInt8(at) > 1) continue;
+    crc = crc32c(file.subarray(summed, at + 1), crc);
+    summed = at + 1;
+    if (maskCrc(crc) === file.readUInt32LE(at + 1)) return { offset, size: at - offset };
+  }
+  return undefined;
+}
+
+function unlessDamaged<T>(read: () => T): T | undefined {
+  try {
+    return read();
+  } catch (error) {
+    if (error instanceof LevelDamagedError || error instanceof MalformedBytesError) return undefined;
+    throw error;
+  }
+}
+
 /** Checks blocks. Reads many of them at once, because each has only a few KiB. */
 async function checkBlocks(file: FileHandle, blocks: readonly BlockHandle[]): Promise<void> {
   for (let first = 0; first < blocks.length;) {
@@ -83,21 +132,23 @@ function checkedBlock(bytes: Buffer, decompress = false): Uint8Array {
 
 /** Returns the block handles in an index or metaindex block. */
 function handlesOf(block: Uint8Array): BlockHandle[] {
+  return entriesOf(block).map(([, value]) => readHandle(new ByteReader(value)));
+}
+
+function entriesOf(block: Uint8Array): BlockEntry[] {
   const view = new DataView(block.buffer, block.byteOffset, block.byteLength);
   const restarts = block.length < 4 ? 0 : view.getUint32(block.length - 4, true);
   const end = block.length - 4 * (restarts + 1);
-  if (end < 0) throw new LevelDamagedError('an index block that is too short');
+  if (end < 0) throw new LevelDamagedError('a block that is too short');
   const input = new ByteReader(block.subarray(0, end));
-  const handles: BlockHandle[] = [];
+  const entries: BlockEntry[] = [];
+  let key = Buffer.alloc(0);
   while (input.remaining > 0) {
-    input.varint();
-    const unsharedBytes = input.varint();
-    const valueBytes = input.varint();
-    input.raw(unsharedBytes);
-    const value = new ByteReader(input.raw(valueBytes));
-    handles.push(readHandle(value));
+    const [sharedBytes, unsharedBytes, valueBytes] = [input.varint(), input.varint(), input.varint()];
+    key = Buffer.concat([key.subarray(0, sharedBytes), input.raw(unsharedBytes)]);
+    entries.push([key, input.raw(valueBytes)]);
   }
-  return handles;
+  return entries;
 }
 
 async function read(file: FileHandle, place: BlockHandle): Promise<Buffer> {

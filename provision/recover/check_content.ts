@@ -9,7 +9,7 @@ import { filledPartitions, repairRows } from '../../backend/distributed/transfer
 import { retiredKey } from '../../backend/distributed/transfer/retired_rows.ts';
 import { decodeContent, encodeContent, type ContentRow } from '../../backend/engine/rows/content_row.ts';
 import { keyOfOrdered } from '../../backend/engine/rows/row_keys.ts';
-import { decodeVersion } from '../../backend/engine/rows/version_row.ts';
+import { decodeVersion, type VersionRow } from '../../backend/engine/rows/version_row.ts';
 import { deleteRow } from '../../backend/state/state_rows.ts';
 import { ownText } from '../../base/files/text_file.ts';
 import { given } from '../../base/given.ts';
@@ -18,6 +18,9 @@ import type { Operation, ScanPage } from '../../s3db/database.ts';
 import type { StateMachine } from '../../s3db/state/state_machine.ts';
 import type { SurvivingNode } from './host.ts';
 import { intactShards, ShardCursor, type FoundShard } from './shard_cursor.ts';
+
+/** Reads the metadata that is being recovered. */
+export type Rows = Pick<StateMachine, 'get' | 'scan'>;
 
 export interface Unreadable {
   readonly bucket: string;
@@ -70,19 +73,28 @@ export async function checkContent(state: StateMachine, options: CheckOptions): 
     const unreadable: Unreadable[] = [];
     for (const [at, { key, row }] of versions.entries()) {
       const reason = own[at] ?? (await lostPart(state, contents[at]));
-      if (reason === undefined) continue;
-      const bucket = ownText(key.subarray(0, key.indexOf(0)));
-      unreadable.push({
-        bucket,
-        key: keyOfOrdered(bucket, key),
-        version_id: row.versionId,
-        reason: ownText(reason),
-      });
+      if (reason !== undefined) unreadable.push(unreadableOf({ key, row }, ownText(reason)));
     }
     counts.unreadable += unreadable.length;
     if (unreadable.length > 0) await options.onUnreadable(unreadable);
   }
   return counts;
+}
+
+export function unreadableOf(
+  { key, row }: { readonly key: Uint8Array; readonly row: VersionRow },
+  reason: string,
+): Unreadable {
+  const bucket = ownText(key.subarray(0, key.indexOf(0)));
+  return { bucket, key: keyOfOrdered(bucket, key), version_id: row.versionId, reason };
+}
+
+/** Returns why content can't be decrypted; undefined if it can. */
+export function lackOfKey({ sealed }: ContentRow, keyring: Pick<Keyring, 'has'>): string | undefined {
+  const { under, wrapped } = sealed?.key ?? {};
+  if (under === undefined || keyring.has({ ...under, vaultKey: wrapped && decodeWrapped(wrapped)?.vaultKey }))
+    return undefined;
+  return `the encryption key '${under.id}' is missing`;
 }
 
 async function lostPart(
@@ -114,12 +126,8 @@ async function markLost(
     for (const [at, { key, value }] of items.entries()) {
       if (!isContentKey(key) || isArchiveId(key)) continue;
       const row = decodeContent(value);
-      const { under, wrapped } = row.sealed?.key ?? {};
-      if (
-        under !== undefined &&
-        !keyring.has({ ...under, vaultKey: wrapped && decodeWrapped(wrapped)?.vaultKey })
-      )
-        lose(key, `the encryption key '${under.id}' is missing`);
+      const lack = lackOfKey(row, keyring);
+      if (lack !== undefined) lose(key, lack);
       if (row.remote !== undefined) counts.remote++;
       const content = row.locator && decodeLocator(row.locator);
       if (content === undefined || content.sizeBytes === 0) continue;
@@ -194,8 +202,8 @@ async function withoutRemoved(
   return nodes.filter((node) => members.find(({ id }) => id === node.id)?.state !== 'removed');
 }
 
-async function* pagesOf(
-  state: StateMachine,
+export async function* pagesOf(
+  state: Rows,
   table: string,
   after?: Uint8Array,
 ): AsyncGenerator<ScanPage['items']> {

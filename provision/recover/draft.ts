@@ -19,7 +19,7 @@ import { decodeValues, valuesRow } from '../../server/config/stored_values.ts';
 import { UsageError } from '../../server/errors.ts';
 import { keySource } from '../../server/gateway/encryption.ts';
 import { recordOf } from '../database/backup.ts';
-import { checkContent, type ContentCounts, type Unreadable } from './check_content.ts';
+import { checkContent, type ContentCounts, type Rows, type Unreadable } from './check_content.ts';
 import { workSuffix } from './find_disks.ts';
 import { followUpOf, isMigrating } from './follow_up.ts';
 import type { Host, SurvivingNode } from './host.ts';
@@ -58,7 +58,7 @@ interface DraftInputs {
   readonly released: readonly number[];
 }
 
-const maxShown = 20;
+export const maxShown = 20;
 const progressRows = 200_000;
 
 /** Loads the chosen source, which must be on this host if it is a replica, and checks it. */
@@ -113,11 +113,7 @@ export async function buildDraft(options: RecoverOptions, inputs: DraftInputs): 
       counts,
       unreadable,
       content: counts.unreadable > 0 ? 'unreadable' : hasUnchecked ? 'unchecked' : 'whole',
-      lines: [
-        ...changes,
-        ...describe(counts, unreadable),
-        ...(hasUnchecked ? ['Content in tiers and at the sources of migrations was not checked.'] : []),
-      ],
+      lines: [...changes, ...describeCheck(counts, { shown: unreadable, hasUnchecked, parts: 'shards' })],
       warnings: [...warnings, ...followUp.warnings],
       steps: followUp.steps,
       saveUnreadable,
@@ -190,7 +186,10 @@ async function endEpochs(state: StateMachine): Promise<void> {
   }
 }
 
-async function openKeyring({ config, secret }: Host): Promise<{ keyring: Keyring; warnings: string[] }> {
+export async function openKeyring({
+  config,
+  secret,
+}: Pick<Host, 'config' | 'secret'>): Promise<{ keyring: Keyring; warnings: string[] }> {
   const builtIn = builtInKey(secret);
   const source = keySource(config);
   try {
@@ -207,7 +206,7 @@ async function openKeyring({ config, secret }: Host): Promise<{ keyring: Keyring
 }
 
 /** A state from before a rotation needs the retired key, even if none of its objects is under it. */
-async function warningsOfKeys(state: StateMachine, keyring: Keyring): Promise<string[]> {
+export async function warningsOfKeys(state: Rows, keyring: Keyring): Promise<string[]> {
   const missing = new Set<string>();
   const inVault = new Set<string>();
   for await (const { items } of scanPages(state, { table: 'state', prefix: keyRowPrefix, limit: 1000 })) {
@@ -241,14 +240,22 @@ function judgeBackup(source: Source, counts: ContentCounts): string[] {
   );
 }
 
-function describe(counts: ContentCounts, shown: readonly Unreadable[]): string[] {
-  const { versions, unreadable } = counts;
+export function describeCheck(
+  { versions, unreadable }: Pick<ContentCounts, 'versions' | 'unreadable'>,
+  found: {
+    readonly shown: readonly Unreadable[];
+    readonly hasUnchecked: boolean;
+    readonly parts: 'shards' | 'files';
+  },
+): string[] {
+  const { shown, hasUnchecked, parts } = found;
   return [
-    `Checked ${counted(versions, 'object version')}: ${unreadable === 0 ? 'none lacks shards or keys that it needs.' : `${unreadable} can't be read.`}`,
+    `Checked ${counted(versions, 'object version')}: ${unreadable === 0 ? `none lacks ${parts} or keys that it needs.` : `${unreadable} can't be read.`}`,
     ...shown.map(
       ({ bucket, key, version_id: id, reason }) =>
         `  ${bucket}/${key}${id === 'null' ? '' : ` (version ${id})`}: ${reason}`,
     ),
     ...(unreadable > shown.length ? [`  and ${unreadable - shown.length} more`] : []),
+    ...(hasUnchecked ? ['Content in tiers and at the sources of migrations was not checked.'] : []),
   ];
 }

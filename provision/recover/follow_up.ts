@@ -2,7 +2,7 @@ import { decodeMembers, membersKey } from '../../backend/distributed/members/mem
 import { routeOfKey, routeProgress } from '../../backend/engine/rows/replication_rows.ts';
 import { tierRows } from '../../backend/engine/rows/tier_rows.ts';
 import { migrationRows, type MigrationRow } from '../../backend/migration/rows.ts';
-import type { StateMachine } from '../../s3db/state/state_machine.ts';
+import type { Rows } from './check_content.ts';
 
 /** What the operator must know and do because the state is older than the disks and remotes that it names. */
 interface FollowUp {
@@ -15,7 +15,7 @@ interface FollowUp {
  * Returns what follows from a new database with this state.
  * @param released the shard nodes whose disks `s3d disk remove` has let go
  */
-export async function followUpOf(state: StateMachine, released: readonly number[]): Promise<FollowUp> {
+export async function followUpOf(state: Rows, released: readonly number[]): Promise<FollowUp> {
   const members = await state.get('state', membersKey);
   const gone = (members === undefined ? [] : decodeMembers(members).members).filter(
     (member) => member.state !== 'removed' && released.includes(member.id),
@@ -53,7 +53,7 @@ export async function followUpOf(state: StateMachine, released: readonly number[
 }
 
 /** The objects that a migration has not reached yet have no rows, so no count includes them. */
-export async function isMigrating(state: StateMachine): Promise<boolean> {
+export async function isMigrating(state: Rows): Promise<boolean> {
   for await (const { row } of migrationRows.scan(state)) if (isUnfinished(row)) return true;
   return false;
 }

@@ -34,10 +34,15 @@ export async function survivingConfig(options: RecoverOptions): Promise<Config |
   const file = options.configFile;
   if (file === undefined || !existsSync(file)) return undefined;
   const config = await loadConfig(file, { basePath: options.basePath });
-  if (config.nodes.length + config.db.length > 0) return config;
+  if (!isOneFolder(config) || options.disks === undefined) return config;
   throw new UsageError(
-    `${file} is for the filesystem backend, which is restored from a copy of its base_path; for a store on several disks, run this in another folder, or give another -config`,
+    `${file} is for a store in one folder, which is recovered without -disks; for a store on several disks, run this in another folder, or give another -config`,
   );
+}
+
+/** Returns whether a config is one of the filesystem backend. */
+export function isOneFolder({ nodes, db }: Config): boolean {
+  return nodes.length + db.length === 0;
 }
 
 export async function readRecoveryFiles(

@@ -34,13 +34,9 @@ export async function withServerConfig<T>(
   recover: (configFile: string) => Promise<T>,
 ): Promise<T> {
   const store = await prepareStore({ ...settings, volumes }, { say: reporter.note, mayJoin: false });
-  const { disks, plan, lock, isFounding } = store;
+  const { disks, lock, isFounding } = store;
   try {
     if (isFounding) throw new UsageError("this store has never served; 's3d server' finishes making it");
-    if (plan === undefined)
-      throw new UsageError(
-        `a store in one folder has no second copy to recover from; restore ${ownFolder} from a snapshot`,
-      );
     const folder = RunFolder.create(env, store);
     const removeSecrets = (): void => removeAllButReports(folder);
     process.once('exit', removeSecrets);

@@ -130,7 +130,11 @@ export class BatchRound {
 export async function applyBatches(
   level: BytesLevel,
   batches: readonly Batch[],
-  options: { readonly sync?: boolean } = {},
+  options: {
+    readonly sync?: boolean;
+    /** Writes the effects in place of `level`. */
+    readonly writer?: Pick<BytesLevel, 'batch'> | undefined;
+  } = {},
 ): Promise<(ConditionFailedError | undefined)[]> {
   batches.forEach(validateBatch);
   const round = new BatchRound(level);
@@ -141,6 +145,7 @@ export async function applyBatches(
     answers.push(failed === undefined ? undefined : new ConditionFailedError(failed));
   }
   const operations = round.operations();
-  if (operations.length > 0) await level.batch(operations, { sync: options.sync ?? true });
+  if (operations.length > 0)
+    await (options.writer ?? level).batch(operations, { sync: options.sync ?? true });
   return answers;
 }

@@ -17,6 +17,8 @@ export function logRebuild(logger: Pick<Logger, 'info'>): (progress: RebuildProg
 export interface RebuiltTablesOptions {
   readonly logger?: Pick<Logger, 'info' | 'error'>;
   readonly memory?: TablesMemory;
+  /** Whether a damaged database is refused, because the caller can mend it. Default: false. */
+  readonly refusesDamage?: boolean;
 }
 
 /** Thrown if the disk can't read a file of a Level database. LevelDB would end the process (SIGBUS) when it needs it. */
@@ -26,24 +28,24 @@ class LevelUnreadableError extends Error {
 
 /**
  * Opens a Level database whose tables are not replicated, and begins the check of its files. Creates it if it is missing.
- * If an older version wrote it, it is rebuilt first. There is no other copy, so what can be read of a damaged database is
- * served.
+ * If an older version wrote it, it is rebuilt first. By default, what can be read of a damaged database is served.
  * @throws RebuildSpaceError; LevelUnreadableError if the disk can't read one of its files
  */
 export async function openRebuiltTables(
   directory: string,
   options: RebuiltTablesOptions = {},
 ): Promise<BytesLevel> {
-  const { logger, memory } = options;
+  const { logger, memory, refusesDamage = false } = options;
   const onProgress = logger === undefined ? undefined : logRebuild(logger);
   const open = (place: string): Promise<BytesLevel> =>
-    openBytesLevel(place, { ...memory, hasOwnerFile: true, check: { toleratesDamage: true } }).catch(
+    openBytesLevel(place, { ...memory, hasOwnerFile: true, check: { toleratesDamage: !refusesDamage } }).catch(
       (error: unknown) => {
         throw failureOf(directory, error) ?? error;
       },
     );
   try {
     const level = await openRebuilt(directory, open, { onProgress });
+    if (refusesDamage) return level;
     level.checked.catch((error: unknown) => {
       const damage = error instanceof Error ? error.message : String(error);
       const failure = failureOf(directory, error);

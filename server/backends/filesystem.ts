@@ -1,8 +1,9 @@
 import { JobBoard } from '../process/job_board.ts';
 import type { DiskObserver } from '../../base/files/disk_observer.ts';
 import { given } from '../../base/given.ts';
+import assert from 'node:assert';
 import { opendir } from 'node:fs/promises';
-import { join } from 'node:path';
+import { basename, dirname, resolve } from 'node:path';
 import type { Registry } from 'prom-client';
 import type { Owner } from '../../backend/backend.ts';
 import { newPort } from '../../base/threads/calls.ts';
@@ -15,7 +16,8 @@ import {
   type ServerOptions,
 } from '../../backend/filesystem/filesystem_backend.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
-import { LocalState } from '../../backend/filesystem/local_state.ts';
+import { RecoveryNeededError } from '../../backend/filesystem/archive/damage.ts';
+import { inText, s3dCommand } from '../config/command_line.ts';
 import type { Config } from '../config/config.ts';
 import { metadataMemory } from '../config/metadata.ts';
 import { readGcDelayMs } from '../config/stored_values.ts';
@@ -40,7 +42,7 @@ export async function startFilesystem(
   context: ProcessContext,
   registry: Registry,
 ): Promise<{ readonly url: string; readonly lines: readonly string[] }> {
-  const { config, shutdown, logger, identity } = context;
+  const { config, shutdown, identity } = context;
   await requireDirectories(config);
   const jobs = new JobBoard(context);
   const opened = await openGatewayEngine({ context, registry, jobs, holder }, (options) =>
@@ -49,6 +51,9 @@ export async function startFilesystem(
       ...backendOptions(context),
       ...given({ disk: watchDisks(context) }),
       onState: (state) => new StoredDialect(context, state).refresh(),
+      hasUsers: true,
+      archiveWindowMs: config.archive.window,
+      recoverCommand: recoverCommand(config),
       hasOtherGateways: context.threads !== undefined,
       metadataMemory: metadataMemory(config),
       buckets: config.buckets.map(({ name, pathname, public: open }) => ({
@@ -57,8 +62,13 @@ export async function startFilesystem(
         public: open,
         ...given({ pathname }),
       })),
+    }).catch((error: unknown) => {
+      throw error instanceof RecoveryNeededError ? new UsageError(error.message) : error;
     }),
   );
+  const { users: state } = opened;
+  assert(state !== undefined, 'users/ was asked for');
+  shutdown.add('users', () => state.close());
   const { audit, state: metadata, warnings, failures, space, files } = opened;
   filesystemMetrics(registry, {
     directory: config.base_path,
@@ -76,8 +86,6 @@ export async function startFilesystem(
     obstacles: async () => failures(),
     warnings: async () => [...(await warnings()), ...(await readWarnings(metadata, { hasNodes: false }))],
   };
-  const state = await LocalState.open(join(config.metadata.path, 'users'), { logger });
-  shutdown.add('users', () => state.close());
   return startGateway(context, {
     backend: opened.engine,
     engine: opened.context,
@@ -141,6 +149,15 @@ function backendOptions({ config, memory }: ProcessContext): Omit<ServerOptions,
     readGcDelayMs: (state) => readGcDelayMs(config, state),
     ...given({ garbageIntervalMs: config.gc.interval }),
   };
+}
+
+function recoverCommand({ file, base_path: basePath }: Config): string {
+  // The config of `s3d server` lasts only as long as the process.
+  const flags =
+    basename(basePath) === '.s3d.sys'
+      ? ['-disks', dirname(basePath)]
+      : ['-config', file, '-base-path', resolve(basePath)];
+  return inText(s3dCommand('recover', ...flags));
 }
 
 /** Adds the directories of the backend to the metrics. Returns the observer for the one with the content. */

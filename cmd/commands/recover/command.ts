@@ -10,11 +10,13 @@ import { UsageError, exitCodes } from '../../../server/errors.ts';
 import type { Call } from '../../cli/call.ts';
 import { withServerConfig, hasServerDisk } from '../../../provision/recover/server_disks.ts';
 import { openHost } from '../../../provision/recover/host.ts';
+import { isOneFolder, survivingConfig } from '../../../provision/recover/host_files.ts';
 import { recoverCluster } from '../../../provision/recover/hosts/recover_cluster.ts';
 import { recoverFiles, recoverMachine } from '../../../provision/recover/machine.ts';
 import { requestOf } from '../database/archive/restore.ts';
 import { givenConfig } from '../database/open.ts';
 import { readSettings } from '../server/settings.ts';
+import { recoverOneFolder } from './folder.ts';
 import { agreed, readSecret } from './question.ts';
 import { givenBasePath, printPlanned, printRecovered } from './report.ts';
 
@@ -56,6 +58,9 @@ async function recoverDisks(call: Call, options: Recovery): Promise<boolean> {
 }
 
 async function recoverHost(call: Call, options: Recovery): Promise<boolean> {
+  const config = await survivingConfig(options);
+  if (config !== undefined && isOneFolder(config))
+    return recoverOneFolder(call, { options, config, isServer: call.has('disks') });
   const host = await openHost(options);
   const { name } = host;
   try {

@@ -106,7 +106,8 @@ export function filesBefore(catalog: Catalog, base: Base): string[] {
   ];
 }
 
-function logLimitBytes(ofBaseBytes: number): number {
+/** Returns the size of the log at which a new base is due. */
+export function logLimitBytes(ofBaseBytes: number): number {
   return Math.max(logPerBase * ofBaseBytes, leastLogBytes);
 }
 

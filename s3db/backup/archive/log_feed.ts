@@ -112,7 +112,11 @@ export class LogFeed {
   }
 }
 
-async function* basePieces(position: LogPosition, snapshot: StateSnapshot): AsyncGenerator<Uint8Array> {
+/** Yields what `writeBase` takes. */
+export async function* basePieces(
+  position: LogPosition,
+  snapshot: Pick<StateSnapshot, 'pieces'>,
+): AsyncGenerator<Uint8Array> {
   const out = startFrame(0);
   writeJson(out, position);
   yield endOfFrame(positionFrame, out);
