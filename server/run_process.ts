@@ -8,6 +8,7 @@ import type { Logger } from '../base/logger.ts';
 import { RowChanges } from '../s3db/tables/row_changes.ts';
 import { SharedThread } from '../shards/store/disk_pace.ts';
 import { ownServers } from '../transport/drivers/in_process.ts';
+import type { RunningStore } from './backends/running_store.ts';
 import { openIdentity } from './certificates/cluster_identity.ts';
 import { expiryMetric, watchExpiry } from './certificates/expiry.ts';
 import type { Config } from './config/config.ts';
@@ -57,7 +58,7 @@ export interface ProcessOptions extends Pick<ProcessContext, 'suggestions'> {
   /** Whether the operator has accepted a key that everybody knows. */
   readonly allowsExampleKeys?: boolean;
   /** Called when the roles have started, before the process says that it is ready. */
-  readonly onStarted?: (context: ProcessContext) => Promise<void>;
+  readonly onStarted?: (context: ProcessContext, store: RunningStore | undefined) => Promise<void>;
   readonly onReady: (ready: Ready) => Promise<void>;
   readonly onStopping?: () => void;
 }
@@ -141,7 +142,7 @@ export async function runProcess(flags: Flags, options: ProcessOptions): Promise
       const context = { ...ofThread, threads: plan.gateways > 1 ? new Threads(ofThread, plan) : undefined };
       // The start has deadlines, so jobs make way for it as for a client.
       admission.requestStarted();
-      const addresses = await start(context, { disks, metrics: meters.registry, configText });
+      const { store, ...addresses } = await start(context, { disks, metrics: meters.registry, configText });
       admission.requestFinished();
       disks.followFile(context);
       // Node.js would keep a copy of the compiler's cache in memory until the exit: 13 MiB in a gateway.
@@ -150,7 +151,7 @@ export async function runProcess(flags: Flags, options: ProcessOptions): Promise
       if (roles.nodes.length > 1) fullCollection('last-resort')();
       const stopWatching = watchExpiry(context.identity.used, context);
       shutdown.add('certificate watch', async () => stopWatching());
-      await options.onStarted?.(context);
+      await options.onStarted?.(context, store);
       return addresses;
     })();
     // The start may wait for other processes for minutes, or for a disk. A signal or the failure of a part ends this wait.
@@ -210,7 +211,7 @@ function dataDirectories(config: Config, { directories, failed }: OwnDisks): str
 async function start(
   context: ProcessContext,
   parts: { readonly disks: OwnDisks; readonly metrics: Meters['registry']; readonly configText: string },
-): Promise<{ url: string; lines: readonly string[] }> {
+): Promise<{ url: string; lines: readonly string[]; store?: RunningStore }> {
   const { roles, config } = context;
   const { metrics: registry } = parts;
   if (roles.gateway && config.backend === 'filesystem') {

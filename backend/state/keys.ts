@@ -86,6 +86,7 @@ export const stateKeys = [
     format: 'backend/distributed/FORMAT.md',
     keys: {
       members: 'The shard nodes of the cluster.',
+      'server-hosts': 'The hosts and folders of a store of `s3d server` that has grown.',
       'epoch/{epoch}': 'Epoch of running writes. While its row exists, no audit deletes its shards.',
       'node-position/{node}': "Last known end of the node's log.",
       'repair/{spare}{content ID}': 'Shards to rebuild. The most endangered content comes first.',

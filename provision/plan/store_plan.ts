@@ -29,7 +29,7 @@ export const ownFolder = '.s3d.sys';
  * Distance between the ports of the databases of one machine, which follow the port for clients. It is no round number,
  * so that stores on ports such as 8443, 8444, 8453 and 8543 don't get in each other's way.
  */
-const dbPortStep = 19;
+export const dbPortStep = 19;
 
 const loopback = '127.0.0.1';
 

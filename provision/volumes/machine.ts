@@ -14,6 +14,7 @@ import { recoverSecrets } from './recovery_key.ts';
 import { rosterOf } from './roster.ts';
 import { requireReadable, clusterFileName, makeSecretFiles, openSecrets, sealFor } from './secrets.ts';
 import type { VolumeSettings } from './settings.ts';
+import { newestOn } from './state_files.ts';
 import { openDisks } from './store.ts';
 import { surveyDisks } from './survey.ts';
 
@@ -35,7 +36,7 @@ export async function prepareMachine(
       files.length === 0
         ? await sealFor({ ...(await makeSecretFiles()), ...ofMinio }, settings.passwords.root)
         : await openSecrets(files, settings.passwords, (key) => recoverSecrets(found, key));
-    if (clusterFileName in secrets.files)
+    if (clusterFileName in secrets.files || (await newestOn(found, 'hosts.json')) !== undefined)
       throw new UsageError(
         'these are disks of a cluster, and nothing was changed; start each host with the URLs of all',
       );

@@ -1,6 +1,7 @@
 import type { Config } from '../../server/config/config.ts';
 import type { Tables } from '../plan/config_tables.ts';
 import type { StorePlan } from '../plan/store_plan.ts';
+import type { HostListKeeper } from './cluster/host_list_keeper.ts';
 import type { Growth } from './growth.ts';
 import type { Secrets } from './secrets.ts';
 import type { ClaimedDisks, PlacedDisk } from './store.ts';
@@ -22,6 +23,8 @@ export interface PreparedStore extends Pick<ClaimedDisks, 'count' | 'isFounding'
   readonly plan: StorePlan | undefined;
   /** Keys of the config for a host of a cluster. They replace those from the settings. */
   readonly hostKeys?: Tables;
+  /** Only on a host of a cluster. Start it with the store. */
+  readonly keeper?: Pick<HostListKeeper, 'start' | 'suggestions'>;
   /** Flags of the server that choose its roles. */
   readonly flags: readonly string[];
   /** Lines for the log of the start. */

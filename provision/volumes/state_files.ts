@@ -48,7 +48,8 @@ export async function recordedNodes(
   return { entries, folders: copy.folders.map(({ path }) => path) };
 }
 
-async function newestOn(disks: readonly Holder[], name: CopiedFile): Promise<StateCopy | undefined> {
+/** @throws as `stateFiles` does */
+export async function newestOn(disks: readonly Holder[], name: CopiedFile): Promise<StateCopy | undefined> {
   const used = disks.filter(({ member }) => member !== undefined);
   const found = await Promise.all(
     used.map(({ folder }) => inTime(folder, readStateCopy(folder, name)).catch(() => 'damaged' as const)),

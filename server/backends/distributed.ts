@@ -57,6 +57,7 @@ import { LiveNodes } from '../cluster/live_nodes.ts';
 import { openMembership } from '../cluster/membership.ts';
 import { startTolerance } from '../status/tolerance_line.ts';
 import { withWriteObstacle } from '../status/write_readiness.ts';
+import type { RunningStore } from './running_store.ts';
 import { StoredDialect } from '../process/stored_dialect.ts';
 
 /** Rate at which a gateway repairs what its reads find wrong, unless `[repair] rate` is set. */
@@ -210,7 +211,7 @@ function epochTimes(config: Config): { rollMs: number; leaseMs: number; lingerMs
 export async function startDistributed(
   context: ProcessContext,
   process: ProcessParts & { readonly databases: InService<OwnReplica>; readonly configText: string },
-): Promise<{ readonly url: string; readonly lines: readonly string[] }> {
+): Promise<{ readonly url: string; readonly lines: readonly string[]; readonly store: RunningStore }> {
   const { config, shutdown, logger, clock, identity } = context;
   const { disks, metrics: registry } = process;
   const parts = await openDistributed(context, process);
@@ -342,5 +343,6 @@ export async function startDistributed(
     join: joinEndpoint(context, members, database.replicas),
   });
   await line.untilTried();
-  return { url, lines: [...lines, await startTolerance(sources, await view.failedDisks())] };
+  const tolerance = await startTolerance(sources, await view.failedDisks());
+  return { url, lines: [...lines, tolerance], store: { state, database } };
 }

@@ -4,6 +4,7 @@ import { MemberRegistry } from '../../backend/distributed/members/member_registr
 import {
   addMember,
   certifyMember,
+  isReserved,
   MemberChangeError,
   planSets,
   replaceMember,
@@ -114,7 +115,7 @@ async function settle(context: ProcessContext, registry: MemberRegistry): Promis
   await leaveLoopback(context, registry);
   for (const node of context.roles.nodes) {
     const member =
-      registry.current.members.find((candidate) => candidate.id === node.id) ??
+      registry.current.members.find((candidate) => candidate.id === node.id && !isReserved(candidate)) ??
       (await join(context, registry, node));
     if (member.state === 'removed') {
       // A host goes on with its other disks after the node of a dead one was removed.
@@ -155,11 +156,18 @@ function requireNoOtherHosts({ config, roles }: ProcessContext, { members }: Mem
  * Gives the nodes of a machine that has become a host their new address. They change together, because they would
  * otherwise count as two hosts for a while. No other process can have them, so the old address isn't tried.
  */
-async function leaveLoopback({ roles, logger }: ProcessContext, registry: MemberRegistry): Promise<void> {
+async function leaveLoopback(
+  { config, roles, logger }: ProcessContext,
+  registry: MemberRegistry,
+): Promise<void> {
   const rename = (set: MemberSet): MemberSet => {
     const present = set.members.filter(({ host, state }) => host === '127.0.0.1' && state !== 'removed');
     const nodes = roles.nodes.filter((node) =>
-      present.some(({ id, host, port }) => id === node.id && host !== node.host && port === node.port),
+      // A machine of `s3d server` gets the ports of a host too.
+      present.some(
+        ({ id, host, port }) =>
+          id === node.id && host !== node.host && (port === node.port || config.disks.copy_state),
+      ),
     );
     if (nodes.length < present.length) return set;
     return nodes.reduce((before, { id, host, port }) => replaceMember(before, { id, host, port }), set);
@@ -308,5 +316,5 @@ function refuseRemoved(node: NodeConfig): never {
 }
 
 function isKnown(set: MemberSet, id: number): boolean {
-  return set.members.some((member) => member.id === id);
+  return set.members.some((member) => member.id === id && !isReserved(member));
 }

@@ -16,7 +16,7 @@ import type { NodeConfig } from '../config/roles.ts';
 import { readCheckedFile, writeCheckedFile } from './checked_file.ts';
 import { diskFolder } from './directories.ts';
 
-export const copiedFiles = ['disks.json', 'db-recovered.json'] as const;
+export const copiedFiles = ['disks.json', 'db-recovered.json', 'db-replicas.json', 'hosts.json'] as const;
 export type CopiedFile = (typeof copiedFiles)[number];
 
 const copySchema = z.object({

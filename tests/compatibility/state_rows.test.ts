@@ -18,6 +18,7 @@ import { decodeEpochRow, Epochs } from '../../backend/distributed/epochs.ts';
 import type { ContentLayout } from '../../backend/distributed/locator.ts';
 import { decodeMembers, encodeMembers, membersKey } from '../../backend/distributed/members/members.ts';
 import { recodeRow } from '../../backend/distributed/recode/recode_row.ts';
+import { hostListRow } from '../../provision/volumes/cluster/host_list_row.ts';
 import { rebalanceRow } from '../../backend/distributed/rebalance/rebalance_row.ts';
 import {
   decodePosition,
@@ -323,6 +324,18 @@ describe('rows of shard nodes', () => {
       },
     },
   );
+  const firstReplica = { id: 1, port: 6660, raftPort: 7660, node: 0 };
+  testCodec(hostListRow, {
+    'hosts of s3d server': {
+      ...{ version: 2, count: 4, code: { data: 2, parity: 2 }, hadMounts: true },
+      hosts: [
+        {
+          ...{ host: 'a', port: 9000, disks: [{ path: '/d', node: 0, port: 7700, state: 'member' }] },
+          replicas: [firstReplica, { ...firstReplica, id: 4, beside: 0 }],
+        },
+      ],
+    },
+  });
   const recode = { sinceVersion: 3, isDone: false, versions: 7, bytes: 2 ** 40 };
   testCodec(recodeRow, {
     'recode request': recode,

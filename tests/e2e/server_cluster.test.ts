@@ -165,11 +165,7 @@ test('the first host is killed, comes back empty, and is repaired', async () => 
 });
 
 test('a member refuses other URLs', async () => {
-  const { code, stderr } = await hosts.run(2, [
-    'server',
-    hosts.line.replace('data{1...2}', 'data2'),
-    hosts.line.replace('data{1...2}', 'data1'),
-  ]);
+  const { code, stderr } = await hosts.run(2, ['server', hosts.line.replace('data{1...2}', 'data{2...3}')]);
   expect([code, stderr]).toEqual([78, expect.stringContaining('this cluster was made with other URLs')]);
 });
 

@@ -26,7 +26,16 @@ export const slices: Readonly<Record<string, readonly string[]>> = {
     'console/transfer',
   ],
   clients: ['bad_input', 'clients', 'clients/', 'content', 'export', 'python_sdk', 'stopping', 'tools'],
-  cluster: ['erasure_sets', 'growth_hosts', 'maintenance', 'membership', 'recode', 'three_machines'],
+  cluster: [
+    'erasure_sets',
+    'growth_hosts',
+    'maintenance',
+    'membership',
+    'recode',
+    'server_machine_to_cluster',
+    'server_more_hosts',
+    'three_machines',
+  ],
   console: [
     'console/activity',
     'console/cluster',

@@ -30,6 +30,8 @@ export class ServerHosts {
       names += `${hosts.address(host)} host${host}\n`;
       await hosts.wipe(host);
     }
+    // Names for hosts that never start. They resolve, so that nobody asks a name server.
+    names += `${hosts.address(count)} absent1 absent2\n`;
     await writeFile(join(root, 'hosts'), names);
     await mkdir(hosts.disks);
     return hosts;
@@ -60,11 +62,11 @@ export class ServerHosts {
   }
 
   /** Starts `s3d server` without waiting for it. */
-  start(host: number): void {
+  start(host: number, words: readonly string[] = [this.line]): void {
     const [name, logFile] = [`host${host}`, join(this.#root, `host${host}.log`)];
     this.#servers.set(
       host,
-      ServerProcess.spawn({ name, logFile, args: ['server', this.line], ...this.#launcher(host) }),
+      ServerProcess.spawn({ name, logFile, args: ['server', ...words], ...this.#launcher(host) }),
     );
   }
 

@@ -383,6 +383,19 @@ export function reserveMember(set: MemberSet, added: Seed): MemberSet {
 }
 
 /**
+ * Takes an ID for a node of a new host, which becomes a member when its process starts.
+ * @throws MemberChangeError if it couldn't be added
+ */
+export function reserveForHost(set: MemberSet, added: Seed): MemberSet {
+  return changed(set, { ...memberOf(addMember(set, added), added.id), state: 'removed', sinceVersion: 0 });
+}
+
+/** Returns whether `reserveForHost` has made the entry. The state of every other one dates from some version. */
+export function isReserved({ state, sinceVersion }: Member): boolean {
+  return state === 'removed' && sinceVersion === 0;
+}
+
+/**
  * Gives a member a fixed weight.
  * @throws MemberChangeError
  */

@@ -105,13 +105,14 @@ async function run(
   );
   for (const { problem, remedy } of await suggestions()) print(`warning: ${problem}; ${remedy}`);
   return serve(flags, print, {
-    suggestions,
+    suggestions: async () => [...(await suggestions()), ...(store.keeper?.suggestions ?? [])],
     isConfigFound: true,
     manager,
     allowsExampleKeys: settings.passwords.isWellKnown,
-    onStarted: async (context) => {
+    onStarted: async (context, running) => {
       if (store.plan !== undefined) await store.lock.release();
       new Keeper(context, { store, run: folder, files, certificates }).start();
+      if (running !== undefined) store.keeper?.start(context, running);
       await watchBucketFolders(context, store);
       if (isNamedMinio(env)) announceAsMinio(context, store).forEach(say);
     },
@@ -124,7 +125,7 @@ function startLines({ settings, store }: Start): string[] {
   const { madeKey } = secrets.seal;
   const lines = [
     isFounding &&
-      store.count === disks.length &&
+      store.keeper === undefined &&
       `made a new store in ${disks.map(({ folder }) => folder).join(', ')}`,
     ...store.lines,
     ...disks.map((disk) => !isFounding && absenceLine(disk)),

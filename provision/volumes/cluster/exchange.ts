@@ -13,6 +13,8 @@ import { createAuthority } from '../../../server/certificates/authority.ts';
 import { hexBytes } from '../../../server/recovery_file/slots.ts';
 import { messageOf } from '../../../transport/errors.ts';
 import { listenAny } from '../../../transport/listen_any.ts';
+import { resolveHost } from '../../../transport/resolve.ts';
+import { hostListSchema } from './host_list.ts';
 
 /** Identity of a host in the exchange: its name, its settings and its key. */
 export interface Member {
@@ -32,12 +34,21 @@ const standingSchema = z.object({
   disks: z.enum(['unused', 'used', 'unknown', 'storing']),
   /** The cluster's secrets, if it has them on its disks. */
   secrets: z.string().optional(),
+  /** The hosts of its store. Releases before 0.18 give neither this field nor the following ones. */
+  hostList: hostListSchema.optional(),
+  /** Whether none of its folders is on its system disk, or the operator allows that. */
+  isMounted: z.boolean().optional(),
+  /** Whether its folders have no files but those of s3d. */
+  isEmpty: z.boolean().optional(),
+  /** Why it doesn't admit the asking host yet. */
+  obstacle: z.string().optional(),
 });
 /** State of a host's disks, and its secrets. Only an authenticated host gets it. */
 export type Standing = z.output<typeof standingSchema>;
 
-/** Why a host gave no standing. `differs` has what is different on the two hosts. */
-export type NoStanding = { readonly differs: string } | { readonly problem: string };
+/** Why a host gave no standing. `differs` has what is different on the two hosts; `hasStore` is not proved. */
+export type NoStanding =
+  { readonly differs: string; readonly hasStore?: true } | { readonly problem: string };
 
 const questionSchema = z.object({
   version: z.literal(1),
@@ -48,7 +59,7 @@ const questionSchema = z.object({
 });
 const answerSchema = z.union([
   z.object({ proof: hexBytes(32), standing: standingSchema }),
-  z.object({ refused: z.string() }),
+  z.object({ refused: z.string(), hasStore: z.literal(true).optional() }),
 ]);
 
 const password = 'root user or password';
@@ -90,6 +101,12 @@ export async function memberOf(given: {
 
 /** Asks a host for its standing. Sends no secret, and believes only an answer that proves the password. */
 export async function askHost(member: Member, { host, port }: HostPort): Promise<Standing | NoStanding> {
+  try {
+    // A name that nobody has is asked for again and again. Such lookups must not pile up before those of other names.
+    await resolveHost(host, { timeoutMs: connectionMs });
+  } catch (error) {
+    return silence(error);
+  }
   // The certificate means nothing. The proofs hold only for this connection, so nobody can be in between.
   const socket = connect({ host, port, minVersion: 'TLSv1.3', rejectUnauthorized: false });
   const timer = setTimeout(() => socket.destroy(new Error('timeout')), connectionMs);
@@ -106,21 +123,28 @@ export async function askHost(member: Member, { host, port }: HostPort): Promise
     if ('proof' in answer)
       return isSame(answer.proof, proofs.answer) ? answer.standing : { problem: "can't prove the password" };
     // A refusal has no proof, so its text is never shown.
-    const { refused } = answer;
-    if (refused === password || Object.hasOwn(member.terms, refused)) return { differs: refused };
+    const { refused, hasStore } = answer;
+    if (refused === password || Object.hasOwn(member.terms, refused))
+      return { differs: refused, ...(hasStore && { hasStore }) };
     return { problem: Object.entries(problems).find(([name]) => name === refused)?.[1] ?? 'refuses' };
   } catch (error) {
-    return { problem: `doesn't answer (${(error as NodeJS.ErrnoException).code ?? messageOf(error)})` };
+    return silence(error);
   } finally {
     clearTimeout(timer);
     socket.destroy();
   }
 }
 
+function silence(error: unknown): NoStanding {
+  return { problem: `doesn't answer (${(error as NodeJS.ErrnoException).code ?? messageOf(error)})` };
+}
+
 interface Answering {
   readonly bind: string;
   readonly port: number;
-  readonly standing: () => Promise<Standing>;
+  readonly standing: (asking: string) => Promise<Standing>;
+  /** Whether this host is a member of a store, so that another line may be one with which that store grows. */
+  readonly hasStore?: () => boolean;
   readonly say: (line: string) => void;
 }
 
@@ -147,12 +171,12 @@ export async function answerHosts(
     const { from, to } = question;
     const name = member.hosts.includes(from) ? from : 'a host';
     const login = { address: socket.remoteAddress ?? '', accessKeyId: name };
-    const refuse = (term: string): { refused: string } => {
+    const refuse = (term: string): z.output<typeof answerSchema> => {
       sayRarely(
         `${name} ${term}`,
         `refused ${name} at ${login.address}: it has another ${term} than this host`,
       );
-      return { refused: term };
+      return { refused: term, ...(options.hasStore?.() === true && { hasStore: true }) };
     };
     const differing = Object.keys(member.terms).find((term) => question.terms[term] !== member.terms[term]);
     if (differing !== undefined) return refuse(differing);
@@ -168,7 +192,7 @@ export async function answerHosts(
       return { refused: 'public' };
     }
     throttle.succeeded(login);
-    return { proof: proofs.answer, standing: await standing() };
+    return { proof: proofs.answer, standing: await standing(from) };
   };
 
   const { certificatePem, privateKeyPem } = await createAuthority({

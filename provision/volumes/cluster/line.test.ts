@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { parseVolumes } from '../volumes.ts';
-import { hostsOfLine, lineText, portsOf } from './line.ts';
+import { hostsOfLine, lineText, parseLineText, portsOf } from './line.ts';
 
 function parseLine(urls: readonly string[], port: number) {
   const volumes = parseVolumes(urls, 'server');
@@ -30,11 +30,18 @@ test('spellings of one line have one text, and another order has another', () =>
   expect(lineText(parseLine(three.toReversed(), 9000))).not.toBe(text);
 });
 
+test('the text of a line gives its hosts back', () => {
+  const hosts = parseLine(
+    ['http://a/my disk', 'http://a/x,y', 'http://[fd00::1]:9100/d', 'http://10.0.0.3/d'],
+    9000,
+  );
+  expect(parseLineText(lineText(hosts))).toEqual(hosts);
+});
+
 test.for([
   [['https://d/d'], 'mix http:// and https://'],
   [['http://a:9001/e'], 'ports 9000 and 9001'],
   [['http://a/d'], 'given twice'],
-  [['http://a/e'], 'a has 2 disks, but b has 1'],
   [['http://localhost/d'], "can't reach 'localhost'"],
 ] as const)('refuses %s', ([more, message]) => {
   expect(() => parseLine([...three, ...more], 9000)).toThrow(message);

@@ -1,5 +1,5 @@
-import { formatAddress, isLoopback, type HostPort } from '../../../base/http/address.ts';
-import { counted } from '../../../base/text/counted.ts';
+import assert from 'node:assert/strict';
+import { formatAddress, isLoopback, parseAddress, type HostPort } from '../../../base/http/address.ts';
 import { movePort } from '../../../server/config/port_shift.ts';
 import { checkDistinct, refusal } from '../../plan/lists.ts';
 import { clusterPorts, parseHost } from '../../plan/cluster_choice.ts';
@@ -11,7 +11,7 @@ export interface Host extends HostPort {
 }
 
 /**
- * Returns the hosts in the order of the URLs, which gives the shard nodes and replicas their IDs.
+ * Returns the hosts in the order of the URLs, which gives the shard nodes and replicas of a new cluster their IDs.
  * @param defaultPort port of the URLs that have none
  * @throws UsageError
  */
@@ -42,16 +42,9 @@ export function hostsOfLine(volumes: readonly HostVolume[], defaultPort: number)
 }
 
 function checkHosts(hosts: readonly Host[]): void {
-  const [first] = hosts;
-  if (first === undefined || hosts.length < 3) {
+  if (hosts.length < 3) {
     throw refusal(
       `a cluster needs at least 3 hosts to survive the loss of one, got ${hosts.length}; for one machine, give its folders without http://HOST`,
-    );
-  }
-  const uneven = hosts.find(({ disks }) => disks.length !== first.disks.length);
-  if (uneven !== undefined) {
-    throw refusal(
-      `${first.host} has ${counted(first.disks.length, 'disk')}, but ${uneven.host} has ${uneven.disks.length}; give all hosts the same number, or write a config (docs/deploy/cluster.md)`,
     );
   }
   const loopback = hosts.find(({ host }) => isLoopback(host));
@@ -62,6 +55,16 @@ function checkHosts(hosts: readonly Host[]): void {
 /** Returns one text for all spellings of a line. The scheme is left out, because it concerns only clients. */
 export function lineText(hosts: readonly Host[]): string {
   return hosts.map((host) => `${formatAddress(host)}${host.disks.join(',')}`).join(' ');
+}
+
+/** The inverse of `lineText`. Paths may have spaces and commas, so only what looks like the next item ends one. */
+export function parseLineText(text: string): Host[] {
+  return text.split(/ (?=(?:[\w.-]+|\[[\da-f:.]+\]):\d+\/)/).map((item) => {
+    const at = item.indexOf('/');
+    const address = parseAddress(item.slice(0, at));
+    assert(address !== undefined, `'${item}' is no host of a line`);
+    return { host: address.host, port: address.port, disks: item.slice(at).split(/,(?=\/)/) };
+  });
 }
 
 /**

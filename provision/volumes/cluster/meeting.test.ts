@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { NoStanding, Standing } from './exchange.ts';
-import { meet } from './meeting.ts';
+import { meet, whyNotNew } from './meeting.ts';
 
 const empty: Standing = { disks: 'unused' };
 const fresh: Standing = { disks: 'unused', secrets: 'S' };
@@ -9,11 +9,20 @@ const silent = { problem: "doesn't answer" };
 const differing = { differs: 'password' };
 
 /** Runs one round on the host `self` of a, b, c and d. */
-function round(self: string, all: readonly (Standing | NoStanding)[]) {
+function round(self: string, all: readonly (Standing | NoStanding)[], isAdmitted = true) {
   const hosts = ['a', 'b', 'c', 'd'];
   const of = (host: string): Standing | NoStanding => all[hosts.indexOf(host)] ?? silent;
   const own = of(self) as Standing;
-  return meet({ own, self, hosts, ask: async (host) => of(host), limitMs: 0, say: () => undefined });
+  const rules = { isAdmitted: () => isAdmitted, requireFit: () => undefined };
+  return meet({
+    ...rules,
+    own,
+    self,
+    hosts,
+    ask: async (host) => of(host),
+    limitMs: 0,
+    say: () => undefined,
+  });
 }
 
 test('only the first host founds, and only if all others have answered that they are empty', async () => {
@@ -57,4 +66,35 @@ test('refuses the secrets of two clusters', async () => {
   await expect(round('a', [empty, running, { ...running, secrets: 'T' }])).rejects.toThrow(
     'different clusters',
   );
+});
+
+test('a new host waits while the hosts of a store have their former line, and then until it is admitted', async () => {
+  const former = { differs: 'list of URLs', hasStore: true } as const;
+  await expect(round('d', [former, former, former, empty])).rejects.toMatchObject({
+    kind: 'unavailable',
+    message: expect.stringContaining('restart it with this one') as string,
+  });
+  const refusing = { ...running, obstacle: 'upgrade c first' };
+  await expect(round('d', [refusing, former, former, empty], false)).rejects.toThrow('upgrade c first');
+});
+
+test("no cluster is made with a host that looks empty because its disks aren't mounted", async () => {
+  const [mounted, unmounted] = [
+    { ...empty, isMounted: true },
+    { ...empty, isMounted: false },
+  ];
+  await expect(round('a', [unmounted, mounted, mounted, mounted])).rejects.toThrow('a has an empty folder');
+  expect(await round('a', [unmounted, unmounted, unmounted, unmounted])).toMatchObject({ isNew: true });
+});
+
+test('only a host of this release with empty, mounted disks is new', () => {
+  const fit = { ...empty, isMounted: true, isEmpty: true };
+  const store = { secrets: 'S', hostList: { hadMounts: true } };
+  expect([fit, { ...fit, secrets: 'S' }].map((answer) => whyNotNew(answer, store))).toEqual([
+    undefined,
+    undefined,
+  ]);
+  const flaws = [{ secrets: 'T' }, { disks: 'used' }, { isEmpty: false }, { isMounted: false }] as const;
+  for (const answer of [silent, differing, empty, ...flaws.map((flaw) => ({ ...fit, ...flaw }))])
+    expect(whyNotNew(answer, store)).toBeDefined();
 });

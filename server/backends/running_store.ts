@@ -1,0 +1,8 @@
+import type { GlobalState } from '../../backend/state/global_state.ts';
+import type { ConnectedDatabase } from '../database/databases.ts';
+
+/** The metadata of a distributed store, for the command that has started the process. */
+export interface RunningStore {
+  readonly state: GlobalState;
+  readonly database: ConnectedDatabase;
+}
