@@ -67,6 +67,7 @@ const floors = {
     'users',
     'keys',
     'recovery_key',
+    'backups',
     'encryption',
     'access',
     'account',

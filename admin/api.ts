@@ -2,6 +2,7 @@
 import { access } from './access/api.ts';
 import { account } from './account/api.ts';
 import { apply } from './apply/api.ts';
+import { backups } from './backups/api.ts';
 import { objects, usage } from './buckets/api.ts';
 import { cluster, health } from './cluster/api.ts';
 import { code } from './code/api.ts';
@@ -37,7 +38,7 @@ export const subjects = {
   locks,
   users: { ...users, ...keys, ...minioUsers, ...access, ...rateLimits },
   cluster,
-  maintenance: { ...maintenance, ...jobs, ...recoveryKey, ...encryption, ...usage, ...code },
+  maintenance: { ...maintenance, ...jobs, ...backups, ...recoveryKey, ...encryption, ...usage, ...code },
   remotes,
   migrations,
   replication: { ...replication, ...sites },

@@ -47,8 +47,8 @@ export function auditWarnings(
 }
 
 /**
- * Reads all warnings for the operator: those of the orphan audit and, for the distributed backend, metadata backups
- * that are overdue or that transitions wait for.
+ * Reads all warnings for the operator: those of the orphan audit and metadata backups that
+ * are overdue or that transitions wait for.
  */
 export async function readWarnings(
   state: GlobalState,
@@ -57,7 +57,6 @@ export async function readWarnings(
   const audit = readable('the result of the orphan audit', async () =>
     auditWarnings(await viewAudit(state), options),
   );
-  if (!options.hasNodes) return audit;
   const backups = readable('the time of the last metadata backup', async () => {
     const [made, moved] = await Promise.all([
       readBackups(state),

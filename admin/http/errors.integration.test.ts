@@ -13,6 +13,7 @@ import { consoleGateway, password } from '../console/testing/console_gateway.ts'
 import { administrators } from './authenticate.ts';
 import { openApiDocument } from '../openapi/document.ts';
 import type { AdminOptions } from '../options.ts';
+import { backupRoutes } from '../backups/routes.ts';
 import { quotaRoutes } from '../buckets/quota_routes.ts';
 import { encryptionRoutes } from '../encryption/routes.ts';
 import { historyRoutes } from '../history/routes.ts';
@@ -49,6 +50,7 @@ const requests: Readonly<Record<string, { readonly query?: string; readonly json
   'GET /dialect/preview': { query: '?dialect=minio' },
   'PUT /dialect': { json: { dialect: 'minio' } },
   'PUT /code': { json: { data: 4, parity: 2 } },
+  'POST /metadata/backup/record': { json: { cluster: 'mine', index: 0, last_write: '2026-01-01T00:00:00Z' } },
   'POST /recovery-key': { json: {} },
   'PUT /config': { json: { 'repair.rate': '20MiB/s' } },
   'PUT /connections/{kind}/{name}': { json: {} },
@@ -151,6 +153,15 @@ beforeAll(async () => {
     connections: failing(),
     featureRoutes: [
       quotaRoutes,
+      (options) =>
+        backupRoutes(
+          { ...options, access: { configured: [admin], clock: Date.now } },
+          {
+            clusterId: 'mine',
+            state: Object.create(failing(), { timeMs: { value: Date.now } }) as never,
+            source: () => ({ [Symbol.asyncIterator]: () => ({ next: failing() }) }),
+          },
+        ),
       (admin) => rateLimitRoutes({ ...admin, limits: failing(), providerAccounts: () => [] }),
       historyRoutes,
       minioUserRoutes,

@@ -1,7 +1,7 @@
 import { createHash, randomBytes, type Hash } from 'node:crypto';
 import type { LeasedRun } from '../jobs/lease.ts';
 import { LeasedLoop, leasedRound } from '../jobs/leased_loop.ts';
-import { backupRows, recordBackup } from '../state/backup_rows.ts';
+import { noteBackup } from '../state/backup_rows.ts';
 import type { GlobalState } from '../state/global_state.ts';
 import { stateKey } from '../state/keys.ts';
 import { auditHaltedKey } from '../state/lineage.ts';
@@ -134,10 +134,7 @@ export class BackupJob {
     const listed = { location, host, name, versionId: undefined, startedMs, isVerified: false };
     await this.#change(({ backups }) => ({ backups: bounded([...backups, listed]) }));
     const { versionId, head } = await this.#writeVerified(place, { run, name });
-    const keys = await Array.fromAsync(backupRows.scan(state), ({ key }) => key);
-    const record = { createdMs: Date.parse(head.logTime ?? head.created), index: head.index };
-    // From here on, deleted content is kept for this backup, and no longer for the one before.
-    await state.batch({ conditions: [essential], operations: recordBackup(record, keys) });
+    await noteBackup(state, { createdMs: Date.parse(head.logTime ?? head.created), index: head.index });
     await this.#change(({ backups }) => ({
       backups: backups.map((one) => (one.name === name ? { ...one, versionId, isVerified: true } : one)),
     }));

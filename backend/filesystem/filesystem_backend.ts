@@ -81,8 +81,8 @@ export interface FilesystemBackendOptions extends Pick<
 export interface ServerOptions
   extends
     FilesystemBackendOptions,
-    Pick<EngineOptions, 'onJob' | 'hasOtherGateways'>,
     Pick<MetadataPlace, 'recoverCommand'>,
+    Pick<EngineOptions, 'onJob' | 'hasOtherGateways' | 'keepForBackupBytes'>,
     Pick<LocalStateOptions, 'takesAnyKey'> {
   readonly disk?: DiskObserver;
   /** Whether the database `users/` is opened too. The caller closes it. Default: false. */
@@ -124,7 +124,7 @@ export async function openAuditedBackend(
   readonly context: EngineContext;
   readonly audit: Pick<FileAudit, 'approve' | 'resume'>;
   /** Metadata of the backend. The engine owns it and closes it. */
-  readonly state: GlobalState;
+  readonly state: LocalState;
   readonly users: LocalState | undefined;
   readonly files: SharedFiles;
   /** Returns the buckets whose directories are missing, and whether the disk is full or the archive has yielded, one per line. */
@@ -256,6 +256,7 @@ function engineOptions(options: ServerOptions): Omit<EngineOptions, 'state' | 'd
     gcDelayMs: options.gcDelayMs ?? defaultGcDelayMs,
     dialect: options.dialect,
     ...given({ garbageIntervalMs: options.garbageIntervalMs, maxObjectBytes: options.maxObjectBytes }),
+    ...given({ keepForBackupBytes: options.keepForBackupBytes }),
     ...given({ readGcDelayMs: options.readGcDelayMs, remotes: options.remotes }),
     ...given({ storageClasses: options.storageClasses, hasOtherGateways: options.hasOtherGateways }),
     ...given({ encryption: options.encryption, compression: compressionOf(options) }),

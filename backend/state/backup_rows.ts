@@ -1,4 +1,4 @@
-import type { Operation } from '../../s3db/database.ts';
+import { essential, type Operation } from '../../s3db/database.ts';
 import type { GlobalState } from './global_state.ts';
 import { number, uint64Bytes } from './fields.ts';
 import { defineRow } from './row.ts';
@@ -44,6 +44,12 @@ export function recordBackup(backup: BackupRecord, keys: readonly Uint8Array[]):
     .sort((a, b) => Buffer.compare(a, b));
   const surplus = others.slice(0, Math.max(others.length - (maxRecords - 1), 0));
   return [put, ...surplus.map(deleteRow)];
+}
+
+/** Records a verified backup. From then on, deleted content is kept for it, and no longer for the one before. */
+export async function noteBackup(state: GlobalState, backup: BackupRecord): Promise<void> {
+  const keys = await Array.fromAsync(backupRows.scan(state), ({ key }) => key);
+  await state.batch({ conditions: [essential], operations: recordBackup(backup, keys) });
 }
 
 /** Returns the records of the last backups, from oldest to newest. Empty if no backup was ever made. */

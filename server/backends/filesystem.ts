@@ -26,6 +26,9 @@ import type { FilesystemAccess } from '../process/threads/offers.ts';
 import type { AuditControl } from '../../admin/cluster/cluster_control.ts';
 import { nothingToRepair, type ClusterView } from '../../admin/cluster/cluster_view.ts';
 import { readWarnings, refuseWhileHalted, viewAudit } from '../../admin/cluster/audit_view.ts';
+import { localBackup } from '../../backend/filesystem/backup.ts';
+import { diskOf } from '../../base/files/free_space.ts';
+import { keepsForBackup, spaceForBackup } from '../cluster/backup_space.ts';
 import { UsageError } from '../errors.ts';
 import { filesystemDisks } from './filesystem_disks.ts';
 import { openGatewayEngine } from '../gateway/engine.ts';
@@ -97,6 +100,11 @@ export async function startFilesystem(
     storedDialect: await followDialect(context, metadata),
     storedSettings: await StoredSettings.open(context, metadata),
     control: auditControl(audit, metadata),
+    backupSource: () =>
+      localBackup(
+        { state: metadata, users: state },
+        { clusterId: identity.clusterId, nowMs: context.clock() },
+      ),
     shareStorage: (thread) => {
       thread.tell('useFilesystem', {
         files,
@@ -148,6 +156,7 @@ function backendOptions({ config, memory }: ProcessContext): Omit<ServerOptions,
     gcDelayMs: config.gc.delay,
     readGcDelayMs: (state) => readGcDelayMs(config, state),
     ...given({ garbageIntervalMs: config.gc.interval }),
+    ...(keepsForBackup(config) && { keepForBackupBytes: () => keepForBackupBytes(config) }),
   };
 }
 
@@ -158,6 +167,10 @@ function recoverCommand({ file, base_path: basePath }: Config): string {
       ? ['-disks', dirname(basePath)]
       : ['-config', file, '-base-path', resolve(basePath)];
   return inText(s3dCommand('recover', ...flags));
+}
+
+async function keepForBackupBytes({ base_path: basePath, gc }: Config): Promise<number> {
+  return spaceForBackup([await diskOf(join(basePath, 'fs'))], { keep: gc.keep_for_backup, count: 1 });
 }
 
 /** Adds the directories of the backend to the metrics. Returns the observer for the one with the content. */

@@ -1,4 +1,5 @@
 import { withTimeout } from '../../base/async/waiting.ts';
+import type { Disk } from '../../base/files/free_space.ts';
 import type { ShardNode } from '../../backend/distributed/ports.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
 import type { Config } from '../config/config.ts';
@@ -26,10 +27,17 @@ export async function keepForBackupBytes(options: {
   const { nodes, rs, keep } = options;
   const disks = (await Promise.all(nodes.map(diskOf))).filter((disk) => disk !== undefined);
   if (disks.length === 0) throw new UnavailableError('no shard node tells how much space it has');
+  return Math.floor((spaceForBackup(disks, { keep, count: nodes.length }) * rs.data) / (rs.data + rs.parity));
+}
+
+/** Returns the disk space that deleted content may take for the last backup, on `count` disks of which these were measured. */
+export function spaceForBackup(
+  disks: readonly Disk[],
+  { keep, count }: { readonly keep: Config['gc']['keep_for_backup']; readonly count: number },
+): number {
   if (disks.some(({ freeBytes, sizeBytes }) => freeBytes < leastFree * sizeBytes)) return 0;
   const meanBytes = disks.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0) / disks.length;
-  const bytes = 'bytes' in keep ? keep.bytes : keep.share * meanBytes * nodes.length;
-  return Math.floor((bytes * rs.data) / (rs.data + rs.parity));
+  return Math.floor('bytes' in keep ? keep.bytes : keep.share * meanBytes * count);
 }
 
 /** Returns the size and free space of a node's disk. Undefined if the node doesn't answer. */

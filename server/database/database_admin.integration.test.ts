@@ -6,10 +6,10 @@ import { loadConfig } from '../config/load.ts';
 import { testKeys, writeTestConfig } from '../../tests/harness/test_config.ts';
 import { runInProcess } from '../../cmd/commands/testing/run_in_process.ts';
 
-async function refusal(nodes: number): Promise<{ file: string; stderr: string }> {
+async function refusal(nodes: number, verb = 'backup'): Promise<{ file: string; stderr: string }> {
   const config = await writeTestConfig({ nodes, databases: 0 });
   onTestFinished(() => config.remove());
-  const { code, stderr } = await runInProcess(['admin', 'db', 'backup', 'b', '-config', config.file]);
+  const { code, stderr } = await runInProcess(['admin', 'db', verb, 'b', '-config', config.file]);
   expect(code).toBe(78);
   return { file: config.file, stderr };
 }
@@ -23,6 +23,6 @@ test('without [[db]], the refusal has the table of the database that the store r
   expect((await loadConfig(file)).db).toMatchObject(db);
 });
 
-test('for the filesystem backend, it says how that is backed up', async () => {
-  expect((await refusal(0)).stderr).toContain('snapshot of base_path');
+test('for the filesystem backend, it says how that is restored', async () => {
+  expect((await refusal(0, 'restore')).stderr).toContain('s3d recover -backup FILE');
 });

@@ -248,7 +248,7 @@ export class DatabaseAdmin {
 function stepWithoutDatabase(config: Config): string {
   const [own] = withEmbeddedDatabase(parseFlags([], {}), config).db;
   if (own === undefined)
-    return 'the filesystem backend has no such database: back it up by a snapshot of base_path, or name another config with -config';
+    return 'the filesystem backend has no such database; name another config with -config';
   const table = { ...own, ...(config.auth.length > 0 && { secret_access_key: 'SECRET' }) };
   return [
     'add this table for the database that the store runs by itself, with the secret of that key, and repeat the command:',

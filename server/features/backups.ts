@@ -1,6 +1,6 @@
-import assert from 'node:assert';
 import { stat } from 'node:fs/promises';
 import { resolve } from 'node:path';
+import { backupRoutes } from '../../admin/backups/routes.ts';
 import { unread } from '../../admin/cluster/verdict.ts';
 import { unlessMissing } from '../../base/system_errors.ts';
 import { BackupJob } from '../../backend/backups/backup_job.ts';
@@ -9,21 +9,16 @@ import { remotePlace } from '../../backend/backups/remote_place.ts';
 import { lastBackupMs, noSchedule, scheduleRow } from '../../backend/backups/schedule_row.ts';
 import type { Config } from '../config/config.ts';
 import { hostOf } from '../config/roles.ts';
-import { UsageError } from '../errors.ts';
 import { readGauge } from '../metrics/instruments.ts';
 import { sharedReading } from '../metrics/reading.ts';
 import { healthReading, type Feature, type FeatureGateway } from './feature.ts';
 
 type Gateway = FeatureGateway<undefined>;
 
-/** Backs up the metadata as `[backup]` says. */
+/** Backs up the metadata as `[backup]` says, and when an administrator asks for it. */
 export const backups: Feature = {
-  check: ({ config }) => {
-    if (config.backup !== undefined && config.backend === 'filesystem')
-      throw new UsageError(
-        `${config.file}: backup: needs the distributed backend; back up the filesystem backend by a snapshot of base_path`,
-      );
-  },
+  routes: (admin, { context, engine, backupSource: source }) =>
+    backupRoutes(admin, { clusterId: context.identity.clusterId, state: engine.state, source }),
   start: (gateway) => {
     const { backup } = gateway.context.config;
     if (backup !== undefined) startJob(gateway, backup);
@@ -63,12 +58,11 @@ export const backups: Feature = {
 };
 
 function startJob(gateway: Gateway, backup: NonNullable<Config['backup']>): void {
-  const { context, state, holder, remotes, jobs, backupSource } = gateway;
-  assert(backupSource !== undefined, 'this backend gives no backups');
+  const { context, engine, holder, remotes, jobs, backupSource } = gateway;
   const { config, roles, logger, shutdown } = context;
   const { path, remote = '', bucket = '', prefix, interval, keep } = backup;
   const { job, loop } = new BackupJob({
-    state,
+    state: engine.state,
     holder,
     logger,
     keep,
@@ -79,7 +73,7 @@ function startJob(gateway: Gateway, backup: NonNullable<Config['backup']>): void
     source: backupSource,
     place: async (signal) =>
       path === undefined
-        ? remotePlace(remotes, { remote, bucket, prefix, signal }, gateway.engine)
+        ? remotePlace(remotes, { remote, bucket, prefix, signal }, engine)
         : folderPlace(resolve(config.base_path, path)),
   });
   jobs.add(job);
@@ -93,7 +87,7 @@ interface Standing {
 }
 
 async function standingOf(gateway: Gateway): Promise<Standing> {
-  const schedule = (await scheduleRow.read(gateway.state)) ?? noSchedule;
+  const schedule = (await scheduleRow.read(gateway.engine.state)) ?? noSchedule;
   const lastMs = lastBackupMs(schedule);
   const ageMs = lastMs === undefined ? performance.now() : storeTimeMs(gateway) - lastMs;
   const isOverdue = ageMs > 2 * (gateway.context.config.backup?.interval ?? Infinity);
@@ -103,18 +97,22 @@ async function standingOf(gateway: Gateway): Promise<Standing> {
 
 /** Such backups are still made: they undo mistakes, and somebody may copy them away. */
 async function folderWarnings({ context: { config }, view }: Gateway): Promise<string[]> {
-  if (config.backup?.path === undefined || config.db.length !== 1) return [];
-  const paths = [config.backup.path, ...config.db.map(({ path }) => path)];
-  const [folder, replica] = await Promise.all(
-    paths.map((path) => unlessMissing(stat(resolve(config.base_path, path)))),
-  );
-  // Replicas that have joined since the start aren't in the config.
-  if (folder === undefined || folder.dev !== replica?.dev || (await view.databases()).length > 1) return [];
+  const isFilesystem = config.backend === 'filesystem';
+  const copies: readonly { readonly path: string }[] = isFilesystem ? [config.metadata] : config.db;
+  const [only, ...others] = copies;
+  if (config.backup?.path === undefined || only === undefined || others.length > 0) return [];
+  const diskOf = async (path: string): Promise<number | undefined> =>
+    (await unlessMissing(stat(resolve(config.base_path, path))))?.dev;
+  const disk = await diskOf(config.backup.path);
+  if (disk === undefined || disk !== (await diskOf(only.path))) return [];
+  // No backup helps against the loss of the one disk that has the content too. Replicas that have joined since the start
+  // aren't in the config.
+  if (isFilesystem ? disk === (await diskOf('fs')) : (await view.databases()).length > 1) return [];
   return [
-    'the scheduled backups are on the disk of the only database replica, and would be lost with it; give [backup] a folder on another disk, or a remote',
+    `the scheduled backups are on the disk of ${isFilesystem ? 'the metadata' : 'the only database replica'}, and would be lost with it; give [backup] a folder on another disk, or a remote`,
   ];
 }
 
-function storeTimeMs({ state, context }: Gateway): number {
-  return Math.floor(state.timeMs() ?? context.clock());
+function storeTimeMs({ engine, context }: Gateway): number {
+  return Math.floor(engine.state.timeMs() ?? context.clock());
 }

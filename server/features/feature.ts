@@ -69,8 +69,8 @@ export interface OpenBackend {
   readonly usages: AdminOptions['usages'];
   readonly identities: Identities;
   readonly clientTrust: AdminOptions['clientTrust'];
-  /** Yields a backup of the metadata. Absent for the filesystem backend. */
-  readonly backupSource?: ((signal: AbortSignal) => AsyncIterable<Uint8Array>) | undefined;
+  /** Yields a backup of the metadata. */
+  readonly backupSource: (signal: AbortSignal) => AsyncIterable<Uint8Array>;
 }
 
 export interface FeatureGateway<Worker, Part = unknown> extends FeatureThread, OpenBackend {

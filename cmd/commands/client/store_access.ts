@@ -27,10 +27,11 @@ interface Found extends Omit<StoreAccess, 'urls' | 'ca'> {
 
 /**
  * Returns address, key and CA of a listener. docs/reference/cli.md has the order of their sources.
+ * @param config the config that the command has found by rules of its own
  * @throws UsageError
  */
-export async function readStoreAccess(call: Call, listener: Listener): Promise<StoreAccess> {
-  const file = await accessConfig(call);
+export async function readStoreAccess(call: Call, listener: Listener, config?: string): Promise<StoreAccess> {
+  const file = config ?? (await accessConfig(call));
   const { url, caFile, publicAuthorities, ...key } = await (file === undefined
     ? fromEnvironment(call, listener)
     : fromConfig(call, { file, listener }));

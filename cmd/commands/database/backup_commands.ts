@@ -11,7 +11,7 @@ export function backup(call: Call): Promise<number> {
   return withEngine(call, async (engine) => {
     const made = await engine.backUp(file);
     call.output.result({ file, ...backupJson(made) }, [
-      `${file}: ${made.rows} rows up to entry ${made.index}, contents ${made.contents}`,
+      `${file}: ${made.rows} rows${made.index === 0 ? '' : ` up to entry ${made.index}`}, contents ${made.contents}`,
       ...describeKeys(made.keys),
     ]);
     try {

@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import type { Call } from '../../cli/call.ts';
 import type { Config } from '../../../server/config/config.ts';
+import { hasSeeds } from '../../../server/config/discovery.ts';
 import { readEnvironment } from '../../../server/config/environment.ts';
 import { defaultConfigFile } from '../../../server/config/flags.ts';
 import { loadConfig } from '../../../server/config/load.ts';
@@ -25,11 +26,28 @@ export function databaseConfig(call: Call): Promise<Config> {
 /** Like `databaseConfig`, for a command that makes sense only for s3db. */
 export async function s3dbConfig(call: Call): Promise<Config> {
   const config = await databaseConfig(call);
+  if (hasNoReplicas(config)) throw withoutReplicas(call);
   if (usesPostgres(config))
     throw new UsageError(
       `admin db ${call.verb}: ${config.file} keeps the metadata in PostgreSQL, whose own tools do this`,
     );
   return config;
+}
+
+/** A config with only `[[db]]` names no backend either, and is that of a database alone. */
+function hasNoReplicas(config: Config): boolean {
+  return config.backend === 'filesystem' && config.db.length === 0 && !hasSeeds(config);
+}
+
+function withoutReplicas({ verb }: Call): UsageError {
+  const steps: Readonly<Record<string, string>> = {
+    restore: "stop s3d, and run 's3d recover -backup FILE'",
+    recover: "stop s3d, and run 's3d recover'",
+    archive:
+      "it archives its metadata on its own disk; 's3d admin db backup FILE' makes a copy for elsewhere",
+  };
+  const step = steps[verb] ?? "it has one copy of its metadata, and 's3d admin health' shows its state";
+  return new UsageError(`admin db ${verb}: the filesystem backend has no database replicas; ${step}`);
 }
 
 /** Connects to the replicas of s3db for as long as `use` takes. */
@@ -48,6 +66,10 @@ export async function withReplicas<T>(
 /** Connects to the metadata engine of the config for as long as `use` takes. */
 export async function withEngine<T>(call: Call, use: (engine: EngineAdmin) => Promise<T>): Promise<T> {
   const config = await databaseConfig(call);
+  if (hasNoReplicas(config)) {
+    const admin = (await import('./one_folder.ts')).folderAdmin(call, config);
+    return use({ ...admin, restore: () => Promise.reject(withoutReplicas(call)) });
+  }
   if (usesPostgres(config))
     return use(await (await import('../../../provision/database/postgres.ts')).postgresAdmin(config));
   return withReplicas({ call, config }, (database) => use(s3dbAdmin(database)));

@@ -70,6 +70,8 @@ export const databaseCommands: readonly Command[] = [
     name: 'admin db backup',
     args: 'FILE',
     summary: 'write all metadata of one moment into a new file, and check it',
+    details: 'The filesystem backend is asked at its admin listener, with the key of an administrator.',
+    flags: { 'access-key': { value: 'ID', help: "there, another [[auth]] than the first administrator's" } },
     load: () => import('./backup_commands.ts').then(({ backup }) => backup),
   },
   {

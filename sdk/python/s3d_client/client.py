@@ -903,6 +903,18 @@ class Client(Transport):
         """Has a job look for work now, wherever it runs. Fails with JobPaused if it is paused."""
         return self._json("POST", "/jobs/{name}/run", path={"name": name})
 
+    def back_up_metadata(self) -> Download:
+        """Streams all metadata of one moment. It needs an administrator key of the config."""
+        return self._download("POST", "/metadata/backup")
+
+    def record_metadata_backup(self, cluster: str, index: int, last_write: str) -> models.Outcome:
+        """Records a verified backup, so that deleted content is kept for it instead of the one before."""
+        return self._json(
+            "POST",
+            "/metadata/backup/record",
+            fields={"cluster": cluster, "index": index, "last_write": last_write},
+        )
+
     def get_recovery_status(self) -> models.RecoveryStatus:
         """Says what opens the recovery files, and which disks lack one."""
         return self._json("GET", "/recovery-key")

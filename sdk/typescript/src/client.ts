@@ -3179,6 +3179,24 @@ export class Client {
     });
   }
 
+  /** Streams all metadata of one moment. It needs an administrator key of the config. */
+  backUpMetadata(options?: CallOptions): Promise<Download> {
+    return this.#transport.download({ method: 'POST', route: '/metadata/backup', options });
+  }
+
+  /** Records a verified backup, so that deleted content is kept for it instead of the one before. */
+  recordMetadataBackup(
+    request: { cluster: string; index: number; last_write: string },
+    options?: CallOptions,
+  ): Promise<Outcome> {
+    return this.#transport.json({
+      method: 'POST',
+      route: '/metadata/backup/record',
+      fields: { cluster: request.cluster, index: request.index, last_write: request.last_write },
+      options,
+    });
+  }
+
   /** Says what opens the recovery files, and which disks lack one. */
   getRecoveryStatus(options?: CallOptions): Promise<RecoveryStatus> {
     return this.#transport.json({ method: 'GET', route: '/recovery-key', options });

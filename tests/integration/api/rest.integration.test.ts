@@ -361,6 +361,11 @@ describe('the OpenAPI document', () => {
       await ok(`POST /${order}`);
     for (const path of ['info', 'heal', 'scrub', 'rebalance', 'usage']) await ok(`GET /${path}`);
     await ok('POST /rebalance/start');
+    const head = /\{"cluster".*?\}/.exec((await ok('POST /metadata/backup')).text)![0];
+    const backup = JSON.parse(head) as { cluster: string; index: number; logTime: string };
+    await ok('POST /metadata/backup/record', {
+      json: { cluster: backup.cluster, index: backup.index, last_write: backup.logTime },
+    });
     for (const order of ['pause', 'resume', 'run']) await ok(`POST /jobs/gc/${order}`);
     await ok('GET /jobs');
     for (const path of [
