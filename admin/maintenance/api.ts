@@ -66,6 +66,12 @@ const scrub = named('Scrub', {
   bytes_per_s: z.number().describe('With an automatic rate: that of the fullest node while it has clients.'),
   automatic: z.boolean().optional().describe('Whether the rate follows the load of each disk.'),
   interval_s: z.number(),
+  files: z
+    .boolean()
+    .optional()
+    .describe(
+      'True on the filesystem backend. Its folder is node 0, whose damaged shards are the listed files.',
+    ),
   nodes: z.array(nodeScrub),
 });
 export type Scrub = Json<typeof scrub>;
@@ -121,7 +127,7 @@ const scrubbing = {
 } as const;
 const rebalancing = { status: 202, answer: outcome, meaning: 'The order is stored.' } as const;
 
-/** Overview, background work and the place of objects. The filesystem backend answers 501 for background work. */
+/** Overview, background work and the place of objects. The filesystem backend answers 501 for repair and rebalancing. */
 export const maintenance = {
   'GET /info': { id: 'getInfo', summary: 'Returns an overview of the store.', answer: storeInfo },
   'GET /heal': { id: 'getHeal', summary: 'Returns the state of repair.', answer: heal },

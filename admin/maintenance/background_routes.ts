@@ -7,12 +7,11 @@ import { knownProtection } from '../cluster/known_repair.ts';
 import { Router } from '../http/router.ts';
 import type { AdminEnv } from '../options.ts';
 import { maintenance as api, type Heal, type Scrub } from './api.ts';
-import type { ClusterMaintenance, Maintenance, ScrubState } from './ports.ts';
+import type { ClusterMaintenance, Maintenance, Scrubbing, ScrubState } from './ports.ts';
 
 const withoutNodes = {
   heal: 'the filesystem backend keeps one copy of each object, so there is nothing to heal it from',
-  scrub:
-    "the filesystem backend has no scrubber; every read checks its blocks, and 's3d admin object inspect' checks one object",
+  scrub: 'this store has no scrubber',
   rebalance: 'the filesystem backend has no shard nodes, so there is nothing to rebalance',
 } as const;
 
@@ -43,12 +42,13 @@ export function backgroundRoutes(view: ClusterView, maintenance: Maintenance): H
     return { skipped_nodes: await cluster('heal').startHeal() };
   });
 
-  router.serve('GET /scrub', async () => describeScrub(await cluster('scrub').scrub()));
+  const scrubbing = (): Scrubbing => maintenance.fileScrub ?? cluster('scrub');
+  router.serve('GET /scrub', async () => describeScrub(await scrubbing().scrub()));
   for (const order of ['start', 'pause', 'resume'] as const) {
     router.serve(`POST /scrub/${order}`, async ({ body }) => {
       refuseBody(body);
-      await cluster('scrub').orderScrub(order);
-      return describeScrub(await cluster('scrub').scrub());
+      await scrubbing().orderScrub(order);
+      return describeScrub(await scrubbing().scrub());
     });
   }
 
@@ -81,6 +81,7 @@ function describeScrub({
   bytesPerSecond,
   isAutomatic = false,
   intervalMs,
+  hasFiles,
   nodes,
 }: ScrubState): Scrub {
   return {
@@ -88,6 +89,7 @@ function describeScrub({
     bytes_per_s: bytesPerSecond,
     automatic: isAutomatic,
     interval_s: intervalMs / 1000,
+    files: hasFiles,
     nodes: nodes.map((node) => ({
       id: node.id,
       state: node.state,

@@ -11,7 +11,11 @@ export interface Maintenance {
   readonly servedBuckets: readonly string[];
   /** Absent on the filesystem backend. */
   readonly cluster?: ClusterMaintenance | undefined;
+  /** The scrubber of the filesystem backend. */
+  readonly fileScrub?: Scrubbing | undefined;
 }
+
+export type Scrubbing = Pick<ClusterMaintenance, 'scrub' | 'orderScrub'>;
 
 /** Background work of a cluster. Its state is in the metadata and on the nodes, so every gateway shows the same. */
 export interface ClusterMaintenance {
@@ -42,6 +46,8 @@ export interface ScrubState {
   readonly bytesPerSecond: number;
   readonly isAutomatic?: boolean;
   readonly intervalMs: number;
+  /** True on the filesystem backend, whose folder is node 0. */
+  readonly hasFiles?: true;
   readonly nodes: readonly NodeScrub[];
 }
 

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
@@ -87,7 +87,7 @@ async function days(): Promise<string> {
 }
 
 const warnings = async (): Promise<unknown> =>
-  backups.warnings?.({ state, context: { config: { backup: { interval: dayMs } } } } as never)();
+  backups.warnings?.({ engine: { state }, context: { config: { backup: { interval: dayMs } } } } as never)();
 
 test('each interval and each request get one backup, for which content is held', async () => {
   await after(dayMs);
@@ -241,7 +241,9 @@ test.each([
   const db = [{ path: folder }];
   const config = { backup: { interval: dayMs, path }, base_path: folder, db };
   const view = { databases: async () => Array.from({ length }) };
-  expect(await backups.warnings?.({ state, view, context: { config } } as never)()).toEqual(expected);
+  expect(await backups.warnings?.({ engine: { state }, view, context: { config } } as never)()).toEqual(
+    expected,
+  );
 });
 
 test.each([
@@ -254,8 +256,16 @@ test.each([
   expect(backupSchema.safeParse(table).success).toBe(false);
 });
 
-test('the filesystem backend refuses a schedule', () => {
-  expect(() => backups.check?.({ config: { backend: 'filesystem', backup: {} } } as never)).toThrow(
-    'distributed',
-  );
+test.each([
+  ['.', []],
+  ['/dev', [expect.stringContaining('the disk of the metadata')]],
+])('on the filesystem backend, health judges backups beside metadata in %s', async (path, expected) => {
+  await mkdir(join(folder, 'fs'));
+  const config = {
+    backend: 'filesystem',
+    backup: { interval: dayMs, path },
+    metadata: { path },
+    base_path: folder,
+  };
+  expect(await backups.warnings?.({ engine: { state }, context: { config } } as never)()).toEqual(expected);
 });

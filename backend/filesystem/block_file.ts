@@ -29,7 +29,7 @@ export interface BlockSink {
 }
 
 /** Returns the file size for this number of content bytes. */
-function fileBytesOf(contentBytes: number, blockBytes: number): number {
+export function fileBytesOf(contentBytes: number, blockBytes: number): number {
   return contentBytes + Math.ceil(contentBytes / blockBytes) * CRC_BYTES;
 }
 

@@ -48,6 +48,11 @@ export async function prepareDirectory(directory: string): Promise<ContentDirect
   };
 }
 
+/** Returns whether the path no longer leads to the directory that this start has prepared. */
+export async function isReplaced({ path, run }: ContentDirectory): Promise<boolean> {
+  return (await unlessMissing(readFile(join(path, 'run'), 'utf8'), 'ENOTDIR')) !== `${run}\n`;
+}
+
 /** Creates all 256 content directories at once, so that no write has to wait until a new directory is durable. */
 async function makeFan(directory: string): Promise<void> {
   const there = new Set(await readdir(directory));

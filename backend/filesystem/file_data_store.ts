@@ -1,4 +1,4 @@
-import { unlink } from 'node:fs/promises';
+import { stat, unlink } from 'node:fs/promises';
 import { bufferPool } from '../../base/bytes/buffer_pool.ts';
 import { unobserved, type DiskObserver } from '../../base/files/disk_observer.ts';
 import type { File } from '../../base/files/file_system.ts';
@@ -24,6 +24,7 @@ import { OwnedStream } from '../../base/async/owned_stream.ts';
 import { inlineId, rangeWithin, readInline, writeInline } from '../distributed/inline_content.ts';
 import {
   defaultBlockBytes,
+  fileBytesOf,
   readBlocks,
   storedRange,
   verifyBlocks,
@@ -169,6 +170,17 @@ export class ContentFiles implements DataStore {
     }
     bufferPool.give(bytes.buffer);
     return undefined;
+  }
+
+  /**
+   * Checks that the file of a locator is there and long enough, without reading it.
+   * @throws ContentMissingError, and system errors
+   */
+  async requireFile(locator: Locator): Promise<void> {
+    const place = decodePlace(locator);
+    const { size } = await stat(pathOf(this.directory, place));
+    if (size < fileBytesOf(place.sizeBytes, place.blockBytes))
+      throw new ContentMissingError('the content file is shorter than its content');
   }
 
   isInline(locator: Locator): boolean {

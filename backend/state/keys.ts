@@ -35,7 +35,7 @@ export const stateKeys = [
     format: 'backend/engine/rows',
     keys: {
       'engine:garbage:lease': 'Lease of the gateway that leads garbage collection.',
-      'engine:damaged': 'Objects that reads have found damaged, for `health`.',
+      'engine:damaged': 'Objects that reads or the scrubber of files have found damaged, for `health`.',
       'engine:moved': 'Space of the old copies that transitions have left since the last backup.',
       'engine:recoded': 'Space of the old copies that recoding keeps for scheduled backups.',
       'engine:reads:{ID}': 'Long reads of one gateway. Their content is not freed early.',
@@ -114,6 +114,14 @@ export const stateKeys = [
       'disk-order/{role}/{ID}': 'Order to mark the new disk in the place of a failed one, and its answer.',
       'disk-change/{node}': "Order to add a disk to a node's process or to remove one, and its answer.",
       'disk-removal/{host}{path}': 'A disk that is being emptied, and is then let go.',
+    },
+  },
+  {
+    subject: 'Files of the filesystem backend',
+    format: 'backend/filesystem/FORMAT.md',
+    keys: {
+      'file-scrub': 'Progress and result of the scrub, and the damage that it could not list yet.',
+      'files-in-doubt': 'Files may be missing, and not all objects have been looked at since.',
     },
   },
   {

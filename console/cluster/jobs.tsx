@@ -21,6 +21,7 @@ const purposes: Readonly<Record<string, readonly [string, string]>> = {
     'Late deletions',
     'Deletes shards on nodes that were down when their object was deleted.',
   ],
+  'file-check': ['Check of files', 'Looks after each start whether the files of all objects are there.'],
   gc: ['Garbage collection', 'Frees the space of deleted and replaced objects.'],
   'heal-scan': ['Search for missing shards', 'Checks that the nodes have all the shards of each object.'],
   archive: ['Archive', 'Copies each change of the metadata to the data disks.'],

@@ -3,7 +3,7 @@ import type { DiskObserver } from '../../base/files/disk_observer.ts';
 import { given } from '../../base/given.ts';
 import assert from 'node:assert';
 import { opendir } from 'node:fs/promises';
-import { basename, dirname, resolve } from 'node:path';
+import { basename, dirname, join, resolve } from 'node:path';
 import type { Registry } from 'prom-client';
 import type { Owner } from '../../backend/backend.ts';
 import { newPort } from '../../base/threads/calls.ts';
@@ -30,7 +30,9 @@ import { localBackup } from '../../backend/filesystem/backup.ts';
 import { diskOf } from '../../base/files/free_space.ts';
 import { keepsForBackup, spaceForBackup } from '../cluster/backup_space.ts';
 import { UsageError } from '../errors.ts';
+import { doubtOldMark } from '../../backend/filesystem/scrub/file_check.ts';
 import { filesystemDisks } from './filesystem_disks.ts';
+import { startFileScrub } from './filesystem_scrub.ts';
 import { openGatewayEngine } from '../gateway/engine.ts';
 import { startGateway } from '../gateway/gateway.ts';
 import { filesystemMetrics } from '../gateway/metrics.ts';
@@ -53,10 +55,13 @@ export async function startFilesystem(
       ...options,
       ...backendOptions(context),
       ...given({ disk: watchDisks(context) }),
-      onState: (state) => new StoredDialect(context, state).refresh(),
       hasUsers: true,
       archiveWindowMs: config.archive.window,
       recoverCommand: recoverCommand(config),
+      onState: async (state) => {
+        await new StoredDialect(context, state).refresh();
+        await doubtOldMark(state, join(config.base_path, 'fs'));
+      },
       hasOtherGateways: context.threads !== undefined,
       metadataMemory: metadataMemory(config),
       buckets: config.buckets.map(({ name, pathname, public: open }) => ({
@@ -80,6 +85,13 @@ export async function startFilesystem(
   });
   jobs.follow(metadata);
   shutdown.add('orders for jobs', () => jobs.close());
+  const storedSettings = await StoredSettings.open(context, metadata);
+  const fileScrub = await startFileScrub(context, {
+    engine: opened.context,
+    directory: files.directory,
+    jobs,
+    registry,
+  });
   const view: ClusterView = {
     clusterId: identity.clusterId,
     databases: async () => [],
@@ -87,7 +99,10 @@ export async function startFilesystem(
     repair: async () => ({ ...nothingToRepair, audit: await viewAudit(metadata) }),
     ...filesystemDisks(config),
     obstacles: async () => failures(),
-    warnings: async () => [...(await warnings()), ...(await readWarnings(metadata, { hasNodes: false }))],
+    warnings: async () =>
+      (
+        await Promise.all([fileScrub.warnings(), warnings(), readWarnings(metadata, { hasNodes: false })])
+      ).flat(),
   };
   return startGateway(context, {
     backend: opened.engine,
@@ -98,7 +113,8 @@ export async function startFilesystem(
     registry,
     jobs,
     storedDialect: await followDialect(context, metadata),
-    storedSettings: await StoredSettings.open(context, metadata),
+    storedSettings,
+    fileScrub,
     control: auditControl(audit, metadata),
     backupSource: () =>
       localBackup(

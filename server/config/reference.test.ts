@@ -62,15 +62,15 @@ const tableNotes: Readonly<Record<string, string>> = {
   repair:
     '[Repair and rebalancing](../operate/maintain.md#repair-scrubbing-and-rebalancing). [Rates](../operate/maintain.md#rates) explains `auto`, here and in `[compaction]` and `[scrub]`.',
   lifecycle: '[Lifecycle rules](../use/buckets.md#lifecycle-rules) need no settings.',
-  gc: 'Garbage collection of [deleted content](../concepts.md#deleted-content), which is freed before `delay` while space is scarce.\n\n`keep_for_backup` is a share of all disks of the shard nodes, or a size. The oldest content goes first. Nothing is kept before the first backup, or while a node has less than a tenth of its disk free. Content in tiers and the [old copies of moved objects](jobs.md#transitions) are never freed early.\n\nBy default, deleted content is searched for every tenth of `delay` (5 s to a minute), and segments to compact every 10 s. With less than 2 GiB free, that is every 2 s, and `ratio` is at most 0.1, or 0.04 while the node refuses writes.',
+  gc: 'Garbage collection of [deleted content](../concepts.md#deleted-content), which is freed before `delay` while space is scarce.\n\n`keep_for_backup` is a share of all disks with content, or a size. The oldest content goes first. Nothing is kept before the first backup, or while less than a tenth of such a disk is free. Content in tiers and the [old copies of moved objects](jobs.md#transitions) are never freed early.\n\nBy default, deleted content is searched for every tenth of `delay` (5 s to a minute), and segments to compact every 10 s. With less than 2 GiB free, that is every 2 s, and `ratio` is at most 0.1, or 0.04 while the node refuses writes.',
   compaction: 'Compaction returns the space of deleted shards. With less than 2 GiB free, it has no limit.',
   scrub:
-    '[Scrubbing](../operate/maintain.md#repair-scrubbing-and-rebalancing) verifies all that a shard node stores.',
+    '[Scrubbing](../operate/maintain.md#repair-scrubbing-and-rebalancing) verifies all that a shard node stores, or the content files of the filesystem backend.',
   archive:
     "The copy of the metadata's log for [point-in-time recovery](../operate/backup.md#point-in-time-recovery). If all replicas are lost, about the last `interval` is lost. A shorter `base_interval` takes more space and shortens a restore.",
   disks: 'The disks that the console may [add](disk-changes.md#who-may-choose-a-path).',
   'disks.joining': 'One table for each new folder on the line of `s3d server`.',
-  backup: '[Scheduled backups](scheduled-backups.md) of the metadata, for the distributed backend.',
+  backup: '[Scheduled backups](scheduled-backups.md) of the metadata.',
   tracing: '[OpenTelemetry traces](../operate/monitor.md#opentelemetry-traces).',
   notifications:
     'Destinations for [events](../use/buckets.md#events). With `tls://`, nothing is sent to NATS without TLS; with `nats://`, TLS is used if the server offers it. [Brokers](brokers.md) explains the other kinds. Their files are read for each new connection.',

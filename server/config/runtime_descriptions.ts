@@ -5,7 +5,7 @@ import { runtimeKeys } from './runtime_keys.ts';
 import { configSchema } from './schema.ts';
 
 /** Keys about shards, which the filesystem backend doesn't have. */
-const shardKeys = /^(?:archive\.|compaction\.|metadata\.|repair\.|scrub\.|gc\.ratio$|objects\.chunk_size$)/;
+const shardKeys = /^(?:archive\.|compaction\.|metadata\.|repair\.|gc\.ratio$|objects\.chunk_size$)/;
 
 /** Describes the keys that may change while s3d runs, by the schema of the config. */
 export function describeRuntimeKeys(fromFile: Config): ConfigKey[] {

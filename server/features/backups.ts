@@ -97,10 +97,11 @@ async function standingOf(gateway: Gateway): Promise<Standing> {
 
 /** Such backups are still made: they undo mistakes, and somebody may copy them away. */
 async function folderWarnings({ context: { config }, view }: Gateway): Promise<string[]> {
+  if (config.backup?.path === undefined) return [];
   const isFilesystem = config.backend === 'filesystem';
   const copies: readonly { readonly path: string }[] = isFilesystem ? [config.metadata] : config.db;
   const [only, ...others] = copies;
-  if (config.backup?.path === undefined || only === undefined || others.length > 0) return [];
+  if (only === undefined || others.length > 0) return [];
   const diskOf = async (path: string): Promise<number | undefined> =>
     (await unlessMissing(stat(resolve(config.base_path, path))))?.dev;
   const disk = await diskOf(config.backup.path);

@@ -7,7 +7,10 @@ import { healthReading, type Feature } from './feature.ts';
 
 type Reading = () => Promise<readonly Damage[] | undefined>;
 
-/** Tells `health` of the objects that reads have found damaged. */
+const ofUpload =
+  "upload the part again, or abort the upload; if it has been completed since, 's3d admin scrub start' names its object";
+
+/** Tells `health` of the objects that reads or a scrub have found damaged. */
 export const damage: Feature<undefined, Reading> = {
   // The warning and the names come from one reading, so that they agree.
   open: (gateway) => {
@@ -27,18 +30,24 @@ export const damage: Feature<undefined, Reading> = {
     if (list === undefined) return [unread('the list of damaged objects')];
     const count = counted(new Set(list.map(nameOf)).size, 'object', 'objects');
     const bound = list.length >= maxListedDamage ? 'at least ' : '';
-    const warning = `reads have failed on damaged or missing content of ${bound}${count}; check the disks`;
+    const warning = `s3d has found damaged or missing content of ${bound}${count}; check the disks`;
     return list.length === 0 ? [] : [warning];
   },
   suggestions: (gateway) => async () => {
     const list = (await gateway.part()) ?? [];
-    return [...new Map(list.map((one) => [nameOf(one), one]))].map(([name, { versionId = 'null' }]) => ({
-      problem: `${name} is damaged`,
-      remedy: `if its download still fails when all disks are back and repair has ended, upload it again from a copy or delete it; in a versioned bucket, delete its version ${versionId}`,
-    }));
+    return [...new Map(list.map((one) => [nameOf(one), one]))].map(
+      ([name, { versionId = 'null', upload }]) => ({
+        problem: `${name} is damaged`,
+        remedy: upload
+          ? ofUpload
+          : `if its download still fails when all disks are back and repair has ended, upload it again from a copy or delete it; in a versioned bucket, delete its version ${versionId}`,
+      }),
+    );
   },
 };
 
-function nameOf({ bucket, key, versionId }: Damage): string {
+function nameOf({ bucket, key, versionId, upload }: Damage): string {
+  if (upload !== undefined)
+    return `part ${upload.partNumber} of the upload ${upload.id} for ${JSON.stringify(key)} in bucket ${bucket}`;
   return `${JSON.stringify(key)}${versionId === undefined ? '' : ` (version ${versionId})`} of bucket ${bucket}`;
 }

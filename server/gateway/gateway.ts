@@ -5,7 +5,7 @@ import type { AuditControl, ClusterControl } from '../../admin/cluster/cluster_c
 import { healthOf } from '../../admin/cluster/health_routes.ts';
 import { administrators } from '../../admin/http/authenticate.ts';
 import { Sessions } from '../../admin/http/sessions.ts';
-import type { ClusterMaintenance } from '../../admin/maintenance/ports.ts';
+import type { ClusterMaintenance, Scrubbing } from '../../admin/maintenance/ports.ts';
 import type { AdminOptions, JoinEndpoint } from '../../admin/options.ts';
 import type { RecoveryKeyControl } from '../../admin/recovery_key/ports.ts';
 import { serveAdmin } from '../../admin/server.ts';
@@ -61,6 +61,7 @@ export async function startGateway(
     readonly registry: Registry;
     readonly control?: ClusterControl | AuditControl;
     readonly cluster?: ClusterMaintenance;
+    readonly fileScrub?: Scrubbing;
     readonly join?: JoinEndpoint | undefined;
     readonly recoveryKey?: RecoveryKeyControl;
     readonly jobs: JobBoard;
@@ -189,6 +190,7 @@ export async function startGateway(
       inspector: backend.inspector,
       servedBuckets: served.cluster === undefined ? servedBuckets(config) : [],
       cluster: served.cluster,
+      fileScrub: served.fileScrub,
     },
     jobs,
     peerAuthorities:

@@ -32,7 +32,7 @@ export class DiskMeters {
     });
     this.#damage = new Counter({
       name: 's3d_disk_damage_found_total',
-      help: 'Shards found damaged by a read, a scrub or a start; on the filesystem backend, reads that found damage',
+      help: 'Shards found damaged by a read, a scrub or a start; on the filesystem backend, reads and scrubs that found damage',
       labelNames: ['disk'],
       registers,
     });

@@ -15,7 +15,7 @@ import { accessLogMetrics, metadataMetrics } from './backlogs.ts';
 import { processMeters } from './meters.ts';
 import { withStandardNames } from './registry.ts';
 import { adminLoginMetric, s3Metrics } from './requests.ts';
-import { shardStoreMetrics } from './shard_stores.ts';
+import { fileScrubMetrics, shardStoreMetrics } from './shard_stores.ts';
 import { budgetMetric, transferMetrics } from './memory.ts';
 
 interface Described {
@@ -45,8 +45,10 @@ const sections: Readonly<Record<string, (registry: Registry) => void>> = {
   },
   'Gateways with `[[notifications]]`': queueMetrics,
   'Gateways with `[[audit_webhooks]]`': auditMetrics,
-  'Filesystem backend': (registry) =>
-    filesystemMetrics(registry, { directory: '', refusals: unread, audit: unread }),
+  'Filesystem backend': (registry) => {
+    filesystemMetrics(registry, { directory: '', refusals: unread, audit: unread });
+    fileScrubMetrics(registry, { status: unread } as never);
+  },
   'Distributed backend: the cluster as each gateway sees it': (registry) =>
     clusterMetrics(registry, { view: { nodes: unread, repair: unread }, skewsMs: unread }),
   'Distributed backend: the shard nodes of a process': (registry) => shardStoreMetrics(registry),

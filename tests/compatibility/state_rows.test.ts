@@ -49,6 +49,7 @@ import {
   retiredRows,
   retireOperation,
 } from '../../backend/distributed/transfer/retired_rows.ts';
+import * as fileScrub from '../../backend/filesystem/scrub/rows.ts';
 import { FactsCache } from '../../backend/filesystem/served_directory/file_facts.ts';
 import { HiddenIndex } from '../../backend/filesystem/served_directory/hidden_index.ts';
 import { MadeDirectories } from '../../backend/filesystem/served_directory/made_directories.ts';
@@ -795,6 +796,33 @@ describe('rows of recovery files and scheduled backups', () => {
       ],
     },
   });
+});
+
+describe('rows of the scrub of files', () => {
+  const at = { table: 'versions', key: Uint8Array.of(98, 0, 107), part: 2 } as const;
+  const counts = {
+    ...{ startedMs: 1, checkedBytes: 2, totalBytes: 3, totalFiles: 4 },
+    ...{ damaged: 5, unchecked: 6, uncheckedBefore: 7 },
+  };
+  const absent = {
+    finishedMs: undefined,
+    request: undefined,
+    at: undefined,
+    unlistedFrom: undefined,
+    unlistedTo: undefined,
+  };
+  testCodec(fileScrub.progressRow, {
+    'scrub of files': { ...counts, ...absent },
+    'scrub of files with all fields': {
+      ...counts,
+      finishedMs: 8,
+      request: 'r',
+      at,
+      unlistedFrom: at,
+      unlistedTo: at,
+    },
+  });
+  testCodec(fileScrub.doubtRow, { 'files in doubt': {} });
 });
 
 describe('rows of paired sites', () => {

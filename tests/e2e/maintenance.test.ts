@@ -202,7 +202,6 @@ describe('the filesystem backend', () => {
 
   it.each([
     ['heal start', 'nothing to heal it from'],
-    ['scrub rate 1MiB/s', 'has no scrubber'],
     ['rebalance stop', 'nothing to rebalance'],
     ['object inspect files folder/file', 'serves a directory'],
   ])('refuses %s', async (words, reason) => {

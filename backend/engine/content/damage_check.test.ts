@@ -16,7 +16,7 @@ import { stateKey } from '../../state/keys.ts';
 import type { EngineContext } from '../context.ts';
 import { openFixture } from '../testing/fixture.ts';
 import { readAgain, remainingDamage } from './damage_check.ts';
-import { listDamage, listedDamage, maxListedDamage } from './damage_list.ts';
+import { hasDroppedDamage, listDamage, listedDamage, maxListedDamage } from './damage_list.ts';
 
 const content = patternOf(1000);
 
@@ -107,9 +107,11 @@ it('keeps the bytes of its row, and when it is full makes room only by a deleted
     '01a1676f626a6563747381a6636b6579616b666275636b6574616266706172744964410069636f6e74656e74496441016976657273696f6e496461766a69734d69736d61746368f4',
   );
   for (let id = 1; id < maxListedDamage; id++) await listDamage(context, damage(id));
-  const full = await row();
+  const full = await listedDamage(context);
+  expect(await hasDroppedDamage(context)).toBe(false);
   await listDamage(context, damage(maxListedDamage));
-  expect(await row()).toEqual(full);
+  expect(await listedDamage(context)).toEqual(full);
+  expect(await hasDroppedDamage(context)).toBe(true);
   await state.delete('objects', Uint8Array.of(1));
   await listDamage(context, damage(maxListedDamage));
   const ids = (await listedDamage(context)).map(({ partId }) => partId[0]);

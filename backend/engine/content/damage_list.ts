@@ -1,13 +1,13 @@
-/** The list of objects that reads have found damaged. It is in the metadata, so all gateways know it, also after a restart. */
+/** The list of objects that reads or a scrub have found damaged. It is in the metadata, so all gateways know it, also after a restart. */
 import { essential } from '../../../s3db/database.ts';
 import { bytesEqual } from '../../../s3db/key_bytes.ts';
-import { arrayOf, boolean, bytes, mapOf, optional, text } from '../../state/fields.ts';
-import { defineRow } from '../../state/row.ts';
+import { arrayOf, boolean, bytes, integer, mapOf, optional, text } from '../../state/fields.ts';
+import { defineRow, type ValueOf } from '../../state/row.ts';
 import { isAbsenceCertain } from '../../state/state_rows.ts';
 import type { EngineContext } from '../context.ts';
 import { deletedKey } from '../rows/row_keys.ts';
 
-/** A further object is listed by the first read that fails once there is room. */
+/** A further object is listed by the first read that fails once there is room, or by the scrubber of files. */
 export const maxListedDamage = 100;
 const attempts = 5;
 
@@ -24,6 +24,8 @@ export interface Damage extends ReadObject {
   readonly partId: Uint8Array;
   /** Whether each block had the right CRC, so that only the checksum of the upload or decoding shows the damage. */
   readonly isMismatch: boolean;
+  /** Present for a part of an unfinished upload. The object with that key isn't damaged. */
+  readonly upload?: { readonly id: string; readonly partNumber: number } | undefined;
 }
 
 const listRow = defineRow({
@@ -39,8 +41,10 @@ const listRow = defineRow({
         contentId: bytes,
         partId: bytes,
         isMismatch: boolean,
+        upload: optional(mapOf({ id: text, partNumber: integer })),
       }),
     ),
+    hasDropped: optional(boolean),
   },
 });
 
@@ -56,39 +60,75 @@ export async function isDeleted({ state }: Context, { contentId }: Damage): Prom
   return (await state.get('objects', contentId)) === undefined && isAbsenceCertain(state);
 }
 
+/** Lists what a read has found. If there is no room, the list records that it has dropped something. */
 export function listDamage(context: Context, damage: Damage): Promise<void> {
-  return changeList(context, async (list) => {
-    const known = list.find(({ partId }) => bytesEqual(partId, damage.partId));
-    if (known !== undefined)
-      return damage.isMismatch && !known.isMismatch ? list.with(list.indexOf(known), damage) : undefined;
-    if (list.length < maxListedDamage) return [...list, damage];
-    // Only `health` prunes the list. A list of deleted objects must not hide a new one from it.
-    const [oldest, ...others] = list;
-    return oldest !== undefined && (await isDeleted(context, oldest)) ? [...others, damage] : undefined;
+  return tryChangeList(context, async (list) => {
+    const objects = await withDamage(context, { objects: list.objects, damage });
+    if (objects === undefined) return list.hasDropped === true ? undefined : { ...list, hasDropped: true };
+    return objects === list.objects ? undefined : { ...list, objects };
   });
+}
+
+/** Lists damage for a caller that remembers it if there is no room. Returns whether it is on the list. */
+export async function tryListDamage(context: Context, damage: Damage): Promise<boolean> {
+  let isListed = false;
+  await changeList(context, async (list) => {
+    const objects = await withDamage(context, { objects: list.objects, damage });
+    isListed = objects !== undefined;
+    return objects === undefined || objects === list.objects ? undefined : { ...list, objects };
+  });
+  return isListed;
+}
+
+/** Returns the list with the damage: the same list if it has it, and undefined if there is no room. */
+async function withDamage(
+  context: Context,
+  { objects, damage }: { readonly objects: readonly Damage[]; readonly damage: Damage },
+): Promise<readonly Damage[] | undefined> {
+  const known = objects.find(({ partId }) => bytesEqual(partId, damage.partId));
+  if (known !== undefined) {
+    const isCompleted = known.upload !== undefined && damage.upload === undefined;
+    const saysMore = isCompleted || (damage.isMismatch && !known.isMismatch);
+    return saysMore ? objects.with(objects.indexOf(known), damage) : objects;
+  }
+  if (objects.length < maxListedDamage) return [...objects, damage];
+  // The list is pruned only now and then. A list of deleted objects must not hide a new one from `health`.
+  const [oldest, ...others] = objects;
+  return oldest !== undefined && (await isDeleted(context, oldest)) ? [...others, damage] : undefined;
 }
 
 export function unlistDamage(context: Context, partIds: readonly Uint8Array[]): Promise<void> {
-  return changeList(context, async (list) => {
-    const rest = list.filter(({ partId }) => !partIds.some((id) => bytesEqual(id, partId)));
-    return rest.length < list.length ? rest : undefined;
+  return tryChangeList(context, async (list) => {
+    const objects = list.objects.filter(({ partId }) => !partIds.some((id) => bytesEqual(id, partId)));
+    return objects.length < list.objects.length ? { ...list, objects } : undefined;
   });
 }
 
+/** Returns whether a read has found damage for which the list had no room, since `forgetDroppedDamage`. */
+export async function hasDroppedDamage({ state }: Context): Promise<boolean> {
+  return (await listRow.read(state))?.hasDropped === true;
+}
+
+export function forgetDroppedDamage(context: Context): Promise<void> {
+  return changeList(context, async (list) => ({ ...list, hasDropped: undefined }));
+}
+
+type List = ValueOf<typeof listRow>;
+/** Returns the new list, or undefined if it stays as it is. */
+type Change = (list: List) => Promise<List | undefined>;
+
 /** Logs a failure instead of throwing it, because a reader must get the error of its read. */
-async function changeList(
-  { state, logger }: Context,
-  change: (list: readonly Damage[]) => Promise<readonly Damage[] | undefined>,
-): Promise<void> {
-  try {
-    for (let attempt = 0; attempt < attempts; attempt++) {
-      const from = await listRow.find(state);
-      const objects = await change(from?.row.objects ?? []);
-      if (objects === undefined) return;
-      if (await listRow.replace(state, { from, to: { objects }, conditions: [essential] })) return;
-    }
-    throw new Error('other requests kept changing it');
-  } catch (error) {
-    logger.warn({ err: error }, 'could not update the list of damaged objects');
+function tryChangeList(context: Context, change: Change): Promise<void> {
+  return changeList(context, change).catch((error: unknown) =>
+    context.logger.warn({ err: error }, 'could not update the list of damaged objects'),
+  );
+}
+
+async function changeList({ state }: Context, change: Change): Promise<void> {
+  for (let attempt = 0; attempt < attempts; attempt++) {
+    const from = await listRow.find(state);
+    const to = await change(from?.row ?? { objects: [], hasDropped: undefined });
+    if (to === undefined || (await listRow.replace(state, { from, to, conditions: [essential] }))) return;
   }
+  throw new Error('other requests kept changing the list of damaged objects');
 }

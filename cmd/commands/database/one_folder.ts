@@ -14,7 +14,8 @@ import { readStoreAccess, type StoreAccess } from '../client/store_access.ts';
 
 /** Returns `s3d admin db` for the filesystem backend. Only its own process can open the metadata, so this asks it. */
 export function folderAdmin(call: Call, config: Config): Omit<EngineAdmin, 'restore'> {
-  const connect = async (): Promise<AdminClient> => new AdminClient(await readStoreAccess(call, 'admin', config.file));
+  const connect = async (): Promise<AdminClient> =>
+    new AdminClient(await readStoreAccess(call, 'admin', config.file));
   return {
     status: async () => {
       const { findings } = await (await connect()).call('GET /findings');

@@ -27,17 +27,17 @@ export async function scrub(call: Call): Promise<number | undefined> {
 export async function scrubRate(call: Call): Promise<void> {
   const client = await AdminClient.open(call);
   // A store without a scrubber refuses this, whereas it would accept the setting.
-  await client.call('GET /scrub');
+  const { files } = await client.call('GET /scrub');
   const [rate] = call.args;
   const answer = await (rate === undefined
     ? client.call('GET /config')
     : client.call('PUT /config', { body: { 'scrub.rate': rate } }));
   const { value } = answer.settings['scrub.rate'] ?? {};
   const speed = value === 'auto' ? 'at an automatic rate' : `at most ${String(value)}`;
-  call.output.result({ rate: value }, `each node scrubs ${speed}`);
+  call.output.result({ rate: value }, `${files === true ? 's3d' : 'each node'} scrubs ${speed}`);
 }
 
-function state({ paused, nodes }: Scrub, verb: string): WorkState {
+function state({ paused, nodes, files }: Scrub, verb: string): WorkState {
   if (paused) throw new UsageError(pausedText, { kind: 'refused' });
   const running = nodes.filter((node) => node.state === 'running');
   const doubtOf: Record<Scrub['nodes'][number]['state'], string[]> = {
@@ -56,12 +56,21 @@ function state({ paused, nodes }: Scrub, verb: string): WorkState {
   const [checked, total] = [sum('checked_bytes'), sum('total_bytes')];
   return {
     stage: running.length > 0 ? 'running' : atRest,
-    text: `${readableBytes(checked)} of ${readableBytes(total)} checked, ${counted(running.length, 'node')} at work${doubts.join('')}`,
+    text: `${readableBytes(checked)} of ${readableBytes(total)} checked${files === true ? '' : `, ${counted(running.length, 'node')} at work`}${doubts.join('')}`,
     share: checked / Math.max(total, 1),
   };
 }
 
-function lines({ paused, nodes, bytes_per_s: rate, automatic, interval_s: interval }: Scrub): string[] {
+function lines({
+  paused,
+  nodes,
+  files,
+  bytes_per_s: rate,
+  automatic,
+  interval_s: interval,
+}: Scrub): string[] {
+  const hasFiles = files === true;
+  const isDamaged = hasFiles && nodes.some((node) => (node.damaged_shards ?? 0) > 0);
   const limit = `at most ${readableBytes(rate)}/s${automatic === true ? ' while it has clients' : ''}`;
   const rows = nodes.map((node) => [
     String(node.id),
@@ -74,12 +83,25 @@ function lines({ paused, nodes, bytes_per_s: rate, automatic, interval_s: interv
     ),
   ]);
   return [
-    ...columns([
-      ['node', 'state', 'checked', 'started', 'finished', 'damage found', 'shards to rebuild'],
-      ...rows,
-    ]),
+    ...columns(
+      [
+        [
+          'node',
+          'state',
+          'checked',
+          'started',
+          'finished',
+          'damage found',
+          hasFiles ? 'files listed' : 'shards to rebuild',
+        ],
+        ...rows,
+      ].map((row) => row.slice(hasFiles ? 1 : 0)),
+    ),
     '',
-    paused ? pausedText : `each node scrubs every ${readableSeconds(interval)}, ${limit}`,
+    paused
+      ? pausedText
+      : `${hasFiles ? 's3d' : 'each node'} scrubs every ${readableSeconds(interval)}, ${limit}`,
+    ...(isDamaged ? ["'s3d admin health' names the damaged objects"] : []),
     ...nodes
       .filter((node) => node.state === 'unsupported')
       .map(({ id }) => `node ${id} runs an earlier version, which scrubs by its schedule alone`),

@@ -38,7 +38,7 @@ export const maintenanceCommands: readonly Command[] = [
   {
     shared: accessFlags,
     name: 'admin scrub start',
-    summary: 'have every node read and check all its shards now',
+    summary: 'read and check all shards or content files now',
     details: 'It ends a pause. A node that is in the middle of a scrub goes on with that one.',
     flags: { wait },
     load: () => import('./scrub.ts').then(({ scrub }) => scrub),

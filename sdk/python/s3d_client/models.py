@@ -1528,6 +1528,8 @@ Scrub = TypedDict("Scrub", {
     # Whether the rate follows the load of each disk.
     "automatic": NotRequired[bool],
     "interval_s": float,
+    # True on the filesystem backend. Its folder is node 0, whose damaged shards are the listed files.
+    "files": NotRequired[bool],
     "nodes": "list[NodeScrub]",
 })
 

@@ -1553,6 +1553,8 @@ export interface Scrub {
   /** Whether the rate follows the load of each disk. */
   automatic?: boolean | undefined;
   interval_s: number;
+  /** True on the filesystem backend. Its folder is node 0, whose damaged shards are the listed files. */
+  files?: boolean | undefined;
   nodes: NodeScrub[];
 }
 
