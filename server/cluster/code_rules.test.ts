@@ -71,6 +71,9 @@ it.each([
   ['aaaaaabbbbbbcccccc', '4+2', '4+2'],
   ['aaaaaabbcc', '4+2', '3+2'],
   ['aaaaaabc', '4+2', '1+2'],
+  ['aaabbcc', '1+2', '3+2'],
+  // Objects with 3+2 would not survive the larger host.
+  ['aaabb', '2+2', '2+2'],
   // A third parity shard is not given up for space.
   ['aaabbbccc', '3+3', '3+3'],
 ])('the disks %s turn the code %s into %s', (hosts, before, after) => {

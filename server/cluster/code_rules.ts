@@ -77,11 +77,13 @@ export function newStoreCode(members: MemberSet): CodeShape {
   return usual.find((code) => survivesDomains(code, members)) ?? { data: 1, parity: 2 };
 }
 
-/** Returns the code for a store that has grown. It protects less than the current one only to survive a host, rack or zone. */
+/** Returns the code for a store that has grown. It has less parity than the current one only to survive a host, rack or zone. */
 export function grownCode(store: CodedStore): CodeShape {
-  const code = newStoreCode(store.members);
-  const isWorse = survivesDomains(store.current, store.members) && lossesOf(code, store).length > 0;
-  return isWorse ? store.current : code;
+  const { members, current } = store;
+  const code = newStoreCode(members);
+  const isWorse = code.parity < current.parity && survivesDomains(current, members);
+  const whole = { ...store, usable: members.members.map(({ id }) => id) };
+  return isWorse || misfitOf(code, whole) !== undefined ? current : code;
 }
 
 /** Returns whether the code is the one that s3d chooses for the members with which the store began. */
