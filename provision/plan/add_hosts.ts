@@ -171,7 +171,13 @@ function machineTables(
     ...db,
     ...db.slice(0, 1).flatMap(({ port }) => added.map(({ host }) => ({ host, port }))),
   ];
-  return mergeTables(tables, {
+  // A store that began in one folder has these from the file of its conversion, which a config with nodes doesn't read.
+  const laidOver = {
+    archive: { disks: listed.archive.disks },
+    objects: { inline: `${listed.objects.inline}B` },
+    metadata: { move_replicas: listed.metadata.move_replicas },
+  };
+  return mergeTables('nodes' in tables ? {} : laidOver, tables, {
     backend: 'distributed',
     node_host: own,
     rs: listed.rs,

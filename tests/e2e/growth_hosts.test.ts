@@ -18,6 +18,9 @@ test('a machine with added disks and replicas becomes a cluster, which survives 
   await store.kill(host.name);
   await expect.poll(() => write(others[0]).then(() => true), patience).toBe(true);
   await readAll(others[1]);
-  const former = await runS3d(['-config', 's3d.toml.before-cluster'], { cwd: host.folder, limitMs: 60_000 });
+  const former = await runS3d(['-config', 'config/server.toml.before-cluster'], {
+    cwd: host.folder,
+    limitMs: 60_000,
+  });
   expect(former.stderr).toContain('start it with the config of the cluster');
 });

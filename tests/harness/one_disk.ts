@@ -22,7 +22,7 @@ export async function oneDisk() {
   await store.init();
   const host = store.hosts[0]!;
   // A recode and a removal wait for the end of the epochs before them.
-  await appendFile(join(host.folder, 's3d.toml'), '\n[gc]\nepoch = "4s"\n');
+  await appendFile(join(host.folder, 'config/server.toml'), '\n[gc]\nepoch = "4s"\n');
   await store.start();
   const objects: Buffer[] = [];
   const write = async (at = host): Promise<void> => {

@@ -4,6 +4,7 @@ import { codeText, usablePercent } from '../../../../backend/distributed/erasure
 import { seedMembers } from '../../../../backend/distributed/members/members.ts';
 import { addHosts, type AddedHosts } from '../../../../provision/plan/add_hosts.ts';
 import { parseDisks, parseHosts } from '../../../../provision/plan/cluster_choice.ts';
+import { certificateDirectory } from '../../../../server/certificates/cluster_identity.ts';
 import { newStoreCode } from '../../../../server/cluster/code_rules.ts';
 import type { Config } from '../../../../server/config/config.ts';
 import { adminAddress } from '../../../../server/config/roles.ts';
@@ -54,6 +55,7 @@ function report(call: Call, { config, hosts, formerFile }: AddedHosts, out: stri
       : `Unless you have chosen a code, new objects then get ${codeText(code)}: at most ${usablePercent(code)}% of the space is usable.`,
     '',
     `changed ${file}${formerFile === undefined ? '' : `; ${formerFile} has the former text with its comments, and must not be started again`}`,
+    `back up ${certificateDirectory(config)}: it has the CA's key, of which the disks of a cluster keep no copy`,
     `made ${out}: a folder for each new host; remove it once they are copied`,
     ...(missing.length === 0
       ? []
