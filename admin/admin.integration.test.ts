@@ -62,6 +62,8 @@ function controlThatNotes(changes: string[]): ClusterControl {
     addDisk: () => Promise.reject(new Error('no disk is offered')),
     removeDisk: () => Promise.reject(new Error('no disk may go')),
     diskChanges: async () => ({ offers: [], removals: [] }),
+    acceptOlder: () => note('accept older', 0),
+    acceptMissing: () => note('accept missing', 0),
     resumeAudit: () => note('resume', 0),
     approveAudit: () => note('approve', 0),
   };

@@ -8,7 +8,7 @@ import { ProviderError } from '../iam/providers/errors.ts';
 import { SealedSecretError } from '../iam/store/sealed_secret.ts';
 import { UserRefusedError } from '../iam/store/user_refusals.ts';
 import { S3Error } from '../s3/errors.ts';
-import { UnavailableError, UnknownOutcomeError } from '../s3db/errors.ts';
+import { OldStateError, UnavailableError, UnknownOutcomeError } from '../s3db/errors.ts';
 import { ControlRefusedError } from './refused_error.ts';
 
 type Status = 400 | 403 | 404 | 409 | 412 | 500 | 501 | 503;
@@ -68,6 +68,7 @@ export function answerOf(
   }
   if (error instanceof StepsExceededError) return { status: 409, code: 'PolicyTooComplex', message };
   if (error instanceof SealedSecretError) return { status: 409, code: 'InvalidSecret', message };
+  if (error instanceof OldStateError) return { status: 503, code: 'ServiceUnavailable', message };
   if (error instanceof UnavailableError || error instanceof UnknownOutcomeError)
     return {
       status: 503,

@@ -54,6 +54,8 @@ export interface S3AppOptions {
   readonly dialect?: Services['dialect'];
   /** Reads the dialect, or returns undefined if it is known. */
   readonly learnDialect?: () => Promise<void> | undefined;
+  /** Rejects if the store must not serve such a request now. Returns undefined if it may at once. */
+  readonly admit?: (kind: 'read' | 'write') => Promise<void> | undefined;
   /** Region that requests must be signed for. */
   readonly region: string;
   /** Whether signatures and new buckets may name another region. Default: false. */
@@ -121,6 +123,7 @@ export interface S3AppOptions {
 }
 
 const probePath = /^\/minio\/(?:health\/|(?:v2\/|prometheus\/)?metrics)/;
+const readingMethods: ReadonlySet<string> = new Set(['GET', 'HEAD', 'OPTIONS']);
 
 export type S3App = Hono<S3Env>;
 
@@ -189,6 +192,11 @@ export function createS3App(options: S3AppOptions): S3App {
     const listen = findWatch?.(exchange, c.env);
     const answered = listen === undefined ? await answerForMinio(c) : undefined;
     if (answered !== undefined) return answered;
+    // IAM and STS refuse in their own format, and the start's check of a declaration has no client.
+    if (exchange.isQueryCall !== true && c.env.incoming !== undefined) {
+      const admitting = options.admit?.(readingMethods.has(exchange.method) ? 'read' : 'write');
+      if (admitting !== undefined) await admitting;
+    }
     await crossOrigin(exchange, services);
     await identifyCaller(exchange, c.env, services);
     if (options.rateLimiter !== undefined) {

@@ -22,6 +22,11 @@ export class StorageFullError extends UnavailableError {
   override readonly name: string = 'StorageFullError';
 }
 
+/** Thrown when the metadata is outdated, or may be. Nothing was applied. The message is meant for clients too. */
+export class OldStateError extends UnavailableError {
+  override readonly name: string = 'OldStateError';
+}
+
 /** Thrown when a write was sent but not answered: it may have been applied, or may still be. */
 export class UnknownOutcomeError extends Error {
   override readonly name = 'UnknownOutcomeError';

@@ -29,6 +29,7 @@ import type { Identity } from './certificates/identity.ts';
 import { chooseByName, defaultCertificate, withContext } from './certificates/public_certificate.ts';
 import { LoadMeter } from './process/threads/demand.ts';
 import { Handed } from './process/threads/handed.ts';
+import type { StateGate } from './process/state_gate.ts';
 import type { StoredDialect } from './process/stored_dialect.ts';
 
 const reportEveryMs = 1000;
@@ -70,6 +71,7 @@ function gateway(ofProcess: RoleContext, main: Calls<GatewayHostOffer>): Gateway
     state: GlobalState;
     jobs: JobBoard;
     storedDialect?: StoredDialect;
+    gate?: StateGate;
   }> => {
     if (filesystem !== undefined) {
       const parts = { access: filesystem, registry: context.meters.registry };
@@ -98,7 +100,7 @@ function gateway(ofProcess: RoleContext, main: Calls<GatewayHostOffer>): Gateway
     useReplica: (access) => void replicas.set(access.id, replicaThrough(access)),
     useFilesystem: (access) => void (filesystem = access),
     open: async () => {
-      const { backend, state, jobs, storedDialect } = await openBackend();
+      const { backend, state, jobs, storedDialect, gate } = await openBackend();
       // Frees this thread's copy of the compiler's cache.
       flushCompileCache();
       const identities = openUsers(context, state);
@@ -106,10 +108,12 @@ function gateway(ofProcess: RoleContext, main: Calls<GatewayHostOffer>): Gateway
         backend,
         state,
         storedDialect,
+        gate,
         credentials: identities.credentials,
         queryApi: openQueryApi(context, {
           identities: { ...identities, checkGuess: (guess) => main.call('checkGuess', guess) },
           backend,
+          gate,
           ldap: { verifyPassword: (login) => main.call('verifyPassword', login) },
         }),
         mounts: () => ({

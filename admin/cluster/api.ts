@@ -459,6 +459,16 @@ export const cluster = {
     summary: 'Approves the deletion of the orphans that the audit has reported.',
     ...accepted,
   },
+  'POST /metadata/accept-older': {
+    id: 'acceptOlderMetadata',
+    summary: 'Serves metadata that is known to be outdated, and gives up the newer changes.',
+    ...accepted,
+  },
+  'POST /metadata/accept-missing': {
+    id: 'acceptMissingDisks',
+    summary: 'Allows writes without the disks that were missing at the start.',
+    ...accepted,
+  },
   'GET /join': {
     id: 'join',
     summary: "Gives the cluster's config to a host that joins. Only over TLS.",

@@ -3,7 +3,8 @@ import { messageOf } from '../../base/text/error_causes.ts';
 import { missedBackup, readBackups } from '../../backend/state/backup_rows.ts';
 import { auditReportRow } from '../../backend/state/audit_report.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
-import { auditHaltedKey } from '../../backend/state/lineage.ts';
+import { acceptedHalt, auditHaltedKey } from '../../backend/state/lineage.ts';
+import { reasonOfOutdated } from '../../s3db/backup/restore.ts';
 import { movedRow, movesNeedBackup } from '../../backend/state/moved_row.ts';
 import { ControlRefusedError } from '../../control/refused_error.ts';
 import type { AuditView } from './cluster_view.ts';
@@ -93,7 +94,8 @@ export async function refuseWhileHalted(state: GlobalState): Promise<void> {
 }
 
 function reasonOf(value: Uint8Array): string {
-  const text = ownText(value);
+  const text = reasonOfOutdated(value) ?? ownText(value);
+  if (text === acceptedHalt) return 'an older state of the metadata was accepted';
   // After a restore or a recovery, the row holds a text that begins with `restored`. Otherwise it holds the reason.
   return text.startsWith('restored')
     ? 'the metadata was restored from a backup, or recovered from one replica'

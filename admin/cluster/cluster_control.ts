@@ -29,6 +29,10 @@ export interface ClusterControl extends AuditControl, DiskControl {
   locate(node: HostPlace & { readonly id: number }): Promise<void>;
   /** Switches to balanced placement, and lets the nodes of weight 1 weigh by capacity. */
   balance(): Promise<void>;
+  /** Serves metadata although it is known to be outdated. Deletion stays halted. */
+  acceptOlder(): Promise<void>;
+  /** Takes writes although the disks that were missing at the start may have been recovered elsewhere. */
+  acceptMissing(): Promise<void>;
   /** Changes all nodes of an erasure set at once. */
   changeSet(id: number, change: 'drain' | 'activate' | 'remove'): Promise<void>;
 }

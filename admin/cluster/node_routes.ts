@@ -20,6 +20,8 @@ export function nodeRoutes({ view, control, maintenance }: AdminOptions): Hono<A
   // The filesystem backend has no nodes to change.
   if (!('add' in control)) return router;
 
+  router.serve('POST /metadata/accept-older', () => accepted(control.acceptOlder()));
+  router.serve('POST /metadata/accept-missing', () => accepted(control.acceptMissing()));
   router.serve('POST /disks/replace', ({ body: { role, id, system_disk: allowsSystemDisk = false } }, c) => {
     c.set('subject', { [role]: id, allowsSystemDisk });
     return control.replaceDisk({ role, id, allowsSystemDisk });

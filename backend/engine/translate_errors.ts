@@ -1,4 +1,4 @@
-import { UnavailableError, UnknownOutcomeError } from '../../s3db/errors.ts';
+import { OldStateError, UnavailableError, UnknownOutcomeError } from '../../s3db/errors.ts';
 import { MissingCodecError } from '../content/compression/codecs.ts';
 import { ContentDamagedError, ContentMissingError } from '../data_store.ts';
 import { KeyNotFoundError, KeyRefusedError } from '../content/encryption/errors.ts';
@@ -17,6 +17,7 @@ export async function translateErrors<Answer>(
   try {
     return await operation();
   } catch (error) {
+    if (error instanceof OldStateError) throw new BackendError('ServiceUnavailable', error.message);
     if (error instanceof UnavailableError) throw unavailable(error);
     if (error instanceof UnknownOutcomeError) throw unavailable(error);
     if (error instanceof RemoteError) throw unavailable(error);

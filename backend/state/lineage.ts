@@ -1,5 +1,6 @@
 import type { Logger } from '../../base/logger.ts';
 import { decode, encode } from 'cborg';
+import { haltedAsOutdated, isHaltOfRestore, reasonOfOutdated } from '../../s3db/backup/restore.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
 import { essential, type Operation } from '../../s3db/database.ts';
 import type { LineageMark, MarkChange } from '../../shards/shard_client.ts';
@@ -17,6 +18,8 @@ export const lineageKey: Uint8Array = stateKey('cluster:lineage');
  * removes it.
  */
 export const auditHaltedKey: Uint8Array = stateKey('cluster:audit:halted');
+/** Value of that row after an operator has accepted outdated metadata. Like each restore's, it begins with `restored`. */
+export const acceptedHalt = 'restored by accepting an older state';
 
 /**
  * Store of content, with a mark of the metadata that describes this content. It is a shard node, or the content
@@ -26,6 +29,8 @@ export interface MarkedStore {
   readonly id: number;
   /** Name for messages, such as `node 3`. */
   readonly name: string;
+  /** Whether a newer mark on it makes the metadata count as outdated, which stops requests too. Default: false. */
+  readonly isWitness?: boolean;
   /**
    * Returns the lineage mark, or undefined if there is none. With `change`, first replaces the mark by `change.to` if
    * it equals `change.from`.
@@ -75,6 +80,7 @@ const version = 1;
 const maxAttempts = 8;
 const maxFormer = 64;
 const randomPointBits = 22n;
+const servedNewer = 'served newer metadata';
 
 /**
  * Checks that the metadata is the one under which the stored content was written, before anything is deleted. The
@@ -109,7 +115,7 @@ export class Lineage {
       const looks = await this.#readMarks(stores);
       const strangers = looks.filter((look) => relationOf(found.row, look) === 'stranger');
       if (strangers.length > 0) {
-        if (await this.#halt(found, strangers)) return undefined;
+        if (await this.#halt(found, strangers, undefined)) return undefined;
         continue;
       }
       const marked = looks.filter(
@@ -125,6 +131,24 @@ export class Lineage {
         marked.map(async (look) => standings.set(look.store.id, await this.#send(next, look))),
       );
       return standings;
+    }
+    throw new UnavailableError('the lineage row is being changed by others; the next run tries again');
+  }
+
+  /**
+   * Records that the metadata is outdated if a store has served a later state of it. Unlike `compare`, this gives no
+   * marks, and also works while deletion is halted for another reason.
+   * @returns the IDs of the stores that have answered
+   */
+  async examine(stores: readonly MarkedStore[]): Promise<number[]> {
+    const { state } = this.#options;
+    for (let attempt = 0; attempt < maxAttempts; attempt += 1) {
+      const halt = await state.get('state', auditHaltedKey);
+      const found = await this.#read();
+      const looks = await this.#readMarks(stores);
+      const newer = looks.filter((look) => isNewer(found.row, { look, halt }));
+      if (newer.length === 0 || (await this.#halt(found, newer, halt)))
+        return looks.map(({ store }) => store.id);
     }
     throw new UnavailableError('the lineage row is being changed by others; the next run tries again');
   }
@@ -239,12 +263,19 @@ export class Lineage {
 
   /**
    * Halts deletion, because stores have marks that the metadata doesn't know. Resolves with false, without halting, if
-   * the lineage row has changed since it was read, because it may contain these marks now.
+   * the lineage row has changed since it was read, because it may contain these marks now, or if `halt` has.
    */
-  async #halt(found: FoundRow, strangers: readonly Look[]): Promise<boolean> {
+  async #halt(found: FoundRow, strangers: readonly Look[], halt: Uint8Array | undefined): Promise<boolean> {
     const reason = strangers.map((look) => describe(found.row, look)).join('; ');
-    const put = putRow(auditHaltedKey, Buffer.from(reason));
-    if (!(await this.#write(found, found.row, [put]))) return false;
+    const isOutdated = strangers.some((look) => isNewer(found.row, { look, halt }));
+    const isWritten = await tryBatch(this.#options.state, {
+      conditions: [essential, unchanged(lineageKey, found.bytes), unchanged(auditHaltedKey, halt)],
+      operations: [
+        putRow(lineageKey, encodeRow(found.row)),
+        isOutdated ? haltedAsOutdated(reason) : putRow(auditHaltedKey, Buffer.from(reason)),
+      ],
+    });
+    if (!isWritten) return false;
     this.#options.logger.error(
       { reason },
       "the metadata does not match the stores (it is new, outdated or from another cluster): nothing is deleted until the missing metadata is restored or an operator runs 's3d admin audit resume'",
@@ -282,6 +313,13 @@ export async function hasForeignLineage(state: GlobalState, marks: readonly Line
   return marks.some(({ lineage }) => lineage !== row?.lineage && row?.former.includes(lineage) !== true);
 }
 
+/** Returns a test of whether a store may have served this metadata. Only one that is known to be new fails it. */
+export async function mayHaveMarks(state: GlobalState): Promise<(id: number) => boolean> {
+  const bytes = await state.get('state', lineageKey);
+  const row = bytes && decodeRow(bytes);
+  return (id) => row !== undefined && (row.former.length > 0 || row.points.has(id));
+}
+
 /** Like `Lineage.lastDecision`. The text is empty before the first `resume`. */
 export async function lastDecision(state: GlobalState): Promise<string> {
   const bytes = await state.get('state', lineageKey);
@@ -316,10 +354,31 @@ function relationOf(
   return first !== undefined && mark.point < first ? 'unmarked' : 'stranger';
 }
 
+/**
+ * Returns whether a mark proves that the metadata is an older copy which nobody has chosen. Metadata that was started
+ * empty and a mark that can't be read only halt deletion.
+ * @param options.halt the value of the row `auditHaltedKey`
+ */
+function isNewer(
+  row: LineageRow,
+  { look, halt }: { readonly look: Look; readonly halt: Uint8Array | undefined },
+): boolean {
+  const { store, mark } = look;
+  if (store.isWitness !== true || mark === undefined || relationOf(row, look) !== 'stranger') return false;
+  if (halt === undefined) {
+    // A lineage that began after the store had served this metadata continues it.
+    return mark.lineage === row.lineage || mark.point > (row.points.get(store.id)?.at(-1) ?? mark.point);
+  }
+  // Earlier versions went on serving after such a halt, so the store may have long depended on this metadata.
+  const isDecided =
+    isHaltOfRestore(halt) || reasonOfOutdated(halt) !== undefined || Buffer.from(halt).includes(servedNewer);
+  return mark.lineage === row.lineage && !isDecided;
+}
+
 function describe(row: LineageRow, { store, mark }: Look): string {
   if (mark?.lineage !== row.lineage) return `${store.name} served other metadata than this`;
   const time = new Date(pointTimeMs(mark.point)).toISOString();
-  return `${store.name} served newer metadata than this, up to ${time}`;
+  return `${store.name} ${servedNewer} than this, up to ${time}`;
 }
 
 function encodeRow(row: LineageRow): Uint8Array {

@@ -1,6 +1,6 @@
 import { AuthError, PolicyError, StepsExceededError } from '../../auth/errors.ts';
 import { BackendError } from '../../backend/errors.ts';
-import { StorageFullError, UnavailableError, UnknownOutcomeError } from '../../s3db/errors.ts';
+import { OldStateError, StorageFullError, UnavailableError, UnknownOutcomeError } from '../../s3db/errors.ts';
 import { TokenTooLargeError } from '../credentials/tokens.ts';
 import type { Actor } from '../store/directory.ts';
 import { UserRefusedError } from '../store/user_refusals.ts';
@@ -113,6 +113,7 @@ export function refusalOf(error: unknown): QueryError | undefined {
 }
 
 function reasonOf(error: Error): string {
+  if (error instanceof OldStateError) return error.message;
   if (error instanceof StorageFullError)
     return 'The disk of the metadata database is full, so nothing can be added.';
   if (error instanceof UnknownOutcomeError)

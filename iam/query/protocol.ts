@@ -36,6 +36,8 @@ type Service = keyof typeof services;
 
 interface QueryOptions extends Readonly<Record<Service, Actions>> {
   readonly credentials: CredentialStore;
+  /** Rejects if the store must not serve requests now. */
+  readonly untilServing?: () => Promise<void> | undefined;
   /** Value of `aws:RequestedRegion`. Signatures may name any region. */
   readonly region: string;
   /** Returns the store's dialect. Default: `aws`. */
@@ -69,6 +71,7 @@ export function queryProtocol(options: QueryOptions): QueryApi {
           );
         }
         request.name(name);
+        await options.untilServing?.();
         const result = await run({ request, body, service, name, action, parameters }, options);
         const fields = { [`${name}Result`]: result, ResponseMetadata: { RequestId: requestId } };
         return { status: 200, xml: xmlDocument({ ...services[service], name: `${name}Response` }, fields) };

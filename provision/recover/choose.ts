@@ -4,6 +4,7 @@ import { hasForgotten } from '../../s3db/raft/peer_memory.ts';
 import { isFurther } from '../../s3db/raft/return_check.ts';
 import { UsageError } from '../../server/errors.ts';
 import type { LineageMark } from '../../shards/shard_storage.ts';
+import { endsOutside, haveForked } from './branches.ts';
 import { hasServed, lastUseMs } from './origin.ts';
 import type { ArchiveSurvey } from './survey_archive.ts';
 import type { ReplicaSurvey } from './survey_replicas.ts';
@@ -64,7 +65,8 @@ export function choose(findings: Findings): Newest {
         Number(b.isKnown) - Number(a.isKnown) ||
         b.timeMs - a.timeMs,
     );
-  const newest = chosen && newestCopy(findings, chosen.id);
+  const { kept, outdated } = withoutOutdated(findings, chosen?.id);
+  const newest = chosen && newestCopy(kept, chosen.id);
   if (chosen === undefined || newest === undefined) throw nothingFound(findings);
   if (chosen.isReplaced && database === undefined && !findings.wantsPast) {
     throw new UsageError(
@@ -79,13 +81,62 @@ export function choose(findings: Findings): Newest {
         `database ${id} has later writes, up to ${timeText(timeMs)}, but ${isReplaced ? 'an earlier recovery has replaced it' : 'the shards were not written under it'}; to take it instead, add -database ${id}`,
     );
   // The replicas of a replaced database would give way to any replica of its successor.
-  const majority = chosen.isReplaced ? [] : newest.keeps;
+  // One that is outdated would go on refusing requests.
+  const majority = chosen.isReplaced || outdated !== undefined ? [] : newest.keeps;
   return {
     source: newest.source,
     keeps: mayGoOn(majority, findings) ? majority : [],
     hasMajority: majority.length > 0,
-    warnings: [...passedOver, ...abandonedArchives(findings, newest.source)],
+    warnings: [
+      ...passedOver,
+      ...(outdated === undefined ? [] : warningsOfOutdated(outdated, newest.source)),
+      ...abandonedArchives(kept, newest.source),
+    ],
   };
+}
+
+/** If a replica is outdated, keeps only the copies of the history that it lacks, provided there are any. */
+function withoutOutdated(
+  findings: Findings,
+  id: string | undefined,
+): { readonly kept: Findings; readonly outdated: ReplicaSurvey | undefined } {
+  const all = findings.replicas.filter(({ clusterId }) => clusterId === id);
+  const isGivenUp = (one: ReplicaSurvey): boolean =>
+    all.some(
+      (other) =>
+        other.givenUp?.includes(one.replicaId) === true && (haveForked(one, other) || isFurther(other, one)),
+    );
+  const replicas = all.filter((one) => !isGivenUp(one));
+  // A start from older copies comes after the end of the history that it lacks.
+  const isOutdated = (one: ReplicaSurvey): boolean =>
+    one.isOutdated === true || replicas.some((other) => haveForked(one, other) && other.timeMs < one.timeMs);
+  const outdated = mostAdvanced(replicas.filter(isOutdated));
+  const unforked = all.filter((one) => replicas.includes(one) || !replicas.some((two) => haveForked(one, two)));
+  const usual = { ...findings, replicas: unforked };
+  if (outdated === undefined) return { kept: usual, outdated };
+  const newer = {
+    replicas: replicas.filter((one) => !isOutdated(one) && endsOutside(one, outdated)),
+    archives: findings.archives.filter((one) => one.clusterId === id && endsOutside(one, outdated)),
+  };
+  const hasNewer = newer.replicas.length + newer.archives.length > 0;
+  return { kept: hasNewer ? { ...findings, ...newer } : usual, outdated };
+}
+
+function warningsOfOutdated(outdated: ReplicaSurvey, source: FoundSource): string[] {
+  const copy = source.kind === 'replica' ? source.replica : source.archive;
+  if (!endsOutside(copy, outdated))
+    return [
+      'this state is known to be outdated, but no newer one can be read; if a missing disk can still be mounted, do that first',
+    ];
+  const change = outdated.outline?.lastChange;
+  if (change === undefined || (change.timeMs ?? Infinity) <= copy.timeMs) return [];
+  const writes =
+    change.timeMs === undefined
+      ? 'any change to objects, buckets and users that was made on it is'
+      : `the changes to objects, buckets and users that were made on it, up to ${timeText(change.timeMs)}, are`;
+  return [
+    `s3d has run on the older state in ${outdated.directory}, and ${writes} given up; to keep that state instead of the newer one, answer no, start s3d and run 's3d admin db accept-older'`,
+  ];
 }
 
 /**

@@ -8,6 +8,7 @@ import { readKeyring } from '../../backend/content/encryption/key_source.ts';
 import { Keyring } from '../../backend/content/encryption/keyring.ts';
 import { placeInVault } from '../../backend/content/encryption/vault_keys.ts';
 import { epochPrefix } from '../../backend/distributed/epochs.ts';
+import { decodeMembers, membersKey } from '../../backend/distributed/members/members.ts';
 import { diskArchiveRow } from '../../backend/state/archive_rows.ts';
 import { deleteRow, putRow, scanPages } from '../../backend/state/state_rows.ts';
 import { makeDirectory } from '../../base/files/durable_directories.ts';
@@ -15,6 +16,7 @@ import { counted } from '../../base/text/counted.ts';
 import { replayInto } from '../../s3db/backup/archive/replay.ts';
 import { loadBackup, loadReplica, writeOffline } from '../../s3db/cluster/offline_state.ts';
 import { StateMachine } from '../../s3db/state/state_machine.ts';
+import { givenUpNodesRow } from '../../server/cluster/old_state/halves.ts';
 import { decodeValues, valuesRow } from '../../server/config/stored_values.ts';
 import { UsageError } from '../../server/errors.ts';
 import { keySource } from '../../server/gateway/encryption.ts';
@@ -74,6 +76,7 @@ export async function buildDraft(options: RecoverOptions, inputs: DraftInputs): 
     await load(state, choice.source);
     await resetArchiveReport(state);
     await endEpochs(state);
+    await giveUpMissing(state, nodes);
     const changes = isNew ? await keepArchiveOn(state, inputs) : [];
     const { keyring, warnings } = await openKeyring(host);
     warnings.push(...(await warningsOfKeys(state, keyring)));
@@ -173,6 +176,16 @@ async function keepArchiveOn(state: StateMachine, { host, choice }: DraftInputs)
   const value = Buffer.from(JSON.stringify({ ...values, 'archive.disks': true }));
   await writeOffline(state, [putRow(valuesRow.key, value)]);
   return ['The archive on the disks stays on, although it was off in this state.'];
+}
+
+/** Whoever recovers with some of the disks has decided to go on without the others. */
+async function giveUpMissing(state: StateMachine, nodes: readonly SurvivingNode[]): Promise<void> {
+  const row = await state.get('state', membersKey);
+  const ids = (row === undefined ? [] : decodeMembers(row).members).map(({ id }) => id);
+  const missing = ids.filter((id) => !nodes.some((node) => node.id === id));
+  await writeOffline(state, [
+    missing.length === 0 ? givenUpNodesRow.delete() : givenUpNodesRow.put({ nodes: missing }),
+  ]);
 }
 
 /** No upload outlives a recovery. Until their epochs had expired, no disk could be removed. */

@@ -1,6 +1,7 @@
 import { diskArchiveRow } from '../../backend/state/archive_rows.ts';
 import { auditHaltedKey, lineageKey, pointTimeMs, summarizeLineage } from '../../backend/state/lineage.ts';
 import { ownText } from '../../base/files/text_file.ts';
+import { reasonOfOutdated } from '../../s3db/backup/restore.ts';
 import { decodeReplicaList, replicaListRow } from '../../s3db/cluster/replica_list.ts';
 import type { LineageMark } from '../../shards/shard_storage.ts';
 import type { SurvivingNode } from './host.ts';
@@ -15,6 +16,8 @@ export interface Origin {
   readonly markedMs: number;
   /** Whether an operator has restored it, and has not allowed deletion since. It gives no marks meanwhile. */
   readonly isRestored: boolean;
+  /** Whether it has learned that it is an older copy, and no operator has accepted that. */
+  readonly isOutdated?: boolean;
   /** The history of the archive on the disks that it was writing. A start from an older copy begins another. */
   readonly history: string | undefined;
 }
@@ -33,6 +36,7 @@ export function originOf([list, lineage, halt, report]: readonly (Uint8Array | u
     ...(lineage === undefined ? { lineages: [], markedMs: 0 } : summarizeLineage(lineage)),
     history: report && diskArchiveRow.decode(report).history,
     isRestored: halt !== undefined && ownText(halt).startsWith('restored'),
+    isOutdated: halt !== undefined && reasonOfOutdated(halt) !== undefined,
   };
 }
 

@@ -7,6 +7,7 @@ import {
   catalogOf,
   describePeriods,
   segmentName,
+  timeText,
   type Base,
 } from '../../s3db/backup/archive/catalog.ts';
 import {
@@ -14,7 +15,7 @@ import {
   type RestorePlan,
   type RestoreRequest,
 } from '../../s3db/backup/archive/restore_plan.ts';
-import { readSegment, type SegmentHead } from '../../s3db/backup/archive/segments.ts';
+import { readSegment, type SegmentContents, type SegmentHead } from '../../s3db/backup/archive/segments.ts';
 import { bytesEqual } from '../../s3db/key_bytes.ts';
 import type { LogEnd } from '../../s3db/raft/return_check.ts';
 import { decodeSnapshot } from '../../s3db/state/state_snapshot.ts';
@@ -71,11 +72,22 @@ export async function surveyArchive(store: ArchiveStore, options: SurveyOptions)
     const catalog = catalogOf([...names]);
     const plan = planRecovery(catalog, options.request);
     const heads: (SegmentHead | undefined)[] = [];
+    const overlaps = new Overlaps();
     for (const some of slicesOf(plan.segments, filesAtOnce)) {
       const read = await Promise.all(
         some.map((one) => unlessDamaged(segmentName(one), readSegment(files, one))),
       );
       heads.push(...read.map((segment) => segment?.head));
+      for (const segment of read) if (segment !== undefined) overlaps.add(segment);
+    }
+    const { forkMs } = overlaps;
+    if (forkMs !== undefined) {
+      options.warn(
+        `${store.location} also has the log of a start from older copies of the database; what that wrote, from ${timeText(forkMs)} on, is given up`,
+      );
+      for (const one of catalog.segments) if (one.untilMs >= forkMs) names.delete(segmentName(one));
+      for (const one of catalog.bases) if (one.timeMs >= forkMs) names.delete(baseName(one));
+      continue;
     }
     if (heads.includes(undefined)) continue;
     const base = await unlessDamaged(baseName(plan.base), surveyBase(files, plan.base));
@@ -97,6 +109,23 @@ export async function surveyArchive(store: ArchiveStore, options: SurveyOptions)
       files,
       plan,
     };
+  }
+}
+
+/** Finds segments that have different entries at one index. Replaying both would mix two histories. */
+class Overlaps {
+  /** End of the first segment that the later history is known to have written. */
+  forkMs: number | undefined;
+  #furthest: SegmentContents | undefined;
+
+  /** Takes the segments in the order of the log. */
+  add(segment: SegmentContents): void {
+    const before = this.#furthest ?? segment;
+    const index = Math.min(before.head.last, segment.head.last);
+    const [a, b] = [before, segment].map(({ head, entries }) => entries[index - head.after - 1]);
+    if (a !== undefined && b !== undefined && (a.term !== b.term || !bytesEqual(a.data, b.data)))
+      this.forkMs = Math.min(this.forkMs ?? Infinity, Math.max(before.head.untilMs, segment.head.untilMs));
+    if (segment.head.last >= before.head.last) this.#furthest = segment;
   }
 }
 

@@ -1,6 +1,9 @@
-import { lineageKey, summarizeLineage } from '../../backend/state/lineage.ts';
+import { auditHaltedKey, lineageKey, summarizeLineage } from '../../backend/state/lineage.ts';
 import { messageOf } from '../../base/text/error_causes.ts';
 import { survivorOf, withReplica, type Survivor } from '../../s3db/backup/recover.ts';
+import { reasonOfOutdated } from '../../s3db/backup/restore.ts';
+import { readGivenUp } from '../../s3db/cluster/log_comparison.ts';
+import type { Operation } from '../../s3db/database.ts';
 import { bytesEqual } from '../../s3db/key_bytes.ts';
 import { latestConfiguration } from '../../s3db/raft/configuration_codec.ts';
 import type { KnownPosition } from '../../s3db/raft/peer_memory.ts';
@@ -8,6 +11,7 @@ import type { Entry } from '../../s3db/raft/types.ts';
 import { PeerMemoryFile } from '../../s3db/replica/peer_memory_file.ts';
 import { clockOffsetIn } from '../../s3db/time/clock_marks.ts';
 import { commandForms } from '../../s3db/wire/command.ts';
+import { outlineOf, type LogOutline } from './branches.ts';
 import type { FoundReplica } from './find_disks.ts';
 import { refuseUnlessLost, type Host } from './host.ts';
 import { originOf, originRows, type Origin } from './origin.ts';
@@ -22,6 +26,9 @@ export interface ReplicaSurvey extends Survivor, Origin {
   readonly peers: readonly (Omit<KnownPosition, 'vote'> & Pick<ReplicaSurvey, 'replicaId' | 'vote'>)[];
   /** Wall-clock time of the last write. It may be too early if the database was never archived. */
   readonly timeMs: number;
+  readonly outline?: LogOutline;
+  /** IDs of the replicas that were away when an operator accepted this one's state. */
+  readonly givenUp?: readonly string[];
 }
 
 /**
@@ -56,10 +63,14 @@ function survey(
       warn: (_, text) => warn(`${directory}: ${text}`),
     });
     const unapplied = start.log.entries.filter(({ index }) => index > files.state.applied.index);
+    const halt = writesOf(auditHaltedKey, unapplied).at(-1);
     return {
       ...survivor,
       ...origin,
       markedMs: Math.max(origin.markedMs, lastMarkMs(unapplied)),
+      ...(halt && { isOutdated: halt.type === 'put' && reasonOfOutdated(halt.value) !== undefined }),
+      outline: outlineOf(start.log),
+      givenUp: (await readGivenUp(files.state)).map(String),
       former: files.identity.cluster?.former ?? [],
       isSetAside,
       replicaId: String(files.identity.replicaId),
@@ -75,14 +86,17 @@ function survey(
 
 /** After a crash, the newest marks may be only in the log. */
 function lastMarkMs(entries: readonly Entry[]): number {
-  let markedMs = 0;
-  for (const { data } of entries.filter(({ type }) => type === 'command')) {
-    for (const one of commandForms.decode(data).batch.operations) {
-      if (one.type === 'put' && one.table === 'state' && bytesEqual(one.key, lineageKey))
-        markedMs = Math.max(markedMs, summarizeLineage(one.value).markedMs);
-    }
-  }
-  return markedMs;
+  return writesOf(lineageKey, entries).reduce(
+    (markedMs, one) => Math.max(markedMs, one.type === 'put' ? summarizeLineage(one.value).markedMs : 0),
+    0,
+  );
+}
+
+function writesOf(key: Uint8Array, entries: readonly Entry[]): Operation[] {
+  return entries
+    .filter(({ type }) => type === 'command')
+    .flatMap(({ data }) => commandForms.decode(data).batch.operations)
+    .filter((one) => one.table === 'state' && bytesEqual(one.key, key));
 }
 
 function clockOffsetMs(entries: readonly Entry[]): number {

@@ -207,6 +207,25 @@ export function isHaltOfRestore(value: Uint8Array): boolean {
   return bytesEqual(value.subarray(0, auditHalted.value.length), auditHalted.value);
 }
 
+const outdatedPrefix = 'outdated: ';
+
+/** Returns the row `auditHalted` for metadata that is known to be an older copy. Gateways serve nothing from it. */
+export function haltedAsOutdated(reason: string): typeof auditHalted {
+  return { ...auditHalted, value: new Uint8Array(Buffer.from(outdatedPrefix + reason)) };
+}
+
+/** Returns the reason of `haltedAsOutdated`; undefined for any other value of the row. */
+export function reasonOfOutdated(value: Uint8Array): string | undefined {
+  const text = asBuffer(value).toString();
+  return text.startsWith(outdatedPrefix) ? text.slice(outdatedPrefix.length) : undefined;
+}
+
+/** Row with the IDs of the replicas that were away when an operator accepted outdated metadata, separated by spaces. */
+export const givenUpReplicas = {
+  table: 'state',
+  key: new Uint8Array(Buffer.from('cluster:given-up:replicas')),
+} as const;
+
 /** Returns an ID that is the same for the same backup, so that an interrupted restore can be continued. */
 export function restoreIdOf(contents: string): string {
   return createHash('sha256').update(`restore of ${contents}`).digest('hex').slice(0, 32);

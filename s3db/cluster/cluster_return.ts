@@ -3,9 +3,13 @@ import { greet, pause, type Greeting } from './bootstrap.ts';
 import type { Logger } from '../../base/logger.ts';
 import { ReturnCheck, type DiskContents, type PeerAnswer, type ReturnVerdict } from '../raft/return_check.ts';
 import type { Configuration, ReplicaId } from '../raft/types.ts';
+import { compareLogs, type CommittedLog } from './log_comparison.ts';
 
 interface ReturnOptions {
   readonly own: DiskContents;
+  readonly committed: CommittedLog;
+  /** Replicas whose history an operator has given up for that of this disk. What they remember doesn't count. */
+  readonly givenUp: readonly ReplicaId[];
   readonly clusterId: string;
   readonly self: () => Greeting;
   /** Connections to all other configured replicas, by slot (their `id` in the configuration). */
@@ -26,17 +30,20 @@ interface ReturnOptions {
   readonly logger: Logger;
 }
 
+/** Advice of a replica that waits because the disks hold two states of the database. */
+export const twoStatesAdvice = "stop s3d and run 's3d recover', which goes on with the newest state";
+
 const warnEveryMs = 5000;
 const nobody: Configuration = { voters: [], learners: [], removed: [] };
 
 /**
  * Checks a restarted replica that belongs to a cluster: asks the others whether its disk still has all votes and log
  * entries that it confirmed (`ReturnCheck`). Resolves when the replica may take part or must be quarantined. Until then
- * it neither votes nor acknowledges entries. Rejects when aborted, or if the cluster has removed the replica.
+ * it neither votes nor acknowledges entries. Nor does it while the others lack entries that it has committed. Rejects when aborted, or if the cluster has removed the replica.
  */
 export async function returnToCluster(
   options: ReturnOptions,
-): Promise<Exclude<ReturnVerdict, { kind: 'wait' }> | { readonly kind: 'superseded' }> {
+): Promise<Exclude<ReturnVerdict, { kind: 'wait' }> | { readonly kind: 'superseded' | 'givenUp' }> {
   const { own, peers, signal, logger, slotOf } = options;
   const namesOf = (ids: readonly ReplicaId[]): string =>
     ids
@@ -47,6 +54,8 @@ export async function returnToCluster(
       .join(', ');
   const check = new ReturnCheck(own);
   let majoritySinceMs: number | undefined;
+  let comparingSinceMs: number | undefined;
+  let hasDiffered = false;
   let warnAtMs = performance.now() + warnEveryMs;
   for (;;) {
     const greetings = await Promise.all(
@@ -56,8 +65,9 @@ export async function returnToCluster(
     const heard = greetings.filter((greeting) => greeting !== undefined);
     for (const greeting of heard) {
       options.onGreeting(greeting);
-      if (greeting.cluster?.id === options.clusterId)
-        check.heard(greeting.answer ?? answerOfOldVersion(greeting));
+      if (greeting.cluster?.id !== options.clusterId) continue;
+      const answer = greeting.answer ?? answerOfOldVersion(greeting);
+      check.heard(options.givenUp.includes(answer.id) ? { ...answer, known: undefined } : answer);
     }
     if (options.isSuperseded()) return { kind: 'superseded' };
     const nowMs = performance.now();
@@ -73,6 +83,21 @@ export async function returnToCluster(
       options.onObstacle(options.refusal);
       if (isTimeToWarn) logger.error({}, options.refusal);
     } else if (verdict.kind === 'enter') {
+      comparingSinceMs ??= nowMs;
+      const logs = await compareWith(heard, options);
+      if (logs === 'givenUp') return { kind: 'givenUp' };
+      hasDiffered ||= logs === 'differ';
+      if (logs === 'differ') {
+        const obstacle = `the other replicas lack changes that this one has, because they were started from older copies of their disks; ${twoStatesAdvice}`;
+        options.onObstacle(obstacle);
+        if (isTimeToWarn) logger.error({}, obstacle);
+      }
+      // Once the logs have differed, the others' silence is no reason to take part.
+      const mayWait = hasDiffered || nowMs < comparingSinceMs + options.patienceMs;
+      if (logs === 'differ' || (logs === 'unknown' && mayWait) || (logs === 'alone' && hasDiffered)) {
+        await pause(signal);
+        continue;
+      }
       options.onObstacle(undefined);
       if (verdict.silent.length > 0 && heard.length < peers.size) {
         logger.warn(
@@ -106,6 +131,31 @@ export async function returnToCluster(
   }
 }
 
+/** Compares the committed entries with the peers that have answered. Of two histories, only that of a majority may run. */
+async function compareWith(
+  heard: readonly Greeting[],
+  { own, committed, clusterId, peers, self, signal }: ReturnOptions,
+): Promise<'agree' | 'differ' | 'givenUp' | 'unknown' | 'alone'> {
+  const asking = { replicaId: own.id, slot: self().slot, clusterId, log: committed };
+  const answers = await Promise.all(
+    heard.flatMap(({ slot, replicaId, cluster }) => {
+      const peer = peers.get(slot);
+      if (peer === undefined || cluster?.id !== clusterId) return [];
+      return compareLogs(peer, asking, signal).then((comparison) => ({ replicaId, comparison }));
+    }),
+  );
+  signal.throwIfAborted();
+  const found = new Set(answers.map(({ comparison }) => comparison));
+  if (found.has('givenUp')) return 'givenUp';
+  if (found.has('lacks')) return 'differ';
+  if (found.has('confirms')) return 'agree';
+  if (found.has('later')) return 'unknown';
+  if (!found.has('differs')) return answers.length === 0 ? 'alone' : 'agree';
+  const { voters } = own.configuration;
+  const agreeing = [own.id, ...answers.flatMap((one) => (one.comparison === 'agrees' ? one.replicaId : []))];
+  return 2 * voters.filter((id) => agreeing.includes(id)).length > voters.length ? 'agree' : 'differ';
+}
+
 /** Describes an outdated disk for logs and for `damaged.json`. */
 export function describeOutdated(
   verdict: Extract<ReturnVerdict, { kind: 'outdated' }>,
@@ -125,7 +175,7 @@ function describeObstacle(
 ): string {
   return (
     `${describeOutdated(verdict, options)}. It cannot be rebuilt yet: no majority of the others takes part. Start the ` +
-    "others; if their disks are gone or outdated too, 's3d admin db recover -db-node N' goes on from the one that has most"
+    `others; if their disks are gone or outdated too, ${twoStatesAdvice}`
   );
 }
 

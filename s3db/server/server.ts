@@ -15,6 +15,7 @@ import {
 } from '../cluster/bootstrap.ts';
 import { ClusterReplica } from '../cluster/cluster_replica.ts';
 import { describeOutdated, returnToCluster } from '../cluster/cluster_return.ts';
+import { compareHandler, compareMethod, readGivenUp, storedLog } from '../cluster/log_comparison.ts';
 import { needsQuarantine } from '../replica/damage.ts';
 import { patienceMs } from '../driver/driver.ts';
 import type { ReplicaFailedError } from '../driver/driver_errors.ts';
@@ -287,6 +288,11 @@ export class S3dbServer {
             retired: ({ replicaId, cluster }) =>
               cluster?.id === this.#identity.cluster?.id && (this.#member?.isRetired(replicaId) ?? false),
           }),
+          [compareMethod]: compareHandler(() => ({
+            ...this.#files,
+            clusterId: this.#identity.cluster?.id,
+            member: this.#member,
+          })),
           ...laneHandlers(this.#service).calls,
         },
         // Other replicas may send as soon as they are connected. Drop messages that arrive before this replica takes
@@ -384,6 +390,8 @@ export class S3dbServer {
       const slotOf = (id: ReplicaId): number | undefined => this.#members.slotOf(id);
       const verdict = await returnToCluster({
         own,
+        committed: storedLog(start, this.#files.state),
+        givenUp: await readGivenUp(this.#files.state),
         slotOf,
         nameOf: (slot) => this.#contacts.peers.nameOf(slot),
         clusterId: cluster.id,
@@ -398,8 +406,11 @@ export class S3dbServer {
         logger,
       });
       if (verdict.kind !== 'enter') {
+        // With a successor, the files are never deleted.
+        if (verdict.kind === 'givenUp') this.#successor = cluster.id;
+        const replaced = verdict.kind === 'givenUp' ? 'an operator has accepted an older state' : superseded;
         await this.#setAside(
-          verdict.kind === 'outdated' ? describeOutdated(verdict, { own, slotOf }) : superseded,
+          verdict.kind === 'outdated' ? describeOutdated(verdict, { own, slotOf }) : replaced,
         );
         await this.#enter();
         return;

@@ -22,6 +22,8 @@ interface WorkerOptions extends ArchiverPorts {
   readonly isAlone: boolean;
   /** False with PostgreSQL. Then the worker only removes an archive from before the metadata was moved there. */
   readonly hasLog: boolean;
+  /** Whether the metadata may be outdated. Its archive would then look like the newest state. Default: never. */
+  readonly mustWait?: () => boolean;
 }
 
 /** The archive falls behind by about this much when its gateway dies. */
@@ -74,9 +76,10 @@ export class ArchiveWorker {
   }
 
   async #turn(run: LeasedRun): Promise<void> {
-    const { state, settings, logger, isAlone, hasLog } = this.#options;
+    const { state, settings, logger, isAlone, hasLog, mustWait = () => false } = this.#options;
     const isOn = (): boolean => hasLog && settings.current.archive.disks;
     this.#pauseMs = pausesMs.standby;
+    if (mustWait()) return;
     try {
       if (!isOn()) {
         await this.#remove(run.signal);
@@ -85,7 +88,8 @@ export class ArchiveWorker {
       // This process may not have heard yet that the archive was turned off.
       if (!(await run.keep()) || (await this.#isTurnedOff())) return;
       const session = new Session(this.#options, this.#histories, await diskArchiveRow.read(state));
-      if (await runSession(session, { ...run, job: this.job, logger, isAlone, isOn }))
+      const goesOn = (): boolean => isOn() && !mustWait();
+      if (await runSession(session, { ...run, job: this.job, logger, isAlone, isOn: goesOn }))
         this.#pauseMs = pausesMs.afterHandOver;
     } catch (error) {
       // Other parts report a database that is away.

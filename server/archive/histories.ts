@@ -31,7 +31,7 @@ export interface History {
 /** The first format whose processes keep the archive's files and its hold. */
 const archiveFormat = 7;
 /** A page after this index has no entries, and only names the database. */
-const beyondTheLog = 10 ** 14;
+export const beyondTheLog = 10 ** 14;
 const markDeadline = { clock: systemClock, ms: 2000 };
 /** Time for which the disks with the newest files may stay away before the history is given up. */
 const lostPatienceMs = 60_000;
@@ -92,7 +92,7 @@ export class Histories {
    * @throws ArchiveRefusedError
    */
   async #checkLog(store: HistoryStore): Promise<void> {
-    const unrecorded = await store.unrecorded();
+    const { store: unrecorded } = await store.unrecorded();
     const [recorded, found] = [await newestSegment(store), await newestSegment(unrecorded)];
     const isAhead = found !== undefined && found.last > (recorded?.last ?? 0);
     const newest = isAhead ? found : recorded;

@@ -14,6 +14,7 @@ import type { ProcessContext } from '../process/context.ts';
 import type { JobBoard } from '../process/job_board.ts';
 import { ArchiveWorker } from './archive_worker.ts';
 import { LeaderSource } from './leader_source.ts';
+import { examineArchive } from './newer_files.ts';
 import type { ArchiverPorts } from './ports.ts';
 
 interface Parts extends Pick<ArchiverPorts, 'state' | 'nodes'> {
@@ -22,6 +23,7 @@ interface Parts extends Pick<ArchiverPorts, 'state' | 'nodes'> {
   readonly databases: Nearby<NearbyReplica>;
   readonly jobs: JobBoard;
   readonly holder: string;
+  readonly mustWait: () => boolean;
 }
 
 /** A leader that is silent for this long is probably being replaced. */
@@ -29,10 +31,10 @@ const stallMs = 1500;
 /** Time that a stop waits for the last changes to be copied. */
 const closeMs = 5000;
 
-/** Runs the job `archive` until the process ends. */
-export function startArchive(context: ProcessContext, parts: Parts): void {
+/** Runs the job `archive` until the process ends. Returns `examineArchive` for its disks. */
+export function startArchive(context: ProcessContext, parts: Parts): () => Promise<string | undefined> {
   const { config, settings, roles, identity, logger, shutdown } = context;
-  const { data, state, nodes, database, databases, jobs, holder } = parts;
+  const { data, state, nodes, database, databases, jobs, holder, mustWait } = parts;
   const { endpoints } = database;
   const hasLog = endpoints !== undefined;
   const source = new LeaderSource({
@@ -44,13 +46,15 @@ export function startArchive(context: ProcessContext, parts: Parts): void {
     stallMs,
   });
   const ports = { state, nodes, logger, clock: systemClock };
+  const disks = new DiskArchive({ ...ports, data, secret: identity.secret, randomBytes });
   const worker = new ArchiveWorker({
     ...ports,
     source,
     settings,
     holder,
     hasLog,
-    disks: new DiskArchive({ ...ports, data, secret: identity.secret, randomBytes }),
+    mustWait,
+    disks,
     clusterId: identity.clusterId,
     // Gateways without disks may be containers that are all alike.
     place:
@@ -70,4 +74,5 @@ export function startArchive(context: ProcessContext, parts: Parts): void {
     await withTimeout(worker.close(), { ms: closeMs, late });
     await source.close();
   });
+  return () => examineArchive({ state, disks, source, clusterId: identity.clusterId });
 }

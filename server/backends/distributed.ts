@@ -58,6 +58,8 @@ import { openMembership } from '../cluster/membership.ts';
 import { startTolerance } from '../status/tolerance_line.ts';
 import { withWriteObstacle } from '../status/write_readiness.ts';
 import type { RunningStore } from './running_store.ts';
+import { OldStateWatch } from '../cluster/old_state/watch.ts';
+import { StateGate } from '../process/state_gate.ts';
 import { StoredDialect } from '../process/stored_dialect.ts';
 
 /** Rate at which a gateway repairs what its reads find wrong, unless `[repair] rate` is set. */
@@ -75,6 +77,9 @@ export interface DistributedParts {
   readonly state: DistributedState;
   readonly storedSettings: StoredSettings;
   readonly storedDialect: StoredDialect;
+  readonly gate: StateGate;
+  /** Absent in gateway threads, and with PostgreSQL. */
+  readonly oldState: OldStateWatch | undefined;
   readonly code: StoreCode;
   readonly jobs: JobBoard;
 }
@@ -109,7 +114,11 @@ export async function openDistributed(
   });
   const storedDialect = new StoredDialect(context, new DistributedState(rows));
   storedDialect.follow();
-  const state = storedDialect.guarding(rows);
+  const gateMemory = (context.threads ?? context.mainThread)?.stateGate ?? StateGate.memory();
+  const gate = new StateGate(gateMemory, shutdown.drained);
+  // Only its operator restores PostgreSQL or lets it fail over, and `s3d recover` makes no second one.
+  if (usesPostgres(config)) gate.set('open');
+  const state = storedDialect.guarding(gate.guarding(rows));
   const jobs = new JobBoard(context);
   jobs.follow(state);
   shutdown.add('orders for jobs', () => jobs.close());
@@ -165,6 +174,7 @@ export async function openDistributed(
   membership.registry = registry;
   const code = new StoreCode({ config, engine, registry, nodes: () => nodes.members, space: garbage });
   const storedSettings = await StoredSettings.open(context, state);
+  let oldState: OldStateWatch | undefined;
   if (context.mainThread === undefined) {
     startRepair(context, {
       data,
@@ -175,7 +185,12 @@ export async function openDistributed(
       isAlone: roles.isWholeStore,
       onJob: jobs.add,
     });
-    startArchive(context, { data, state, nodes: () => nodes.members, database, databases, jobs, holder });
+    const ports = { state, nodes: () => nodes.members, database, databases };
+    const mustWait = (): boolean => gate.passage !== 'open';
+    const examineArchive = startArchive(context, { ...ports, data, jobs, holder, mustWait });
+    const refreshMembers = (): Promise<unknown> => registry.refresh();
+    if (!usesPostgres(config))
+      oldState = await OldStateWatch.start(context, { ...ports, gate, examineArchive, refreshMembers });
   }
   return {
     backend,
@@ -188,6 +203,8 @@ export async function openDistributed(
     registry,
     storedSettings,
     storedDialect,
+    gate,
+    oldState,
     code,
     jobs,
   };
@@ -215,7 +232,7 @@ export async function startDistributed(
   const { config, shutdown, logger, clock, identity } = context;
   const { disks, metrics: registry } = process;
   const parts = await openDistributed(context, process);
-  const { nodes, own, database, state, jobs, registry: members } = parts;
+  const { nodes, own, database, state, jobs, gate, oldState, registry: members } = parts;
   keepReleaseBarrier(context, parts.storedDialect);
   const skew = new SkewWatch({ peers: () => nodes.peers, clock, logger });
   shutdown.add('clock watch', async () => skew.close());
@@ -262,12 +279,17 @@ export async function startDistributed(
     directories: viewDirectories({ state, disks }),
     failedDisks: viewFailedDisks({ state, disks, nodes, database }),
     writeObstacles: async () => [
+      ...(gate.passage === 'readOnly' ? [gate.reason] : []),
       ...(await cluster.writeObstacles()),
       ...(database.isFailing === true
         ? ["writes to the metadata database fail; see 's3d admin db status'"]
         : []),
     ],
-    obstacles: async () => [...(await cluster.obstacles()), ...clockObstacles(skew.skewsMs)],
+    obstacles: async () => {
+      if (gate.passage === 'closed') return [gate.reason];
+      const found = [...(await cluster.obstacles()), ...clockObstacles(skew.skewsMs)];
+      return found.length > 0 ? found : gate.obstacles();
+    },
     warnings: async () =>
       (
         await Promise.all([
@@ -302,6 +324,7 @@ export async function startDistributed(
     disks,
     members: sources.members,
     nodes: sources.nodes,
+    mustWait: () => gate.passage !== 'open',
   });
   if (mover !== undefined) suggesters.push(mover.suggestions);
   const control = clusterControl({
@@ -312,6 +335,7 @@ export async function startDistributed(
     shards: ({ codes }) =>
       Math.max(0, ...[...(codes ? [] : [config.rs]), ...config.storage_classes].map(shardCount)),
     code,
+    oldState,
   });
   const { line, ...diskControl } = startDiskControl(context, {
     state,

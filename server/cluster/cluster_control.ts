@@ -22,6 +22,7 @@ import { refuseWhileHalted } from '../../admin/cluster/audit_view.ts';
 import type { ClusterControl, DiskControl } from '../../admin/cluster/cluster_control.ts';
 import { ControlRefusedError } from '../../control/refused_error.ts';
 import type { StoreCode } from './store_code.ts';
+import type { OldStateWatch } from './old_state/watch.ts';
 
 interface ControlParts {
   readonly registry: MemberRegistry;
@@ -31,11 +32,12 @@ interface ControlParts {
   /** Returns the maximum number of nodes that a new object needs, beside what the code in the members needs. */
   readonly shards: (set: MemberSet) => number;
   readonly code: Pick<StoreCode, 'withoutNeedFor'>;
+  readonly oldState?: OldStateWatch | undefined;
 }
 
 /** Returns the functions with which the admin listener changes the cluster's shard nodes and decides about orphans. */
 export function clusterControl(parts: ControlParts): Omit<ClusterControl, keyof DiskControl> {
-  const { registry, state, nodes, logger, shards, code } = parts;
+  const { registry, state, nodes, logger, shards, code, oldState } = parts;
   const clock = systemClock;
   const lineage = new Lineage({ state, clock, randomBytes, logger });
   const marks = new NodeLineage({ lineage, nodes, clock, timing: defaultTiming, logger });
@@ -59,7 +61,12 @@ export function clusterControl(parts: ControlParts): Omit<ClusterControl, keyof 
     locate: (at) => change((set) => locateHost(set, at)),
     balance: () => change((set) => balanceMembers(set)),
     changeSet: (id, how) => change((set) => changeErasureSet(set, { id, change: how })),
-    resumeAudit: () => lineage.resume(marks.stores()),
+    acceptOlder: async () => oldState?.acceptOlder(),
+    acceptMissing: async () => oldState?.acceptMissing(),
+    resumeAudit: async () => {
+      await oldState?.acceptOlder();
+      await lineage.resume(marks.stores());
+    },
     approveAudit: async () => {
       await refuseWhileHalted(state);
       await state.set('state', auditApprovedKey, new Uint8Array([1]));

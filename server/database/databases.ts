@@ -5,12 +5,14 @@ import { claimServer } from '../../transport/drivers/in_process.ts';
 import type { EndpointOptions } from '../../s3db/client/client_endpoint.ts';
 import { ReplicaFollower } from '../../s3db/client/replica_follower.ts';
 import { certifiedPeer, type DbAddress } from '../../s3db/cluster/db_address.ts';
+import { twoStatesAdvice } from '../../s3db/cluster/cluster_return.ts';
 import type { Database } from '../../s3db/database.ts';
 import { NearDatabase } from '../../s3db/client/near_database.ts';
 import { LaneLink } from '../../s3db/client/lane_link.ts';
 import { formatAddress } from '../../base/http/address.ts';
 import type { Logger } from '../../base/logger.ts';
 import { withTimeout } from '../../base/async/waiting.ts';
+import { sleep } from '../../base/time/clock.ts';
 import { databaseMetricsReaders } from '../gateway/metrics_token.ts';
 import type { ProcessContext } from '../process/context.ts';
 import type { InService, Nearby } from '../disks/in_service.ts';
@@ -29,6 +31,8 @@ import { patientForegroundClock } from '../../base/time/patient_clock.ts';
 /** Maximum time to wait for a leader at the start. A replica of a new cluster waits for all others. */
 const readyMs = 120_000;
 const degradedReadyMs = 15_000;
+/** Interval at which a waiting start looks for `twoStatesObstacle`. An outdated replica has it until the others run. */
+const obstacleMs = 3000;
 
 /** A gateway's connection to the metadata database, with the status of all replicas. */
 export interface ConnectedDatabase extends Database {
@@ -90,20 +94,50 @@ async function untilReady(replicas: InService<OwnReplica>, logger: Logger): Prom
   const isComplete = (): boolean =>
     replicas.ids.every((id) => started.some((one) => one === replicas.current.get(id)));
   const ready = started.map(({ server }) => server.ready(isComplete() ? readyMs : degradedReadyMs));
+  const ended = new AbortController();
   try {
-    await Promise.any(ready);
-    await withTimeout(Promise.allSettled(ready), {
-      ms: degradedReadyMs,
-      clock: patientForegroundClock,
-      late: () => undefined,
-    });
+    const settled = Promise.any(ready).then(() =>
+      withTimeout(Promise.allSettled(ready), {
+        ms: degradedReadyMs,
+        clock: patientForegroundClock,
+        late: () => undefined,
+      }),
+    );
+    await Promise.race([settled, untilTwoStates(replicas, ended.signal)]);
   } catch (error) {
     const [first] = (error as AggregateError).errors as unknown[];
     // The supervisor of a disk hears of a failure at the same time as this, and must be the first to act.
     await nextTurn();
     if (isComplete()) throw first;
     logger.warn({ err: first }, 'starting although the database is not ready');
+  } finally {
+    ended.abort();
   }
+}
+
+/** Resolves if a replica keeps waiting for an operator, whom only a running gateway can tell. */
+async function untilTwoStates(replicas: Nearby<NearbyReplica>, signal: AbortSignal): Promise<void> {
+  for (let times = 0; times < 2;) {
+    await sleep(obstacleMs, { signal });
+    if (signal.aborted) return;
+    times = (await twoStatesObstacle(replicas)) === undefined ? 0 : times + 1;
+  }
+}
+
+/** Returns why a replica of this process takes no part, if the reason is that the disks hold two states of the database. */
+export async function twoStatesObstacle({ current }: Nearby<NearbyReplica>): Promise<string | undefined> {
+  const limit = { ms: obstacleMs, late: () => undefined };
+  // The supervisor of a disk reports a replica that has failed.
+  const statuses = await Promise.allSettled(
+    [...current.values()].map(async ({ status }) => status && withTimeout(status(), limit)),
+  );
+  const [obstacle] = statuses.flatMap((one) => {
+    const status = one.status === 'fulfilled' ? one.value : undefined;
+    return status?.failure?.includes(twoStatesAdvice) === true
+      ? `database ${status.id} waits: ${status.failure}`
+      : [];
+  });
+  return obstacle;
 }
 
 /**

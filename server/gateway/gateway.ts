@@ -30,6 +30,7 @@ import type { ProcessContext } from '../process/context.ts';
 import { knownKeyNotes, toCredential } from '../process/credentials.ts';
 import { clientTrust } from '../certificates/client_trust.ts';
 import { openListeners, s3Listener } from '../process/listener_failure.ts';
+import type { StateGate } from '../process/state_gate.ts';
 import { StopNotice } from '../process/stop_notice.ts';
 import type { GatewayHost } from '../process/threads/gateway_threads.ts';
 import { readVersion } from '../version.ts';
@@ -65,12 +66,13 @@ export async function startGateway(
     readonly join?: JoinEndpoint | undefined;
     readonly recoveryKey?: RecoveryKeyControl;
     readonly jobs: JobBoard;
+    readonly gate?: StateGate;
     readonly storedSettings: StoredSettings;
     readonly shareStorage: GatewayHost['shareStorage'];
   },
 ): Promise<{ readonly url: string; readonly lines: readonly string[] }> {
   const { config, roles, identity, shutdown, logger, clock, onReload, threads } = context;
-  const { backend, engine, state, registry, control, join, jobs, storedDialect } = served;
+  const { backend, engine, state, registry, control, join, jobs, storedDialect, gate } = served;
   const notice = new StopNotice();
   // The admin listener opens first, and must not invite clients to a closed port.
   let starting = context.flags.shardsOnly ? [] : ['this process is starting: its S3 port is not open yet'];
@@ -140,12 +142,13 @@ export async function startGateway(
   const adminAt = adminAddress(config);
   const metrics = s3Metrics(registry);
   const health = healthOf(view);
-  const queryApi = openQueryApi(context, { identities, backend });
+  const queryApi = openQueryApi(context, { identities, backend, gate });
   const app: S3App = openS3App(context, {
     backend,
     state,
     credentials,
     storedDialect,
+    gate,
     queryApi,
     mounts: () => mounts,
     metrics,

@@ -9,6 +9,7 @@ import { assumeRoleWithLdapIdentity } from '../../iam/sts/ldap_identity.ts';
 import { assumeRoleWithClientGrants, assumeRoleWithWebIdentity } from '../../iam/sts/web_identity.ts';
 import { accessExplainer } from '../../s3/access/explain.ts';
 import type { ProcessContext } from '../process/context.ts';
+import type { StateGate } from '../process/state_gate.ts';
 import type { Identities } from '../features/identities.ts';
 
 /** Creates the IAM and STS APIs of a thread. */
@@ -17,6 +18,7 @@ export function openQueryApi(
   gateway: {
     readonly identities: Identities;
     readonly backend: Backend;
+    readonly gate?: StateGate | undefined;
     /** Default: the providers of `identities`. */
     readonly ldap?: Pick<Providers, 'verifyPassword'>;
   },
@@ -35,6 +37,7 @@ export function openQueryApi(
     },
     iam: iamActions({ directory, passwords, checkGuess, explain }),
     credentials,
+    untilServing: () => gateway.gate?.admit('read'),
     region: config.region,
     clock,
     dialect,

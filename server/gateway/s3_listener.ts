@@ -24,6 +24,7 @@ import type { JobBoard } from '../process/job_board.ts';
 import { notificationTypes } from '../features/events.ts';
 import { openTransferMemory } from './transfer_memory.ts';
 import type { S3Mounts } from '../process/threads/offers.ts';
+import type { StateGate } from '../process/state_gate.ts';
 import type { StoredDialect } from '../process/stored_dialect.ts';
 import { translateErrors } from '../../backend/engine/translate_errors.ts';
 import { removeBucketFolder } from '../disks/bucket_folder.ts';
@@ -43,6 +44,8 @@ export function openS3App(
     readonly credentials: UserCredentials;
     /** Absent if the dialect is known already. */
     readonly storedDialect: StoredDialect | undefined;
+    /** Absent with the filesystem backend. */
+    readonly gate?: StateGate | undefined;
     readonly queryApi: QueryApi;
     /** Called for each request, because the features that answer need this app first. */
     readonly mounts: () => S3Mounts;
@@ -75,6 +78,10 @@ export function openS3App(
     learnDialect: () => {
       const reading = gateway.storedDialect?.known();
       return reading && translateErrors(context, () => reading);
+    },
+    admit: (kind) => {
+      const admitting = gateway.gate?.admit(kind);
+      return admitting && translateErrors(context, () => admitting);
     },
     region: config.region,
     anyRegion: config.any_region,

@@ -62,7 +62,16 @@ export const slices: Readonly<Record<string, readonly string[]>> = {
   network: ['bind', 'datagrams', 'discovery', 'first_cluster', 'webtransport', 'wrong_clock'],
   packaging: ['install', 'packaging/', 'recipes', 'site'],
   postgres: ['postgres/'],
-  recovery: ['archive', 'archive_hold', 'recover', 'recover_folder', 'recover_hosts', 'recovery'],
+  recovery: [
+    'archive',
+    'archive_hold',
+    'old_states',
+    'old_states_hosts',
+    'recover',
+    'recover_folder',
+    'recover_hosts',
+    'recovery',
+  ],
   services: ['brokers/', 'monitoring/', 'proxies', 'redis_cache', 'vault/'],
   setups: ['setups/'],
   sites: [

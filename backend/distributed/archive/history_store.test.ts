@@ -66,7 +66,7 @@ it('keeps the shards if the outcome of the batch is unknown, and shows files wit
   await store.put('a', one);
   vi.spyOn(cluster.state, 'batch').mockRejectedValueOnce(new UnknownOutcomeError('no answer'));
   await expect(store.put('b', two)).rejects.toThrow(ArchiveUnavailableError);
-  expect(await textsOf(await store.unrecorded())).toEqual({ b: 'two' });
+  expect(await textsOf((await store.unrecorded()).store)).toEqual({ b: 'two' });
 });
 
 it('says that a file is weak, queues it before the objects, and counts it as none', async () => {

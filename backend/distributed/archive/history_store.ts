@@ -96,12 +96,12 @@ export class HistoryStore implements ArchiveStore {
    * Returns the files of this history that are on the disks but have no row. A database that was started from an older
    * copy lacks the rows of the newest files, so only these files can show that it doesn't continue the history.
    */
-  async unrecorded(): Promise<ArchiveStore> {
+  async unrecorded(): ReturnType<typeof readHistory> {
     const { files } = await surveyMembers(this.#ports, this.#prefix);
     const rows = await available(() => this.#readAll());
     const recorded = new Set(rows.map(({ contentId }) => byteString(contentId)));
     const others = [...files].flatMap(([id, file]) => (recorded.has(id) ? [] : [file]));
-    return (await readHistory(this.#reader, others)).store;
+    return readHistory(this.#reader, others);
   }
 
   async #write(

@@ -98,6 +98,7 @@ export class NodeLineage {
     return {
       id: node.id,
       name: `node ${node.id}`,
+      isWitness: true,
       mark: (change) => withDeadline(node.storage.mark(change), limit),
       isEmpty: async () => (await withDeadline(node.storage.usage(), limit)).shards === 0,
     };

@@ -106,6 +106,20 @@ export const databaseCommands: readonly Command[] = [
     load: () => import('./archive/archive.ts').then(({ archive }) => archive),
   },
   {
+    name: 'admin db accept-older',
+    summary: 'serve metadata that is known to be outdated, and give up the newer changes',
+    details: "Deletion stays halted. To keep the newer changes, run 's3d recover' instead.",
+    shared: accessFlags,
+    load: () => import('./accept.ts').then(({ older }) => older),
+  },
+  {
+    name: 'admin db accept-missing',
+    summary: 'allow writes without the disks that were missing at the start',
+    details: "Don't run it if 's3d recover' has gone on with those disks: these writes would be lost.",
+    shared: accessFlags,
+    load: () => import('./accept.ts').then(({ missing }) => missing),
+  },
+  {
     name: 'admin db copy',
     summary: 'copy the metadata into an empty database of either engine, while all nodes are stopped',
     flags: {

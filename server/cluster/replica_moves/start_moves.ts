@@ -17,6 +17,8 @@ interface MoveSources extends Pick<MoverOptions, 'state' | 'directories' | 'fail
   readonly disks: OwnDisks;
   readonly members: () => MemberSet;
   readonly nodes: Membership;
+  /** Whether the metadata may be outdated. A replica that is away may then have the newer state, and must stay. */
+  readonly mustWait: () => boolean;
 }
 
 export interface Moves extends Pick<ReplicaMover, 'vacate'> {
@@ -52,7 +54,7 @@ export function startMoves(context: ProcessContext, sources: MoveSources): Moves
   let lastFailure: string | undefined;
   const loop = new WorkLoop({
     name: 'the moves of replicas',
-    turn: (signal) => abortable(signal, () => mover.turn()),
+    turn: async (signal) => (sources.mustWait() ? retryMs : abortable(signal, () => mover.turn())),
     failed: (error) => {
       // Other parts report a database that is away.
       const isNews = !(error instanceof UnavailableError) && String(error) !== lastFailure;

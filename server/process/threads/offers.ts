@@ -33,6 +33,8 @@ export interface SharedByThreads {
   readonly sharers: Int32Array;
   /** Minute since 1970 in which a thread last could not queue an event, or 0, in shared memory. */
   readonly eventLossMinute: Int32Array;
+  /** Memory of the process's `StateGate`. */
+  readonly stateGate: SharedArrayBuffer;
 }
 
 /** Arguments of a thread. */

@@ -1,6 +1,7 @@
 import type { Calls } from '../../../base/threads/calls.ts';
 import type { ThreadPlan } from '../../config/threads.ts';
 import { UsageError } from '../../errors.ts';
+import { StateGate } from '../state_gate.ts';
 import type { ThreadContext } from '../thread_context.ts';
 import { LoadMeter } from './demand.ts';
 import { GatewayThreads, type ClientServer, type GatewayHost } from './gateway_threads.ts';
@@ -17,6 +18,7 @@ export class Threads implements SharedByThreads {
   gateways: number;
   readonly sharers: Int32Array = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
   readonly eventLossMinute: Int32Array = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
+  readonly stateGate: SharedArrayBuffer = StateGate.memory();
   /** Whether the main thread serves S3 until the load needs gateway threads. */
   readonly areOnDemand: boolean;
   /** Whether shard nodes and replicas get threads of their own. */
@@ -88,6 +90,7 @@ export class Threads implements SharedByThreads {
       identityChanges: this.identityChanges,
       sharers: this.sharers,
       eventLossMinute: this.eventLossMinute,
+      stateGate: this.stateGate,
       gateways: this.gateways,
     };
   }

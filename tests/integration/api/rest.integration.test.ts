@@ -442,6 +442,7 @@ describe('the OpenAPI document', () => {
     await rename(join(store.config.basePath, 'shards/node-0'), join(store.config.directory, 'failed-disk'));
     await vi.waitFor(() => ok('POST /disks/replace', { json: { role: 'node', id: 0 } }), 60_000);
     for (const line of ['GET /nodes', 'POST /audit/resume', 'POST /audit/approve']) await ok(line);
+    for (const line of ['POST /metadata/accept-older', 'POST /metadata/accept-missing']) await ok(line);
   });
 
   it('lists the master keys', async () => {
