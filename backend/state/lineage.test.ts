@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import { beforeEach, describe, expect, it } from 'vitest';
+import { reasonOfOutdated } from '../../s3db/backup/restore.ts';
 import type { LineageMark, MarkChange } from '../../shards/shard_client.ts';
 import { MemoryState } from '../testing/memory_state.ts';
 import { auditHaltedKey, Lineage, type MarkedStore } from './lineage.ts';
@@ -116,6 +117,58 @@ describe('Lineage', () => {
       await Promise.all([work(open()), work(open()), work(open())]);
       const halted = await state.get('state', auditHaltedKey);
       expect(Buffer.from(halted ?? []).toString()).toBe('');
+    }
+  });
+});
+
+describe('a witness', () => {
+  const isOutdated = async (): Promise<boolean> =>
+    reasonOfOutdated((await state.get('state', auditHaltedKey)) ?? new Uint8Array()) !== undefined;
+
+  /** Returns a store with a mark that the metadata has lost. */
+  async function ahead(step: (store: TestStore) => Promise<unknown> = async () => undefined): Promise<TestStore> {
+    const store = Object.assign(new TestStore(1), { isWitness: true });
+    await open().compare([store]);
+    const rollBack = keepRows();
+    nowMs += 1000;
+    await step(store);
+    await open().compare([store], { raise: true });
+    rollBack();
+    return store;
+  }
+
+  it.each(['compare', 'examine'] as const)('with a later mark makes the metadata outdated in %s', async (how) => {
+    await open()[how]([await ahead()]);
+    expect(await isOutdated()).toBe(true);
+  });
+
+  it('does so with a lineage that began later', async () => {
+    const store = await ahead(async (one) => {
+      await state.set('state', auditHaltedKey, Buffer.from('restored'));
+      await open().resume([one]);
+    });
+    await open().examine([store]);
+    expect(await isOutdated()).toBe(true);
+  });
+
+  it.each([
+    ['restored 0123', false],
+    ['node 1 served newer metadata than this, up to 2026', false],
+    ['node 2 served other metadata than this', true],
+  ])("does so under the halt '%s': %s", async (halt, expected) => {
+    const store = await ahead();
+    await state.set('state', auditHaltedKey, Buffer.from(halt));
+    await open().examine([store]);
+    expect(await isOutdated()).toBe(expected);
+  });
+
+  it("only halts deletion if its mark can't be read, or if the metadata is empty", async () => {
+    const store = await ahead();
+    for (const mark of [{ lineage: '0'.repeat(32), point: 0n }, store.current]) {
+      store.current = mark;
+      expect(await open().compare([store])).toBeUndefined();
+      expect(await isOutdated()).toBe(false);
+      state.rows.clear();
     }
   });
 });

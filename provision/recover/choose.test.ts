@@ -133,3 +133,44 @@ test('an external archive that a restore has ended is taken only on request', ()
   expect(chosen({ archives: [...archives, archive({ endMs: 3 * hour })] }).source.kind).toBe('archive');
   expect(chosen({ archives, replicas: [replica(1), replica(2), replica(3)] }).keeps).toHaveLength(3);
 });
+
+/** Entries 1 to 50 are common to both histories. */
+const branch = (lastTerm: number, lastIndex: number, began: { crc: number; beganMs: number }) => ({
+  ...{ lastTerm, lastIndex, commit: lastIndex, timeMs: began.beganMs + 1000 },
+  outline: {
+    terms: [
+      { term: 1, first: 1, last: 50 },
+      { term: lastTerm, first: 51, last: lastIndex, ...began },
+    ],
+    lastChange: { timeMs: began.beganMs + 500 },
+  },
+});
+const newer = branch(2, 100, { crc: 1, beganMs: hour - 1000 });
+const fork = (term: number) => branch(term, 200, { crc: 2, beganMs: 2 * hour });
+
+test.each([2, 3])('older copies lose to the history that they lack, although they reached term %i', (term) => {
+  const warnings = [expect.stringContaining('are given up')];
+  const older = (fields: Partial<ReplicaSurvey>) => [1, 2].map((slot) => replica(slot, { ...fork(term), ...fields }));
+  expect(chosen({ replicas: [...older({}), replica(3, newer)] })).toMatchObject({
+    source: { replica: { slot: 3 } },
+    keeps: [],
+    warnings,
+  });
+  expect(chosen({ replicas: older({ isOutdated: true }), archives: [archive()] })).toMatchObject({
+    source: { kind: 'archive' },
+    warnings,
+  });
+  expect(chosen({ replicas: [...older({ givenUp: ['3'] }), replica(3, newer)] })).toMatchObject({
+    source: { replica: { slot: 1 } },
+    warnings: [],
+  });
+});
+
+test('outdated replicas get a new database and a warning if nothing newer is left', () => {
+  const replicas = [1, 2, 3].map((slot) => replica(slot, { ...fork(3), isOutdated: true }));
+  expect(chosen({ replicas, archives: [archive({ lastIndex: 40, lastTerm: 1 })] })).toMatchObject({
+    source: { kind: 'replica' },
+    keeps: [],
+    warnings: [expect.stringContaining('known to be outdated')],
+  });
+});

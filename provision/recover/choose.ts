@@ -111,7 +111,9 @@ function withoutOutdated(
   const isOutdated = (one: ReplicaSurvey): boolean =>
     one.isOutdated === true || replicas.some((other) => haveForked(one, other) && other.timeMs < one.timeMs);
   const outdated = mostAdvanced(replicas.filter(isOutdated));
-  const unforked = all.filter((one) => replicas.includes(one) || !replicas.some((two) => haveForked(one, two)));
+  const unforked = all.filter(
+    (one) => replicas.includes(one) || !replicas.some((two) => haveForked(one, two)),
+  );
   const usual = { ...findings, replicas: unforked };
   if (outdated === undefined) return { kept: usual, outdated };
   const newer = {

@@ -7,12 +7,17 @@ interface Added {
   readonly beside?: number;
 }
 
+interface Moved {
+  /** Set if only the disks file requires its mark: the config's own replicas need none. */
+  readonly mark_is_implied?: true;
+}
+
 /** Checked configuration. All paths are absolute. In a running process, `nodes` and `db` follow the disks file. */
 export interface Config extends Omit<ConfigFile, 'tls'>, TlsSettings {
   /** Backend that flags and config select. */
   readonly backend: BackendType;
   /** Databases with their Raft port. Its default is the REST port + 1000. */
-  readonly db: (ConfigFile['db'][number] & { readonly raft_port: number } & Added)[];
+  readonly db: (ConfigFile['db'][number] & { readonly raft_port: number } & Added & Moved)[];
   readonly nodes: (ConfigFile['nodes'][number] & Added)[];
   /** IDs of the shard nodes that `s3d disk remove` has taken out of `nodes`. */
   readonly released_nodes?: readonly number[];

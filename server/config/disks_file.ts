@@ -91,13 +91,15 @@ export function withDiskEntries(config: Config, entries: readonly DiskEntry[]): 
   const nodes = new Map(config.nodes.map((node) => [node.id, node]));
   const dbs = new Map(config.db.map((db) => [db.id, db]));
   const released = new Set(config.released_nodes);
+  const isImplied = config.db.every((db) => db.require_mark !== true || db.mark_is_implied === true);
+  const implied = isImplied ? ({ mark_is_implied: true } as const) : {};
   for (const entry of entries) {
     const place = { path: entry.path, require_mark: true };
     const isReleased = entry.state === 'released';
     if (entry.role === 'db') {
       if (isReleased) dbs.delete(entry.id);
       else if (dbs.has(entry.id) || entry.beside !== undefined)
-        dbs.set(entry.id, { ...(dbs.get(entry.id) ?? addedReplica(config, entry)), ...place });
+        dbs.set(entry.id, { ...(dbs.get(entry.id) ?? addedReplica(config, entry)), ...place, ...implied });
       continue;
     }
     const listed = nodes.get(entry.id);

@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
+import { dirname } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { FailedDiskView } from '../../admin/cluster/cluster_view.ts';
 import { isolateDisks } from '../../base/level/threads/disk_threads.ts';
@@ -9,7 +10,7 @@ import { hasSeeds } from '../config/discovery.ts';
 import { chooseRoles, type DbConfig, type NodeConfig, type Roles } from '../config/roles.ts';
 import { UsageError } from '../errors.ts';
 import type { ProcessContext } from '../process/context.ts';
-import { directoriesOf, nameOf, type DataDirectory } from './directories.ts';
+import { directoriesOf, diskFolder, nameOf, type DataDirectory } from './directories.ts';
 import { hangMs } from './disk_watch.ts';
 import { InService } from './in_service.ts';
 import { noMark, probe } from './probe.ts';
@@ -85,7 +86,7 @@ export class OwnDisks {
    * @throws UsageError with one line for each missing mark, unless the process has another disk and can do without these
    */
   static async check(config: Config, roles: Pick<Roles, 'nodes' | 'dbs'>): Promise<OwnDisks> {
-    const directories = directoriesOf(roles);
+    const directories = await withoutImpliedMarks(config, roles);
     if (!directories.some(({ requiresMark }) => requiresMark)) return new OwnDisks(directories);
     const found = await Promise.all(
       directories.map((one) =>
@@ -292,6 +293,30 @@ export class OwnDisks {
     const error = all.every((one) => one?.problem?.state === 'missing') ? all[0]?.error : undefined;
     if (error !== undefined) fatal(error);
   }
+}
+
+/**
+ * A config without `require_mark` starts empty replicas for a restore, each in a process without shard nodes. One that has
+ * moved needs no mark either then, if the shard node beside it shows that its disk is mounted.
+ */
+async function withoutImpliedMarks(
+  config: Config,
+  roles: Pick<Roles, 'nodes' | 'dbs'>,
+): Promise<DataDirectory[]> {
+  const nodes = directoriesOf({ nodes: config.nodes, dbs: [] });
+  const limit = { ms: markMs, clock: patientForegroundClock, late: () => noMark };
+  return Promise.all(
+    directoriesOf(roles).map(async (one) => {
+      const isImplied =
+        roles.nodes.length === 0 && roles.dbs.some((db) => db.id === one.id && db.mark_is_implied);
+      const beside = nodes.find(
+        ({ host, path }) => host === one.host && diskFolder(path) === dirname(one.path),
+      );
+      if (!isImplied || beside === undefined) return one;
+      const found = await withTimeout(probe(beside, { write: false }), limit);
+      return { ...one, requiresMark: !('volume' in found) };
+    }),
+  );
 }
 
 function membersOf({ nodes, dbs }: Roles): { readonly [Role in keyof MemberOf]: readonly MemberOf[Role][] } {

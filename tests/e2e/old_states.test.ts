@@ -17,7 +17,8 @@ const health = async () => (await server.run(['admin', 'health'])).stdout;
 const recover = () => server.run(['recover', '-disks', 'd1,d2,d3,d4', '-yes'], server.env);
 const each = (some: readonly number[], act: (path: string, disk: number) => Promise<unknown>) =>
   Promise.all(some.map((disk) => act(server.path(`d${disk}`), disk)));
-const unmount = (...some: number[]) => each(some, (path) => rename(path, `${path}.away`).then(() => mkdir(path)));
+const unmount = (...some: number[]) =>
+  each(some, (path) => rename(path, `${path}.away`).then(() => mkdir(path)));
 const mount = (...some: number[]) =>
   each(some, (path) => rm(path, { recursive: true }).then(() => rename(`${path}.away`, path)));
 
@@ -66,7 +67,10 @@ test('nothing is served if a disk shows that the replicas are older copies, unti
 
   await mount(3, 4);
   const recovered = await recover();
-  expect(recovered, recovered.stderr).toMatchObject({ code: 0, stdout: expect.not.stringContaining('warning') as string });
+  expect(recovered, recovered.stderr).toMatchObject({
+    code: 0,
+    stdout: expect.not.stringContaining('warning') as string,
+  });
   await start();
   expect(await keys()).toEqual(['late']);
   await put('next');
@@ -81,7 +85,10 @@ test('a late replica stops the older state, and the recovery says what it gives 
   await expect.poll(() => keys().catch((error: unknown) => error)).toMatchObject(refusal('outdated'));
   await server.stop();
   const recovered = await recover();
-  expect(recovered, recovered.stdout + recovered.stderr).toMatchObject({ code: 0, stdout: saying('are given up') });
+  expect(recovered, recovered.stdout + recovered.stderr).toMatchObject({
+    code: 0,
+    stdout: saying('are given up'),
+  });
   await start();
   expect(await keys()).toEqual(['late']);
 });

@@ -39,7 +39,9 @@ test('a cluster writes without one host, and every host refuses once a late one 
   await stop();
 
   const recovered = await Promise.all(hosts.map((host) => store.recover(host, '-yes')));
-  expect(recovered, JSON.stringify(recovered)).toMatchObject(hosts.map(() => ({ code: 0, stdout: saying('are given up') })));
+  expect(recovered, JSON.stringify(recovered)).toMatchObject(
+    hosts.map(() => ({ code: 0, stdout: saying('are given up') })),
+  );
   await store.start();
   expect([await status('GET', '/late'), await status('GET', '/fork')]).toEqual([200, 404]);
 });

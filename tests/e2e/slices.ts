@@ -70,6 +70,7 @@ export const slices: Readonly<Record<string, readonly string[]>> = {
     'recover',
     'recover_folder',
     'recover_hosts',
+    'restore_moved',
     'recovery',
   ],
   services: ['brokers/', 'monitoring/', 'proxies', 'redis_cache', 'vault/'],

@@ -695,7 +695,7 @@ describe('an audit with metadata that is not what the nodes served last', () => 
     // Now each copy of the metadata may reference content that the other lacks: the older one has marked node 4.
     newest();
     expect(await auditAll()).toBeUndefined();
-    expect(await reason()).toMatch(/^node 4 served newer metadata/);
+    expect(await reason()).toMatch(/^outdated: node 4 served newer metadata/);
     expect(shardCount(cluster)).toBe(before);
   });
 

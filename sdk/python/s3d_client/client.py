@@ -827,6 +827,14 @@ class Client(Transport):
         """Approves the deletion of the orphans that the audit has reported."""
         return self._json("POST", "/audit/approve")
 
+    def accept_older_metadata(self) -> models.Outcome:
+        """Serves metadata that is known to be outdated, and gives up the newer changes."""
+        return self._json("POST", "/metadata/accept-older")
+
+    def accept_missing_disks(self) -> models.Outcome:
+        """Allows writes without the disks that were missing at the start."""
+        return self._json("POST", "/metadata/accept-missing")
+
     def get_info(self) -> models.StoreInfo:
         """Returns an overview of the store."""
         return self._json("GET", "/info")

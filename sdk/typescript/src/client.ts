@@ -3070,6 +3070,16 @@ export class Client {
     return this.#transport.json({ method: 'POST', route: '/audit/approve', options });
   }
 
+  /** Serves metadata that is known to be outdated, and gives up the newer changes. */
+  acceptOlderMetadata(options?: CallOptions): Promise<Outcome> {
+    return this.#transport.json({ method: 'POST', route: '/metadata/accept-older', options });
+  }
+
+  /** Allows writes without the disks that were missing at the start. */
+  acceptMissingDisks(options?: CallOptions): Promise<Outcome> {
+    return this.#transport.json({ method: 'POST', route: '/metadata/accept-missing', options });
+  }
+
   /** Returns an overview of the store. */
   getInfo(options?: CallOptions): Promise<StoreInfo> {
     return this.#transport.json({ method: 'GET', route: '/info', options });

@@ -1,0 +1,78 @@
+import { cp, readdir, rename, rm } from 'node:fs/promises';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { auditHalted, givenUpReplicas, reasonOfOutdated } from '../backup/restore.ts';
+import type { Database } from '../database.ts';
+import { loadIdentity } from '../replica/replica_identity.ts';
+import { until } from '../testing/driver_cluster.ts';
+import { TestCluster } from '../testing/test_cluster.ts';
+
+let cluster: TestCluster;
+const key = new Uint8Array([1]);
+const database = (id = 1): Database => cluster.servers.get(id)!.database();
+const isWaiting = (id: number): boolean =>
+  cluster.servers.get(id)?.status().failure?.includes("run 's3d recover'") === true;
+
+async function start(...ids: number[]): Promise<void> {
+  const servers = await Promise.all(ids.map((id) => cluster.startServer(id)));
+  await Promise.any(servers.map((server) => server.ready(30_000)));
+}
+
+async function stop(...ids: number[]): Promise<void> {
+  await Promise.all(ids.map((id) => cluster.stopServer(id)));
+}
+
+async function write(text: string, times: number): Promise<void> {
+  const operations = [{ type: 'put', table: 't', key, value: Buffer.from(text) }] as const;
+  for (let left = times; left > 0; left--) await database().batch({ conditions: [], operations });
+}
+
+/** Leaves replicas 1 and 2 running from older copies, with writes of their own. */
+async function fork(writes: number): Promise<void> {
+  const directories = [1, 2].map((id) => cluster.directoryOf(id));
+  await stop(1, 2, 3);
+  for (const one of directories) await cp(one, `${one}.old`, { recursive: true });
+  await start(1, 2, 3);
+  await write('newer', 20);
+  await database(3).get('t', key);
+  await stop(1, 2, 3);
+  for (const one of directories) await rm(one, { recursive: true }).then(() => rename(`${one}.old`, one));
+  await start(1, 2);
+  await write('fork', writes);
+}
+
+beforeEach(async () => {
+  cluster = await TestCluster.start({ size: 3 });
+});
+afterEach(() => cluster.close());
+
+describe('a replica that returns to a majority of older copies', { timeout: 90_000 }, () => {
+  it.each([1, 40])('waits, and they record that they are outdated after %i writes', async (writes) => {
+    await fork(writes);
+    await cluster.startServer(3);
+    await until('it waits', () => isWaiting(3), 30_000);
+    const halt = await database().get(auditHalted.table, auditHalted.key);
+    expect(reasonOfOutdated(halt!)).toContain('database 3');
+    expect(cluster.failures).toEqual([]);
+  });
+
+  it('waits if all start together', async () => {
+    await fork(40);
+    await stop(1, 2);
+    // Their term is now higher than any that the third remembers, so Raft alone would overwrite it.
+    for (let starts = 0; starts < 2; starts++) await start(1, 2).then(() => write('fork', 1)).then(() => stop(1, 2));
+    await start(1, 2, 3);
+    await until('it waits', () => isWaiting(3), 30_000);
+    await expect.poll(() => database().get(auditHalted.table, auditHalted.key), { timeout: 30_000 }).toBeDefined();
+    expect(cluster.failures).toEqual([]);
+  });
+
+  it('keeps its files and is filled anew if an operator has given it up', async () => {
+    await fork(1);
+    const value = Buffer.from(String((await loadIdentity(cluster.directoryOf(3), 3)).replicaId));
+    await database().batch({ conditions: [], operations: [{ type: 'put', ...givenUpReplicas, value }] });
+    await start(3);
+    expect(Buffer.from((await database(3).get('t', key))!).toString()).toBe('fork');
+    expect(await readdir(cluster.directoryOf(3))).toContain('damaged-000001');
+    expect(await database().get(auditHalted.table, auditHalted.key)).toBeUndefined();
+  });
+});
