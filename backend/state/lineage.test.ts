@@ -126,7 +126,9 @@ describe('a witness', () => {
     reasonOfOutdated((await state.get('state', auditHaltedKey)) ?? new Uint8Array()) !== undefined;
 
   /** Returns a store with a mark that the metadata has lost. */
-  async function ahead(step: (store: TestStore) => Promise<unknown> = async () => undefined): Promise<TestStore> {
+  async function ahead(
+    step: (store: TestStore) => Promise<unknown> = async () => undefined,
+  ): Promise<TestStore> {
     const store = Object.assign(new TestStore(1), { isWitness: true });
     await open().compare([store]);
     const rollBack = keepRows();
@@ -137,10 +139,13 @@ describe('a witness', () => {
     return store;
   }
 
-  it.each(['compare', 'examine'] as const)('with a later mark makes the metadata outdated in %s', async (how) => {
-    await open()[how]([await ahead()]);
-    expect(await isOutdated()).toBe(true);
-  });
+  it.each(['compare', 'examine'] as const)(
+    'with a later mark makes the metadata outdated in %s',
+    async (how) => {
+      await open()[how]([await ahead()]);
+      expect(await isOutdated()).toBe(true);
+    },
+  );
 
   it('does so with a lineage that began later', async () => {
     const store = await ahead(async (one) => {

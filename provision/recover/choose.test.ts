@@ -148,23 +148,27 @@ const branch = (lastTerm: number, lastIndex: number, began: { crc: number; began
 const newer = branch(2, 100, { crc: 1, beganMs: hour - 1000 });
 const fork = (term: number) => branch(term, 200, { crc: 2, beganMs: 2 * hour });
 
-test.each([2, 3])('older copies lose to the history that they lack, although they reached term %i', (term) => {
-  const warnings = [expect.stringContaining('are given up')];
-  const older = (fields: Partial<ReplicaSurvey>) => [1, 2].map((slot) => replica(slot, { ...fork(term), ...fields }));
-  expect(chosen({ replicas: [...older({}), replica(3, newer)] })).toMatchObject({
-    source: { replica: { slot: 3 } },
-    keeps: [],
-    warnings,
-  });
-  expect(chosen({ replicas: older({ isOutdated: true }), archives: [archive()] })).toMatchObject({
-    source: { kind: 'archive' },
-    warnings,
-  });
-  expect(chosen({ replicas: [...older({ givenUp: ['3'] }), replica(3, newer)] })).toMatchObject({
-    source: { replica: { slot: 1 } },
-    warnings: [],
-  });
-});
+test.each([2, 3])(
+  'older copies lose to the history that they lack, although they reached term %i',
+  (term) => {
+    const warnings = [expect.stringContaining('are given up')];
+    const older = (fields: Partial<ReplicaSurvey>) =>
+      [1, 2].map((slot) => replica(slot, { ...fork(term), ...fields }));
+    expect(chosen({ replicas: [...older({}), replica(3, newer)] })).toMatchObject({
+      source: { replica: { slot: 3 } },
+      keeps: [],
+      warnings,
+    });
+    expect(chosen({ replicas: older({ isOutdated: true }), archives: [archive()] })).toMatchObject({
+      source: { kind: 'archive' },
+      warnings,
+    });
+    expect(chosen({ replicas: [...older({ givenUp: ['3'] }), replica(3, newer)] })).toMatchObject({
+      source: { replica: { slot: 1 } },
+      warnings: [],
+    });
+  },
+);
 
 test('outdated replicas get a new database and a warning if nothing newer is left', () => {
   const replicas = [1, 2, 3].map((slot) => replica(slot, { ...fork(3), isOutdated: true }));

@@ -59,10 +59,15 @@ describe('a replica that returns to a majority of older copies', { timeout: 90_0
     await fork(40);
     await stop(1, 2);
     // Their term is now higher than any that the third remembers, so Raft alone would overwrite it.
-    for (let starts = 0; starts < 2; starts++) await start(1, 2).then(() => write('fork', 1)).then(() => stop(1, 2));
+    for (let starts = 0; starts < 2; starts++)
+      await start(1, 2)
+        .then(() => write('fork', 1))
+        .then(() => stop(1, 2));
     await start(1, 2, 3);
     await until('it waits', () => isWaiting(3), 30_000);
-    await expect.poll(() => database().get(auditHalted.table, auditHalted.key), { timeout: 30_000 }).toBeDefined();
+    await expect
+      .poll(() => database().get(auditHalted.table, auditHalted.key), { timeout: 30_000 })
+      .toBeDefined();
     expect(cluster.failures).toEqual([]);
   });
 

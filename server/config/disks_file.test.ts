@@ -32,7 +32,12 @@ test('entries that are saved at once add, move and release directories', async (
   const after = await load();
   expect(ids(after.nodes)).toEqual([0, 2, 3, 4, 9]);
   expect(after.nodes.at(-1)).toMatchObject({ path: '/mnt/e', require_mark: true });
-  expect(after.db[0]).toEqual({ ...config.db[0], path: '/mnt/db', require_mark: true, mark_is_implied: true });
+  expect(after.db[0]).toEqual({
+    ...config.db[0],
+    path: '/mnt/db',
+    require_mark: true,
+    mark_is_implied: true,
+  });
   expect(withDiskEntries(after, entries)).toEqual(after);
 });
 
