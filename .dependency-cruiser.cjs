@@ -54,7 +54,7 @@ const floors = {
   's3/operations': ['buckets', 'objects', 'uploads'],
   iam: ['store', 'credentials', 'users', 'minio', 'providers', 'login', 'query', 'api', 'sts'],
   cmd: ['cli', 'commands'],
-  provision: ['plan', 'service', 'volumes', 'database', 'recover'],
+  provision: ['plan', 'grow', 'service', 'volumes', 'database', 'recover'],
   control: ['remotes', 'apply', 'move_in', 'dialect', 'sites', 'export'],
   admin: [
     'http',

@@ -23,7 +23,7 @@ async function main(argv: readonly string[]): Promise<number> {
   const flags = parseFlags(argv, process.env);
   requireConfig(flags, argv, process.env);
   const print = (text: string): void => void process.stdout.write(text.endsWith('\n') ? text : `${text}\n`);
-  return import('./commands/serve.ts').then(({ serve }) => serve(flags, print));
+  return import('./commands/serve.ts').then(({ serveConfig }) => serveConfig(flags, print));
 }
 
 async function command(argv: readonly string[]): Promise<number> {

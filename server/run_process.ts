@@ -15,7 +15,7 @@ import type { Config } from './config/config.ts';
 import { readConfigText } from './config/config_text.ts';
 import { withEmbeddedDatabase } from './config/embedded_database.ts';
 import type { Flags } from './config/flags.ts';
-import { loadConfig } from './config/load.ts';
+import { loadConfig, type Overrides } from './config/load.ts';
 import { thisMachine } from './config/machine.ts';
 import { memoryPlan } from './config/memory.ts';
 import { requireMovedMetadata } from './config/metadata.ts';
@@ -57,6 +57,8 @@ interface Ready extends Pick<ProcessContext, 'config' | 'roles'> {
 export interface ProcessOptions extends Pick<ProcessContext, 'suggestions'> {
   /** Whether the operator has accepted a key that everybody knows. */
   readonly allowsExampleKeys?: boolean;
+  /** Returns the config to run. It may first change the store, and load the config again. */
+  readonly prepare?: (load: (overrides?: Overrides) => Promise<Config>) => Promise<Config>;
   /** Called when the roles have started, before the process says that it is ready. */
   readonly onStarted?: (context: ProcessContext, store: RunningStore | undefined) => Promise<void>;
   readonly onReady: (ready: Ready) => Promise<void>;
@@ -69,10 +71,9 @@ export interface ProcessOptions extends Pick<ProcessContext, 'suggestions'> {
  */
 export async function runProcess(flags: Flags, options: ProcessOptions): Promise<number> {
   const configText = await readConfigText(flags.configFile);
-  const config = withEmbeddedDatabase(
-    flags,
-    await loadConfig(flags.configFile, { ...flags, text: configText }),
-  );
+  const load = (more?: Overrides): Promise<Config> =>
+    loadConfig(flags.configFile, { ...flags, text: configText, ...more });
+  const config = withEmbeddedDatabase(flags, await (options.prepare?.(load) ?? load()));
   const roles = chooseRoles(flags, config);
   if (options.allowsExampleKeys !== true) refuseExampleKeys(config, roles);
   requireMovedMetadata(config, roles);

@@ -55,6 +55,7 @@ export function findingsOf(health: Health): Finding[] {
     ...smallDiskFindings(health),
     ...repairFindings(health),
     ...placementFindings(health),
+    ...withoutParityFindings(health),
     ...warnings
       .filter((text) => health.unknown?.includes(text) !== true)
       .map((problem): Finding => ({ severity: 'warning', problem, commands: [] })),
@@ -70,10 +71,24 @@ export function isWhole(details: Omit<Health, 'status'>): boolean {
   const { failed_disks: failed = [], protection, repair } = details;
   if (protection === null || repair?.objects !== 0) return false;
   const health = { ...details, status: 'ok' } as const;
-  const gaps = [failed, refillFindings(health), databaseFindings(health), nodeFindings(health)];
+  const gaps = [
+    failed,
+    withoutParityFindings(health),
+    refillFindings(health),
+    databaseFindings(health),
+    nodeFindings(health),
+  ];
   return [...gaps, unreadFindings(health), uncheckedFindings(health), protection?.unverified ?? []].every(
     ({ length }) => length === 0,
   );
+}
+
+/** People replace a disk once `health` passes, so it must not while objects of a store's first disk have no second copy. */
+function withoutParityFindings({ protection }: Health): Finding[] {
+  if (protection?.weaker_code?.codes.some(({ parity }) => parity === 0) !== true) return [];
+  const problem = 'objects from the time when the store had one disk may still have no parity';
+  const remedy = 'take no disk out until they are recoded';
+  return [{ severity: 'warning', problem, remedy, commands: ['admin code status'] }];
 }
 
 /** Returns a finding about something that could not be checked. It is a warning, so that all readers take it for not ok. */

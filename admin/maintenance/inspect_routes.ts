@@ -13,6 +13,7 @@ import { Router } from '../http/router.ts';
 import { maintenance as api, type PartLayout } from './api.ts';
 import type { Maintenance } from './ports.ts';
 import { RemoteError } from '../../backend/remotes/remote.ts';
+import { isFileLocator } from '../../backend/distributed/former_files.ts';
 
 const maxParts = 100;
 /** No further part is begun after this time. */
@@ -86,7 +87,7 @@ async function describeStorage(
   Pick<PartLayout, 'storage' | 'state' | 'erasure_code' | 'may_lose' | 'shards' | 'may_fail' | 'crowded'>
 > {
   const { cluster } = maintenance;
-  if (cluster === undefined || inlineId(locator) !== undefined) {
+  if (cluster === undefined || inlineId(locator) !== undefined || isFileLocator(locator)) {
     const state = await stateOfCopy(
       () => maintenance.inspector.readThrough(locator, options.signal),
       options,

@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict';
 import type { Logger } from '../../base/logger.ts';
 import type { Operation } from '../../s3db/database.ts';
 import type { Clock } from '../../base/time/clock.ts';
@@ -39,6 +40,7 @@ import { Repairer } from './repair/repairer.ts';
 import { ShardMover } from './transfer/shard_mover.ts';
 import { SlowNodes } from './slow_nodes.ts';
 import { withDeadline } from './waiting.ts';
+import { isFileLocator, type FormerFiles } from './former_files.ts';
 
 /** Time that the removal of content waits for each node. */
 const removalMs = 2000;
@@ -75,6 +77,8 @@ export interface DistributedDataStoreOptions {
   readonly healRate?: Rate;
   /** Awaited before a series of damaged reads is queued for repair. */
   readonly repairTurn?: Turn;
+  /** Content that the store has kept from the filesystem backend. */
+  readonly files?: FormerFiles;
   /** Time limits for epochs. See `EpochsOptions`. */
   readonly epochs?: { readonly rollMs?: number; readonly leaseMs?: number; readonly lingerMs?: number };
 }
@@ -225,6 +229,7 @@ export class DistributedDataStore implements DataStore {
     options.signal?.throwIfAborted();
     const inline = readInline(locator, options.range);
     if (inline !== undefined) return inline;
+    if (isFileLocator(locator)) return this.#files.read(locator, options);
     const content = decodeLocator(locator);
     const range = rangeWithin(content.sizeBytes, options.range);
     if (range.lengthBytes === 0) return nothing();
@@ -262,6 +267,7 @@ export class DistributedDataStore implements DataStore {
   }
 
   isStoredAs(locator: Locator, storageClass: string): boolean {
+    if (isFileLocator(locator)) return false;
     const { data, parity, placement } = decodeLocator(locator);
     const codec = this.#codecFor(storageClass);
     return placement.length === 0 || (data === codec.data && parity === codec.parity);
@@ -276,6 +282,7 @@ export class DistributedDataStore implements DataStore {
    * operations queue this (see `RemovalQueue`).
    */
   async remove(locator: Locator): Promise<readonly Operation[]> {
+    if (isFileLocator(locator)) return this.#files.remove(locator);
     const content = decodeLocator(locator);
     const { contentId } = content;
     if (content.placement.length === 0) return [];
@@ -351,6 +358,11 @@ export class DistributedDataStore implements DataStore {
     await this.#healer.close();
     await this.#reporter.close();
     await this.#epochs.close();
+  }
+
+  get #files(): FormerFiles {
+    assert(this.#options.files !== undefined, 'content is a file, but the store was opened without files');
+    return this.#options.files;
   }
 
   #nodesOf(content: ContentLayout): (ShardNode | undefined)[] {

@@ -4,6 +4,7 @@ import type { ContentId, Locator } from '../data_store.ts';
 import { checkShape } from './erasure/codec.ts';
 import { inlineId } from './inline_content.ts';
 import type { Geometry } from './stripes.ts';
+import { fileOf } from './former_files.ts';
 
 /** Decoded locator: how and where content is stored. FORMAT.md describes the encoding. */
 export interface ContentLayout extends Geometry {
@@ -39,11 +40,11 @@ export function encodeLocator(content: ContentLayout): Locator {
 }
 
 /**
- * Returns where the shards of content are. Content in the locator itself has none, like empty content.
+ * Returns where the shards of content are. Content in the locator itself or in a file has none, like empty content.
  * @throws InvalidLocatorError
  */
 export function decodeLocator(locator: Locator): ContentLayout {
-  const id = inlineId(locator);
+  const id = inlineId(locator) ?? fileOf(locator)?.contentId;
   if (id !== undefined) return withoutShards(id);
   let value: unknown;
   try {

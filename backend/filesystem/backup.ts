@@ -47,16 +47,21 @@ export function databaseOf(levelKey: Uint8Array): keyof LocalDatabases {
  * @throws ValueDamagedError, UnavailableError
  */
 export async function* localBackup(
-  { state, users }: LocalDatabases,
+  databases: LocalDatabases,
   { clusterId, nowMs }: { readonly clusterId: string; readonly nowMs: number },
 ): AsyncGenerator<Uint8Array> {
-  const logTime = new Date(state.timeMs()).toISOString();
+  const logTime = new Date(databases.state.timeMs()).toISOString();
   const head = { cluster: clusterId, index: 0, term: 0, logTime, created: new Date(nowMs).toISOString() };
+  yield* encodeBackup(head, localRows(databases));
+}
+
+/** Yields the rows of such a backup. */
+export async function* localRows({ state, users }: LocalDatabases): AsyncGenerator<BackupRow> {
   const ofState = state.snapshot();
   try {
     const ofUsers = users.snapshot();
     try {
-      yield* encodeBackup(head, merged({ state: checked(ofState), users: checked(ofUsers) }));
+      yield* merged({ state: checked(ofState), users: checked(ofUsers) });
     } finally {
       await ofUsers.close();
     }

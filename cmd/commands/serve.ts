@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { ServiceManager } from '../../server/process/service_manager.ts';
 import { runProcess, type ProcessOptions } from '../../server/run_process.ts';
@@ -8,6 +9,8 @@ import { clientEnvironment } from './setup/env.ts';
 import { startLines } from './start_lines.ts';
 import type { Flags } from '../../server/config/flags.ts';
 import { isLoopback } from '../../server/config/roles.ts';
+import { convertedFilePath, endOrder, orderFilePath } from '../../server/config/converted.ts';
+import { openLogger } from '../../server/process/logger.ts';
 
 /** Options for a command that generates the config, such as `s3d server`. */
 interface ServeOptions extends Omit<ProcessOptions, 'onReady'> {
@@ -15,6 +18,23 @@ interface ServeOptions extends Omit<ProcessOptions, 'onReady'> {
   readonly isConfigFound?: boolean;
   /** For a start that has begun earlier. */
   readonly manager?: ServiceManager;
+}
+
+/** Runs the server of a config file. A store of the filesystem backend first grows, if `s3d disk add` has asked for that. */
+export function serveConfig(flags: Flags, print: (line: string) => void): Promise<number> {
+  return serve(flags, print, {
+    prepare: async (load) => {
+      const config = await load();
+      const files = [orderFilePath(config.base_path), convertedFilePath(config.base_path)];
+      if (flags.dbOnly || !files.some(existsSync)) return config;
+      const { convertIfOrdered } = await import('../../provision/grow/configured_store.ts');
+      await convertIfOrdered(config, { load, logger: openLogger(flags.logLevel), say: print });
+      return load();
+    },
+    onStarted: async ({ config }) => {
+      if (config.disks.joining.length > 0) await endOrder(config.base_path);
+    },
+  });
 }
 
 /** Runs the server, and prints its addresses when it is ready. Returns the exit code. */

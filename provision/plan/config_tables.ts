@@ -1,8 +1,8 @@
 /** Turns a plan into the tables of a config. */
-import { isTable } from '../../base/text/declaration_problems.ts';
+import type { Tables } from '../../server/config/tables.ts';
 import type { StorePlan } from './store_plan.ts';
 
-export type Tables = Readonly<Record<string, unknown>>;
+export { mergeTables, type Tables } from '../../server/config/tables.ts';
 
 /**
  * ID of the account that owns the access key in a new config. It is constant, so that a config that is created again
@@ -30,14 +30,4 @@ export function storeTables({ rs, nodes, db }: StorePlan, databaseKey: AccessKey
 /** Returns the `[[auth]]` of the first administrator. */
 export function adminTable(key: AccessKey): Tables {
   return { ...key, account_id: accountId, name: 'main', admin: true };
-}
-
-/** Lays configs over each other, key by key within their tables. */
-export function mergeTables(...all: readonly Tables[]): Tables {
-  const merged = new Map<string, unknown>();
-  for (const [key, value] of all.flatMap((tables) => Object.entries(tables))) {
-    const before = merged.get(key);
-    merged.set(key, isTable(before) && isTable(value) ? { ...before, ...value } : value);
-  }
-  return Object.fromEntries(merged);
 }

@@ -18,6 +18,9 @@ import type { Operation, ScanPage } from '../../s3db/database.ts';
 import type { StateMachine } from '../../s3db/state/state_machine.ts';
 import type { SurvivingNode } from './host.ts';
 import { intactShards, ShardCursor, type FoundShard } from './shard_cursor.ts';
+import { filesNode, isFileLocator, type FormerFiles } from '../../backend/distributed/former_files.ts';
+import { ContentDamagedError, ContentMissingError, type Locator } from '../../backend/data_store.ts';
+import { endStream } from '../../base/async/owned_stream.ts';
 
 /** Reads the metadata that is being recovered. */
 export type Rows = Pick<StateMachine, 'get' | 'scan'>;
@@ -30,12 +33,12 @@ export interface Unreadable {
 }
 
 export interface ContentCounts {
-  /** Contents that are stored in shards, and those of them of which any shard was found. */
+  /** Contents that are stored in shards or files, and those of them of which anything was found. */
   sharded: number;
   found: number;
   /** Contents that are readable only with shards on other nodes than the metadata said. */
   moved: number;
-  /** Contents in a tier or at the source of a migration, which aren't checked. */
+  /** Contents in a tier, at the source of a migration or in files on another host, which aren't checked. */
   remote: number;
   versions: number;
   unreadable: number;
@@ -43,6 +46,8 @@ export interface ContentCounts {
 
 interface CheckOptions {
   readonly nodes: readonly SurvivingNode[];
+  /** Content that the store has kept from the filesystem backend. Undefined unless this host has its disk. */
+  readonly files?: FormerFiles | undefined;
   readonly keyring: Pick<Keyring, 'has'>;
   /** Whether all shards are read. Otherwise, a node's index is believed unless the shard waits for repair. */
   readonly readsShards: boolean;
@@ -129,6 +134,8 @@ async function markLost(
       const lack = lackOfKey(row, keyring);
       if (lack !== undefined) lose(key, lack);
       if (row.remote !== undefined) counts.remote++;
+      const lostFile = row.locator && (await checkFile(row.locator, options));
+      if (lostFile !== undefined) lose(key, lostFile);
       const content = row.locator && decodeLocator(row.locator);
       if (content === undefined || content.sizeBytes === 0) continue;
       const listed = (await cursor.shardsOf(key)).filter(
@@ -152,6 +159,32 @@ async function markLost(
     options.onProgress(items.length);
   }
   return hasLoss;
+}
+
+/** Returns why content that is a file can't be read. */
+async function checkFile(
+  locator: Locator,
+  { files, nodes, readsShards, counts }: CheckOptions & { readonly counts: ContentCounts },
+): Promise<string | undefined> {
+  if (!isFileLocator(locator)) return undefined;
+  if (!nodes.some(({ id }) => id === filesNode))
+    return `it is a file on the disk of node ${filesNode}, which was not found`;
+  if (files === undefined) {
+    counts.remote++;
+    return undefined;
+  }
+  counts.sharded++;
+  try {
+    const stream = await files.read(locator);
+    if (readsShards) for await (const _ of stream);
+    else await endStream(stream);
+    counts.found++;
+    return undefined;
+  } catch (error) {
+    if (error instanceof ContentMissingError) return 'its file is missing';
+    if (error instanceof ContentDamagedError) return 'its file is damaged';
+    throw error;
+  }
 }
 
 /** Returns for each row the shards that wait in these levels of the repair queue. */

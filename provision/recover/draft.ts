@@ -29,6 +29,8 @@ import { warningsOfMarks } from './marks.ts';
 import type { RecoverOptions } from './options.ts';
 import { hasServed, originOf, originRows, readMarks } from './origin.ts';
 import type { Choice, Source } from './source.ts';
+import { filesNode } from '../../backend/distributed/former_files.ts';
+import { localFiles } from '../../server/shard_host/former_files.ts';
 
 /** The chosen metadata in a temporary folder, checked against the shards. */
 export interface Draft {
@@ -82,8 +84,10 @@ export async function buildDraft(options: RecoverOptions, inputs: DraftInputs): 
     warnings.push(...(await warningsOfKeys(state, keyring)));
     const unreadable: Unreadable[] = [];
     let rows = 0;
+    const withFiles = host.found.nodes.find(({ stamp }) => stamp.nodeId === filesNode);
     const counts = await checkContent(state, {
       nodes,
+      files: withFiles && localFiles(withFiles),
       keyring,
       readsShards: options.readsShards,
       onUnreadable: async (versions) => {

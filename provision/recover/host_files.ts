@@ -17,6 +17,7 @@ import {
   type RecoveryFile,
 } from '../../server/recovery_file/sealed_file.ts';
 import type { FoundDisks } from './find_disks.ts';
+import { convertedFilePath } from '../../server/config/converted.ts';
 
 /** A host's config and secret: from its system disk, or from a recovery file. */
 export interface HostFiles {
@@ -98,7 +99,8 @@ async function unsealed(options: RecoverOptions, sealed: RecoveryContents): Prom
   const flags = parseFlags(sealed.flags, {});
   const basePath = options.basePath ?? flags.basePath;
   const text = existsSync(file) ? undefined : withBasePath(sealed.config.text, basePath);
-  const overrides = { text, basePath, backend: 'distributed' } as const;
+  const convertedText = sealed.files.find(({ path }) => path === convertedFilePath('.'))?.text;
+  const overrides = { text, convertedText, basePath, backend: 'distributed' } as const;
   const plain = await loadConfig(file, overrides);
   const secretFile = plain.cluster.secret_file;
   const missingFiles = sealed.files

@@ -7,21 +7,33 @@ import { defaultReplicas, machineCode } from '../plan/machine_choice.ts';
 import { planMachine } from '../plan/store_plan.ts';
 import type { Reporter } from '../reporter.ts';
 import { chooseCode } from './generated_config.ts';
-import { planGrowth } from './growth.ts';
+import { planGrowth, type Growth } from './growth.ts';
 import { checkMinioDisks } from './minio_check.ts';
 import type { PreparedStore } from './prepared_store.ts';
 import { recoverSecrets } from './recovery_key.ts';
-import { rosterOf } from './roster.ts';
+import { rosterOf, type Roster } from './roster.ts';
 import { requireReadable, clusterFileName, makeSecretFiles, openSecrets, sealFor } from './secrets.ts';
 import type { VolumeSettings } from './settings.ts';
 import { newestOn } from './state_files.ts';
 import { openDisks } from './store.ts';
 import { surveyDisks } from './survey.ts';
+import { dueOrder } from '../grow/order.ts';
+import { readGrowthOrder } from '../../server/config/converted.ts';
+import { filesNode } from '../../backend/distributed/former_files.ts';
+
+interface Line {
+  readonly paths: readonly string[];
+  readonly say: Reporter['note'];
+  /** Whether the store may grow. A recovery takes it as it is. */
+  readonly mayJoin: boolean;
+  /** Whether the line also names other hosts. */
+  readonly takesHosts?: boolean;
+}
 
 /** @throws UsageError */
 export async function prepareMachine(
   settings: VolumeSettings,
-  { paths, say }: { readonly paths: readonly string[]; readonly say: Reporter['note'] },
+  { paths, say, mayJoin, takesHosts = false }: Line,
 ): Promise<PreparedStore> {
   // A store may have more disks than the line names, so the variable for the code is checked only for a new one.
   const isNew = (await surveyDisks(paths)).every(({ file }) => file?.isFounded !== true);
@@ -45,8 +57,12 @@ export async function prepareMachine(
       Array.from({ length: count }, (_, at) => at),
     );
     const { disks, foundingFolders: nodes, hasGrown } = roster;
-    const { joining, notes } = await planGrowth(roster, settings);
-    const isConverted = files.some((file) => file.isConverted);
+    const { joining: ofLine, notes } = await planGrowth(roster, settings);
+    const wasConverted = files.some((file) => file.isConverted);
+    const mayGrow = count === 1 && !isFounding && mayJoin;
+    const ordered = mayGrow ? await orderedDisks(roster, { wasConverted, say }) : [];
+    const joining = [...ofLine, ...ordered.filter(({ path }) => !ofLine.some((one) => one.path === path))];
+    const isConverted = wasConverted || (mayGrow && (takesHosts || joining.length > 0));
     const common = {
       ...{ secrets, disks, count, isFounding, besideMinio, lock, flags: [] },
       ...{ line: paths, joining, hasGrown, isConverted },
@@ -56,11 +72,8 @@ export async function prepareMachine(
     const { parity } = settings;
     const unfit = isGrowing && parity !== undefined && (parity.shards === 0 || 2 * parity.shards > count);
     const code = unfit ? usualCode(count) : codeOf(settings, count);
-    if (count === 1 && !isConverted) {
-      if (joining.length > 0)
-        throw new UsageError("a store in one folder can't take more folders yet, and nothing was changed");
+    if (count === 1 && !isConverted)
       return { ...common, plan: undefined, lines: [], mark: () => Promise.resolve() };
-    }
     return {
       ...common,
       plan: planMachine(
@@ -88,6 +101,20 @@ export async function prepareMachine(
     await lock.release();
     throw error;
   }
+}
+
+/** Returns the folders that `s3d disk add` has named while the store had one folder, and that have yet to join. */
+async function orderedDisks(
+  { disks }: Roster,
+  { wasConverted, say }: { readonly wasConverted: boolean; readonly say: Reporter['note'] },
+): Promise<Growth['joining']> {
+  const folder = disks.find(({ position, member }) => position === filesNode && member !== undefined)?.folder;
+  if (folder === undefined) return [];
+  // The adding checks each disk again, so the check here only keeps the store from being converted in vain.
+  const order = await (wasConverted ? readGrowthOrder(folder) : dueOrder(folder, say));
+  return order.flatMap(({ path, system_disk: isShared }) =>
+    disks.some((disk) => disk.path === path) ? [] : { path, isShared },
+  );
 }
 
 function usualCode(disks: number): CodeShape {

@@ -13,6 +13,9 @@ import { prepareMachine } from './machine.ts';
 import type { PreparedStore } from './prepared_store.ts';
 import type { VolumeSettings } from './settings.ts';
 import { saveStoreFiles } from './store.ts';
+import { convertStore } from '../grow/convert.ts';
+import { filesNode } from '../../backend/distributed/former_files.ts';
+import type { Logger } from '../../base/logger.ts';
 
 /** Locks the disks, opens or makes the secrets, and plans the store. Without `mayJoin`, a host must be a member already. */
 export async function prepareStore(
@@ -20,7 +23,7 @@ export async function prepareStore(
   { say, mayJoin = true }: { readonly say: Reporter['note']; readonly mayJoin?: boolean },
 ): Promise<PreparedStore> {
   const { volumes } = settings;
-  if (volumes.kind === 'folders') return prepareMachine(settings, { paths: volumes.paths, say });
+  if (volumes.kind === 'folders') return prepareMachine(settings, { paths: volumes.paths, say, mayJoin });
   if (volumes.disks[0]?.scheme === 'https' && settings.certificates.folders.length === 0)
     throw new UsageError(
       'the URLs ask for HTTPS, but there is no certificate; name its folder with --certs-dir',
@@ -30,7 +33,7 @@ export async function prepareStore(
     // On any other machine, the line would make a second store.
     const address = { ...settings.address, host: settings.address.host ?? '' };
     const { disks: paths } = await findOwnHost([only], { address, limitMs, say });
-    return prepareMachine(settings, { paths, say });
+    return prepareMachine(settings, { paths, say, mayJoin });
   }
   return import('./cluster/prepare_host.ts').then(({ prepareHost }) =>
     prepareHost(settings, { volumes: volumes.disks, say, mayJoin }),
@@ -38,10 +41,13 @@ export async function prepareStore(
 }
 
 /**
- * Founds the store, or brings the store files up to date. After a crash at any step, the same line goes on.
+ * Founds or converts the store, or brings the store files up to date. After a crash at any step, the same line goes on.
  * @returns warnings
  */
-export async function writeDisks(store: PreparedStore, config: Config): Promise<string[]> {
+export async function writeDisks(
+  store: PreparedStore,
+  { config, ...report }: { readonly config: Config; readonly say: Reporter['note']; readonly logger: Logger },
+): Promise<string[]> {
   const { secrets, disks } = store;
   const require = (problems: readonly string[]): void => {
     if (problems.length > 0) throw new UsageError(problems.join('\n'), { kind: 'unavailable' });
@@ -53,6 +59,17 @@ export async function writeDisks(store: PreparedStore, config: Config): Promise<
     return [];
   }
   const members = disks.filter(({ member }) => member !== undefined);
+  const first = members.find(({ position }) => position === filesNode);
+  if (store.isConverted && first !== undefined) {
+    await convertStore(config, {
+      ...report,
+      basePath: first.folder,
+      // Only an extra config sets another path.
+      metadataPath: config.metadata.path === config.base_path ? first.folder : config.metadata.path,
+      clusterId: secrets.clusterId,
+      record: async () => require(await saveStoreFiles([first], { ...store, isFounded: true })),
+    });
+  }
   const problems = await saveStoreFiles(members, { ...store, isFounded: true });
   if (secrets.isResealed && problems.length >= members.length / 2) require(problems);
   return problems;

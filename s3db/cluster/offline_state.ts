@@ -7,7 +7,7 @@ import type { SnapshotMeta } from '../raft/types.ts';
 import { openUndamaged } from '../replica/replica_files.ts';
 import { mintIdentity, saveIdentity, type ClusterIdentity } from '../replica/replica_identity.ts';
 import { mintRequestId } from '../request_id.ts';
-import { decodeBackup, putOf } from '../state/backup_file.ts';
+import { decodeBackup, putOf, type BackupRow } from '../state/backup_file.ts';
 import type { StateMachine } from '../state/state_machine.ts';
 import { encodeSnapshot, type SnapshotRow } from '../state/state_snapshot.ts';
 import { sealValue, tablePrefix } from '../tables/level_tables.ts';
@@ -19,6 +19,11 @@ import { haltedBy } from '../backup/restore.ts';
  * Fills and changes a state that belongs to no replica, and makes a replica of it. No database runs meanwhile. Each step
  * takes time in proportion to the rows, and keeps only a few of them in memory.
  */
+
+type NewReplica = Pick<ClusterIdentity, 'id' | 'former'> & {
+  readonly directory: string;
+  readonly slot: number;
+};
 
 const itemsPerRound = 2000;
 
@@ -75,14 +80,24 @@ export async function writeOffline(
  */
 export async function foundReplica(
   state: StateMachine,
-  place: Pick<ClusterIdentity, 'id' | 'former'> & { readonly directory: string; readonly slot: number },
+  place: NewReplica,
   members: Pick<ReplicaList, 'replicas' | 'left'> = { replicas: [], left: [] },
 ): Promise<void> {
-  const { directory, slot, id, former } = place;
-  await writeOffline(state, [haltedBy(id)]);
+  await writeOffline(state, [haltedBy(place.id)]);
+  await foundReplicaWith({ ...state.applied, rows: backupRowsOf(state) }, { ...place, members });
+}
+
+/** Like `foundReplica`, but with exactly these rows, which need not be sorted. */
+export async function foundReplicaWith(
+  source: Pick<StateMachine['applied'], 'index' | 'term' | 'logTimeMs'> & {
+    readonly rows: AsyncIterable<BackupRow>;
+  },
+  place: NewReplica & { readonly members?: Pick<ReplicaList, 'replicas' | 'left'> },
+): Promise<void> {
+  const { directory, slot, id, former, members = { replicas: [], left: [] } } = place;
   const identity = mintIdentity(slot);
   const self = { slot, replicaId: identity.replicaId };
-  const { index, term, logTimeMs } = state.applied;
+  const { index, term, logTimeMs, rows } = source;
   const configuration = { voters: [self.replicaId], learners: [], removed: [] };
   const meta: SnapshotMeta = { index, term: term + 1, configuration };
   const list: ReplicaList = { ...members, format: 1, cluster: id, former, version: 1 };
@@ -91,7 +106,7 @@ export async function foundReplica(
   const files = await openUndamaged(directory, slot);
   try {
     await files.state.install(
-      await files.state.stage(encodeSnapshot({ meta, logTimeMs }, rowsOf(state, list))),
+      await files.state.stage(encodeSnapshot({ meta, logTimeMs }, rowsOf(rows, list))),
     );
     await files.storage.restart(meta, { term: meta.term, vote: 0n, commit: index });
   } finally {
@@ -100,13 +115,17 @@ export async function foundReplica(
   await saveIdentity(directory, { ...identity, cluster: { id, former, founders: [self] }, members: [self] });
 }
 
-async function* rowsOf(state: StateMachine, list: ReplicaList): AsyncGenerator<SnapshotRow> {
+async function* backupRowsOf(state: StateMachine): AsyncGenerator<BackupRow> {
   const rows = await state.openBackup();
   try {
-    for await (const [key, value] of rows.rows()) yield [key, sealValue(key, value)];
+    yield* rows.rows();
   } finally {
     await rows.close();
   }
+}
+
+async function* rowsOf(rows: AsyncIterable<BackupRow>, list: ReplicaList): AsyncGenerator<SnapshotRow> {
+  for await (const [key, value] of rows) yield [key, sealValue(key, value)];
   for (const operation of list.replicas.flatMap((replica) => announcement(replica).operations)) {
     const key = Buffer.concat([tablePrefix(operation.table), operation.key]);
     if (operation.type === 'put') yield [key, sealValue(key, operation.value)];

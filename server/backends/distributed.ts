@@ -61,6 +61,7 @@ import type { RunningStore } from './running_store.ts';
 import { OldStateWatch } from '../cluster/old_state/watch.ts';
 import { StateGate } from '../process/state_gate.ts';
 import { StoredDialect } from '../process/stored_dialect.ts';
+import { reachFormerFiles } from '../shard_host/former_files.ts';
 
 /** Rate at which a gateway repairs what its reads find wrong, unless `[repair] rate` is set. */
 const healBytesPerSecond = 50 * 1024 ** 2;
@@ -145,6 +146,7 @@ export async function openDistributed(
     holder,
     membersVersion: () => nodes.version,
     refreshMembers: async () => membership.registry?.refresh(),
+    files: reachFormerFiles({ own: () => roles.nodes, nodes: () => nodes.members, peers: () => nodes.peers }),
     epochs: epochTimes(config),
     healRate: () => rateOr(settings.current.repair.rate, healBytesPerSecond),
     repairTurn: (signal) => context.admission?.turn({ isRepair: true, signal }),

@@ -23,6 +23,7 @@ import type { ClusterControl, DiskControl } from '../../admin/cluster/cluster_co
 import { ControlRefusedError } from '../../control/refused_error.ts';
 import type { StoreCode } from './store_code.ts';
 import type { OldStateWatch } from './old_state/watch.ts';
+import { filesNode, formerFilesRow } from '../../backend/distributed/former_files.ts';
 
 interface ControlParts {
   readonly registry: MemberRegistry;
@@ -49,8 +50,15 @@ export function clusterControl(parts: ControlParts): Omit<ClusterControl, keyof 
       throw error;
     }
   };
-  const empty = (id: number, remove: boolean): Promise<void> =>
-    change((set) => emptyMember(code.withoutNeedFor(set, id), { id, remove, shards: shards(set) }));
+  const empty = async (id: number, remove: boolean): Promise<void> => {
+    // Emptying a node moves only shards. The files on a dead disk are lost in any case.
+    const isUp = nodes().some((node) => node.id === id && node.state() !== 'down');
+    if (id === filesNode && isUp && (await formerFilesRow.read(state)) !== undefined) {
+      const message = `the disk of node ${id} still has objects as files; run 's3d admin code recode', and wait until 's3d admin code status' says that it is done`;
+      throw new ControlRefusedError('has_files', message);
+    }
+    await change((set) => emptyMember(code.withoutNeedFor(set, id), { id, remove, shards: shards(set) }));
+  };
   return {
     add: (node) => change((set) => addMember(set, node)),
     activate: (id) => change((set) => activateMember(set, id)),

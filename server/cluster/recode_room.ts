@@ -25,18 +25,24 @@ export async function writableDisks(nodes: readonly ShardNode[]): Promise<Writab
 /**
  * Returns why the disks can't take second copies of this size. Recoding stops well before space is scarce, because its
  * old copies are never freed early: clients, backups and the archive would pay for them.
+ * @param copies.relieved a node that needs no room, because it gains more than it gets
  */
 export function recodeObstacle(
   disks: readonly WritableDisk[],
-  { code, sizeBytes }: { readonly code: CodeShape; readonly sizeBytes: number },
+  {
+    code,
+    sizeBytes,
+    relieved,
+  }: { readonly code: CodeShape; readonly sizeBytes: number; readonly relieved?: number | undefined },
 ): string | undefined {
   const working = mostInOneSet(disks);
   if (working < shardCount(code))
     return `${codeText(code)} needs ${shardCount(code)} disks, but only ${working} answer; see 's3d admin health'`;
   const short = disks.find(
     (disk) =>
+      disk.id !== relieved &&
       disk.freeBytes - sizeBytes / code.data <
-      Math.max(freeShare * disk.sizeBytes, scarceBelowBytes(disk.sizeBytes) + RESERVE_BYTES / 2),
+        Math.max(freeShare * disk.sizeBytes, scarceBelowBytes(disk.sizeBytes) + RESERVE_BYTES / 2),
   );
   return (
     short &&

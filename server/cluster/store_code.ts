@@ -30,6 +30,7 @@ import {
   type CodedStore,
 } from './code_rules.ts';
 import { recodeObstacle, writableDisks } from './recode_room.ts';
+import { filesCode, filesNode, formerFilesRow } from '../../backend/distributed/former_files.ts';
 
 /** Time for which the recoder reuses the answers of the disks. */
 const disksMs = 1000;
@@ -57,15 +58,19 @@ export class StoreCode implements CodeControl {
     this.#parts = parts;
     const count = async (): Promise<OldContent | undefined> => {
       const store = this.#store(registry.current);
-      const weaker = (store.members.codes?.former ?? []).filter((code) => protectsLess(code, store));
+      const { former = [] } = store.members.codes ?? {};
+      const addsFiles = !former.some((code) => isSameCode(code, filesCode)) && (await this.#hasFiles());
+      const weaker = [...former, ...(addsFiles ? [filesCode] : [])].filter((code) =>
+        protectsLess(code, store),
+      );
       return weaker.length === 0 ? undefined : countOldContent(engine.state, weaker);
     };
     this.weakerContent = reusedFor(countMs, count, () => String(registry.current.version));
     this.recoder = new Recoder(engine, {
       members: registry,
       mover: new Mover(engine, { transitionRate: config.lifecycle.transition_rate }, space),
-      obstacle: async (sizeBytes) =>
-        recodeObstacle(await disks(), { code: this.#store(registry.current).current, sizeBytes }),
+      obstacle: async (sizeBytes, relieved) =>
+        recodeObstacle(await disks(), { code: this.#store(registry.current).current, sizeBytes, relieved }),
     });
   }
 
@@ -139,12 +144,19 @@ export class StoreCode implements CodeControl {
         return advanceGrowth(withCode(set, { code, configured: config.rs, isAutomatic: true }), 'done');
       });
     }
+    // Without a code in the members row, the recoder doesn't run.
+    const recodesFiles = this.#store(registry.current).current.parity > 0 && (await this.#hasFiles());
+    if (recodesFiles && registry.current.codes === undefined) await this.recode();
     const { current: members } = registry;
     const { codes } = members;
     const active = members.members.filter(takesShards).length;
     const isNeeded =
-      codes?.isAutomatic === true &&
-      codes.former.some((code) => shardCount(code) > active || protectsLess(code, { members, ...codes }));
+      codes !== undefined &&
+      (recodesFiles ||
+        (codes.isAutomatic === true &&
+          codes.former.some(
+            (code) => shardCount(code) > active || protectsLess(code, { members, ...codes }),
+          )));
     // A request for a later code must not be overwritten by a process that has yet to hear of that code.
     if (isNeeded && (await recodeRow.read(engine.state))?.sinceVersion !== codes.sinceVersion) {
       if ((await registry.refresh()).codes?.sinceVersion === codes.sinceVersion)
@@ -230,7 +242,13 @@ export class StoreCode implements CodeControl {
 
   async #roomyDisks(): Promise<number[]> {
     const disks = await writableDisks(this.#parts.nodes());
-    return disks.flatMap(({ id, freeBytes }) => (freeBytes >= RESERVE_BYTES ? [id] : []));
+    // The disk with the files gets its room from their recoding, which needs the new code first.
+    const relieved = (await this.#hasFiles()) ? filesNode : undefined;
+    return disks.flatMap(({ id, freeBytes }) => (freeBytes >= RESERVE_BYTES || id === relieved ? [id] : []));
+  }
+
+  async #hasFiles(): Promise<boolean> {
+    return (await formerFilesRow.read(this.#parts.engine.state)) !== undefined;
   }
 
   #store(members: MemberSet): CodedStore {

@@ -1,6 +1,6 @@
 import { access, constants } from 'node:fs/promises';
 import { isAbsolute, resolve } from 'node:path';
-import { parse, TomlError } from 'smol-toml';
+import { parse, stringify, TomlError } from 'smol-toml';
 import { hasCode } from '../../base/system_errors.ts';
 import { pastedInLine } from '../../base/text/pasted_characters.ts';
 import { UsageError } from '../errors.ts';
@@ -17,6 +17,8 @@ import { withFittedCaches } from './cache_sizes.ts';
 import { databaseKeys, hasSeeds } from './discovery.ts';
 import { readDiskEntries, withDiskEntries, type DiskEntry } from './disks_file.ts';
 import { movePorts } from './port_shift.ts';
+import { convertedFilePath, readConverted, readGrowthOrder } from './converted.ts';
+import { mergeTables, type Tables } from './tables.ts';
 
 /** Settings that flags can override. */
 export interface Overrides {
@@ -29,8 +31,9 @@ export interface Overrides {
   readonly nodeHost?: string | undefined;
   readonly dbOnly?: boolean;
   readonly dbNode?: number;
-  /** Stand in for the config file and the disks file, if the caller has read them or has yet to write them. */
+  /** Stand in for the config file, `converted.toml` and the disks file, if the caller has read them or has yet to write them. */
   readonly text?: string | undefined;
+  readonly convertedText?: string | undefined;
   readonly diskEntries?: readonly DiskEntry[] | undefined;
 }
 
@@ -40,10 +43,8 @@ export interface Overrides {
  * @throws UsageError with one line per problem: file, key, what is wrong and what is allowed
  */
 export async function loadConfig(file: string, overrides: Overrides = {}): Promise<Config> {
-  const { settings: raw, pathInFile } = expandRanges(
-    file,
-    parseToml(file, overrides.text ?? (await readConfigText(file))),
-  );
+  const tables = parseToml(file, overrides.text ?? (await readConfigText(file)));
+  const { settings: raw, pathInFile } = expandRanges(file, tables);
   const result = configSchema.safeParse(raw);
   if (!result.success) {
     const problems = describeIssues(result.error.issues, raw, pathInFile);
@@ -54,6 +55,19 @@ export async function loadConfig(file: string, overrides: Overrides = {}): Promi
   const below = (path: string): string => (isAbsolute(path) ? path : resolve(basePath, path));
   const metadataPath = below(data.metadata.path);
   checkPaths(file, { data, basePath, basePathFlag: overrides.basePath, pathInFile });
+  const converted =
+    data.nodes.length > 0 ? undefined : (overrides.convertedText ?? (await readConverted(basePath)));
+  if (converted !== undefined) {
+    const ofStore = parseToml(convertedFilePath(basePath), converted);
+    const text = stringify(
+      mergeTables(ofStore, tables, {
+        backend: 'distributed',
+        ...layoutIn(ofStore, basePath),
+        disks: { joining: await readGrowthOrder(basePath) },
+      }),
+    );
+    return loadConfig(file, { ...overrides, text, backend: undefined });
+  }
   const backend = chooseBackend({
     file,
     settings: data,
@@ -111,6 +125,15 @@ export async function loadConfig(file: string, overrides: Overrides = {}): Promi
   );
   checkConsistency(laid);
   return { ...laid, port_shift: shift, db: laid.db.map((db) => movePorts(db, shift)) };
+}
+
+/** Returns the tables of `converted.toml` that go before those of the config. */
+function layoutIn({ rs, nodes, db }: Tables, basePath: string): Tables {
+  if (rs !== undefined && db !== undefined && Array.isArray(nodes) && nodes.length > 0)
+    return { rs, nodes, db };
+  throw new UsageError(
+    `${convertedFilePath(basePath)} is damaged; restore it from your copy, or move it away and run 's3d recover -disks' with the store's disks`,
+  );
 }
 
 async function diskEntriesFor(config: Config): Promise<DiskEntry[]> {

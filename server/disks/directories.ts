@@ -1,9 +1,10 @@
-import { basename, dirname, join } from 'node:path';
+import { basename, dirname, join, resolve } from 'node:path';
 import type { FailedDiskView } from '../../admin/cluster/cluster_view.ts';
 import { directoryIds } from '../../base/files/directory_ids.ts';
 import { rememberLast } from '../../base/remember_last.ts';
 import type { Config } from '../config/config.ts';
 import type { DbConfig, NodeConfig } from '../config/roles.ts';
+import { filesNode } from '../../backend/distributed/former_files.ts';
 
 /** Directory of a shard node or of a database replica. */
 export interface DataDirectory extends Pick<FailedDiskView, 'role' | 'id' | 'host' | 'path'> {
@@ -57,5 +58,15 @@ export function nodeDirectoryIds(roles: {
   readonly nodes: readonly NodeConfig[];
 }): () => Promise<readonly string[]> {
   const idsOf = rememberLast((paths: string) => directoryIds(paths.split('\0')));
-  return () => idsOf(roles.nodes.map(({ path }) => path).join('\0'))();
+  // The folder of the files is what a store was known by before it was converted.
+  const pathsOf = (node: NodeConfig): string[] => [
+    node.path,
+    ...(node.id === filesNode ? [filesFolderOf(node)] : []),
+  ];
+  return () => idsOf(roles.nodes.flatMap(pathsOf).join('\0'))();
+}
+
+/** Returns the folder with the content files that a store has kept from the filesystem backend, given its first node. */
+export function filesFolderOf({ path }: Pick<NodeConfig, 'path'>): string {
+  return resolve(path, '..', 'fs');
 }

@@ -10,6 +10,7 @@ import { disksFilePath } from '../config/disks_file.ts';
 import type { Flags } from '../config/flags.ts';
 import { hostOf, type Roles } from '../config/roles.ts';
 import { recipientsFile, recipientsText, type Recipients, type StoreSecret } from './recipients.ts';
+import { convertedFilePath } from '../config/converted.ts';
 
 export const contentsSchema = z.object({
   /** Name of the host in the config, or null if one process runs the whole store. */
@@ -66,6 +67,7 @@ export async function collectContents(setup: Setup, recipients: Recipients): Pro
   const hosts = new Set([...config.nodes, ...config.db, ...(setup.members ?? [])].map(({ host }) => host));
   const optional = [
     config.admin.metrics_token_file,
+    convertedFilePath(config.base_path),
     disksFilePath(config),
     ...['db-replicas.json', 'start', minioFileName].map((name) => join(config.base_path, name)),
     // With a cluster's CA, one host could pose as any other.

@@ -30,6 +30,7 @@ import { sharedReading } from '../metrics/reading.ts';
 import { followMetadata } from './follow_metadata.ts';
 import { diskOf } from './node_positions.ts';
 import type { OwnNode } from './own_node.ts';
+import { formerFileHandlers } from './former_files.ts';
 
 const watchMs = 500;
 /** Memory limit for data that isn't on disk yet, for each of the stores that share a process and probably a disk. */
@@ -233,7 +234,12 @@ async function listen(
     clusterId: identity.clusterId,
     secret: identity.secret,
     tls,
-    handlers: [shardHandlers(store), clockHandlers(clock), scrubHandlers(served.scrubber)],
+    handlers: [
+      shardHandlers(store),
+      clockHandlers(clock),
+      scrubHandlers(served.scrubber),
+      formerFileHandlers(node),
+    ],
     tracer: context.tracer,
     logger,
   };

@@ -28,6 +28,7 @@ import {
 import type { GlobalState } from '../../backend/state/global_state.ts';
 import { foregroundClock } from '../../base/time/clock.ts';
 import { sharedReading } from '../metrics/reading.ts';
+import { formerFilesRow } from '../../backend/distributed/former_files.ts';
 
 /** Number of metadata rows that are read for their erasure codes. They may have inline content, so they are few. */
 const sampledRows = 100;
@@ -53,6 +54,8 @@ export interface StoredPlacements {
   readonly nodesWithLosses: readonly number[];
   /** Erasure codes of a sample of the content. The config may no longer have them. */
   readonly codes: readonly CodeShape[];
+  /** Whether objects may still be files of the filesystem backend, which have no parity. */
+  readonly hasFiles?: boolean;
 }
 
 interface PlacementSources {
@@ -107,11 +110,12 @@ function freshReader({ state, nodes }: PlacementSources): PlacementReader {
     const members = nodes();
     // Read the state of the passes before the queue. A pass fills the queue before it ends, so its findings are never
     // missed.
-    const [unqueued, comparing, withLosses, hasPassed] = await Promise.all([
+    const [unqueued, comparing, withLosses, hasPassed, files] = await Promise.all([
       sampleUnqueued(ports),
       pendingComparisons(state),
       nodesWithLosses(state),
       arePlacementsChecked(state, members),
+      formerFilesRow.read(state),
     ]);
     const [inQueue, crowded, { contents, isAll }, isCompared] = await Promise.all([
       sampleRepairs(state),
@@ -141,6 +145,7 @@ function freshReader({ state, nodes }: PlacementSources): PlacementReader {
       comparing: [...holders.flatMap(doubtsOf), ...(isCompared ? [] : comparing)],
       nodesWithLosses: withLosses,
       codes: [...codes.values()],
+      hasFiles: files !== undefined,
     };
   };
 }

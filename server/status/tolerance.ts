@@ -12,6 +12,7 @@ import {
 } from '../../backend/distributed/placement/failure_domains.ts';
 import { takesShards, type MemberSet } from '../../backend/distributed/members/members.ts';
 import type { StoredPlacements } from './stored_placements.ts';
+import { filesCode } from '../../backend/distributed/former_files.ts';
 
 /** Kinds of things that fail, the smallest first. */
 export const levels = ['node', 'host', 'rack', 'zone'] as const;
@@ -73,7 +74,7 @@ export function contentTolerance({ members, codes, down = [], unchecked = [], st
 export function earlierCodes({ codes }: MemberSet, stored: StoredPlacements | undefined): CodeShape[] {
   const { former = [], recoded = [] } = codes ?? {};
   const sampled = (stored?.codes ?? []).filter((code) => !recoded.some((one) => isSameCode(one, code)));
-  return [...former, ...sampled];
+  return [...former, ...sampled, ...(stored?.hasFiles === true ? [filesCode] : [])];
 }
 
 /** Returns what may fail with writes of all storage classes going on. One erasure set that takes them is enough. */

@@ -19,6 +19,7 @@ import type { ContentLayout } from '../../backend/distributed/locator.ts';
 import { decodeMembers, encodeMembers, membersKey } from '../../backend/distributed/members/members.ts';
 import { recodeRow } from '../../backend/distributed/recode/recode_row.ts';
 import { hostListRow } from '../../provision/volumes/cluster/host_list_row.ts';
+import { formerFilesRow } from '../../backend/distributed/former_files.ts';
 import { rebalanceRow } from '../../backend/distributed/rebalance/rebalance_row.ts';
 import {
   decodePosition,
@@ -340,6 +341,7 @@ describe('rows of shard nodes', () => {
     },
   });
   const recode = { sinceVersion: 3, isDone: false, versions: 7, bytes: 2 ** 40 };
+  testCodec(formerFilesRow, { 'former files': {} });
   testCodec(recodeRow, {
     'recode request': recode,
     'recode in a pass': {

@@ -31,6 +31,7 @@ export const slices: Readonly<Record<string, readonly string[]>> = {
     'growth_hosts',
     'maintenance',
     'membership',
+    'one_folder_growth',
     'recode',
     'server_machine_to_cluster',
     'server_more_hosts',

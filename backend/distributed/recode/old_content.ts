@@ -4,6 +4,7 @@ import { EngineContentIndex, type ContentPage } from '../content_index.ts';
 import { isSameCode, type CodeShape } from '../erasure/codec.ts';
 import { decodeLocator } from '../locator.ts';
 import { positionOf } from '../repair/repair_sample.ts';
+import { fileOf, filesCode } from '../former_files.ts';
 
 /** Amount of content with certain codes. Each part of a multipart object counts as an object. */
 export interface OldContent {
@@ -24,8 +25,8 @@ export async function countOldContent(state: GlobalState, codes: readonly CodeSh
   for (let pages = 0; pages < mostPages && startAfter !== undefined; pages++) {
     const page: ContentPage = await index.list({ startAfter, limit: rowsPerPage });
     const old = page.contents
-      .map(({ locator }) => decodeLocator(locator))
-      .filter((content) => content.placement.length > 0 && codes.some((code) => isSameCode(code, content)));
+      .map(({ locator }) => ({ ...filesCode, ...(fileOf(locator) ?? decodeLocator(locator)) }))
+      .filter((content) => content.sizeBytes > 0 && codes.some((code) => isSameCode(code, content)));
     const areDeleted = await index.areDeleted(old.map(({ contentId }) => contentId));
     for (const { sizeBytes } of old.filter((_, at) => areDeleted[at] !== true)) {
       objects += 1;

@@ -1,7 +1,7 @@
 import type { Job } from '../../../base/async/job.ts';
 import { messageOf } from '../../../base/text/error_causes.ts';
 import type { Authorize } from '../../backend.ts';
-import { ContentMissingError } from '../../data_store.ts';
+import { ContentMissingError, type Locator } from '../../data_store.ts';
 import type { EngineContext } from '../../engine/context.ts';
 import { keyOfOrdered, uploadIdOfKey } from '../../engine/rows/row_keys.ts';
 import { decodeUpload } from '../../engine/rows/upload_rows.ts';
@@ -17,11 +17,12 @@ import { isSameCode, type CodeShape } from '../erasure/codec.ts';
 import { decodeLocator } from '../locator.ts';
 import type { StoreCodes } from '../members/members.ts';
 import type { RecodePass } from './recode_row.ts';
+import { filesNode, isFileLocator } from '../former_files.ts';
 
 export interface StepOptions {
   readonly mover: Mover;
-  /** Returns why the disks can't take copies of this size now, with the next step. */
-  readonly obstacle: (sizeBytes: number) => Promise<string | undefined>;
+  /** Returns why the disks can't take copies of this size now, with the next step. The node `relieved` needs no room. */
+  readonly obstacle: (sizeBytes: number, relieved?: number) => Promise<string | undefined>;
 }
 
 /** `changed`: a client came first. `left`: the next pass tries again. `later`: this pass must not go past the row. */
@@ -37,6 +38,8 @@ interface ObjectName {
 
 type TurnOptions = StepOptions & {
   readonly codes: StoreCodes;
+  /** Whether objects may still be files. */
+  readonly hasFiles: boolean;
   readonly run: LeasedRun & { readonly job: Job };
 };
 
@@ -84,11 +87,10 @@ export class RecodeSteps {
 
   /** Returns whether a running transition or recall may still give a version parts with a former code. */
   async isFormerCodeStaged(): Promise<boolean> {
-    const isFormer = (code: CodeShape): boolean =>
-      this.#options.codes.former.some((one) => isSameCode(one, code));
+    const isFormer = hasCode((code) => this.#options.codes.former.some((one) => isSameCode(one, code)));
     for await (const contentId of stagedIds(this.#context)) {
       try {
-        if (await this.#hasCode(contentId, isFormer)) return true;
+        if (await this.#hasLocator(contentId, isFormer)) return true;
       } catch (error) {
         // Parts are copied in order, and this one isn't there yet.
         if (!(error instanceof ContentMissingError)) throw error;
@@ -110,20 +112,26 @@ export class RecodeSteps {
   }
 
   async #version(name: ObjectName, { value }: Row): Promise<Outcome> {
-    const { mover, obstacle, run } = this.#options;
+    const { mover, obstacle, run, hasFiles } = this.#options;
     const row = decodeVersion(value);
     const { versionId, contentId, storageClass, sizeBytes } = row;
     if (!(await this.#isOld(row))) return { is: 'fine' };
     this.#copyingBytes += sizeBytes;
     try {
       const why = await obstacle(this.#copyingBytes);
-      // Smaller objects may still fit.
-      if (why !== undefined)
-        return (await obstacle(0)) === undefined ? left(name, why) : { is: 'later', why };
+      // A store often grows because its first disk is full, and only the recoding of files gives that disk room.
+      const relieves = why !== undefined && (await this.#hasLocator(contentId, isFileLocator));
+      const still = relieves ? await obstacle(this.#copyingBytes, filesNode) : why;
+      if (still !== undefined) {
+        // Smaller objects may still fit, and so may the files behind this object.
+        const mayGoOn = (await obstacle(0, hasFiles ? filesNode : undefined)) === undefined;
+        return mayGoOn ? left(name, still) : { is: 'later', why: still };
+      }
       const outcome = await mover.move(
         {
           ...{ ...name, versionId, contentId, storageClass, from: storageClass },
           isRecode: true,
+          relieves,
           authorize: refuseMigrating,
           // A transition between classes with the same code keeps the content, and must not be undone.
           isWanted: ({ version }) => version?.row.storageClass === storageClass,
@@ -140,20 +148,30 @@ export class RecodeSteps {
 
   async #isOld(content: Pick<VersionRow, 'contentId' | 'storageClass' | 'deleteMarker'>): Promise<boolean> {
     if (content.deleteMarker === true) return false;
+    const { codes, hasFiles } = this.#options;
     // These classes have codes of their own.
-    if (this.#context.storageClasses.has(content.storageClass)) return false;
-    return this.#hasCode(content.contentId, (code) => !isSameCode(code, this.#options.codes.current));
+    if (this.#context.storageClasses.has(content.storageClass))
+      return hasFiles && this.#hasLocator(content.contentId, isFileLocator);
+    const hasOtherCode = hasCode((code) => !isSameCode(code, codes.current));
+    return this.#hasLocator(content.contentId, (locator) => isFileLocator(locator) || hasOtherCode(locator));
   }
 
-  /** Returns whether the content, or one of its parts, has shards with such a code. */
-  async #hasCode(contentId: Uint8Array, matches: (code: CodeShape) => boolean): Promise<boolean> {
+  /** Returns whether the content, or one of its parts, has such a locator. */
+  async #hasLocator(contentId: Uint8Array, matches: (locator: Locator) => boolean): Promise<boolean> {
     this.#options.run.signal.throwIfAborted();
     const { locator, tier, parts = [] } = (await readContent(this.#context, contentId)).row;
     if (tier !== undefined) return false;
-    for (const part of parts) if (await this.#hasCode(part.contentId, matches)) return true;
-    const layout = locator && decodeLocator(locator);
-    return layout !== undefined && layout.placement.length > 0 && matches(layout);
+    for (const part of parts) if (await this.#hasLocator(part.contentId, matches)) return true;
+    return locator !== undefined && matches(locator);
   }
+}
+
+/** Returns the test whether a locator names shards with such a code. */
+function hasCode(matches: (code: CodeShape) => boolean): (locator: Locator) => boolean {
+  return (locator) => {
+    const layout = decodeLocator(locator);
+    return layout.placement.length > 0 && matches(layout);
+  };
 }
 
 function left({ bucket, key }: ObjectName, why: string): Outcome {

@@ -13,6 +13,7 @@ import type { MemberRegistry } from '../members/member_registry.ts';
 import type { StoreCodes } from '../members/members.ts';
 import { recodeRow, type RecodePass, type RecodeRow } from './recode_row.ts';
 import { RecodeSteps, type Outcome, type StepOptions } from './recode_steps.ts';
+import { formerFilesRow } from '../former_files.ts';
 
 /** These two don't shrink beside clients, or a pass would never catch up with one that appends keys. */
 const rowsPerPage = 256;
@@ -98,6 +99,7 @@ export class Recoder extends EngineJob {
       const steps = new RecodeSteps(this.#context, {
         ...this.#options,
         codes,
+        hasFiles: (await formerFilesRow.read(state)) !== undefined,
         run: { ...run, job: this.job },
       });
       const to = await this.#advance(from.row, { steps, run });
@@ -176,6 +178,7 @@ export class Recoder extends EngineJob {
     if (pass.hasFound || !pass.isFenced) return row;
     if (!(await isAbsenceCertain(state, signal)))
       return this.#resting({ ...row, waiting: "the metadata's files have not passed their check" }, waitMs);
+    await state.batch({ conditions: [essential], operations: [formerFilesRow.delete()] });
     await this.#options.members.change((set) => finishRecoding(set, row.sinceVersion));
     logger.info({ versions: row.versions, bytes: row.bytes }, 'recoding has ended');
     return { ...row, isDone: true };

@@ -357,8 +357,9 @@ export class ContentSweep {
    * can't cause an early removal. A deletion in the future was recorded by a clock that was wrong then, and counts as
    * past.
    */
-  #leftMs({ deletedMs, storedMs }: DeletedContent, delayMs: number): number {
+  #leftMs({ deletedMs, storedMs, isUrgent }: DeletedContent, usualMs: number): number {
     const { clock, state } = this.#context;
+    const delayMs = isUrgent === true ? Math.min(usualMs, scarceDelayMs) : usualMs;
     // While the store's time isn't known, nothing is due.
     const storeMs = state.timeMs() ?? -Infinity;
     return Math.max(delayMs - Math.abs(clock() - deletedMs), storedMs + delayMs - storeMs - sameMs);

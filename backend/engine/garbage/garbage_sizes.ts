@@ -43,13 +43,13 @@ export async function measure(
 /** Stores the sizes in the rows that mark the content as deleted, so that each is looked up only once. */
 export async function noteSizes(context: EngineContext, garbage: readonly MeasuredContent[]): Promise<void> {
   const news = garbage.flatMap(
-    ({ deletedKey: key, value, deletedMs, storedMs, sizeBytes, isInline, isMoved, isRecoded }) => {
+    ({ deletedKey: key, value, deletedMs, storedMs, sizeBytes, isInline, isMoved, isRecoded, isUrgent }) => {
       const next = encodeDeleted({
         deletedMs,
         storedMs,
         sizeBytes,
         isInline,
-        ...given({ isMoved, isRecoded }),
+        ...given({ isMoved, isRecoded, isUrgent }),
       });
       return Buffer.compare(next, value) === 0 ? [] : { key, value, next };
     },

@@ -16,6 +16,8 @@ export interface DeletedRow {
   readonly isMoved?: true;
   /** Whether that move was a recode. */
   readonly isRecoded?: true;
+  /** Whether the recode waits for its space, so that the delay is as short as when space is scarce. */
+  readonly isUrgent?: true;
 }
 
 export function encodeDeleted(row: DeletedRow): Uint8Array {
@@ -32,5 +34,6 @@ export function decodeDeleted(bytes: Uint8Array): DeletedRow {
     ...given({ storedMs, sizeBytes, isInline }),
     ...(fields.has('isMoved') ? { isMoved: true } : {}),
     ...(fields.has('isRecoded') ? { isRecoded: true } : {}),
+    ...(fields.has('isUrgent') ? { isUrgent: true } : {}),
   };
 }

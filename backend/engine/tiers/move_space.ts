@@ -20,7 +20,8 @@ export interface SpaceOptions {
 interface Move {
   /** Size of the old copy on the disks. */
   readonly sizeBytes: number;
-  readonly isToTier: boolean;
+  /** Whether the move gives full disks room, as one to a tier does. */
+  readonly freesSpace: boolean;
   readonly isRecode?: boolean | undefined;
 }
 
@@ -86,9 +87,9 @@ export class MoveSpace {
     );
   }
 
-  async #take({ sizeBytes, isToTier }: Move, hold: Hold | undefined): Promise<() => void> {
+  async #take({ sizeBytes, freesSpace }: Move, hold: Hold | undefined): Promise<() => void> {
     const { limitBytes, isScarce } = await this.#readDisks();
-    if (isScarce && !isToTier)
+    if (isScarce && !freesSpace)
       throw new NoSpaceToMoveError(
         'transitions between storage classes wait, because the disks have no room for second copies: add space or delete objects',
       );
@@ -99,8 +100,8 @@ export class MoveSpace {
     if (credit.bytes < sizeBytes) {
       const bytes = Math.max(sizeBytes - credit.bytes, Math.floor(limitBytes * reservedShare));
       if (await this.#reserve(hold, { bytes, limitBytes })) credit.bytes += bytes;
-      // A move to a tier adds nothing to full disks, and without it the next backup would free nothing.
-      else if (isToTier && (limitBytes === 0 || isScarce)) return () => undefined;
+      // Without such a move, the next backup would free nothing on full disks.
+      else if (freesSpace && (limitBytes === 0 || isScarce)) return () => undefined;
       else throw new NoSpaceToMoveError(hold.whenFull);
     }
     credit.bytes -= sizeBytes;

@@ -33,6 +33,11 @@ export interface Destination {
   readonly tier?: TierRow | undefined;
   /** Whether only the code changes. Such a move fails with WeakCopyError instead of leaving the copy to repair. */
   readonly isRecode?: boolean | undefined;
+  /**
+   * Whether a recode frees a file on a disk that is nearly full. Its copy may lack that disk's shard until repair finds
+   * room, because every acknowledged write has parity and the file has none. The file doesn't wait for `[gc] delay`.
+   */
+  readonly relieves?: boolean | undefined;
 }
 
 /** The copy lacks shards or has too many in one failure domain, so it may be less safe than its source. */
@@ -84,7 +89,7 @@ export class PieceCopy {
 
   async #toDataStore(source: ContentRow): Promise<void> {
     const { data } = this.#context;
-    const { copyId, storageClass, isRecode = false, signal } = this.#options;
+    const { copyId, storageClass, isRecode = false, relieves = false, signal } = this.#options;
     const sizeBytes = storedBytes(source);
     // If the limit for inline content has risen, a recode could otherwise fill the disks of the metadata.
     const avoidsInline = isRecode && source.locator !== undefined && data.isInline?.(source.locator) !== true;
@@ -92,7 +97,7 @@ export class PieceCopy {
     const written = await data.write(copyId, this.#read(source), options);
     try {
       // The operations of a write queue its repair.
-      if (isRecode && written.operations.length > 0)
+      if (isRecode && !relieves && written.operations.length > 0)
         throw new WeakCopyError(
           "a copy was not fully protected, because a disk is down, slow or full; see 's3d admin health'",
         );

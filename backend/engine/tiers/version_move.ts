@@ -86,22 +86,21 @@ export class VersionMove {
 
   async #copy(source: ContentRow, options: Parameters<VersionMove['run']>[0]): Promise<void> {
     const context = this.#context;
-    const { contentId, storageClass, tier, isRecode } = this.#request;
+    const { contentId, storageClass, tier, isRecode, relieves = false } = this.#request;
     await context.protection.start.passed();
     const { copyId, pieces, operations } = this.#plan(source);
-    const staging = new Staging(context, { contentId: copyId, freesSpace: tier !== undefined });
+    const freesSpace = tier !== undefined || relieves;
+    const staging = new Staging(context, { contentId: copyId, freesSpace });
     const shared = { ...options, storageClass, tier, staging, tierIsOpen: () => this.#tierIsOpen() };
     const { sizeBytes, isInline } = await sizeOf(context, contentId);
     const isOnDisks = sizeBytes > 0 && !isInline;
-    const giveBack = isOnDisks
-      ? await this.#space.take({ sizeBytes, isToTier: tier !== undefined, isRecode })
-      : undefined;
+    const giveBack = isOnDisks ? await this.#space.take({ sizeBytes, freesSpace, isRecode }) : undefined;
     try {
       await staging.begin(operations);
       this.#staging = staging;
       for (const piece of pieces) {
         options.signal.throwIfAborted();
-        await new PieceCopy(context, { ...shared, ...piece, isRecode }).run();
+        await new PieceCopy(context, { ...shared, ...piece, isRecode, relieves }).run();
       }
       await staging.finish(() => this.#switch(source, copyId));
     } catch (error) {
@@ -145,6 +144,7 @@ export class VersionMove {
       ...storedAt(context, deletedMs),
       isMoved: true,
       ...(this.#request.isRecode === true && { isRecoded: true }),
+      ...(this.#request.relieves === true && { isUrgent: true }),
     });
     return {
       conditions: [...conditions, ...left.conditions, ...(await this.#tierIsOpen())],

@@ -12,6 +12,9 @@ import { warnIfStopped } from '../maintenance/rebalance.ts';
 import { admitDisk } from '../../../provision/service/sandbox.ts';
 import { loadHostConfig, thisHost } from './this_host.ts';
 import { withFolderOfOwner } from '../../../server/disks/owners.ts';
+import { keyLines } from '../recovery_key/key_lines.ts';
+import { addRecoveryKey, orderGrowth } from '../../../provision/grow/order.ts';
+import { NotMountedError } from '../../../server/disks/mark_disk.ts';
 
 /** Runs `s3d disk add PATH...`, which offers paths of this host and has the running process take them. */
 export async function addDisk(call: Call): Promise<void> {
@@ -19,6 +22,7 @@ export async function addDisk(call: Call): Promise<void> {
   const paths = [...new Set(call.args.map((path) => resolve(path)))];
   if (paths.length > 1 && call.has('node-port')) throw call.mistake('-node-port is for one disk');
   const config = await loadHostConfig(call);
+  if (config.backend === 'filesystem') return addAtNextStart(call, { config, paths });
   const node = neighbour(call, config);
   const client = await AdminClient.open(call);
   const before = await client.call('GET /code');
@@ -53,6 +57,35 @@ export async function addDisk(call: Call): Promise<void> {
   await warnIfStopped(call);
 }
 
+/** A store of the filesystem backend has no shard nodes yet. Its next start converts it, and adds the disks. */
+async function addAtNextStart(
+  call: Call,
+  { config, paths }: { readonly config: Config; readonly paths: readonly string[] },
+): Promise<void> {
+  const unfit = ['node', 'node-port', 'weight', 'set'].find((flag) => call.has(flag));
+  if (unfit !== undefined) throw call.mistake(`-${unfit} is for a store that has several disks already`);
+  const order = paths.map((path) => ({ path, system_disk: call.has('system-disk') }));
+  const warnings = await orderGrowth(config, order).catch(withSystemDiskAdvice);
+  for (const path of paths) {
+    await admitDisk(config, path);
+    await withFolderOfOwner({ config, disk: path }, () => Promise.resolve());
+  }
+  const key = await addRecoveryKey(config);
+  call.output.result({ status: 'needs_restart', paths, warnings, recovery_key: key }, [
+    ...(key === undefined ? [] : keyLines(key)),
+    ...warnings.map((warning) => `warning: ${warning}`),
+    `restart s3d, which then adds ${paths.join(', ')} and spreads the objects over all disks while it serves them`,
+    'after that, releases before 0.18.0 no longer start on this store',
+  ]);
+}
+
+function withSystemDiskAdvice(error: unknown): never {
+  const isUnmounted =
+    error instanceof NotMountedError || (error instanceof AnsweredError && error.refusal === 'system_disk');
+  if (!isUnmounted) throw error;
+  throw new UsageError(`${error.message}, or add -system-disk if it belongs there`, { kind: 'refused' });
+}
+
 interface NewDisk {
   readonly config: Config;
   readonly client: AdminClient;
@@ -84,10 +117,7 @@ async function addOne(call: Call, { config, client, node, path, more }: NewDisk)
     );
   });
   return withFolderOfOwner({ config, disk: path }, () => client.call('POST /disks/add', { body }))
-    .catch((error: unknown) => {
-      if (!(error instanceof AnsweredError) || error.refusal !== 'system_disk') throw error;
-      throw new UsageError(`${error.message}, or add -system-disk if it belongs there`, { kind: error.kind });
-    })
+    .catch(withSystemDiskAdvice)
     .finally(withdraw);
 }
 

@@ -19,6 +19,11 @@ type Disk = Pick<DiskChange, 'host' | 'path'>;
 export async function removeDisk(call: Call): Promise<number | undefined> {
   if (call.arg(0) === '') throw call.mistake('PATH is empty');
   const config = await loadHostConfig(call);
+  if (config.nodes.length === 0)
+    throw new UsageError(
+      `this store has one disk only; add another with 's3d disk add' before you remove it`,
+      { kind: 'refused' },
+    );
   const path = resolve(call.arg(0));
   // The path must not decide this: once it is gone here, a second run would find it on another host.
   const host = thisHost(config.nodes, { config, host: call.text('node-host'), what: 'nodes' });

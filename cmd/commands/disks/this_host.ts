@@ -10,11 +10,7 @@ import { runningConfig } from '../../../provision/volumes/running.ts';
 export async function loadHostConfig(call: Call): Promise<Config> {
   const file = (await accessConfig(call)) ?? runningConfig(call.env);
   if (file === undefined) throw call.mistake("run this on the disk's host, and name its config with -config");
-  const config = await loadConfig(file, { basePath: call.text('base-path') });
-  if (config.nodes.length > 0) return config;
-  throw new UsageError(
-    `${file} has no [[nodes]]: the filesystem backend has one disk only; 's3d init -disks' makes a store for several`,
-  );
+  return loadConfig(file, { basePath: call.text('base-path') });
 }
 
 /**

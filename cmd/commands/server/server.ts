@@ -23,6 +23,8 @@ import { isNamedMinio } from '../../cli/minio_name.ts';
 import { serve } from '../serve.ts';
 import { announceAsMinio } from './minio_lines.ts';
 import { readSettings, type ServerSettings } from './settings.ts';
+import { openLogger } from '../../../server/process/logger.ts';
+import { endOrder } from '../../../server/config/converted.ts';
 
 /**
  * Runs `s3d server`.
@@ -86,7 +88,8 @@ async function run(
   };
   // A mistake in the settings shows here, before the disks are changed.
   const config = await loadConfig(configFile, flags).catch(blame);
-  for (const problem of await writeDisks(store, config)) say(`warning: ${problem}`);
+  for (const problem of await writeDisks(store, { config, say, logger: openLogger(flags.logLevel) }))
+    say(`warning: ${problem}`);
   await confineTempFolder(store);
   await renewCertificates(config, Date.now());
   if (!folder.isInMemory)
@@ -111,6 +114,8 @@ async function run(
     allowsExampleKeys: settings.passwords.isWellKnown,
     onStarted: async (context, running) => {
       if (store.plan !== undefined) await store.lock.release();
+      const first = store.disks.find(({ position, member }) => position === 0 && member !== undefined);
+      if (store.isConverted && first !== undefined) await endOrder(first.folder);
       new Keeper(context, { store, run: folder, files, certificates }).start();
       if (running !== undefined) store.keeper?.start(context, running);
       await watchBucketFolders(context, store);

@@ -88,15 +88,13 @@ export async function seatOfMember(
 }
 
 /** Nothing binds the machine to its name until it admits a host, so it can get another line, or its folders again. */
-async function seatOfMachine({ lock }: ClaimedDisks, { settings, own, say }: Start): Promise<Seat> {
+async function seatOfMachine({ lock }: ClaimedDisks, { settings, own, say, mayJoin }: Start): Promise<Seat> {
   await lock.release();
-  const machine = await prepareMachine(settings, { paths: own.disks, say });
+  const machine = await prepareMachine(settings, { paths: own.disks, say, mayJoin, takesHosts: true });
   const { plan } = machine;
   try {
     if (plan === undefined)
-      throw new UsageError(
-        'a store in one folder takes no hosts, and nothing was changed; give it more folders first',
-      );
+      throw new UsageError('this store is still in one folder; name that folder without http://HOST');
     const present = machine.disks.filter(({ member }) => member !== undefined);
     const hadMounts = (await onSystemDisk(present)) === undefined;
     const hostList = machineHostList({ ...machine, plan }, { own, hadMounts });

@@ -1,0 +1,191 @@
+/** Turns a stopped store of the filesystem backend into a distributed store of one disk. README.md has the steps. */
+import { randomBytes } from 'node:crypto';
+import { readdir, rename, rm, stat } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { isContentKey } from '../../backend/distributed/content_index.ts';
+import { filesNode, formerFilesRow, isFileLocator } from '../../backend/distributed/former_files.ts';
+import { decodeBucket } from '../../backend/engine/rows/bucket_row.ts';
+import { decodeContent } from '../../backend/engine/rows/content_row.ts';
+import { localRows, type LocalDatabases } from '../../backend/filesystem/backup.ts';
+import { archiveName, openStoppedMetadata, type MetadataPlace } from '../../backend/filesystem/metadata.ts';
+import { auditHaltedKey } from '../../backend/state/lineage.ts';
+import { isAbsenceCertain, scanPages } from '../../backend/state/state_rows.ts';
+import { syncDirectory, writeSynced } from '../../base/files/durable_files.ts';
+import { freeSpaceOf } from '../../base/files/free_space.ts';
+import { isThere } from '../../base/files/is_there.ts';
+import { unlessMissing } from '../../base/system_errors.ts';
+import { readableBytes } from '../../base/text/byte_sizes.ts';
+import { foundReplicaWith } from '../../s3db/cluster/offline_state.ts';
+import { startsWith } from '../../s3db/key_bytes.ts';
+import type { BackupRow } from '../../s3db/state/backup_file.ts';
+import { encodeKey, tablePrefix } from '../../s3db/tables/level_tables.ts';
+import type { Config } from '../../server/config/config.ts';
+import { markNode } from '../../server/disks/marks.ts';
+import { UsageError } from '../../server/errors.ts';
+import type { Reporter } from '../reporter.ts';
+
+interface Conversion extends MetadataPlace {
+  readonly metadataPath: string;
+  readonly clusterId: string;
+  /** Makes later starts choose the distributed backend. Nothing is refused after this call. */
+  readonly record: () => Promise<void>;
+  readonly say: Reporter['note'];
+}
+
+const retiredState = 'state.converted';
+/** Room for the logs of the new replica and shard node, beside the copy of the metadata. */
+const spareBytes = 64 * 1024 ** 2;
+const barrierText = 'This store has grown, and its metadata has moved. Start it with s3d 0.18.0 or later.\n';
+
+/** @throws UsageError if the config has something that only the filesystem backend serves */
+export function requireConvertible({
+  file,
+  buckets,
+  backend,
+  nodes,
+  db,
+  storage_classes: classes,
+}: Config): void {
+  if (backend === 'filesystem' && nodes.length + db.length + classes.length > 0)
+    throw refusal(
+      `${file} has [[nodes]], [[db]] or [[storage_classes]], which don't fit one disk. Remove them, and add storage classes again once the store has its disks`,
+    );
+  const served = buckets.find(({ pathname }) => pathname !== undefined);
+  if (served === undefined) return;
+  throw refusal(
+    `bucket '${served.name}' serves the directory ${served.pathname}, whose files other programs use, so they can't become shards. Copy its objects into an ordinary bucket, and remove it from ${file}`,
+  );
+}
+
+/**
+ * Converts the store, or finishes a conversion that was interrupted. Does nothing if it is converted.
+ * @param config the config of the distributed store, whose first node and replica are new
+ * @throws UsageError, after which the filesystem backend still serves the store, unless an earlier call has recorded it
+ */
+export async function convertStore(config: Config, conversion: Conversion): Promise<void> {
+  const { metadataPath } = conversion;
+  const [state, retired] = [join(metadataPath, 'state'), join(metadataPath, retiredState)];
+  const hasState = (await unlessMissing(stat(state)))?.isDirectory() === true;
+  if (!hasState && !(await isThere(retired))) return;
+  const replica = config.db[0];
+  const node = config.nodes.find(({ id }) => id === filesNode);
+  const hasGrown = config.nodes.some(({ beside }) => beside !== undefined);
+  if (
+    replica === undefined ||
+    node === undefined ||
+    hasGrown ||
+    (hasState && (await isThere(replica.path)))
+  ) {
+    // The disk is an old copy. Its node and replica have no marks, so they count as lost.
+    conversion.say(`warning: ${state} is from before this store grew, and is not used`);
+    return;
+  }
+  const staged = `${replica.path}.converting`;
+  if (hasState) {
+    requireConvertible(config);
+    const databases = await openStoppedMetadata(conversion);
+    try {
+      await requireFit(databases);
+      await stageReplica(databases, { ...conversion, staged, slot: replica.id });
+      await conversion.record();
+      // The locks are still held, so no other s3d has written since the copy.
+      await move(state, retired);
+    } finally {
+      await databases.users.close().finally(() => databases.state.close());
+    }
+  }
+  // Earlier releases would make new metadata here, and serve an empty store.
+  await writeSynced(state, barrierText);
+  await markNode(node, { config, clusterId: conversion.clusterId });
+  if (await isThere(staged)) await move(staged, replica.path);
+  // The copy was read back and checked. `retired` goes last, because it says that these steps are unfinished.
+  for (const path of [join(conversion.basePath, archiveName), join(metadataPath, 'users'), retired])
+    await rm(path, { recursive: true, force: true });
+  await syncDirectory(metadataPath);
+}
+
+async function requireFit({ state, users }: LocalDatabases): Promise<void> {
+  if (!(await isAbsenceCertain(state)) || !(await isAbsenceCertain(users)))
+    throw refusal("its metadata is damaged. Run 's3d recover' first");
+  if (await state.exists('state', auditHaltedKey))
+    throw refusal(
+      "deletion is halted, so it may have files that its metadata doesn't know. Start it as before, and do what 's3d admin health' says",
+    );
+  for await (const { items } of scanPages(state, {
+    table: 'buckets',
+    prefix: new Uint8Array(0),
+    limit: 1000,
+  })) {
+    const open = items.map(({ value }) => decodeBucket(value)).find((bucket) => bucket.public);
+    if (open !== undefined)
+      throw refusal(
+        `bucket '${open.name}' is public by [[buckets]], which a store of several disks doesn't read. Give it a bucket policy, remove it from the config, and start the store once as before`,
+      );
+  }
+}
+
+async function stageReplica(
+  databases: LocalDatabases,
+  { staged, slot, metadataPath, say }: Conversion & { readonly staged: string; readonly slot: number },
+): Promise<void> {
+  await rm(staged, { recursive: true, force: true });
+  const neededBytes =
+    (await sizeOf(join(metadataPath, 'state'))) + (await sizeOf(join(metadataPath, 'users'))) + spareBytes;
+  const freeBytes = await freeSpaceOf(metadataPath);
+  if (freeBytes < neededBytes)
+    throw refusal(
+      `its disk needs ${readableBytes(neededBytes)} for a copy of the metadata, and has ${readableBytes(freeBytes)}. Start it as before, and delete some objects`,
+    );
+  say(
+    'converting the metadata for several disks; the objects stay where they are until the store serves again',
+  );
+  const source = {
+    index: 1,
+    term: 1,
+    logTimeMs: databases.state.timeMs(),
+    rows: withFilesRow(localRows(databases)),
+  };
+  try {
+    await foundReplicaWith(source, {
+      directory: staged,
+      slot,
+      id: randomBytes(16).toString('hex'),
+      former: [],
+    });
+  } catch (error) {
+    await rm(staged, { recursive: true, force: true });
+    throw error;
+  }
+}
+
+/** Adds the row that says that objects are files, if one is. */
+async function* withFilesRow(rows: AsyncIterable<BackupRow>): AsyncGenerator<BackupRow> {
+  const objects = tablePrefix('objects');
+  let hasFiles = false;
+  for await (const row of rows) {
+    const [key, value] = row;
+    if (!hasFiles && startsWith(key, objects) && isContentKey(key.subarray(objects.length))) {
+      const { locator } = decodeContent(value);
+      hasFiles = locator !== undefined && isFileLocator(locator);
+    }
+    yield row;
+  }
+  if (hasFiles) yield [encodeKey('state', formerFilesRow.key), formerFilesRow.encode({})];
+}
+
+async function sizeOf(folder: string): Promise<number> {
+  let bytes = 0;
+  // LevelDB may be compacting.
+  for (const name of await readdir(folder))
+    bytes += (await unlessMissing(stat(join(folder, name))))?.size ?? 0;
+  return bytes;
+}
+
+async function move(from: string, to: string): Promise<void> {
+  await rename(from, to);
+  await syncDirectory(dirname(to));
+}
+
+function refusal(reason: string): UsageError {
+  return new UsageError(`this store can't grow yet, and nothing was changed: ${reason}`, { kind: 'refused' });
+}

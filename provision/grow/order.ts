@@ -1,0 +1,108 @@
+/** `s3d disk add` for a store of the filesystem backend, which takes new disks at its next start. */
+import { realpath, rm } from 'node:fs/promises';
+import { basename, join } from 'node:path';
+import { replaceFile } from '../../base/files/durable_files.ts';
+import { filesNode } from '../../backend/distributed/former_files.ts';
+import { checkNewDisk } from '../../server/cluster/disk_changes/new_disk.ts';
+import { hasFilesystemStore } from '../../server/config/backend.ts';
+import type { Config } from '../../server/config/config.ts';
+import { orderFilePath, readGrowthOrder, type GrowthOrder } from '../../server/config/converted.ts';
+import { giveFile, ownerToGiveTo } from '../../server/disks/owners.ts';
+import { inTime } from '../../server/disks/state_copies.ts';
+import { UsageError } from '../../server/errors.ts';
+import { checkDistinct } from '../plan/lists.ts';
+import { ownFolder } from '../plan/store_plan.ts';
+import { requireConvertible } from './convert.ts';
+import { messageOf } from '../../base/text/error_causes.ts';
+import { isThere } from '../../base/files/is_there.ts';
+import { loadClusterSecret } from '../../server/certificates/cluster_secret.ts';
+import { makeRecipients, recipientsFile, recipientsText } from '../../server/recovery_file/recipients.ts';
+import { hasArgon2 } from '../../server/recovery_file/slots.ts';
+import { isExampleKey } from '../../auth/example_keys.ts';
+
+/** Length of the secrets that `s3d init` makes. A shorter one may be guessed, so it doesn't open the recovery files. */
+const randomSecretLength = 40;
+
+/**
+ * Checks the disks, and records them beside those of earlier calls.
+ * @returns warnings
+ * @throws UsageError
+ */
+export async function orderGrowth(config: Config, disks: GrowthOrder): Promise<string[]> {
+  const { base_path: basePath } = config;
+  if (!hasFilesystemStore(config.metadata.path))
+    throw new UsageError(`${config.metadata.path} has no store yet; start s3d once, and run this again`);
+  requireConvertible(config);
+  const earlier = (await readGrowthOrder(basePath)).filter(
+    (one) => !disks.some(({ path }) => path === one.path),
+  );
+  const order = [...earlier, ...disks];
+  const warnings = await checkOrder(basePath, order);
+  await writeOwnFile(config, { file: orderFilePath(basePath), content: `${JSON.stringify(order)}\n` });
+  return warnings;
+}
+
+/**
+ * Makes the recovery key with which the other disks bring back the secrets of the first. Returns undefined if the store
+ * has one, or has its secrets on each disk anyway, as with `s3d server`.
+ */
+export async function addRecoveryKey(config: Config): Promise<string | undefined> {
+  const file = recipientsFile(config);
+  if (basename(config.base_path) === ownFolder || (await isThere(file))) return undefined;
+  const secret = await loadClusterSecret(config.cluster.secret_file);
+  const admins = config.auth.filter(
+    ({ admin, access_key_id: accessKeyId, secret_access_key: secretAccessKey }) =>
+      admin &&
+      hasArgon2() &&
+      secretAccessKey.length >= randomSecretLength &&
+      !isExampleKey({ accessKeyId, secretAccessKey }),
+  );
+  const { recoveryKey, recipients } = await makeRecipients(secret, { admins, madeMs: Date.now() });
+  await writeOwnFile(config, { file, content: recipientsText(recipients, secret) });
+  return recoveryKey;
+}
+
+async function writeOwnFile(
+  config: Config,
+  { file, content }: Record<'file' | 'content', string>,
+): Promise<void> {
+  const temporary = `${file}.tmp`;
+  // The command may run as root, so it must not write through a link that it finds there.
+  await rm(temporary, { force: true });
+  await replaceFile(file, { temporary, content, isExclusive: true });
+  const owner = await ownerToGiveTo(config);
+  if (owner !== undefined) await giveFile(file, owner);
+}
+
+/**
+ * Returns the disks that the start adds. If one can't be used now, it returns none and says why, because the store
+ * must serve all the same.
+ */
+export async function dueOrder(basePath: string, say: (line: string) => void): Promise<GrowthOrder> {
+  try {
+    const order = await readGrowthOrder(basePath);
+    await checkOrder(basePath, order);
+    return order;
+  } catch (error) {
+    say(postponed(basePath, error));
+    return [];
+  }
+}
+
+/** Returns the warning for an order that a start can't carry out. */
+export function postponed(basePath: string, error: unknown): string {
+  return `warning: the disks of 's3d disk add' are not added: ${messageOf(error)}. Correct that and restart s3d, or remove ${orderFilePath(basePath)}`;
+}
+
+async function checkOrder(basePath: string, order: GrowthOrder): Promise<string[]> {
+  const working = [{ role: 'node', id: filesNode, host: '', path: basePath, requiresMark: false }] as const;
+  const warnings: string[] = [];
+  for (const { path, system_disk: allowsSystemDisk } of order) {
+    const folder = basename(basePath) === ownFolder ? join(path, ownFolder) : path;
+    const checked = await inTime(path, checkNewDisk(path, { folder, working, allowsSystemDisk }));
+    if (checked.stamp !== undefined) throw new UsageError(`${path} is a disk of another store`);
+    warnings.push(...checked.warnings);
+  }
+  checkDistinct(await Promise.all(order.map(({ path }) => realpath(path))), 'disk add');
+  return warnings;
+}
