@@ -310,8 +310,9 @@ bench-binary: binary ## size, time to start and idle memory of the single execut
 bench-threads: $(WASM) ## four gateways beside one: the busiest thread's share (target: 22%) and the CPU time of a request (1.5 times)
 	node tests/bench/threads.ts $(ROUND_OPTIONS)
 
-bench-archive: $(WASM) ## small PUTs and an idle store with and without the archive on the disks (target: 0.9 times the rate)
+bench-archive: $(WASM) ## small PUTs and an idle store with and without the archive, on four disks and in one folder (target: 0.9 times the rate)
 	node tests/bench/archive.ts
+	node tests/bench/archive.ts --backend filesystem
 
 bench-replicas: $(WASM) ## five database replicas beside three: the rate of writes (target: 0.8 times)
 	node tests/bench/replicas.ts $(ROUND_OPTIONS)

@@ -1,13 +1,14 @@
 /**
- * `node tests/bench/archive.ts [--rounds N] [--seconds S] [--idle S] [--sizes B,B]`: compares two stores on four disks, with and without
- * the archive on the disks. They take turns at small PUTs, so that they share the noise of the machine. Then both are left
+ * `node tests/bench/archive.ts [--rounds N] [--seconds S] [--idle S] [--sizes B,B] [--backend filesystem]`: compares two stores on four
+ * disks or in one folder, with and without the archive of the metadata. They take turns at small PUTs, so that they share the noise of the machine. Then both are left
  * idle, and their writes are counted. Target: the archive costs at most a tenth of the rate.
  */
-import { readFile } from 'node:fs/promises';
+import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import type { Health } from '../../admin/cluster/api.ts';
+import { archiveName } from '../../backend/filesystem/metadata.ts';
 import { askAdmin } from '../harness/cluster_status.ts';
 import { ServerProcess } from '../harness/server_process.ts';
 import { writeTestConfig } from '../harness/test_config.ts';
@@ -21,6 +22,7 @@ const { values } = parseArgs({
     seconds: { type: 'string', default: '3' },
     // The first two are inline, so their bytes go through the archive.
     sizes: { type: 'string', default: '100,4096,16384' },
+    backend: { type: 'string', default: 'distributed' },
     idle: { type: 'string', default: '330' },
   },
 });
@@ -39,10 +41,19 @@ await using cleanup = new AsyncDisposableStack();
 
 async function start(isOn: boolean): Promise<Store> {
   const name = isOn ? 'with the archive' : 'without';
-  const extra = `[archive]\ndisks = ${isOn}\n[objects]\ninline = "4KiB"`;
-  const config = await writeTestConfig({ nodes: 4, databases: 3, rs: { data: 2, parity: 2 }, extra });
+  const inline = '[objects]\ninline = "4KiB"';
+  const extra = `[archive]\ndisks = ${isOn}\n${inline}`;
+  const isFolder = values.backend === 'filesystem';
+  const config = await writeTestConfig(
+    isFolder ? { nodes: 0, databases: 0, extra: inline } : { nodes: 4, databases: 3, rs: { data: 2, parity: 2 }, extra },
+  );
   cleanup.defer(() => config.remove());
-  const args = ['-backend', 'distributed', '-config', config.file];
+  if (isFolder && !isOn) {
+    // This archive has no switch, but it yields if its folder can't be made.
+    await mkdir(config.basePath, { recursive: true });
+    await writeFile(join(config.basePath, archiveName), '');
+  }
+  const args = ['-backend', values.backend, '-config', config.file];
   const server = await ServerProcess.start({ name, args, logFile: join(config.directory, 'server.log') });
   cleanup.defer(async () => {
     await server.kill('SIGTERM');
