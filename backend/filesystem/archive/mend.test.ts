@@ -18,6 +18,7 @@ import type { Disk } from '../../../base/files/free_space.ts';
 import { unlessMissing } from '../../../base/system_errors.ts';
 import { quietLogger } from '../../../base/testing/quiet_logger.ts';
 import { auditHaltedKey } from '../../state/lineage.ts';
+import { reserveOf } from '../disk_space.ts';
 import { LocalState } from '../local_state.ts';
 import { openMetadata } from '../metadata.ts';
 import { flipBit, largestFile } from '../testing/damage.ts';
@@ -307,6 +308,21 @@ describe('while it runs', () => {
     await remove(path('state'));
     await open();
     await expectRows();
+  });
+
+  test('an outdated archive is deleted only if that makes room', async () => {
+    await state.set('objects', keyOf(0), Buffer.alloc(1024 * 1024));
+    await state.close();
+    await (await LocalState.open(path('state'))).close();
+    await rm(path('archive/state/head'));
+    const files = await readdir(path('archive/state'));
+    disk = { ...disk, freeBytes: 0 };
+    await open();
+    await state.close();
+    expect(await readdir(path('archive/state'))).toEqual(files);
+    disk = { ...disk, freeBytes: reserveOf(disk) };
+    await open();
+    expect(await readdir(path('archive/state'))).not.toContain(files[0]);
   });
 
   test('older files go when space is scarce, and the rest is enough', async () => {
