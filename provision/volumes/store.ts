@@ -11,7 +11,7 @@ import { claimDisks } from './claim.ts';
 import { outvoteForeign, refuseTwins } from './majority.ts';
 import type { Secrets } from './secrets.ts';
 import { recordedNodes } from './state_files.ts';
-import { storeFileName, writeStoreFile, type StoreFile } from './store_file.ts';
+import { lacksSpare, storeFileName, writeStoreFile, type StoreFile } from './store_file.ts';
 import { asForeign, surveyDisks, type Disk, type PlacedDisk, type Unmounted } from './survey.ts';
 
 export type { PlacedDisk };
@@ -173,8 +173,11 @@ export async function saveStoreFiles(disks: readonly PlacedDisk[], store: Record
   const problems = await Promise.all(
     disks.map(async (disk) => {
       const file = storeFileOf(disk, store);
-      if (isDeepStrictEqual(disk.file, file)) return [];
-      return inTime(disk.path, writeStoreFile(disk.folder, file)).then(
+      const save = async (): Promise<void> => {
+        if (!isDeepStrictEqual(disk.file, file) || (await lacksSpare(disk.folder, file)))
+          await writeStoreFile(disk.folder, file);
+      };
+      return inTime(disk.path, save()).then(
         () => [],
         (error: unknown) => [`${disk.path} can't take the store's ${storeFileName}: ${messageOf(error)}`],
       );

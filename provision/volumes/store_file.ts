@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { ownText } from '../../base/files/text_file.ts';
-import { readCheckedFile, writeCheckedFile } from '../../server/disks/checked_file.ts';
+import { hasSpare, readCheckedFile, writeCheckedFile } from '../../server/disks/checked_file.ts';
 import { UsageError } from '../../server/errors.ts';
 import {
   argon2Needed,
@@ -69,7 +69,12 @@ export async function readStoreFile(folder: string): Promise<StoreFile | 'damage
 }
 
 export function writeStoreFile(folder: string, file: StoreFile): Promise<void> {
-  return writeCheckedFile(join(folder, storeFileName), file);
+  return writeCheckedFile(join(folder, storeFileName), file, { withSpare: file.disks === 1 });
+}
+
+/** Returns whether the file must be written again. In one folder, no other disk has the secrets, so it has them twice. */
+export async function lacksSpare(folder: string, file: StoreFile): Promise<boolean> {
+  return file.disks === 1 && !(await hasSpare(join(folder, storeFileName)));
 }
 
 /** Encrypts the secrets for a password. With `isMade`, the key is stored beside them. */
