@@ -35,15 +35,15 @@ export async function survivingConfig(options: RecoverOptions): Promise<Config |
   const file = options.configFile;
   if (file === undefined || !existsSync(file)) return undefined;
   const config = await loadConfig(file, { basePath: options.basePath });
-  if (!isOneFolder(config) || options.disks === undefined) return config;
+  if (config.nodes.length + config.db.length > 0 || options.disks === undefined) return config;
   throw new UsageError(
     `${file} is for a store in one folder, which is recovered without -disks; for a store on several disks, run this in another folder, or give another -config`,
   );
 }
 
-/** Returns whether a config is one of the filesystem backend. */
-export function isOneFolder({ nodes, db }: Config): boolean {
-  return nodes.length + db.length === 0;
+/** Returns whether a config's store has the filesystem backend, which may leave its `[[nodes]]` unused. */
+export function isOneFolder({ backend, nodes, db }: Config): boolean {
+  return backend === 'filesystem' && ![...nodes, ...db].some(({ path }) => existsSync(path));
 }
 
 export async function readRecoveryFiles(

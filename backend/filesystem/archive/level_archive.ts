@@ -263,6 +263,8 @@ export class LevelArchive {
     if (performance.now() >= due.tablesCheck) {
       const startMs = performance.now();
       await checkTablesInUse(directory, signal);
+      // A compaction gives damaged rows new checksums of LevelDB, but leaves their own.
+      for await (const _ of checkedRows(this.level.iterate(), signal));
       due.tablesCheck = this.#nextCheckMs(startMs);
     }
     if (this.#base !== undefined && performance.now() >= due.archiveCheck)

@@ -59,7 +59,7 @@ async function recoverDisks(call: Call, options: Recovery): Promise<boolean> {
 
 async function recoverHost(call: Call, options: Recovery): Promise<boolean> {
   const config = await survivingConfig(options);
-  if (config !== undefined && isOneFolder(config))
+  if (config !== undefined && options.disks === undefined && isOneFolder(config))
     return recoverOneFolder(call, { options, config, isServer: call.has('disks') });
   const host = await openHost(options);
   const { name } = host;
