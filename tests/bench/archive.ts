@@ -45,7 +45,9 @@ async function start(isOn: boolean): Promise<Store> {
   const extra = `[archive]\ndisks = ${isOn}\n${inline}`;
   const isFolder = values.backend === 'filesystem';
   const config = await writeTestConfig(
-    isFolder ? { nodes: 0, databases: 0, extra: inline } : { nodes: 4, databases: 3, rs: { data: 2, parity: 2 }, extra },
+    isFolder
+      ? { nodes: 0, databases: 0, extra: inline }
+      : { nodes: 4, databases: 3, rs: { data: 2, parity: 2 }, extra },
   );
   cleanup.defer(() => config.remove());
   if (isFolder && !isOn) {
