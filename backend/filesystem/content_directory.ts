@@ -9,7 +9,7 @@ import { unlessMissing } from '../../base/system_errors.ts';
 import { toHex } from '../../s3db/key_bytes.ts';
 import type { FileFormat } from './block_file.ts';
 
-export const fanDirectories = Array.from({ length: 256 }, (_, i) => i.toString(16).padStart(2, '0'));
+const fanDirectories = Array.from({ length: 256 }, (_, i) => i.toString(16).padStart(2, '0'));
 
 /** Information in the name of a content file. */
 export interface StoredContent {

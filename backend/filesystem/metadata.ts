@@ -102,7 +102,7 @@ async function haltAfterLoss(
 }
 
 /** Lists the content files that no row references. Returns a sentence about them, if there are any. */
-export async function keepUnreferenced(state: GlobalState, basePath: string): Promise<string[]> {
+async function keepUnreferenced(state: GlobalState, basePath: string): Promise<string[]> {
   const list = join(basePath, keptListName);
   await rm(list, { force: true });
   const lines: string[] = [];
