@@ -34,6 +34,8 @@ interface ReturnOptions {
 export const twoStatesAdvice = "stop s3d and run 's3d recover', which goes on with the newest state";
 
 const warnEveryMs = 5000;
+/** Rounds for which a replica waits for a comparison of the logs. They are counted, because a busy start lets time pass. */
+const maxUnanswered = 10;
 const nobody: Configuration = { voters: [], learners: [], removed: [] };
 
 /**
@@ -54,7 +56,7 @@ export async function returnToCluster(
       .join(', ');
   const check = new ReturnCheck(own);
   let majoritySinceMs: number | undefined;
-  let comparingSinceMs: number | undefined;
+  let unansweredRounds = 0;
   let hasDiffered = false;
   let warnAtMs = performance.now() + warnEveryMs;
   for (;;) {
@@ -83,7 +85,6 @@ export async function returnToCluster(
       options.onObstacle(options.refusal);
       if (isTimeToWarn) logger.error({}, options.refusal);
     } else if (verdict.kind === 'enter') {
-      comparingSinceMs ??= nowMs;
       const logs = await compareWith(heard, options);
       if (logs === 'givenUp') return { kind: 'givenUp' };
       hasDiffered ||= logs === 'differ';
@@ -93,8 +94,7 @@ export async function returnToCluster(
         if (isTimeToWarn) logger.error({}, obstacle);
       }
       // Once the logs have differed, the others' silence is no reason to take part.
-      const mayWait = hasDiffered || nowMs < comparingSinceMs + options.patienceMs;
-      if (logs === 'differ' || (logs === 'unknown' && mayWait) || (logs === 'alone' && hasDiffered)) {
+      if (logs === 'differ' || (logs === 'unknown' && (hasDiffered || ++unansweredRounds < maxUnanswered))) {
         await pause(signal);
         continue;
       }
@@ -135,7 +135,7 @@ export async function returnToCluster(
 async function compareWith(
   heard: readonly Greeting[],
   { own, committed, clusterId, peers, self, signal }: ReturnOptions,
-): Promise<'agree' | 'differ' | 'givenUp' | 'unknown' | 'alone'> {
+): Promise<'agree' | 'differ' | 'givenUp' | 'unknown'> {
   const asking = { replicaId: own.id, slot: self().slot, clusterId, log: committed };
   const answers = await Promise.all(
     heard.flatMap(({ slot, replicaId, cluster }) => {
@@ -149,9 +149,9 @@ async function compareWith(
   if (found.has('givenUp')) return 'givenUp';
   if (found.has('lacks')) return 'differ';
   if (found.has('confirms')) return 'agree';
-  if (found.has('later')) return 'unknown';
-  if (!found.has('differs')) return answers.length === 0 ? 'alone' : 'agree';
   const { voters } = own.configuration;
+  if (found.has('later') || (answers.length === 0 && voters.some((id) => id !== own.id))) return 'unknown';
+  if (!found.has('differs')) return 'agree';
   const agreeing = [own.id, ...answers.flatMap((one) => (one.comparison === 'agrees' ? one.replicaId : []))];
   return 2 * voters.filter((id) => agreeing.includes(id)).length > voters.length ? 'agree' : 'differ';
 }

@@ -33,7 +33,7 @@ test('a cluster writes without one host, and every host refuses once a late one 
   await store.start(older);
   expect(await status('PUT', '/fork')).toBe(200);
   await store.start(hosts.slice(2));
-  for (const host of hosts) expect(await status('GET', '/fork', host)).toBe(503);
+  for (const host of hosts) await expect.poll(() => status('GET', '/fork', host)).toBe(503);
   const health = await runS3d(['admin', 'health'], { cwd: first.folder });
   expect(health, health.stderr).toMatchObject({ code: 1, stdout: saying('the metadata is outdated') });
   await stop();

@@ -308,7 +308,7 @@ test("it warns if the config's external archive is out of reach", async () => {
   expect(await recover()).toMatchObject({ warnings: [saying('the external archive')] });
 });
 
-test('after a start with stale replicas, it names the archive that has the lost writes', async () => {
+test('after a start with stale replicas, it takes the archive that has the writes which they lack', async () => {
   remove('a/db', 'b/db', 'c/db');
   for (const db of ['a/db', 'b/db', 'c/db'])
     cpSync(at(db).replace('/now/', '/stale/'), at(db), { recursive: true });
@@ -316,12 +316,10 @@ test('after a start with stale replicas, it names the archive that has the lost 
   // The second start gives them a higher term than the archive has.
   for (let start = 0; start < 2; start++) {
     await store.start();
-    await store.caller(host).call({ method: 'DELETE', path: '/data/inline' });
+    expect((await store.caller(host).call({ method: 'DELETE', path: '/data/inline' })).status).toBe(503);
     await store.process(host.name)!.kill('SIGTERM');
   }
-  const { warnings } = await recover();
-  expect(warnings).toEqual([saying('an older copy of the database')]);
-  expect(await recover('-to', String(warnings).split('add -to ')[1]!)).toMatchObject({ warnings: [] });
+  expect(await recover()).toMatchObject({ source: 'archive', warnings: [] });
   expect(await recoveredKeys()).toEqual(all);
 }, 120_000);
 
