@@ -20,7 +20,7 @@ import { UsageError } from '../errors.ts';
 import { nodeEndpoint } from '../process/dial.ts';
 import type { LiveNodes } from './live_nodes.ts';
 import type { Config } from '../config/config.ts';
-import { hasSeeds } from '../config/discovery.ts';
+import { hasSeeds, isFirstHost } from '../config/discovery.ts';
 import { hostOf, type NodeConfig } from '../config/roles.ts';
 import { watchCapacities } from './node_capacities.ts';
 import { requireRecordedPlacement } from './recorded_placement.ts';
@@ -46,7 +46,7 @@ export async function openMembership(
     clock: systemClock,
     logger,
     seeds: firstMembers(config),
-    joinsOnly: hasSeeds(config),
+    joinsOnly: hasSeeds(config) && !isFirstHost(config),
     onChange: (set) => {
       parts.nodes.follow(set);
       if (set.version > 0) logger.info({ version: set.version }, 'the member set has changed');
@@ -236,7 +236,7 @@ async function join(context: ProcessContext, registry: MemberRegistry, node: Nod
     return addMember(current, {
       ...node,
       set: planSets(current, added).get(id),
-      expectsMore: added.length > 1,
+      expectsMore: added.length > 1 || current.members.some((one) => isReserved(one) && one.id !== id),
     });
   });
   const member = set.members.find((candidate) => candidate.id === id);

@@ -44,6 +44,18 @@ export function hasSeeds(config: Pick<Settings, 'discovery'>): boolean {
   return config.discovery.seeds.length > 0;
 }
 
+/** Returns whether the config is that of a machine of `s3d server` that no other host has joined. It has the whole store. */
+export function isFirstHost({
+  disks,
+  discovery,
+  node_host: own,
+}: Pick<Settings, 'discovery'> & {
+  readonly disks: { readonly copy_state: boolean };
+  readonly node_host?: string | undefined;
+}): boolean {
+  return disks.copy_state && hasSeeds({ discovery }) && discovery.seeds.every(({ host }) => host === own);
+}
+
 /** Returns whether a process of a cluster knows of only one voter from its config, and so depends on that one. */
 export function needsSeeds(config: Settings, { isWholeStore }: { readonly isWholeStore: boolean }): boolean {
   return (

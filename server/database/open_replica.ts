@@ -11,7 +11,7 @@ import { isDiskError } from '../disks/disk_errors.ts';
 import type { DiskContext } from '../disks/own_disks.ts';
 import { openListeners, s3Listener } from '../process/listener_failure.ts';
 import { reloadListener } from '../process/reload_listener.ts';
-import { hasSeeds } from '../config/discovery.ts';
+import { hasSeeds, isFirstHost } from '../config/discovery.ts';
 import type { DbConfig } from '../config/roles.ts';
 import { addressOf, isOutdated, openDiscovery, type DatabaseAccess } from './discovery.ts';
 import { reasonToRecover } from './lost_database.ts';
@@ -30,7 +30,8 @@ export async function discover(
   access: DatabaseAccess,
 ): Promise<ReplicaDiscovery> {
   const discovery = await openDiscovery(access, (message) => logger.warn({}, message));
-  const problems = hasSeeds(config) && discovery.list === undefined ? await discovery.search() : [];
+  const asks = hasSeeds(config) && !isFirstHost(config) && discovery.list === undefined;
+  const problems = asks ? await discovery.search() : [];
   if (problems.length > 0 && discovery.list === undefined) {
     logger.warn({ problems }, 'no seed has named the database replicas yet');
   }

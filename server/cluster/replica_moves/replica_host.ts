@@ -7,7 +7,7 @@ import type { ReplicaList } from '../../../s3db/cluster/replica_list.ts';
 import { requireFreePort } from '../../../transport/listen_any.ts';
 import { databaseKeys, needsSeeds } from '../../config/discovery.ts';
 import { entryOf } from '../../config/disks_file.ts';
-import { movePorts } from '../../config/port_shift.ts';
+import { movePort, movePorts } from '../../config/port_shift.ts';
 import { anchorOf, type DbConfig, type NodeConfig } from '../../config/roles.ts';
 import { diskFolder, type DataDirectory } from '../../disks/directories.ts';
 import { DiskCalls } from '../../disks/disk_calls.ts';
@@ -190,7 +190,12 @@ export class ReplicaHost {
       ...config.db.filter(isHere).flatMap((db) => [db.port, db.raft_port]),
       ...config.nodes.filter(isHere).map(({ port }) => port),
     ];
-    const [like] = replicas;
+    // The hosts of `s3d server` look for each other's replicas at their seeds.
+    const seeds = config.disks.copy_state
+      ? config.discovery.seeds.filter(isHere).map(({ port }) => port)
+      : [];
+    const port = Math.min(...seeds);
+    const like = seeds.length > 0 ? { port, raftPort: movePort(port, 1000) } : replicas[0];
     for (let tries = 0; like !== undefined && tries < maxPortTries; tries++) {
       const ports = movePorts({ port: like.port, raft_port: like.raftPort }, tries * portStep);
       const both = [ports.port, ports.raft_port];
