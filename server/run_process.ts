@@ -13,6 +13,7 @@ import { openIdentity } from './certificates/cluster_identity.ts';
 import { expiryMetric, watchExpiry } from './certificates/expiry.ts';
 import type { Config } from './config/config.ts';
 import { readConfigText } from './config/config_text.ts';
+import type { DiskEntry } from './config/disks_file.ts';
 import { withEmbeddedDatabase } from './config/embedded_database.ts';
 import type { Flags } from './config/flags.ts';
 import { loadConfig, type Overrides } from './config/load.ts';
@@ -23,7 +24,8 @@ import { chooseRoles } from './config/roles.ts';
 import { Settings } from './config/settings.ts';
 import { oneThread, threadPlan } from './config/threads.ts';
 import { requireUsedTables } from './config/used_tables.ts';
-import { OwnDisks } from './disks/own_disks.ts';
+import { awaitConfigMount, awaitStoreMounts } from './disks/mounts/store_mounts.ts';
+import { logMoves, OwnDisks, placeSwappedDisks } from './disks/own_disks.ts';
 import { ownedFolderOfLog, ownedFoldersOfMetadata } from './disks/owned_folders.ts';
 import { exitCodes, UsageError } from './errors.ts';
 import { budgetMetric } from './metrics/memory.ts';
@@ -59,6 +61,8 @@ export interface ProcessOptions extends Pick<ProcessContext, 'suggestions'> {
   readonly allowsExampleKeys?: boolean;
   /** Returns the config to run. It may first change the store, and load the config again. */
   readonly prepare?: (load: (overrides?: Overrides) => Promise<Config>) => Promise<Config>;
+  /** Whether the caller has found and awaited the disks itself. */
+  readonly hasFoundDisks?: boolean;
   /** Called when the roles have started, before the process says that it is ready. */
   readonly onStarted?: (context: ProcessContext, store: RunningStore | undefined) => Promise<void>;
   readonly onReady: (ready: Ready) => Promise<void>;
@@ -70,11 +74,7 @@ export interface ProcessOptions extends Pick<ProcessContext, 'suggestions'> {
  * @returns the exit code
  */
 export async function runProcess(flags: Flags, options: ProcessOptions): Promise<number> {
-  const configText = await readConfigText(flags.configFile);
-  const load = (more?: Overrides): Promise<Config> =>
-    loadConfig(flags.configFile, { ...flags, text: configText, ...more });
-  const config = withEmbeddedDatabase(flags, await (options.prepare?.(load) ?? load()));
-  const roles = chooseRoles(flags, config);
+  const { configText, config, roles, moves } = await loadOnDisks(flags, options);
   if (options.allowsExampleKeys !== true) refuseExampleKeys(config, roles);
   requireMovedMetadata(config, roles);
   const disks = await OwnDisks.check(config, roles);
@@ -86,6 +86,7 @@ export async function runProcess(flags: Flags, options: ProcessOptions): Promise
   const log = new LogHistory();
   const logger = openLogger(flags.logLevel, { isShared: plan.gateways > 1, history: log });
   for (const warning of await configWarnings(config)) logger.warn({ file: config.file }, warning);
+  logMoves(moves, logger);
   if (unused !== undefined) logger.warn({ backend: config.backend }, unused);
   if (memory.fixedBytes > memory.budgetBytes) {
     logger.warn(
@@ -141,6 +142,7 @@ export async function runProcess(flags: Flags, options: ProcessOptions): Promise
         onReload: (name, reload) => reloads.add(name, reload),
       };
       const context = { ...ofThread, threads: plan.gateways > 1 ? new Threads(ofThread, plan) : undefined };
+      disks.followMounts(context);
       // The start has deadlines, so jobs make way for it as for a client.
       admission.requestStarted();
       const { store, ...addresses } = await start(context, { disks, metrics: meters.registry, configText });
@@ -193,6 +195,32 @@ export async function runProcess(flags: Flags, options: ProcessOptions): Promise
 function ownedFolders(config: Config, { directories }: OwnDisks): string[] {
   if (config.backend === 'filesystem') return ownedFoldersOfMetadata(config.metadata.path);
   return directories.map(({ path }) => ownedFolderOfLog(path));
+}
+
+/** Loads the config once its folders are mounted, with the paths at which its disks are now. */
+async function loadOnDisks(
+  flags: Flags,
+  { hasFoundDisks = false, prepare }: ProcessOptions,
+): Promise<
+  Pick<ProcessContext, 'config' | 'roles'> & {
+    readonly configText: string;
+    readonly moves: readonly DiskEntry[];
+  }
+> {
+  await awaitConfigMount(flags.configFile);
+  const configText = await readConfigText(flags.configFile);
+  const load = (more?: Overrides): Promise<Config> =>
+    loadConfig(flags.configFile, { ...flags, text: configText, ...more });
+  const withRoles = (loaded: Config): Pick<ProcessContext, 'config' | 'roles'> => {
+    const config = withEmbeddedDatabase(flags, loaded);
+    return { config, roles: chooseRoles(flags, config) };
+  };
+  if (!hasFoundDisks) await awaitStoreMounts(withEmbeddedDatabase(flags, await load()));
+  // The disks file may have come with a mount, so the config is loaded again.
+  const loaded = withRoles(await (prepare?.(load) ?? load()));
+  // The store may do without the swapped disks. The running process tries again, and logs what fails.
+  const moves = hasFoundDisks ? [] : await placeSwappedDisks(loaded.config, loaded.roles).catch(() => []);
+  return { ...(moves.length === 0 ? loaded : withRoles(await load())), configText, moves };
 }
 
 /** Returns the directories in which this process stores data, without those that are out of service. */

@@ -2,6 +2,7 @@ import { accessSync, constants, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { unlessMissing } from '../../base/system_errors.ts';
 import { unexpandedPath } from '../../server/config/unexpanded_paths.ts';
+import { requireMounts } from '../../server/disks/mounts/await_mounts.ts';
 import { UsageError } from '../../server/errors.ts';
 import { checkDistinct, isDevicePath, isInside, parseList, refusal } from './lists.ts';
 import { ownFolder } from './store_plan.ts';
@@ -18,6 +19,7 @@ export async function parseLocalDisks(text: string, flag: string): Promise<Local
     disks.map(({ realPath }) => realPath),
     flag,
   );
+  await requireMounts(disks.map(({ path }) => path));
   return disks;
 }
 

@@ -3,14 +3,13 @@
  * not there: what can't be read throws, so it never passes for empty.
  */
 import { existsSync, realpathSync, statSync } from 'node:fs';
-import { readdir, readFile, realpath, stat } from 'node:fs/promises';
+import { readdir, realpath, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { NodeFileSystem } from '../../base/files/node_file_system.ts';
-import { ownText } from '../../base/files/text_file.ts';
 import { unlessMissing } from '../../base/system_errors.ts';
-import { jsonFields } from '../../base/text/json_fields.ts';
 import { identityFile, loadIdentity, type ReplicaIdentity } from '../../s3db/replica/replica_identity.ts';
 import { defaultConfigFile } from '../../server/config/flags.ts';
+import { readSlot } from '../../server/disks/swapped_disks.ts';
 import type { Stamp } from '../../shards/errors.ts';
 import { readStamp, STAMP_FILE, STAMP_FILES } from '../../shards/store/stamp.ts';
 import { foldersOnDisk, ownFolder } from './store_plan.ts';
@@ -61,10 +60,7 @@ export function readNode(directory: string): Promise<Stamp | undefined> {
 
 /** Returns the mark of a replica's directory, whichever replica it is. The directory must have one. */
 export async function readReplica(directory: string): Promise<ReplicaIdentity> {
-  const [line = ''] = ownText(await readFile(join(directory, identityFile))).split('\n');
-  const { slot } = jsonFields(Buffer.from(line)) ?? {};
-  if (typeof slot !== 'number') throw new Error(`${identityFile} is damaged`);
-  return loadIdentity(directory, slot, { mint: false });
+  return loadIdentity(directory, await readSlot(directory), { mint: false });
 }
 
 /** Returns where a path is, or will be once it is made. */

@@ -127,7 +127,7 @@ function requireOneStore(
   const other = all.find(({ clusterId }) => clusterId !== all[0]?.clusterId);
   if (other === undefined) return;
   throw new UsageError(
-    `${other.path} belongs to another store than ${all[0]?.path}; unmount a disk that doesn't belong here and leave it out of -disks, or give another -config and -base-path`,
+    `${other.path} belongs to another store than ${all[0]?.path}; unmount a disk that doesn't belong here and leave it out of -disks, or move the folder away if it lies in an empty mount point, or give another -config and -base-path`,
     { kind: 'refused' },
   );
 }

@@ -138,10 +138,13 @@ export class Keeper {
     const { folder } = disk;
     if (!(await this.#isThere(disk))) return undefined;
     const { nodes, released_nodes: released = [] } = this.#context.config;
-    const hasGrown =
-      store.hasGrown || released.length > 0 || nodes.some(({ beside }) => beside !== undefined);
-    const wanted = storeFileOf(disk, { ...store, hasGrown, isFounded: true });
     const found = await readStoreFile(folder);
+    const hasGrown =
+      store.hasGrown ||
+      (typeof found === 'object' && found.version > 1) ||
+      released.length > 0 ||
+      nodes.some(({ beside }) => beside !== undefined);
+    const wanted = storeFileOf(disk, { ...store, hasGrown, isFounded: true });
     if (typeof found === 'object' && found.seal.generation > wanted.seal.generation)
       throw new Error(
         'this disk is sealed for a newer password than s3d was started with; restart it with that one',

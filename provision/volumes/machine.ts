@@ -8,6 +8,7 @@ import { planMachine } from '../plan/store_plan.ts';
 import type { Reporter } from '../reporter.ts';
 import { chooseCode } from './generated_config.ts';
 import { planGrowth, type Growth } from './growth.ts';
+import { awaitDisks } from './late_disks.ts';
 import { checkMinioDisks } from './minio_check.ts';
 import type { PreparedStore } from './prepared_store.ts';
 import { recoverSecrets } from './recovery_key.ts';
@@ -35,12 +36,15 @@ export async function prepareMachine(
   settings: VolumeSettings,
   { paths, say, mayJoin, takesHosts = false }: Line,
 ): Promise<PreparedStore> {
+  // A host has waited for its mounts already.
+  const waits = mayJoin && !takesHosts;
+  const unmounted = await awaitDisks(paths, { say, waits, allowsSystemDisk: settings.allowsSystemDisk });
   // A store may have more disks than the line names, so the variable for the code is checked only for a new one.
-  const isNew = (await surveyDisks(paths)).every(({ file }) => file?.isFounded !== true);
+  const isNew = (await surveyDisks(paths, unmounted)).every(({ file }) => file?.isFounded !== true);
   const ofMinio = isNew
     ? await checkMinioDisks(settings, { paths, code: codeOf(settings, paths.length) }, say)
     : undefined;
-  const claimed = await openDisks(paths);
+  const claimed = await openDisks(paths, { unmounted });
   const { disks: found, files, count, isFounding, besideMinio, lock } = claimed;
   try {
     if (files.length === 0) requireReadable(settings.passwords);

@@ -64,6 +64,6 @@ export interface VolumeSettings {
   readonly extra: Tables;
   /** The file of `S3D_EXTRA_CONFIG`, and its outermost keys. */
   readonly extraFile?: (Given & { readonly keys: readonly string[] }) | undefined;
-  /** Whether a host may rejoin its cluster with folders on the system disk. */
+  /** Whether folders count that are no mounted disks, although the store has or had such disks. */
   readonly allowsSystemDisk: boolean;
 }

@@ -5,6 +5,7 @@ import { counted } from '../../base/text/counted.ts';
 import { messageOf } from '../../base/text/error_causes.ts';
 import type { DiskEntry } from '../../server/config/disks_file.ts';
 import { mountPointOf } from '../../server/disks/directories.ts';
+import type { Unmounted } from '../../server/disks/mounts/await_mounts.ts';
 import { inTime } from '../../server/disks/state_copies.ts';
 import { UsageError } from '../../server/errors.ts';
 import { claimDisks } from './claim.ts';
@@ -12,7 +13,7 @@ import { outvoteForeign, refuseTwins } from './majority.ts';
 import type { Secrets } from './secrets.ts';
 import { recordedNodes } from './state_files.ts';
 import { lacksSpare, storeFileName, writeStoreFile, type StoreFile } from './store_file.ts';
-import { asForeign, surveyDisks, type Disk, type PlacedDisk, type Unmounted } from './survey.ts';
+import { asForeign, surveyDisks, type Disk, type PlacedDisk } from './survey.ts';
 
 export type { PlacedDisk };
 

@@ -5,6 +5,7 @@ import { isBucketName } from '../../backend/engine/buckets/bucket_names.ts';
 import { hasCode, unlessMissing } from '../../base/system_errors.ts';
 import { messageOf } from '../../base/text/error_causes.ts';
 import { shellQuote } from '../../server/config/command_line.ts';
+import type { Unmounted } from '../../server/disks/mounts/await_mounts.ts';
 import { inTime } from '../../server/disks/state_copies.ts';
 import { UsageError } from '../../server/errors.ts';
 import { checkDistinct } from '../plan/lists.ts';
@@ -40,9 +41,6 @@ export interface Disk {
 export interface PlacedDisk extends Disk {
   readonly position: number;
 }
-
-/** The folders whose disks aren't mounted, each with the reason why one is expected. */
-export type Unmounted = ReadonlyMap<string, string>;
 
 /** Entries that `.s3d.sys` can have before the store file is written. */
 const beforeStoreFile = ['lock', 'tmp', `${storeFileName}.tmp`];

@@ -4,10 +4,12 @@ import { unlessMissing } from '../../base/system_errors.ts';
 import type { Config } from '../config/config.ts';
 import { UsageError } from '../errors.ts';
 import { directoriesOf, mountPointOf, nameOf, type DataDirectory } from './directories.ts';
+import { isSame } from './failed_disk_rows.ts';
 import { isOnSystemDisk, markNode, markReplica } from './marks.ts';
 import { isOnlyReplica } from './own_disks.ts';
 import { giveDisk, ownerToGiveTo, type Owner } from './owners.ts';
 import { noMark, probe } from './probe.ts';
+import { SwappedDisks } from './swapped_disks.ts';
 
 /** The path of a disk is on the system disk, so the disk is probably not mounted. */
 export class NotMountedError extends Error {
@@ -43,6 +45,7 @@ export function isOn(disk: string, { path }: Pick<DataDirectory, 'path'>): boole
 export async function markDisk(place: string, options: MarkOptions): Promise<MarkedDisk> {
   const disk = mountPointOf(place);
   const { config, clusterId, directories } = options;
+  await refuseOtherDisk(options);
   const empty: DataDirectory[] = [];
   for (const directory of directories) if (await needsMark(directory, disk)) empty.push(directory);
   const lost = empty.filter((directory) => isOnlyReplica(directory, config));
@@ -71,6 +74,26 @@ export async function markDisk(place: string, options: MarkOptions): Promise<Mar
       : []),
   ];
   return { marked, kept: directories.filter((directory) => !empty.includes(directory)), warnings };
+}
+
+/** A disk that only looks new to a directory is another one's, and a directory whose disk is elsewhere needs no new one. */
+async function refuseOtherDisk({ config, clusterId, directories }: MarkOptions): Promise<void> {
+  const isHere = ({ host }: { readonly host: string }): boolean => host === directories[0]?.host;
+  const members = { nodes: config.nodes.filter(isHere), dbs: config.db.filter(isHere) };
+  const swapped = new SwappedDisks(config, clusterId);
+  const moves = await swapped.moves(members);
+  for (const directory of directories) {
+    const moved = moves.find((one) => isSame(one, directory));
+    if (moved !== undefined)
+      throw new UsageError(
+        `disks are mounted at each other's paths, and nothing was changed; a running s3d uses them where they are, and then has ${nameOf(directory)} in ${moved.path}. After that, 's3d admin health' names any disk that is missing`,
+      );
+    const stranger = await swapped.stranger(directory, members);
+    if (stranger !== undefined)
+      throw new UsageError(
+        `${stranger.text}, and nothing was changed; mount the right disk or an empty one there`,
+      );
+  }
 }
 
 /**

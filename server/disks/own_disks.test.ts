@@ -27,7 +27,13 @@ async function start(all: readonly Disk[], isWholeStore = true) {
     return all[id] === 'dead' ? { state: 'failing', reason: '' } : { volume: '' };
   });
   const context = {
-    config: { db: [{ id: 9 }], discovery: { seeds: [] }, rs: { data: 2, parity: 2 }, storage_classes: [] },
+    config: {
+      nodes: [],
+      db: [{ id: 9 }],
+      discovery: { seeds: [] },
+      rs: { data: 2, parity: 2 },
+      storage_classes: [],
+    },
     roles: { nodes: all.map((_, id) => ({ id })), dbs: [{ id: 9 }], isWholeStore },
     shutdown,
     logger,

@@ -10,8 +10,8 @@ import { hasSeeds } from '../config/discovery.ts';
 import { chooseRoles, type DbConfig, type NodeConfig, type Roles } from '../config/roles.ts';
 import { UsageError } from '../errors.ts';
 import type { ProcessContext } from '../process/context.ts';
-import { directoriesOf, diskFolder, nameOf, type DataDirectory } from './directories.ts';
-import { hangMs } from './disk_watch.ts';
+import { directoriesOf, diskFolder, nameOf, type DataDirectory, type DiskProblem } from './directories.ts';
+import { hangMs, tickMs } from './disk_watch.ts';
 import { InService } from './in_service.ts';
 import { noMark, probe } from './probe.ts';
 import { Supervisor, type Session } from './supervisor.ts';
@@ -21,6 +21,8 @@ import { checkConsistency } from '../config/consistency.ts';
 import { readDiskEntries, withDiskEntries, type DiskEntry } from '../config/disks_file.ts';
 import { layoutOf, useLayout } from '../process/layout.ts';
 import { saveDiskEntries } from './save_entries.ts';
+import { SwappedDisks } from './swapped_disks.ts';
+import { loadClusterSecret } from '../certificates/cluster_secret.ts';
 
 /** Context of a shard node or replica. Its `shutdown` and `fatal` concern only the node or replica. */
 export interface DiskContext extends ProcessContext, Pick<Session, 'isNew' | 'reportOpening'> {
@@ -71,6 +73,7 @@ export class OwnDisks {
   readonly #running = new Map<DataDirectory['role'], RunningRole>();
   /** The last change of the layout. They run one after another. */
   #changing: Promise<unknown> = Promise.resolve();
+  #swapped: SwappedDisks | undefined;
   readonly #listeners: (() => void)[] = [];
   /** Called before each opening but the first. */
   beforeReopening: () => Promise<void> = () => Promise.resolve();
@@ -160,6 +163,10 @@ export class OwnDisks {
         onChange: () => this.#changed(fatal),
         fatal: (error) => fatal(error),
         logger: context.logger,
+        probe: async (one, how) =>
+          (how.write && one.requiresMark && !isEssential()
+            ? await this.#wrongDisk(context, one)
+            : undefined) ?? probe(one, how),
       });
       this.#supervisors.set(directory, supervisor);
       return { isEssential: wasAlone, started: supervisor.start() };
@@ -210,6 +217,45 @@ export class OwnDisks {
     });
     context.shutdown.add('watch of the disks file', () => loop.close());
     loop.start();
+  }
+
+  /** Follows disks that are mounted at each other's paths, until this process stops. The start may wait for them. */
+  followMounts(context: ProcessContext): void {
+    if (this.#directories.length === 0) return;
+    const { roles, logger, shutdown } = context;
+    const loop = new WorkLoop({
+      name: 'the watch of the mounts',
+      turn: async () => {
+        const failed = this.failed.filter(({ state }) => state !== 'opening');
+        const moves = await this.#swappedOf(context).moves(roles, failed);
+        if (moves.length === 0) return tickMs;
+        await this.place(context, moves);
+        logMoves(moves, logger);
+        return tickMs;
+      },
+      failed: (error) => {
+        logger.error(
+          { err: error },
+          "could not follow disks that are mounted at each other's paths; will retry",
+        );
+        return 15 * followMs;
+      },
+    });
+    shutdown.add('watch of the mounts', () => loop.close());
+    loop.start();
+  }
+
+  #swappedOf({ config, identity }: ProcessContext): SwappedDisks {
+    return (this.#swapped ??= new SwappedDisks(config, identity.clusterId));
+  }
+
+  /** Keeps a directory closed while another disk is in the place of its own. Not even the time of its mark may change. */
+  async #wrongDisk(context: ProcessContext, directory: DataDirectory): Promise<DiskProblem | undefined> {
+    const found = await this.#swappedOf(context).stranger(directory, context.roles);
+    if (found === undefined) return undefined;
+    return found.isForeign
+      ? { state: 'failing', reason: `${found.text}, and is left as it is; mount the right disk there` }
+      : { state: 'missing', reason: found.text };
   }
 
   #refresh(context: ProcessContext): Promise<void> {
@@ -317,6 +363,23 @@ async function withoutImpliedMarks(
       return { ...one, requiresMark: !('volume' in found) };
     }),
   );
+}
+
+/** Records where the disks are mounted, before any is opened. Returns the entries that this has changed. */
+export async function placeSwappedDisks(config: Config, roles: Roles): Promise<DiskEntry[]> {
+  const { secret_file: secretFile } = config.cluster;
+  if (directoriesOf(roles).filter((one) => one.requiresMark).length < 2 || !existsSync(secretFile)) return [];
+  const moves = await new SwappedDisks(config, (await loadClusterSecret(secretFile)).clusterId).moves(roles);
+  if (moves.length > 0) await saveDiskEntries(config, moves);
+  return moves;
+}
+
+export function logMoves(moves: readonly DiskEntry[], logger: ProcessContext['logger']): void {
+  for (const { role, id, path } of moves)
+    logger.info(
+      { [role]: id, path },
+      `disks are mounted at each other's paths, so ${nameOf({ role, id })} has a new one`,
+    );
 }
 
 function membersOf({ nodes, dbs }: Roles): { readonly [Role in keyof MemberOf]: readonly MemberOf[Role][] } {

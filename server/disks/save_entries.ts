@@ -10,12 +10,14 @@ import { checkConsistency } from '../config/consistency.ts';
 import {
   disksFilePath,
   disksFileText,
+  parseDiskEntries,
   readDiskEntries,
   releaseBarrier,
   withBarrier,
   withDiskEntries,
   type DiskEntry,
 } from '../config/disks_file.ts';
+import { UsageError } from '../errors.ts';
 import { rewordStateCopy, saveStateCopy } from './state_copies.ts';
 
 const lockTries = 200;
@@ -36,11 +38,27 @@ export async function saveDiskEntries(config: Config, entries: readonly DiskEntr
     const text = withBarrier(disksFileText(config, merged), (await hasBarrier(file)) === true);
     // A disk that leaves must know it too, because the line of the next start may name only that one.
     const leaving = config.nodes.filter(({ id }) => !next.nodes.some((node) => node.id === id));
-    await saveStateCopy({ ...next, nodes: [...next.nodes, ...leaving] }, { name: 'disks.json', text });
+    await saveStateCopy(
+      { ...next, nodes: [...next.nodes, ...leaving] },
+      { name: 'disks.json', text, check: (newest) => requireKnown(parseDiskEntries(file, newest), merged) },
+    );
     await replaceDisksFile(config, text);
   } finally {
     await lock.release();
   }
+}
+
+/** A disk that was mounted after the start may know of changes that the others have missed. They must not be overwritten. */
+function requireKnown(ofDisks: readonly DiskEntry[], own: readonly DiskEntry[]): void {
+  const isKnown = ({ role, id, state }: DiskEntry): boolean =>
+    own.some(
+      (one) =>
+        one.role === role && one.id === id && (role === 'db' || state === undefined || one.state === state),
+    );
+  if (!ofDisks.every(isKnown))
+    throw new UsageError(
+      'a disk has a newer list of the disks than s3d was started with; restart s3d, and try again',
+    );
 }
 
 /** Returns a function that sets or lifts the barrier for releases before 0.17, or for undefined only looks. No entry changes. */

@@ -65,16 +65,21 @@ export async function hasOwnMark(
 
 /**
  * Writes the next text of a file to all disks of this host that work. Call it before the file itself is changed.
+ * @param next.check gets the newest text that the disks have, and may refuse to replace it
  * @throws unless half of the disks that are there have taken it
  */
 export function saveStateCopy(
   config: Config,
-  { name, text }: { readonly name: CopiedFile; readonly text: string },
-): Promise<void> {
-  return replaceCopies(config, name, (newest) => ({
+  {
+    name,
     text,
-    generation: Math.max(Date.now(), (newest?.generation ?? 0) + generationStep),
-  }));
+    check,
+  }: { readonly name: CopiedFile; readonly text: string; readonly check?: (newest: string) => void },
+): Promise<void> {
+  return replaceCopies(config, name, (newest) => {
+    if (newest !== undefined) check?.(newest.text);
+    return { text, generation: Math.max(Date.now(), (newest?.generation ?? 0) + generationStep) };
+  });
 }
 
 /**

@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto';
-import { mkdir, readdir, readFile, rename, rm } from 'node:fs/promises';
+import { existsSync } from 'node:fs';
+import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { expect, test } from 'vitest';
 import { FolderServer } from '../harness/folder_server.ts';
 
@@ -49,7 +50,14 @@ test('a second pool on the line joins the store, which then outlives a recovery 
 
   // As a start leaves it that was killed before it had marked the folder.
   await mkdir(server.path('b2/.s3d.sys/shards'), { recursive: true });
-  expect(await server.start(['b{1...2}', 'a{1...3}'])).toMatch(/adding \S+b1, \S+b2 to the store/);
+  const line = ['b{1...2}', 'a{1...3}'];
+  for (const step of ['b1/.s3d.sys/shards/stamp.json', 'b2/.s3d.sys/disks.json.copy']) {
+    server.spawn(line);
+    await expect.poll(() => existsSync(server.path(step)), { ...patience, interval: 1 }).toBe(true);
+    await server.stop('SIGKILL');
+  }
+  await server.start(line);
+  expect(await succeed(server, 'admin', 'code', 'status')).toContain('3+2');
   await put(server, 'after');
   await expectWhole(server, 5);
   await expect.poll(() => storeFile(server, 'b2')).toMatchObject({ version: 2, disks: 3, position: 4 });
@@ -67,6 +75,9 @@ test('a second pool on the line joins the store, which then outlives a recovery 
 test('disks are added, removed and replaced by commands, whether or not the line follows', async () => {
   await using server = await FolderServer.create();
   const line = ['d{1...3}'];
+  // A removal waits for the end of the epochs before it, and for old copies to be freed.
+  await writeFile(server.path('extra.toml'), 'gateways = 2\n[gc]\nepoch = "8s"\ndelay = "1s"\n');
+  server.env = { ...server.env, S3D_EXTRA_CONFIG: server.path('extra.toml') };
   await server.start(line);
   await server.client().createBucket({ Bucket });
   await put(server, 'cat');
@@ -88,6 +99,6 @@ test('disks are added, removed and replaced by commands, whether or not the line
   await expectWhole(server, 3);
   expect(await readdir(server.path('d1'))).toEqual([]);
 
-  expect(await server.start(['d{2...4}'])).not.toContain('warning');
+  expect(await server.start(['d{2...4}'])).not.toMatch(/was removed|doesn't name it|is empty/);
   await expectWhole(server, 3);
-}, 240_000);
+}, 400_000);

@@ -53,6 +53,7 @@ export const slices: Readonly<Record<string, readonly string[]>> = {
     'disk_changes',
     'full_disks',
     'growth',
+    'late_mounts',
     'replica_moves',
     'server_cluster',
     'server_disks',

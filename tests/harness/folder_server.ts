@@ -37,12 +37,27 @@ export class FolderServer implements AsyncDisposable {
   }
 
   /** Starts the server, after it has stopped the last one. Returns what it prints. */
-  async start(args: readonly string[], env: Variables = {}): Promise<string> {
+  start(args: readonly string[], env: Variables = {}): Promise<string> {
+    return this.#start(this.#line(args), env);
+  }
+
+  /** Like `start`, for the store that `s3d init` has made in the folder. */
+  startConfig(): Promise<string> {
+    return this.#start([], {});
+  }
+
+  /** Starts the server without waiting for it. The last one must have stopped. */
+  spawn(args: readonly string[]): ServerProcess {
+    const options = { name: 's3d server', args: this.#line(args), logFile: this.path('log') };
+    return (this.#process = ServerProcess.spawn({ ...options, ...this.#launcher(this.env) }));
+  }
+
+  async #start(args: readonly string[], env: Variables): Promise<string> {
     await this.stop();
     const logFile = this.path('log');
     this.#process = await ServerProcess.start({
       name: 's3d server',
-      args: this.#line(args),
+      args,
       logFile,
       ...this.#launcher({ ...this.env, ...env }),
     }).catch(async (error: unknown) => {

@@ -110,6 +110,7 @@ async function run(
   return serve(flags, print, {
     suggestions: async () => [...(await suggestions()), ...(store.keeper?.suggestions ?? [])],
     isConfigFound: true,
+    hasFoundDisks: true,
     manager,
     allowsExampleKeys: settings.passwords.isWellKnown,
     onStarted: async (context, running) => {

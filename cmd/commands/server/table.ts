@@ -14,7 +14,7 @@ export const serverCommands: readonly Command[] = [
     args: '[DIR...]',
     summary: "start a store in these folders without a config, with MinIO's flags and variables",
     details:
-      'One folder gets the filesystem backend. Several, or a range such as /data{1...4}, get erasure coding. With http://host{1...4}/data{1...4}, hosts that all run this line form a cluster. S3D_ROOT_USER and S3D_ROOT_PASSWORD set the first key, as do the same names with MINIO_; without them, s3d makes one and shows it once. Everything is kept below DIR/.s3d.sys, where the password seals the secrets. Clients get plain HTTP unless there are certificates.',
+      'One folder gets the filesystem backend. Several, or a range such as /data{1...4}, get erasure coding. Empty disks that you add to the line join the store. With http://host{1...4}/data{1...4}, hosts that all run this line form a cluster. S3D_ROOT_USER and S3D_ROOT_PASSWORD set the first key, as do the same names with MINIO_; without them, s3d makes one and shows it once. Everything is kept below DIR/.s3d.sys, where the password seals the secrets. Clients get plain HTTP unless there are certificates.',
     flags: {
       address: { value: 'HOST:PORT', help: 'address for clients (default :9000, which is all interfaces)' },
       'console-address': {

@@ -11,6 +11,7 @@ import { argon2Needed, hasArgon2 } from '../../../server/recovery_file/slots.ts'
 import { LINEAGE_FILE } from '../../../shards/lineage_file.ts';
 import { markMembers } from '../../plan/create.ts';
 import { foldersOnDisk, ownMembers } from '../../plan/store_plan.ts';
+import { awaitDisks } from '../late_disks.ts';
 import type { PreparedStore } from '../prepared_store.ts';
 import { requireReadable, openSecrets } from '../secrets.ts';
 import { openDisks, type ClaimedDisks } from '../store.ts';
@@ -46,10 +47,12 @@ export async function prepareHost(
   process.on('SIGTERM', stop).on('SIGINT', stop);
   try {
     const own = await findOwnHost(hosts, { address: { ...address, host: address.host ?? '' }, limitMs, say });
-    const found = await surveyDisks(own.disks);
+    const { allowsSystemDisk } = settings;
+    const unmounted = await awaitDisks(own.disks, { say, waits: mayJoin, allowsSystemDisk });
+    const found = await surveyDisks(own.disks, unmounted);
     refuseMinioDisks(found);
     const count = found.find(({ file }) => file !== undefined)?.file?.disks ?? own.disks.length;
-    const claimed = await openDisks(own.disks, { count });
+    const claimed = await openDisks(own.disks, { count, unmounted });
     return await joinCluster(claimed, { settings, root, hosts, code, own, mayJoin, limitMs, say }).catch(
       async (error: unknown) => {
         await claimed.lock.release();

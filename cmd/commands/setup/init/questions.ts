@@ -4,6 +4,7 @@ import { isGarbled } from '../../../../base/files/text_file.ts';
 import { isHost } from '../../../../server/config/consistency.ts';
 import { parseFlags, type Flags } from '../../../../server/config/flags.ts';
 import { unexpandedPath } from '../../../../server/config/unexpanded_paths.ts';
+import { requireMounts } from '../../../../server/disks/mounts/await_mounts.ts';
 import { UsageError } from '../../../../server/errors.ts';
 import type { Call } from '../../../cli/call.ts';
 
@@ -94,7 +95,7 @@ export function askAddress(questions: Questions, flags: Flags): Promise<string> 
 }
 
 /** Gets the absolute base path. `check` may refuse it with a UsageError. */
-export function askBasePath(
+export async function askBasePath(
   questions: Questions,
   {
     flags,
@@ -102,7 +103,7 @@ export function askBasePath(
     check,
   }: { readonly flags: Flags; readonly text: string; readonly check?: (path: string) => void },
 ): Promise<string> {
-  return questions.ask({
+  const basePath = await questions.ask({
     given: flags.basePath,
     text,
     default: 'data',
@@ -115,6 +116,8 @@ export function askBasePath(
       return path;
     },
   });
+  await requireMounts([basePath]);
+  return basePath;
 }
 
 /** Where `s3d init` gets its settings. */

@@ -1,0 +1,90 @@
+/** Reads what is mounted, and what the system is configured to mount. Nothing here touches a mounted file system. */
+import { readdir, readFile } from 'node:fs/promises';
+import { isAbsolute, join, relative, resolve } from 'node:path';
+import { ownText } from '../../../base/files/text_file.ts';
+import { unlessMissing } from '../../../base/system_errors.ts';
+
+export interface Mount {
+  readonly point: string;
+  /** The folder of the file system that appears there. It is `/` but for bind mounts and subvolumes. */
+  readonly root: string;
+}
+
+/** A mount point that the system's config names. */
+export interface NamedMount {
+  readonly point: string;
+  readonly file: string;
+}
+
+const fstab = '/etc/fstab';
+const unitFolders = ['/etc/systemd/system', '/run/systemd/system', '/run/systemd/generator'];
+const closed = ['EACCES', 'EPERM', 'ENOTDIR', 'EISDIR', 'ELOOP'];
+
+export function isBelow(path: string, point: string): boolean {
+  return point === '/' || `${path}/`.startsWith(`${point}/`);
+}
+
+/** Returns the mounts of this process, or undefined if the system doesn't tell. */
+export async function readMounts(): Promise<Mount[] | undefined> {
+  const text = await readText('/proc/self/mountinfo');
+  return text === '' ? undefined : parseMounts(text);
+}
+
+/** Parses the lines of proc_pid_mountinfo(5). A folder that is bound to itself, as systemd's sandbox does, is no mount. */
+export function parseMounts(text: string): Mount[] {
+  const all = fieldsOf(text).map(([, , device, root = '', point = '']) => ({ device, root, point }));
+  const isSelfBound = ({ device, root, point }: (typeof all)[number]): boolean =>
+    all.some(
+      (outer) =>
+        outer.device === device &&
+        outer.point !== point &&
+        isBelow(point, outer.point) &&
+        join(outer.root, relative(outer.point, point)) === root,
+    );
+  return all
+    .filter((one) => one.root === '/' || !isSelfBound(one))
+    .map(({ root, point }) => ({ point, root }));
+}
+
+/** Returns the mount that a path without links lies on. */
+export function mountOf(path: string, mounts: readonly Mount[]): Mount | undefined {
+  const covering = mounts.filter(({ point }) => isBelow(path, point));
+  return covering.sort((a, b) => a.point.length - b.point.length).at(-1);
+}
+
+/** Returns the mount points of disks in fstab and in systemd's mount units. */
+export async function readNamedMounts(): Promise<NamedMount[]> {
+  const named = parseFstab(await readText(fstab)).map((point) => ({ point, file: fstab }));
+  for (const folder of unitFolders) {
+    const names = (await unlessMissing(readdir(folder), ...closed)) ?? [];
+    for (const file of names.filter((name) => name.endsWith('.mount')).map((name) => join(folder, name))) {
+      const lines = (await readText(file)).split('\n').map((line) => line.trim());
+      const point = lines.findLast((line) => line.startsWith('Where='))?.slice('Where='.length) ?? '';
+      if (isAbsolute(point) && !lines.includes('Type=tmpfs')) named.push({ point: resolve(point), file });
+    }
+  }
+  return named.filter(({ point }) => point !== '/');
+}
+
+/** Returns the mount points in the text of fstab(5). One with `noauto` counts too: somebody mounts it after the boot. */
+export function parseFstab(text: string): string[] {
+  return fieldsOf(text).flatMap(([source = '', point = '', type]) =>
+    source.startsWith('#') || !isAbsolute(point) || type === 'tmpfs' || type === 'swap' ? [] : resolve(point),
+  );
+}
+
+function fieldsOf(text: string): string[][] {
+  const unescape = (field: string): string =>
+    field.replaceAll(/\\([0-7]{3})/g, (_, octal: string) => String.fromCodePoint(Number.parseInt(octal, 8)));
+  const lines = text.split('\n').filter((line) => line.trim() !== '');
+  return lines.map((line) =>
+    line
+      .trim()
+      .split(/[ \t]+/)
+      .map(unescape),
+  );
+}
+
+async function readText(file: string): Promise<string> {
+  return (await unlessMissing(readFile(file).then(ownText), ...closed)) ?? '';
+}
