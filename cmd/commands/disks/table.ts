@@ -14,7 +14,7 @@ export const diskCommands: readonly Command[] = [
     args: 'PATH...',
     summary: 'add disks to the running store',
     details:
-      'Mount the disk at PATH, and run this on its host while s3d runs. The disk gets a shard node in PATH/shards, and then its share of the shards. Name all new disks in one command, because the store then chooses its erasure code for them. Each is recorded in disks.json in base_path, so the config needs no edit. The command deletes nothing, and is safe to repeat.',
+      'Mount the disk at PATH, and run this on its host while s3d runs. The disk gets a shard node in PATH/shards, and then its share of the shards. Name all new disks in one command, because the store then chooses its erasure code for them. Each is recorded in disks.json in base_path, so the config needs no edit. A store in one folder takes the disks at its next start. The command deletes nothing, and is safe to repeat.',
     flags: {
       ...hostFlag,
       node: { value: 'N', help: 'add it to the process of this node, if the host has several processes' },

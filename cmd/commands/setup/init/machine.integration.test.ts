@@ -107,8 +107,8 @@ test.each([
   expect((await init(args)).stdout).toContain(sentence);
 });
 
-test('the table in docs/start.md is what init chooses', () => {
-  const page = readFileSync(new URL('../../../../docs/start.md', import.meta.url), 'utf8');
+test('the table in docs/deploy/machine.md is what init chooses', () => {
+  const page = readFileSync(new URL('../../../../docs/deploy/machine.md', import.meta.url), 'utf8');
   const rows = [...page.matchAll(/^\| (\d+)(?: to (\d+)| or more)? \| (\d+\+\d+) \| (\d+)% \| (\d) \|/gm)];
   expect(rows).toHaveLength(8);
   for (const [row, least, most = least, ...documented] of rows) {

@@ -237,7 +237,7 @@ describe('four disks', () => {
   });
 
   test('one command makes and starts the store', async () => {
-    const output = await machine.type(await printed('start.md', 'init -service'));
+    const output = await machine.type(await printed('deploy/machine.md', 'init -service'));
     recoveryKey = /^Recovery key: (.*)$/m.exec(output)?.[1] ?? '';
     const steps = output.slice(output.indexOf('Try it:')).split('\n').slice(1).join('\n');
     expect(await machine.type(steps)).toContain('4 of 4 disks online');
