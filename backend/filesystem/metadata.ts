@@ -1,4 +1,4 @@
-import { appendFile, readFile, rm } from 'node:fs/promises';
+import { appendFile, readFile, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { syncDirectory } from '../../base/files/durable_files.ts';
 import { ownText } from '../../base/files/text_file.ts';
@@ -14,6 +14,8 @@ import type { ArchivedPlace } from './archive/mend.ts';
 import type { LocalDatabases } from './backup.ts';
 import { contentName, readRun, storedContents } from './content_directory.ts';
 import { LocalState, type LocalStateOptions } from './local_state.ts';
+import { isThere } from '../../base/files/is_there.ts';
+import { RecoveryNeededError } from './archive/damage.ts';
 
 export interface MetadataPlace extends Pick<ArchiveOptions, 'recoverCommand'> {
   readonly basePath: string;
@@ -31,6 +33,8 @@ interface MetadataOptions extends MetadataPlace {
 
 /** Folder in `basePath`. It lies beside the content, so it outlives a separate disk of the metadata. */
 export const archiveName = 'archive';
+/** Name of `state/` during the last steps of a conversion for several disks. Afterwards, `state` is a file. */
+export const retiredStateName = 'state.converted';
 /** File in `basePath` that lists the content files which no row referenced after the last loss. */
 const keptListName = 'kept-files.txt';
 
@@ -64,6 +68,7 @@ export async function openMetadata(
   options: MetadataOptions,
 ): Promise<{ readonly state: LocalState; readonly users: LocalState | undefined }> {
   const { logger } = options;
+  await refuseConverted(options);
   await using undo = new AsyncDisposableStack();
   const directories: string[] = [];
   const open = async (name: keyof LocalDatabases, more?: LocalStateOptions): Promise<LocalState> => {
@@ -79,6 +84,15 @@ export async function openMetadata(
   await haltAfterLoss(state, { ...options, directories });
   undo.move();
   return { state, users };
+}
+
+/** New metadata would make the store look empty. */
+async function refuseConverted({ basePath, metadataPath = basePath }: MetadataPlace): Promise<void> {
+  const isBarred = (await unlessMissing(stat(join(metadataPath, 'state'))))?.isFile() === true;
+  if (!isBarred && !(await isThere(join(metadataPath, retiredStateName)))) return;
+  throw new RecoveryNeededError(
+    `the store in ${basePath} has grown to several disks, so the filesystem backend can't open it; if its converted.toml is lost, run 's3d recover -disks' with all its disks`,
+  );
 }
 
 /** Moves the notes of possible losses into the row that halts deletion, which `health` shows. */

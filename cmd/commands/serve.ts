@@ -9,7 +9,7 @@ import { clientEnvironment } from './setup/env.ts';
 import { startLines } from './start_lines.ts';
 import type { Flags } from '../../server/config/flags.ts';
 import { isLoopback } from '../../server/config/roles.ts';
-import { convertedFilePath, endOrder, orderFilePath } from '../../server/config/converted.ts';
+import { convertedFilePath, orderFilePath } from '../../server/config/converted.ts';
 import { openLogger } from '../../server/process/logger.ts';
 
 /** Options for a command that generates the config, such as `s3d server`. */
@@ -31,8 +31,10 @@ export function serveConfig(flags: Flags, print: (line: string) => void): Promis
       await convertIfOrdered(config, { load, logger: openLogger(flags.logLevel), say: print });
       return load();
     },
-    onStarted: async ({ config }) => {
-      if (config.disks.joining.length > 0) await endOrder(config.base_path);
+    onStarted: async ({ config, roles }) => {
+      if (config.disks.joining.length === 0) return;
+      const { endOrder } = await import('../../provision/grow/order.ts');
+      await endOrder(config.base_path, roles);
     },
   });
 }

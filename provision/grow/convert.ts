@@ -7,7 +7,12 @@ import { filesNode, formerFilesRow, isFileLocator } from '../../backend/distribu
 import { decodeBucket } from '../../backend/engine/rows/bucket_row.ts';
 import { decodeContent } from '../../backend/engine/rows/content_row.ts';
 import { localRows, type LocalDatabases } from '../../backend/filesystem/backup.ts';
-import { archiveName, openStoppedMetadata, type MetadataPlace } from '../../backend/filesystem/metadata.ts';
+import {
+  archiveName,
+  openStoppedMetadata,
+  retiredStateName,
+  type MetadataPlace,
+} from '../../backend/filesystem/metadata.ts';
 import { auditHaltedKey } from '../../backend/state/lineage.ts';
 import { isAbsenceCertain, scanPages } from '../../backend/state/state_rows.ts';
 import { syncDirectory, writeSynced } from '../../base/files/durable_files.ts';
@@ -32,7 +37,6 @@ interface Conversion extends MetadataPlace {
   readonly say: Reporter['note'];
 }
 
-const retiredState = 'state.converted';
 /** Room for the logs of the new replica and shard node, beside the copy of the metadata. */
 const spareBytes = 64 * 1024 ** 2;
 const barrierText = 'This store has grown, and its metadata has moved. Start it with s3d 0.18.0 or later.\n';
@@ -64,7 +68,7 @@ export function requireConvertible({
  */
 export async function convertStore(config: Config, conversion: Conversion): Promise<void> {
   const { metadataPath } = conversion;
-  const [state, retired] = [join(metadataPath, 'state'), join(metadataPath, retiredState)];
+  const [state, retired] = [join(metadataPath, 'state'), join(metadataPath, retiredStateName)];
   const hasState = (await unlessMissing(stat(state)))?.isDirectory() === true;
   if (!hasState && !(await isThere(retired))) return;
   const replica = config.db[0];

@@ -19,6 +19,8 @@ import { loadClusterSecret } from '../../server/certificates/cluster_secret.ts';
 import { makeRecipients, recipientsFile, recipientsText } from '../../server/recovery_file/recipients.ts';
 import { hasArgon2 } from '../../server/recovery_file/slots.ts';
 import { isExampleKey } from '../../auth/example_keys.ts';
+import type { Roles } from '../../server/config/roles.ts';
+import { mountPointOf } from '../../server/disks/directories.ts';
 
 /** Length of the secrets that `s3d init` makes. A shorter one may be guessed, so it doesn't open the recovery files. */
 const randomSecretLength = 40;
@@ -105,4 +107,11 @@ async function checkOrder(basePath: string, order: GrowthOrder): Promise<string[
   }
   checkDistinct(await Promise.all(order.map(({ path }) => realpath(path))), 'disk add');
   return warnings;
+}
+
+/** Removes the order once the process runs all its disks. From then on, `s3d disk add` needs no restart. */
+export async function endOrder(basePath: string, { nodes }: Pick<Roles, 'nodes'>): Promise<void> {
+  const order = await readGrowthOrder(basePath);
+  const hasJoined = (path: string): boolean => nodes.some((node) => mountPointOf(node.path) === path);
+  if (order.length > 0 && order.every(({ path }) => hasJoined(path))) await rm(orderFilePath(basePath));
 }

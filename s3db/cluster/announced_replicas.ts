@@ -1,5 +1,5 @@
 import { given } from '../../base/given.ts';
-import type { Batch } from '../database.ts';
+import { essential, type Batch } from '../database.ts';
 import { InvalidRequestError } from '../errors.ts';
 import { asBuffer } from '../key_bytes.ts';
 import type { LogIndex } from '../raft/types.ts';
@@ -17,7 +17,11 @@ const maxMembers = 1000;
 export function announcement(address: DbAddress): Batch {
   const { id } = address;
   const value = Buffer.from(JSON.stringify({ format: 1, ...checkAddress(address) }));
-  return { conditions: [], operations: [{ type: 'put', table: memberTable, key: keyOf(id), value }] };
+  // A leader whose disk is full must be able to hand over to a new replica.
+  return {
+    conditions: [essential],
+    operations: [{ type: 'put', table: memberTable, key: keyOf(id), value }],
+  };
 }
 
 /** Returns the batch that removes the announcement of a replica. */

@@ -2,7 +2,6 @@
  * A store that began with the filesystem backend has the tables of its first shard node and replica in a file of
  * `base_path`. They are laid over the config, so that s3d never edits the operator's file.
  */
-import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { readTextFile } from '../../base/files/text_file.ts';
@@ -44,9 +43,4 @@ export async function readGrowthOrder(basePath: string): Promise<GrowthOrder> {
   } catch (cause) {
     throw new UsageError(`${file} is damaged; remove it, and run 's3d disk add' again`, { cause });
   }
-}
-
-/** Removes the order of a store that is converted and has tried its disks. From now on, `s3d disk add` needs no restart. */
-export function endOrder(basePath: string): Promise<void> {
-  return rm(orderFilePath(basePath), { force: true });
 }

@@ -15,6 +15,7 @@ import { isSame } from './failed_disk_rows.ts';
 import type { OwnDisks } from './own_disks.ts';
 import { arrayOf, boolean, converted, integer, number, optional, text } from '../../backend/state/fields.ts';
 import { defineRow, type ValueOf } from '../../backend/state/row.ts';
+import { essential } from '../../s3db/database.ts';
 
 const version = 1;
 /** The rows by which each gateway learns the paths and sizes of other processes' disks. */
@@ -90,7 +91,7 @@ export function publishDirectories(
         });
         const stored = await state.get('state', row.key, { deadlineMs: readMs, signal });
         if (stored === undefined || Buffer.compare(stored, put.value) !== 0)
-          await abortable(signal, () => state.batch({ conditions: [], operations: [put] }));
+          await abortable(signal, () => state.batch({ conditions: [essential], operations: [put] }));
       });
       // A retry must not begin while a disk still hangs.
       await Promise.allSettled(records);

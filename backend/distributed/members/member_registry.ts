@@ -4,6 +4,7 @@ import type { Clock } from '../../../base/time/clock.ts';
 import type { GlobalState } from '../../state/global_state.ts';
 import { decodeMembers, encodeMembers, membersKey, type MemberSet } from './members.ts';
 import { putRow, tryBatch, unchanged } from '../../state/state_rows.ts';
+import { essential } from '../../../s3db/database.ts';
 
 interface MemberRegistryOptions {
   readonly state: GlobalState;
@@ -88,8 +89,9 @@ export class MemberRegistry {
         this.#take(current);
         return current;
       }
+      // A store whose disk is full must be able to take another.
       const isChanged = await tryBatch(state, {
-        conditions: [unchanged(membersKey, before ?? encodeMembers(current))],
+        conditions: [essential, unchanged(membersKey, before ?? encodeMembers(current))],
         operations: [putRow(membersKey, encodeMembers(next))],
       });
       if (!isChanged) continue;
@@ -132,7 +134,7 @@ export class MemberRegistry {
     const { state, seeds } = this.#options;
     try {
       await state.batch({
-        conditions: [{ table: 'state', key: membersKey, exists: false }],
+        conditions: [essential, { table: 'state', key: membersKey, exists: false }],
         operations: [putRow(membersKey, encodeMembers(seeds))],
       });
       this.#take(seeds);

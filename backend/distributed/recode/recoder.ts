@@ -76,6 +76,7 @@ export class Recoder extends EngineJob {
   async request({ sinceVersion }: StoreCodes): Promise<void> {
     const isStored = await recodeRow.update(this.#context.state, {
       attempts: 8,
+      conditions: [essential],
       change: (row) =>
         row?.sinceVersion === sinceVersion && !row.isDone
           ? { ...row, left: undefined, waiting: undefined }

@@ -24,7 +24,7 @@ import { serve } from '../serve.ts';
 import { announceAsMinio } from './minio_lines.ts';
 import { readSettings, type ServerSettings } from './settings.ts';
 import { openLogger } from '../../../server/process/logger.ts';
-import { endOrder } from '../../../server/config/converted.ts';
+import { endOrder } from '../../../provision/grow/order.ts';
 
 /**
  * Runs `s3d server`.
@@ -116,7 +116,7 @@ async function run(
     onStarted: async (context, running) => {
       if (store.plan !== undefined) await store.lock.release();
       const first = store.disks.find(({ position, member }) => position === 0 && member !== undefined);
-      if (store.isConverted && first !== undefined) await endOrder(first.folder);
+      if (store.isConverted && first !== undefined) await endOrder(first.folder, context.roles);
       new Keeper(context, { store, run: folder, files, certificates }).start();
       if (running !== undefined) store.keeper?.start(context, running);
       await watchBucketFolders(context, store);
