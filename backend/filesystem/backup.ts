@@ -15,6 +15,8 @@ export interface LocalDatabases {
 }
 
 const clockPrefix = tablePrefix(storedTimeKey.table);
+/** The archive keeps its position in such a table, and s3db restores none of them. */
+const reservedPrefix = Buffer.from('s3db-');
 const countersPrefix = encodeKey('state', stateKey('lock:token:'));
 
 const prefixesOfUsers = [
@@ -72,7 +74,8 @@ export async function* localRows({ state, users }: LocalDatabases): AsyncGenerat
 
 async function* checked(rows: AsyncIterable<BackupRow>): AsyncGenerator<BackupRow, undefined> {
   for await (const [key, stored] of rows)
-    if (!startsWith(key, clockPrefix)) yield [key, openValue(key, stored)];
+    if (!startsWith(key, clockPrefix) && !startsWith(key, reservedPrefix))
+      yield [key, openValue(key, stored)];
 }
 
 /** Yields the rows of both databases in the order of their keys. */

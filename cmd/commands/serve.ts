@@ -9,8 +9,14 @@ import { clientEnvironment } from './setup/env.ts';
 import { startLines } from './start_lines.ts';
 import type { Flags } from '../../server/config/flags.ts';
 import { isLoopback } from '../../server/config/roles.ts';
-import { convertedFilePath, orderFilePath } from '../../server/config/converted.ts';
+import {
+  convertedFilePath,
+  grownFilePath,
+  hasLostFolder,
+  orderFilePath,
+} from '../../server/config/converted.ts';
 import { openLogger } from '../../server/process/logger.ts';
+import { UsageError } from '../../server/errors.ts';
 
 /** Options for a command that generates the config, such as `s3d server`. */
 interface ServeOptions extends Omit<ProcessOptions, 'onReady'> {
@@ -25,6 +31,11 @@ export function serveConfig(flags: Flags, print: (line: string) => void): Promis
   return serve(flags, print, {
     prepare: async (load) => {
       const config = await load();
+      if (!flags.dbOnly && hasLostFolder(config))
+        throw new UsageError(
+          `${config.base_path} has no store, but it had one with further disks. Mount its disk; if that is lost, run 's3d recover -disks' with the others. To begin again, remove ${grownFilePath(config)}`,
+          { kind: 'unavailable' },
+        );
       const files = [orderFilePath(config.base_path), convertedFilePath(config.base_path)];
       if (flags.dbOnly || !files.some(existsSync)) return config;
       const { convertIfOrdered } = await import('../../provision/grow/configured_store.ts');

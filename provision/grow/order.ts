@@ -6,7 +6,12 @@ import { filesNode } from '../../backend/distributed/former_files.ts';
 import { checkNewDisk } from '../../server/cluster/disk_changes/new_disk.ts';
 import { hasFilesystemStore } from '../../server/config/backend.ts';
 import type { Config } from '../../server/config/config.ts';
-import { orderFilePath, readGrowthOrder, type GrowthOrder } from '../../server/config/converted.ts';
+import {
+  grownFilePath,
+  orderFilePath,
+  readGrowthOrder,
+  type GrowthOrder,
+} from '../../server/config/converted.ts';
 import { giveFile, ownerToGiveTo } from '../../server/disks/owners.ts';
 import { inTime } from '../../server/disks/state_copies.ts';
 import { UsageError } from '../../server/errors.ts';
@@ -21,6 +26,7 @@ import { hasArgon2 } from '../../server/recovery_file/slots.ts';
 import { isExampleKey } from '../../auth/example_keys.ts';
 import type { Roles } from '../../server/config/roles.ts';
 import { mountPointOf } from '../../server/disks/directories.ts';
+import { hasCode } from '../../base/system_errors.ts';
 
 /** Length of the secrets that `s3d init` makes. A shorter one may be guessed, so it doesn't open the recovery files. */
 const randomSecretLength = 40;
@@ -40,6 +46,7 @@ export async function orderGrowth(config: Config, disks: GrowthOrder): Promise<s
   );
   const order = [...earlier, ...disks];
   const warnings = await checkOrder(basePath, order);
+  if (basename(basePath) !== ownFolder) warnings.push(...(await noteGrowth(config)));
   await writeOwnFile(config, { file: orderFilePath(basePath), content: `${JSON.stringify(order)}\n` });
   return warnings;
 }
@@ -62,6 +69,23 @@ export async function addRecoveryKey(config: Config): Promise<string | undefined
   const { recoveryKey, recipients } = await makeRecipients(secret, { admins, madeMs: Date.now() });
   await writeOwnFile(config, { file, content: recipientsText(recipients, secret) });
   return recoveryKey;
+}
+
+/** Returns a warning if the config's folder is read-only. */
+async function noteGrowth(config: Config): Promise<string[]> {
+  const file = grownFilePath(config);
+  try {
+    await writeOwnFile(config, {
+      file,
+      content: `The store in ${config.base_path} has further disks. s3d makes no new store there while this file exists.\n`,
+    });
+    return [];
+  } catch (error) {
+    if (!hasCode(error, 'EACCES', 'EPERM', 'EROFS')) throw error;
+    return [
+      `${file} can't be made; create it, or else s3d makes an empty store if ${config.base_path} is lost`,
+    ];
+  }
 }
 
 async function writeOwnFile(

@@ -2,11 +2,14 @@
  * A store that began with the filesystem backend has the tables of its first shard node and replica in a file of
  * `base_path`. They are laid over the config, so that s3d never edits the operator's file.
  */
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { readTextFile } from '../../base/files/text_file.ts';
 import { hasCode } from '../../base/system_errors.ts';
 import { UsageError } from '../errors.ts';
+import { hasFilesystemStore } from './backend.ts';
+import type { Config } from './config.ts';
 
 export function convertedFilePath(basePath: string): string {
   return join(basePath, 'converted.toml');
@@ -43,4 +46,18 @@ export async function readGrowthOrder(basePath: string): Promise<GrowthOrder> {
   } catch (cause) {
     throw new UsageError(`${file} is damaged; remove it, and run 's3d disk add' again`, { cause });
   }
+}
+
+/** Returns the file beside the config which says that its store has further disks. It outlasts the disk with `base_path`. */
+export function grownFilePath({ file }: Pick<Config, 'file'>): string {
+  return `${file}.grown`;
+}
+
+/** Returns whether the store of a config has grown, and its first folder is lost or not mounted. */
+export function hasLostFolder(config: Config): boolean {
+  return (
+    config.backend === 'filesystem' &&
+    existsSync(grownFilePath(config)) &&
+    !hasFilesystemStore(config.metadata.path)
+  );
 }

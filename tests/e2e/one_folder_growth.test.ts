@@ -188,6 +188,7 @@ test('a store of plain init grows by one command, unless it serves a directory',
     await writeFile(server.path('secret'), secretAccessKey, { mode: 0o600 });
     await running?.kill('SIGTERM');
     await rm(server.path('data'), { recursive: true });
+    expect((await server.run([])).stderr).toContain('it had one with further disks');
     await succeed(server, 'recover', '-disks', 'b,c,d', '-secret-file', 'secret', '-yes');
     await restart();
     await check(client());
