@@ -109,5 +109,6 @@ test('after the loss of the first host and of one more replica, the others recov
   for (const host of all) hosts.start(host, line);
   await client.printed(all, 's3d ready');
   await client.readAll(1);
+  expect(await hosts.run(1, ['admin', 'audit', 'resume'])).toMatchObject({ code: 0 });
   await client.untilHostMayFail(1);
 }, 300_000);
