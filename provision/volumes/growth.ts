@@ -9,6 +9,7 @@ import { STAMP_FILES } from '../../shards/store/stamp.ts';
 import { foldersOnDisk, ownFolder } from '../plan/store_plan.ts';
 import type { Roster } from './roster.ts';
 import { notWritable, type Disk } from './survey.ts';
+import { readMounts } from '../../server/disks/mounts/mount_table.ts';
 
 export interface Growth {
   /** The folders that the process adds once it has started. `isShared`: it may be on the file system of another one. */
@@ -33,7 +34,13 @@ export async function planGrowth(
   }
   refuse(newFolders, await Promise.all(newFolders.map((disk) => inTime(disk.path, whyNotEmpty(disk)))));
   const shared = await sharedDevices(disks, newFolders);
-  if (!allowsSystemDisk && !shared.isTrial) refuse(newFolders, shared.problems);
+  if (!allowsSystemDisk && !shared.isTrial) {
+    // The volumes of a container are mounted, although they are often folders of one file system.
+    const mounts = (await readMounts()) ?? [];
+    const isVolume = ({ realPath }: Disk): boolean =>
+      mounts.some(({ point, root }) => point === realPath && root !== '/');
+    refuse(newFolders, newFolders.map((disk, at) => (isVolume(disk) ? undefined : shared.problems[at])));
+  }
   return {
     joining: newFolders.map(({ path }, at) => ({ path, isShared: shared.problems[at] !== undefined })),
     notes: [`adding ${listed(newFolders)} to the store`],
