@@ -78,6 +78,7 @@ const floors = {
     'replication',
     'sites',
     'dialect',
+    'clock',
     'tiers',
     'maintenance',
     'jobs',

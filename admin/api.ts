@@ -25,6 +25,7 @@ import { sites } from './sites/api.ts';
 import { users } from './users/api.ts';
 import { minioUsers } from './users/minio_api.ts';
 import { tiers, transitionClasses } from './tiers/api.ts';
+import { clock } from './clock/api.ts';
 import { dialect } from './dialect/api.ts';
 
 const document = {
@@ -43,7 +44,7 @@ export const subjects = {
   migrations,
   replication: { ...replication, ...sites },
   tiers,
-  service: { ...health, ...settings, ...dialect, ...connections, ...apply, ...document },
+  service: { ...health, ...settings, ...dialect, ...clock, ...connections, ...apply, ...document },
   diagnostics: { ...diagnostics, ...history },
 };
 

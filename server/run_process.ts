@@ -155,6 +155,9 @@ export async function runProcess(flags: Flags, options: ProcessOptions): Promise
       const stopWatching = watchExpiry(context.identity.used, context);
       shutdown.add('certificate watch', async () => stopWatching());
       await options.onStarted?.(context, store);
+      await disks.untilReadable(context, () =>
+        logger.warn({}, "not ready yet: reads need disks that are still opening; see 's3d admin health'"),
+      );
       return addresses;
     })();
     // The start may wait for other processes for minutes, or for a disk. A signal or the failure of a part ends this wait.

@@ -25,6 +25,7 @@ import { siteRoutes } from '../sites/routes.ts';
 import { serveAdmin, type AdminServer } from '../server.ts';
 import { applyRoutes } from '../apply/routes.ts';
 import { minioUserRoutes } from '../users/minio_routes.ts';
+import { clockRoutes } from '../clock/routes.ts';
 import { dialectRoutes } from '../dialect/routes.ts';
 
 const region = 'us-east-1';
@@ -48,6 +49,7 @@ const requests: Readonly<Record<string, { readonly query?: string; readonly json
   'GET /buckets/{bucket}/inspect': { query: '?key=k' },
   'POST /buckets/{bucket}/uploads/clean': { json: { older_than_s: 60 } },
   'GET /dialect/preview': { query: '?dialect=minio' },
+  'POST /clock/confirm': { json: { time_ms: 1 } },
   'PUT /dialect': { json: { dialect: 'minio' } },
   'PUT /code': { json: { data: 4, parity: 2 } },
   'POST /metadata/backup/record': { json: { cluster: 'mine', index: 0, last_write: '2026-01-01T00:00:00Z' } },
@@ -170,6 +172,7 @@ beforeAll(async () => {
       () => encryptionRoutes(failing()),
       () => replicationRoutes(failing()),
       () => dialectRoutes(failing(), () => []),
+      () => clockRoutes(failing()),
       () => siteRoutes(failing()),
       (admin) =>
         migrationRoutes(admin, {

@@ -49,7 +49,7 @@ export interface EngineContext {
    * Call it before the first such row or setting is written.
    * @throws BackendError ServiceUnavailable
    */
-  readonly requireFormat: (version: 3 | 5 | 6 | 7 | 8 | 9 | 10) => Promise<void>;
+  readonly requireFormat: (version: 3 | 5 | 6 | 7 | 8 | 9 | 10 | 11) => Promise<void>;
   /** Compresses and encrypts content on its way to `data` and reverses this when reading. */
   readonly vault: Vault;
   readonly protection: ProtectionContext;

@@ -23,6 +23,15 @@ describe('LockClock', () => {
     expect(at(1800, 1000)).toBe(1800);
   });
 
+  it("follows a wall clock that was corrected after the start, once the store's time agrees", () => {
+    let [wallMs, storeMs] = [1000, 1000];
+    const clock = new LockClock({ wall: () => wallMs, monotonic: () => 0, store: () => storeMs });
+    wallMs = 864_000_000;
+    expect(clock.nowMs()).toBe(1000);
+    storeMs = wallMs - 5000;
+    expect(clock.nowMs()).toBe(storeMs);
+  });
+
   it('is never ahead of the time of the store', () => {
     const known = [undefined, 1000];
     const clock = new LockClock({ wall: () => 900_000, monotonic: () => 0, store: () => known.shift() });

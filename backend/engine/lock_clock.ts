@@ -7,6 +7,11 @@ interface LockClocks {
   readonly store: () => number | undefined;
 }
 
+/** A wall clock that has jumped ahead this far counts once the store's time agrees, as after a start without a battery. */
+const correctionMs = 3_600_000;
+/** A confirmed time can be this old. */
+const sameMs = 600_000;
+
 /**
  * Clock that decides when a retention ends: both the machine's wall clock and the store's time must have reached the
  * end. So a wall clock that is wrong at the start, or jumps ahead later, ends no retention early.
@@ -27,8 +32,11 @@ export class LockClock {
   nowMs(): number {
     const { wall, monotonic, store } = this.#clocks;
     const passedMs = monotonic() - this.#openedMs;
-    const nowMs = Math.floor(Math.min(wall(), this.#openedWallMs + passedMs));
+    const [wallMs, storeMs = Infinity] = [wall(), store()];
+    const isCorrected =
+      wallMs - this.#openedWallMs - passedMs > correctionMs && Math.abs(wallMs - storeMs) < sameMs;
+    const nowMs = Math.floor(isCorrected ? wallMs : Math.min(wallMs, this.#openedWallMs + passedMs));
     this.#latestMs = Math.max(this.#latestMs, nowMs);
-    return Math.min(this.#latestMs, store() ?? Infinity);
+    return Math.min(this.#latestMs, storeMs);
   }
 }

@@ -276,6 +276,7 @@ export class LocalState implements GlobalState {
       return;
     }
     try {
+      for (const { batch } of round) this.#clock.follow(batch.operations);
       const time = this.#clock.due();
       const batches = [
         ...round.map(({ batch }) => batch),

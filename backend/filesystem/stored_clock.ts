@@ -1,5 +1,6 @@
 import { decode, encode } from 'cborg';
 import type { Operation } from '../../s3db/database.ts';
+import { confirmedTimeIn } from '../../s3db/time/confirmed_time.ts';
 import { firstTimeMs, loneClockPace, SteadyClock } from '../../base/time/steady_clock.ts';
 
 /** Clocks of the machine. */
@@ -40,6 +41,14 @@ export class StoredClock {
   /** Returns milliseconds since 1970. */
   timeMs(): number {
     return this.#clock.nowMs({ timeMs: this.#clocks.wall(), pace: loneClockPace });
+  }
+
+  /** Moves the time forward if the operations of the next write confirm a later one. */
+  follow(operations: readonly Operation[]): void {
+    const confirmedMs = confirmedTimeIn(operations);
+    if (confirmedMs === 0 || confirmedMs <= this.timeMs()) return;
+    this.#clock.reach(confirmedMs);
+    this.#storedMs = -Infinity;
   }
 
   /** Returns the operation that stores the time, to be added to the next write. Undefined if it was stored recently. */

@@ -19,6 +19,7 @@ export const stateKeys = [
       'archive:external': 'Position of an external archive.',
       'archive:lease': 'Lease of the gateway that writes the archive on the disks.',
       dialect: 'The meaning that the store gives to requests. Without this row, it is `aws`.',
+      'clock:confirmed': "The last time that a person has confirmed. Writing it moves the store's time.",
       'runtime-config': 'Config values and connections that were set at run time.',
       'declared-key:{HMAC}': 'A start has applied this key pair of `[apply] file`, and never sets it again.',
       'job/paused/{job}': 'While this row exists, the background job is paused.',

@@ -24,7 +24,7 @@ const adminTasks: Readonly<Record<string, readonly string[]>> = {
   'Check the store and find faults': ['health', 'info', 'top', 'trace', 'logs', 'diagnose', 'speedtest'],
   'Look after buckets and objects': ['bucket', 'uploads', 'object', 'encryption'],
   'Give, check and limit access': ['user', 'key', 'access', 'limit'],
-  'Change settings, or apply a declared state': ['config', 'code', 'dialect', 'apply'],
+  'Change settings, or apply a declared state': ['config', 'code', 'dialect', 'clock', 'apply'],
   "Add, move and remove shard nodes ('s3d disk replace' replaces a failed disk)": ['node', 'set'],
   'Steer repair and other background jobs': ['jobs', 'heal', 'scrub', 'rebalance', 'audit'],
   'Migrate, replicate and use tiers': ['remote', 'migrate', 'replication', 'site', 'tier'],

@@ -25,6 +25,7 @@ import { setupCommands } from './setup/table.ts';
 import { tierCommands } from './tiers/table.ts';
 import { userCommands } from './users/table.ts';
 import { walCommands } from './wal/table.ts';
+import { clockCommands } from './clock/table.ts';
 import { dialectCommands } from './dialect/table.ts';
 
 /** All commands, in the order in which the reference lists them. */
@@ -37,6 +38,7 @@ export const commands: readonly Command[] = [
   ...recoverCommands,
   ...codeCommands,
   ...dialectCommands,
+  ...clockCommands,
   ...jobCommands,
   ...maintenanceCommands,
   ...settingCommands,

@@ -200,7 +200,9 @@ export class DatabaseClient implements Database {
     const reply = await this.#request(call, { ...options, deadlineMs });
     if (reply.kind === 'applied') return { index: reply.index };
     if (reply.kind === 'conditionFailed') throw new ConditionFailedError(reply.condition);
-    throw refusal(reply);
+    const error = refusal(reply);
+    if (error instanceof UnknownOutcomeError) this.#time.doubt();
+    throw error;
   }
 
   timeMs(): number | undefined {
@@ -212,10 +214,10 @@ export class DatabaseClient implements Database {
     await Promise.all(this.#replicas.map(({ link }) => link.close()));
   }
 
-  /** Sends a read. The first linearizable read also asks for the database's time, which `timeMs` needs. */
+  /** Sends a read. A linearizable one also keeps the database's time recent, which `timeMs` needs. */
   async #read(call: Extract<DatabaseCall, { stale: boolean }>, options: ReadOptions): Promise<Settled> {
     const reading = this.#request(call, options);
-    if (call.stale || this.#time.asked) return reading;
+    if (call.stale || this.#time.keepRecent()) return reading;
     // Ignore errors: the read itself reports the reason, or the next read asks again.
     const [reply] = await Promise.all([
       reading,

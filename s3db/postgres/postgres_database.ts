@@ -25,6 +25,7 @@ import { maxStoredKeyBytes, selectRows, valuesByKey } from './rows.ts';
 import { scanRows } from './scan.ts';
 import { Servers, type Connection, type ServersOptions } from './servers.ts';
 import type { Session } from './session.ts';
+import { confirmedTimeIn } from '../time/confirmed_time.ts';
 import { SharedClock, tickMs } from './shared_clock.ts';
 import { Writer } from './writer.ts';
 
@@ -169,6 +170,7 @@ export class PostgresDatabase implements Database {
     }
     const pending = new PendingBatch(batch, requestId === undefined ? undefined : this.#checkedId(requestId));
     await this.#writer.write(pending, { deadlineMs: Math.min(deadlineMs, requestValidMs), signal });
+    this.#clock.reach(confirmedTimeIn(batch.operations));
     return { index: 0 };
   }
 
@@ -205,6 +207,8 @@ export class PostgresDatabase implements Database {
   }
 
   async #forgetReceipts(session: Session): Promise<void> {
+    // After a jump, the receipts of batches that are under way would look old.
+    if (this.#clock.steadyForMs < receiptKeptMs) return;
     const range = [
       tablePrefix(receiptsTable),
       encodeKey(receiptsTable, mintRequestId(this.timeMs() - receiptKeptMs)),

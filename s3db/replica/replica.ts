@@ -64,6 +64,7 @@ export class Replica {
     this.#options = options;
     this.#clock = new LogClock({
       logTimeMs: () => options.state.applied.logTimeMs,
+      confirmedMs: () => options.state.confirmedMs,
       readClocks: () => this.#readClocks(),
       wall: () => Date.now(),
       monotonic: () => performance.now(),

@@ -52,6 +52,7 @@ export class LocalDatabase implements NearReplica {
       case 'conditionFailed':
         throw new ConditionFailedError(outcome.condition);
       case 'expired':
+        this.#time.doubt();
         throw new UnknownOutcomeError('the request id is too old: its outcome is no longer known');
       case 'fromTheFuture':
         throw new InvalidRequestError('the request id was minted by a clock more than an hour ahead');
@@ -68,10 +69,10 @@ export class LocalDatabase implements NearReplica {
     return this.#time.nowMs();
   }
 
-  /** Runs a read. The first linearizable read also asks for the database's time, which `timeMs` needs. */
+  /** Runs a read. A linearizable one also keeps the database's time recent, which `timeMs` needs. */
   async #read<T>(options: ReadOptions, run: () => Promise<T>): Promise<T> {
     return abortable(options.signal, async () => {
-      if (options.consistency === 'stale' || this.#time.asked) return run();
+      if (options.consistency === 'stale' || this.#time.keepRecent()) return run();
       // Ignore errors: the read itself reports the reason, or the next read asks again.
       const asking = this.#time.ask(options.deadlineMs ?? defaultDeadlineMs).catch(() => undefined);
       const [answer] = await Promise.all([run(), asking]);

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import { ContentsDigest, type BackupRow } from './backup_file.ts';
+import { confirmedTimeIn } from '../time/confirmed_time.ts';
 import { BatchRound } from '../tables/batch_round.ts';
 import { ByteReader, ByteWriter } from '../../base/bytes/byte_codec.ts';
 import {
@@ -107,6 +108,7 @@ export class StateMachine implements AppliedState {
   #removal: Promise<void> = Promise.resolve();
   #applied: AppliedPoint;
   #rememberedRequests: number;
+  #confirmedMs = 0;
   #applying = false;
   readonly #deleted = new DeletedRanges();
   #onComparison: OnComparison | undefined;
@@ -157,6 +159,11 @@ export class StateMachine implements AppliedState {
    */
   async checked(): Promise<void> {
     await this.#read((level) => level.checked);
+  }
+
+  /** The latest time that a command since the opening has confirmed; 0 if none has. It is no part of the state. */
+  get confirmedMs(): number {
+    return this.#confirmedMs;
   }
 
   /** The last applied entry whose effect is durable. */
@@ -476,6 +483,8 @@ export class StateMachine implements AppliedState {
       failed === undefined
         ? { kind: 'applied', index: at.index }
         : { kind: 'conditionFailed', condition: failed };
+    if (failed === undefined)
+      this.#confirmedMs = Math.max(this.#confirmedMs, confirmedTimeIn(command.batch.operations));
     this.#memory.remember(command.requestId, digest, { logTimeMs: at.logTimeMs, outcome });
     return outcome;
   }

@@ -16,7 +16,7 @@ describe('LearnedTime', () => {
       wall: () => 777_000_000,
       monotonic: () => monotonicMs,
     });
-    expect([time.nowMs(), time.asked]).toEqual([undefined, false]);
+    expect([time.nowMs(), time.keepRecent()]).toEqual([undefined, false]);
     answers.push(new Error('unreachable'), 5000);
     await expect(time.forRequestId(100)).rejects.toThrow('unreachable');
     expect(await time.forRequestId(100)).toBe(5000);
@@ -40,6 +40,6 @@ describe('LearnedTime', () => {
   it('is the wall clock for request ids where the database does not tell', async () => {
     const time = new LearnedTime({ ask: async () => undefined, wall: () => 777 });
     expect(await time.forRequestId(100)).toBe(777);
-    expect([time.nowMs(), time.asked]).toEqual([undefined, true]);
+    expect([time.nowMs(), time.keepRecent()]).toEqual([undefined, true]);
   });
 });

@@ -34,6 +34,7 @@ export class LearnedTime {
   readonly #monotonic: () => number;
   #reading: Reading | undefined;
   #refreshing = false;
+  #isDoubted = false;
 
   constructor(options: LearnedTimeOptions) {
     this.#options = options;
@@ -47,9 +48,12 @@ export class LearnedTime {
     return Math.floor(this.#reading.timeMs + this.#monotonic() - this.#reading.readMs);
   }
 
-  /** Whether the database has ever answered `ask`. */
-  get asked(): boolean {
-    return this.#reading !== undefined;
+  /** Returns whether the last reading may still be used. Renews an old one in the background. */
+  keepRecent(): boolean {
+    const ageMs = this.#monotonic() - (this.#reading?.readMs ?? -Infinity);
+    if (ageMs > goodForMs || this.#isDoubted) return false;
+    if (ageMs > refreshAfterMs) void this.#refresh();
+    return true;
   }
 
   /**
@@ -57,9 +61,7 @@ export class LearnedTime {
    * @throws the errors of `ask`
    */
   async forRequestId(timeoutMs: number, signal?: AbortSignal): Promise<number> {
-    const ageMs = this.#monotonic() - (this.#reading?.readMs ?? -Infinity);
-    if (ageMs > goodForMs) await this.ask(timeoutMs, signal);
-    else if (ageMs > refreshAfterMs) void this.#refresh();
+    if (!this.keepRecent()) await this.ask(timeoutMs, signal);
     return this.nowMs() ?? this.#wall();
   }
 
@@ -70,6 +72,13 @@ export class LearnedTime {
   async ask(timeoutMs: number, signal?: AbortSignal): Promise<void> {
     const timeMs = await this.#options.ask(timeoutMs, signal);
     this.#reading = { timeMs, readMs: this.#monotonic() };
+    this.#isDoubted = false;
+  }
+
+  /** Ends the use of the last reading. Call it when a request ID has expired, because a confirmed time moves log time at once. */
+  doubt(): void {
+    this.#isDoubted = true;
+    void this.#refresh();
   }
 
   async #refresh(): Promise<void> {

@@ -4,6 +4,8 @@ import { firstTimeMs, loneClockPace, SteadyClock } from '../../base/time/steady_
 interface LogClockOptions {
   /** Returns the highest timestamp of any applied command; 0 if there is none. */
   readonly logTimeMs: () => number;
+  /** Returns the latest time that a person has confirmed; 0 if there is none. */
+  readonly confirmedMs?: () => number;
   /**
    * Reads the wall clock of each voter, including this replica; undefined for a voter that does not answer. Never
    * rejects.
@@ -67,8 +69,9 @@ export class LogClock {
     this.#clock ??= this.#begunBy(loggedMs) ?? new SteadyClock({ startMs: loggedMs, monotonic });
     // Read the clock before moving it forward: log time already includes the time since the last reading.
     const nowMs = this.#clock.nowMs(target);
-    this.#clock.reach(loggedMs);
-    return Math.max(nowMs, loggedMs);
+    const passedMs = Math.max(loggedMs, this.#options.confirmedMs?.() ?? 0);
+    this.#clock.reach(passedMs);
+    return Math.max(nowMs, passedMs);
   }
 
   /**

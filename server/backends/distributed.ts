@@ -287,6 +287,7 @@ export async function startDistributed(
         ? ["writes to the metadata database fail; see 's3d admin db status'"]
         : []),
     ],
+    clockObstacles: () => clockObstacles(skew.skewsMs),
     obstacles: async () => {
       if (gate.passage === 'closed') return [gate.reason];
       const found = [...(await cluster.obstacles()), ...clockObstacles(skew.skewsMs)];

@@ -46,7 +46,9 @@ async function start(all: readonly Disk[], isWholeStore = true) {
     members: context.roles.nodes,
     open: (_, { id }) => new Promise((resolve) => void setTimeout(resolve, 1000 * Number(all[id]))),
   });
-  return { shutdown, seconds: running.then(() => Math.round((Date.now() - beganMs) / 1000)) };
+  const passed = (): number => Math.round((Date.now() - beganMs) / 1000);
+  const untilReady = (): Promise<number> => running.then(() => disks.untilReadable(context)).then(passed);
+  return { shutdown, seconds: running.then(passed), untilReady };
 }
 
 test.each<[Disk[], boolean, number]>([
@@ -62,6 +64,12 @@ test.each<[Disk[], boolean, number]>([
   const { seconds } = await start(all, isWholeStore);
   await vi.advanceTimersByTimeAsync(320_000);
   expect(await seconds).toBe(expected);
+});
+
+test('the process is ready only when the nodes that reads need are open, however long that takes', async () => {
+  const ready = (await start([0, 900, 2000, 2000])).untilReady();
+  await vi.advanceTimersByTimeAsync(910_000);
+  expect(await ready).toBe(900);
 });
 
 test('a stop ends the wait for shard nodes', async () => {

@@ -59,7 +59,7 @@ interface Members<Role extends keyof MemberOf, Part> {
 const markMs = 3000;
 /** Interval at which the disks file is read, because another process may share it. */
 const followMs = 2000;
-/** Longest wait for shard nodes that reads need. A rebuild can take hours, and only a started process can report on it. */
+/** Time after which the listeners open without the shard nodes that reads need, to report on a rebuild that takes hours. */
 const neededNodesMs = 300_000;
 const sharedLibrary =
   'LevelDB could not be loaded once for each disk, so a disk that hangs can stall the writes of others; set TMPDIR to a folder from which programs may be run';
@@ -185,7 +185,11 @@ export class OwnDisks {
     });
     const all = Promise.all(starts.map(({ started }) => started));
     const essential = Promise.all(starts.filter((one) => one.isEssential).map(({ started }) => started));
-    const needed = essential.then(() => (role === 'node' ? this.#untilReadable(context) : undefined));
+    const needed = essential.then(() =>
+      role === 'node'
+        ? withTimeout(this.untilReadable(context), { ms: neededNodesMs, late: () => undefined })
+        : undefined,
+    );
     await Promise.race([failure.promise, needed.then(() => this.#waitFor(all))]);
     const errors = this.#directories.map((one) => this.#supervisors.get(one)?.error);
     if (errors[0] !== undefined && !errors.includes(undefined)) throw errors[0];
@@ -301,8 +305,11 @@ export class OwnDisks {
     this.#supervisors.delete(directory);
   }
 
-  /** Waits while reads would fail for nodes that are being opened. A disk that hangs soon stops being one of those. */
-  async #untilReadable({ config, roles, shutdown }: ProcessContext): Promise<void> {
+  /**
+   * Waits while reads would fail for nodes that are being opened. A disk that hangs soon stops being one of those.
+   * @param onWait called first, if there is something to wait for
+   */
+  async untilReadable({ config, roles, shutdown }: ProcessContext, onWait?: () => void): Promise<void> {
     const parity = Math.min(...[config.rs, ...config.storage_classes].map((code) => code.parity));
     const canGoOn = (): boolean => {
       const absent = this.failed.filter(({ role }) => role === 'node');
@@ -311,15 +318,13 @@ export class OwnDisks {
       return roles.isWholeStore ? opening === 0 || absent.length <= parity : opening <= 1;
     };
     if (canGoOn()) return;
+    onWait?.();
     const readable = new Promise<void>((resolve) => {
       this.onChange(() => {
         if (canGoOn()) resolve();
       });
     });
-    await withTimeout(
-      abortable(shutdown.drained, () => readable),
-      { ms: neededNodesMs, late: () => undefined },
-    );
+    await abortable(shutdown.drained, () => readable);
   }
 
   /** Waits for the openings: as long as nothing is in service, and then for a limited time. */

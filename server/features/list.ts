@@ -1,6 +1,7 @@
 import type { EngineWorker } from '../../backend/engine/engine.ts';
 import { auditWebhooks } from './audit_webhooks.ts';
 import { backups } from './backups.ts';
+import { clock } from './clock.ts';
 import { damage } from './damage.ts';
 import { declaredState } from './declared_state.ts';
 import { encryption } from './encryption.ts';
@@ -34,6 +35,7 @@ export const features: readonly Feature<EngineWorker | undefined>[] = [
   sites,
   declaredState,
   dialect,
+  clock,
   minioApi,
   auditWebhooks,
 ];

@@ -61,7 +61,15 @@ export const slices: Readonly<Record<string, readonly string[]>> = {
     'server_growth',
   ],
   minio: ['migrate', 'migrate_with_mc', 'minio_api/', 'minio_disk_reader', 'minio_move_in', 'minio_watch/'],
-  network: ['bind', 'datagrams', 'discovery', 'first_cluster', 'webtransport', 'wrong_clock'],
+  network: [
+    'bind',
+    'datagrams',
+    'discovery',
+    'first_cluster',
+    'lagging_clock',
+    'webtransport',
+    'wrong_clock',
+  ],
   packaging: ['install', 'packaging/', 'recipes', 'site'],
   postgres: ['postgres/'],
   recovery: [

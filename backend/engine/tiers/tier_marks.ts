@@ -1,5 +1,6 @@
 import { essential } from '../../../s3db/database.ts';
 import { bytesEqual } from '../../../s3db/key_bytes.ts';
+import { BackendError } from '../../errors.ts';
 import { RemoteError } from '../../remotes/remote.ts';
 import type { ReadRow } from '../../state/row.ts';
 import { commit } from '../commit.ts';
@@ -44,6 +45,9 @@ export class TierMarks {
   /** Returns the row of a store that claims a tier. */
   async claim(tier: TierRow, term = 0): Promise<OwnerRow> {
     const store = await readIdentity(this.#context);
+    // A row without directories would fit every copy of the store.
+    if (store.isUnreadable === true)
+      throw new BackendError('ServiceUnavailable', "None of the store's disks answers.");
     return { ...this.#mint(tier, { term, count: 0 }), store, isWritten: false, found: 'unknown' };
   }
 

@@ -84,6 +84,7 @@ export function databaseApp(options: AppOptions): Hono<Bindings> {
     const timeoutMs = timeoutOf(c);
     const requestId = requestIdOf(c) ?? mintRequestId(await time.forRequestId(timeoutMs));
     const outcome = await service.write(batch, { requestId, timeoutMs });
+    if (outcome.kind === 'expired') time.doubt();
     return answers.json(c, { index: appliedIndex(outcome) });
   };
 

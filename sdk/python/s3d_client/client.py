@@ -1468,6 +1468,14 @@ class Client(Transport):
         """Lists what a change of the dialect would do, also at a paired site."""
         return self._json("GET", "/dialect/preview", query={"dialect": dialect})
 
+    def get_clock(self) -> models.ClockStatus:
+        """Returns the store's own time, and that of the host."""
+        return self._json("GET", "/clock")
+
+    def confirm_clock(self, time_ms: int) -> models.ClockStatus:
+        """Moves the store's time forward to one that 's3d admin clock confirm' has offered on the gateway's host."""
+        return self._json("POST", "/clock/confirm", fields={"time_ms": time_ms})
+
     def list_connections(self) -> models.ConnectionList:
         """Lists the event destinations and login providers of this gateway's file, and those added at run time."""
         return self._json("GET", "/connections")

@@ -208,6 +208,13 @@ ClientTrust = TypedDict("ClientTrust", {
     "names_host": bool,
 })
 
+ClockStatus = TypedDict("ClockStatus", {
+    # The clock of the gateway's host, in milliseconds since 1970.
+    "host_ms": int,
+    # The store's own time, which stands still while the store is off.
+    "store_ms": int,
+})
+
 Cluster = TypedDict("Cluster", {
     "cluster_id": str,
     "db": "list[DatabaseReplica]",

@@ -209,6 +209,13 @@ export interface ClientTrust {
   names_host: boolean;
 }
 
+export interface ClockStatus {
+  /** The clock of the gateway's host, in milliseconds since 1970. */
+  host_ms: number;
+  /** The store's own time, which stands still while the store is off. */
+  store_ms: number;
+}
+
 export interface Cluster {
   cluster_id: string;
   db: DatabaseReplica[];
@@ -3946,6 +3953,21 @@ export class Client {
       method: 'GET',
       route: '/dialect/preview',
       query: { dialect: request.dialect },
+      options,
+    });
+  }
+
+  /** Returns the store's own time, and that of the host. */
+  getClock(options?: CallOptions): Promise<ClockStatus> {
+    return this.#transport.json({ method: 'GET', route: '/clock', options });
+  }
+
+  /** Moves the store's time forward to one that 's3d admin clock confirm' has offered on the gateway's host. */
+  confirmClock(request: { time_ms: number }, options?: CallOptions): Promise<ClockStatus> {
+    return this.#transport.json({
+      method: 'POST',
+      route: '/clock/confirm',
+      fields: { time_ms: request.time_ms },
       options,
     });
   }

@@ -3,10 +3,9 @@
  * config, or if somebody who may write to `base_path` has left a file there that stands for the path.
  */
 import { createHash } from 'node:crypto';
-import { rm, stat, writeFile } from 'node:fs/promises';
-import { join, resolve } from 'node:path';
-import { unlessMissing } from '../../../base/system_errors.ts';
+import { resolve } from 'node:path';
 import type { Config } from '../../config/config.ts';
+import { findProof, leaveProof } from '../../process/host_proof.ts';
 
 type OfferConfig = Pick<Config, 'base_path' | 'disks'>;
 
@@ -18,21 +17,16 @@ export function listedOffers(config: OfferConfig): string[] {
 }
 
 /** Offers a path, and returns the function that withdraws the offer. */
-export async function offerDisk(config: OfferConfig, path: string): Promise<() => Promise<void>> {
-  const file = offerFile(config, path);
-  const withdraw = (): Promise<void> => rm(file, { force: true });
-  // The command may run as root, so it must not write through a link that it finds there.
-  await withdraw();
-  await writeFile(file, '', { flag: 'wx' });
-  return withdraw;
+export function offerDisk(config: OfferConfig, path: string): Promise<() => Promise<void>> {
+  return leaveProof(config, offerName(path));
 }
 
 export async function isOffered(config: OfferConfig, path: string): Promise<boolean> {
   if (listedOffers(config).includes(path)) return true;
-  const offer = await unlessMissing(stat(offerFile(config, path)));
+  const offer = await findProof(config, offerName(path));
   return offer !== undefined && Math.abs(Date.now() - offer.mtimeMs) < validMs;
 }
 
-function offerFile(config: OfferConfig, path: string): string {
-  return join(config.base_path, `disk-offer-${createHash('sha256').update(path).digest('hex')}`);
+function offerName(path: string): string {
+  return `disk-offer-${createHash('sha256').update(path).digest('hex')}`;
 }

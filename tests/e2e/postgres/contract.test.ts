@@ -7,6 +7,7 @@ import { FileDataStore } from '../../../backend/filesystem/file_data_store.ts';
 import { quietLogger } from '../../../base/testing/quiet_logger.ts';
 import type { Batch, Condition, Operation, WriteOptions } from '../../../s3db/database.ts';
 import { formatRequestId, mintRequestId } from '../../../s3db/request_id.ts';
+import { confirmTime } from '../../../s3db/time/confirmed_time.ts';
 import { PostgresServer } from '../../harness/postgres_server.ts';
 import { backendContract } from '../../contract/backend.ts';
 import { globalStateContract } from '../../contract/global_state.ts';
@@ -65,6 +66,17 @@ describe.each(isolations)('with $name', ({ dialectOf }) => {
     const results = await Promise.allSettled(writes);
     return results.map((one) => (one.status === 'fulfilled' ? 'applied' : (one.reason as Error).name)).sort();
   }
+
+  test('a confirmed time reaches the other gateway, and both go on writing', async () => {
+    const [one, other] = await twoGateways();
+    const timeMs = one.timeMs() + 864_000_000;
+    await one.batch({ conditions: [], operations: [confirmTime(timeMs)] });
+    await expect.poll(() => other.timeMs(), { timeout: 60_000 }).toBeGreaterThanOrEqual(timeMs);
+    expect(await outcomes([one.batch(creation('a')), other.batch(creation('b'))])).toEqual([
+      'applied',
+      'applied',
+    ]);
+  });
 
   test('of two gateways that race, exactly one wins', async () => {
     const [one, other] = await twoGateways();

@@ -8,6 +8,7 @@ import { openApiDocument } from '../../../admin/openapi/document.ts';
 import { loadClusterSecret } from '../../../server/certificates/cluster_secret.ts';
 import { joinCredential, joinService } from '../../../server/certificates/join_credential.ts';
 import { exportZip } from '../../../iam/minio/testing/export_zip.ts';
+import { clockProof, leaveProof } from '../../../server/process/host_proof.ts';
 import { awsSdk } from '../../harness/aws_sdk.ts';
 import { otherKeys, testKeys, testRegion } from '../../harness/test_config.ts';
 import { PlainClient } from '../../harness/migration/plain_client.ts';
@@ -453,6 +454,18 @@ describe('the OpenAPI document', () => {
     await ok('GET /dialect');
     await ok('GET /dialect/preview?dialect=minio');
     await ok('PUT /dialect', { json: { dialect: 'aws' } });
+  });
+
+  it('describes the clock, which takes only a recent time that was offered on the host', async () => {
+    const { host_ms: nowMs } = (await ok('GET /clock')).json as { host_ms: number };
+    const confirm = (time_ms: number) => api.send('POST /clock/confirm', { json: { time_ms } });
+    expect((await confirm(nowMs)).text).toContain('NotOnHost');
+    for (const timeMs of [nowMs, nowMs + 3_600_000, nowMs - 3_600_000]) {
+      const withdraw = await leaveProof({ base_path: store.config.basePath }, clockProof(timeMs));
+      expect((await confirm(timeMs + 1)).text).toContain('NotOnHost');
+      expect((await confirm(timeMs)).text).toContain(timeMs === nowMs ? 'store_ms' : 'TimeChanged');
+      await withdraw();
+    }
   });
 
   it('describes the erasure code', async () => {

@@ -1,0 +1,27 @@
+/**
+ * The row by which a person confirms the time. A database that applies it moves its own time forward to that moment. It is
+ * an ordinary row, so earlier versions store it and do nothing else.
+ */
+import type { Operation } from '../database.ts';
+
+const row = { table: 'state', key: Buffer.from('clock:confirmed') } as const;
+const version = 1;
+const timeBytes = 6;
+
+export function confirmTime(timeMs: number): Operation {
+  const value = Buffer.alloc(1 + timeBytes, version);
+  value.writeUIntBE(timeMs, 1, timeBytes);
+  return { type: 'put', ...row, value };
+}
+
+/** Returns the latest time that these operations confirm, in milliseconds since 1970; 0 if they confirm none. */
+export function confirmedTimeIn(operations: readonly Operation[]): number {
+  let timeMs = 0;
+  for (const operation of operations) {
+    if (operation.type !== 'put' || operation.table !== row.table || !row.key.equals(operation.key)) continue;
+    const value = Buffer.from(operation.value);
+    if (value.length === 1 + timeBytes && value[0] === version)
+      timeMs = Math.max(timeMs, value.readUIntBE(1, timeBytes));
+  }
+  return timeMs;
+}
