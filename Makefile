@@ -127,7 +127,7 @@ crash-mutants: $(WASM) ## the same with every known bug, each of which must be f
 	node tests/crash/run.ts --mutants $(addprefix --only ,$(ONLY))
 
 ##@ Cause real faults
-.PHONY: campaign campaign-db campaign-cluster campaign-losses campaign-rows kill-node power-cuts
+.PHONY: campaign campaign-db campaign-cluster campaign-losses campaign-operators campaign-rows kill-node power-cuts
 
 campaign: campaign-db campaign-cluster ## real processes under faults, everything checked: make campaign CAMPAIGN_MINUTES=60
 
@@ -139,6 +139,9 @@ campaign-cluster: $(WASM) ## the whole cluster's part: S3 through all gateways, 
 
 campaign-losses: $(WASM) ## lost replicas, disks and system disks, then s3d recover (needs root). CAMPAIGN_OPTIONS='--layout 1x4', 1x12 or 3x2
 	node tests/campaign/losses.ts --minutes $(CAMPAIGN_MINUTES) $(addprefix --seed ,$(SEED)) $(CAMPAIGN_OPTIONS)
+
+campaign-operators: $(WASM) ## every kind of store under late disks, flipped bits, growth and more (needs root): SEED=n SEEDS=100 CAMPAIGN_OPTIONS='--store init --events full'
+	node tests/campaign/operators.ts $(addprefix --seed ,$(SEED)) $(addprefix --seeds ,$(SEEDS)) $(CAMPAIGN_OPTIONS)
 
 campaign-rows: $(WASM) ## no thread's cache of rows shows an old state. CAMPAIGN_OPTIONS='--mutant uncounted' or outside: it finds such a bug
 	node tests/campaign/row_cache.ts --minutes $(CAMPAIGN_MINUTES) $(addprefix --seed ,$(SEED)) $(CAMPAIGN_OPTIONS)

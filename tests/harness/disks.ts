@@ -130,6 +130,20 @@ export class Disk {
     await this.#mount();
   }
 
+  /** Keeps a copy of the disk's blocks, in place of the last one, and ends a hang. Disks that hang first get copies of one moment. */
+  async takeSnapshot(): Promise<void> {
+    await this.hang();
+    await run('cp', ['--sparse=always', this.#image, `${this.#image}.snapshot`]);
+    await this.resume();
+  }
+
+  /** Puts the snapshot in the place of the disk, whose later content is lost. */
+  async rollBack(): Promise<void> {
+    await this.vanish();
+    await rename(`${this.#image}.snapshot`, this.#image);
+    await this.#mount();
+  }
+
   /** Puts an empty disk in the place of this one, whose content is lost. */
   async replace(): Promise<void> {
     await this.vanish();

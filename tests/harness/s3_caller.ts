@@ -1,4 +1,5 @@
-import { Agent } from 'node:https';
+import { Agent } from 'node:http';
+import { Agent as TlsAgent } from 'node:https';
 import { setTimeout as sleep } from 'node:timers/promises';
 import aws4 from 'aws4';
 import { rawRequest } from './raw_request.ts';
@@ -23,7 +24,8 @@ interface S3Call {
 interface CallerOptions {
   readonly host: string;
   readonly port: number;
-  readonly ca: string;
+  /** Undefined for plain HTTP. */
+  readonly ca: string | undefined;
   readonly region: string;
   readonly accessKeyId: string;
   readonly secretAccessKey: string;
@@ -41,7 +43,8 @@ export class S3Caller {
 
   constructor(options: CallerOptions) {
     this.#options = options;
-    this.#agent = new Agent({ ca: options.ca, keepAlive: true, maxSockets: 32, timeout: 60_000 });
+    const pool = { keepAlive: true, maxSockets: 32, timeout: 60_000 };
+    this.#agent = options.ca === undefined ? new Agent(pool) : new TlsAgent({ ...pool, ca: options.ca });
   }
 
   /**

@@ -1,0 +1,40 @@
+import { describe, expect, it } from 'vitest';
+import { adviceIn } from './advice.ts';
+
+describe('advice', () => {
+  it.each([
+    ["mount an empty one, and run '/opt/bin/s3d disk replace /mnt/a'", ['disk', 'replace', '/mnt/a']],
+    ['if it is a new one, run: s3d disk replace /mnt/a', ['disk', 'replace', '/mnt/a']],
+    ["run `s3d disk replace '/mnt/a b'`", ['disk', 'replace', '/mnt/a b']],
+    ['Run this:\n\n  s3d recover -disks /a,/b\n', ['recover', '-disks', '/a,/b']],
+  ])('finds the command in: %s', (message, words) => {
+    expect(adviceIn(message).commands).toMatchObject([{ words }]);
+  });
+
+  it('passes over commands that only show something, or make a new store', () => {
+    expect(
+      adviceIn("see 's3d admin heal status' and 's3d admin health', or run 's3d init'").commands,
+    ).toEqual([]);
+  });
+
+  it('notes the conditions of a command, and its host', () => {
+    expect(adviceIn("mount their disks, or if they are lost, stop s3d and run 's3d recover'")).toMatchObject({
+      mount: true,
+      commands: [{ needsStop: true, condition: 'loss' }],
+    });
+    expect(adviceIn('if it is lost, wait; run `s3d disk replace /a` on 10.0.0.2.').commands).toMatchObject([
+      { needsStop: false, condition: 'none', host: '10.0.0.2' },
+    ]);
+  });
+
+  it('knows advice that gives something up', () => {
+    expect(
+      adviceIn("only if you give the newer changes up, run 's3d admin db accept-older'").commands,
+    ).toMatchObject([{ condition: 'sacrifice' }]);
+  });
+
+  it('tells the advice to restart from a mention', () => {
+    expect(adviceIn('repair those disks, and restart s3d').restart).toBe(true);
+    expect(adviceIn('s3d uses the disk within seconds, without a restart').restart).toBe(false);
+  });
+});
