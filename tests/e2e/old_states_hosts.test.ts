@@ -23,7 +23,7 @@ test('a cluster writes without one host, and every host refuses once a late one 
   expect(await status('PUT', '')).toBe(200);
   await expect.poll(isArchived, { interval: 500 }).toBe(true);
   await stop();
-  const disks = older.flatMap((host) => host.disks);
+  const disks = older.flatMap((host) => [...host.disks, join(host.folder, 'db')]);
   for (const disk of disks) await cp(disk, `${disk}.old`, { recursive: true });
   await store.start();
   expect(await status('PUT', '/late', hosts[2])).toBe(200);
