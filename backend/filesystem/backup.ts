@@ -5,6 +5,9 @@ import { encodeKey, openValue, tablePrefix } from '../../s3db/tables/level_table
 import { stateKey } from '../state/keys.ts';
 import type { LocalState } from './local_state.ts';
 import { storedTimeKey } from './stored_clock.ts';
+import { isContentKey } from '../distributed/content_index.ts';
+import { formerFilesRow, isFileLocator } from '../distributed/former_files.ts';
+import { decodeContent } from '../engine/rows/content_row.ts';
 
 /** The two databases of a store. */
 export interface LocalDatabases {
@@ -63,7 +66,7 @@ export async function* localRows({ state, users }: LocalDatabases): AsyncGenerat
   try {
     const ofUsers = users.snapshot();
     try {
-      yield* merged({ state: checked(ofState), users: checked(ofUsers) });
+      yield* withFilesRow(merged({ state: checked(ofState), users: checked(ofUsers) }));
     } finally {
       await ofUsers.close();
     }
@@ -76,6 +79,27 @@ async function* checked(rows: AsyncIterable<BackupRow>): AsyncGenerator<BackupRo
   for await (const [key, stored] of rows)
     if (!startsWith(key, clockPrefix) && !startsWith(key, reservedPrefix))
       yield [key, openValue(key, stored)];
+}
+
+/** Adds the row by which a distributed store knows that objects are files, if one is. Table `objects` sorts before it. */
+async function* withFilesRow(rows: AsyncIterable<BackupRow>): AsyncGenerator<BackupRow> {
+  const [rowKey, objects] = [encodeKey('state', formerFilesRow.key), tablePrefix('objects')];
+  const row: BackupRow = [rowKey, formerFilesRow.encode({})];
+  let isDue = false;
+  for await (const [key, value] of rows) {
+    if (!isDue && startsWith(key, objects) && isContentKey(key.subarray(objects.length))) {
+      const { locator } = decodeContent(value);
+      isDue = locator !== undefined && isFileLocator(locator);
+    }
+    const order = Buffer.compare(key, rowKey);
+    if (isDue && order >= 0) {
+      yield row;
+      isDue = false;
+    }
+    // A store that was recovered from a backup has the row of that time.
+    if (order !== 0) yield [key, value];
+  }
+  if (isDue) yield row;
 }
 
 /** Yields the rows of both databases in the order of their keys. */

@@ -9,14 +9,8 @@ import { clientEnvironment } from './setup/env.ts';
 import { startLines } from './start_lines.ts';
 import type { Flags } from '../../server/config/flags.ts';
 import { isLoopback } from '../../server/config/roles.ts';
-import {
-  convertedFilePath,
-  grownFilePath,
-  hasLostFolder,
-  orderFilePath,
-} from '../../server/config/converted.ts';
+import { convertedFilePath, grownFilePath, orderFilePath } from '../../server/config/converted.ts';
 import { openLogger } from '../../server/process/logger.ts';
-import { UsageError } from '../../server/errors.ts';
 
 /** Options for a command that generates the config, such as `s3d server`. */
 interface ServeOptions extends Omit<ProcessOptions, 'onReady'> {
@@ -31,12 +25,11 @@ export function serveConfig(flags: Flags, print: (line: string) => void): Promis
   return serve(flags, print, {
     prepare: async (load) => {
       const config = await load();
-      if (!flags.dbOnly && hasLostFolder(config))
-        throw new UsageError(
-          `${config.base_path} has no store, but it had one with further disks. Mount its disk; if that is lost, run 's3d recover -disks' with the others. To begin again, remove ${grownFilePath(config)}`,
-          { kind: 'unavailable' },
-        );
-      const files = [orderFilePath(config.base_path), convertedFilePath(config.base_path)];
+      const files = [
+        orderFilePath(config.base_path),
+        convertedFilePath(config.base_path),
+        grownFilePath(config),
+      ];
       if (flags.dbOnly || !files.some(existsSync)) return config;
       const { convertIfOrdered } = await import('../../provision/grow/configured_store.ts');
       await convertIfOrdered(config, { load, logger: openLogger(flags.logLevel), say: print });

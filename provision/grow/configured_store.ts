@@ -13,7 +13,7 @@ import { storeTables } from '../plan/config_tables.ts';
 import { planMachine } from '../plan/store_plan.ts';
 import { filesCode } from '../../backend/distributed/former_files.ts';
 import { convertStore } from './convert.ts';
-import { dueOrder, postponed } from './order.ts';
+import { dueOrder, postponed, refuseOutgrown } from './order.ts';
 
 interface Start {
   readonly load: (overrides: Overrides) => Promise<Config>;
@@ -40,6 +40,7 @@ export async function convertIfOrdered(config: Config, { load, logger, say }: St
     if (config.nodes.length === 1 && (await isThere(file))) await convert(config, () => Promise.resolve());
     return;
   }
+  await refuseOutgrown(config);
   if ((await dueOrder(basePath, say)).length === 0) return;
   // The ports are those without `-port`, which moves them at each start.
   const content = convertedText((await load({ port: undefined })).port);

@@ -1,11 +1,9 @@
 /** Turns a stopped store of the filesystem backend into a distributed store of one disk. README.md has the steps. */
 import { randomBytes } from 'node:crypto';
-import { readdir, rename, rm, stat } from 'node:fs/promises';
+import { readdir, rename, rm, rmdir, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { isContentKey } from '../../backend/distributed/content_index.ts';
-import { filesNode, formerFilesRow, isFileLocator } from '../../backend/distributed/former_files.ts';
+import { filesNode } from '../../backend/distributed/former_files.ts';
 import { decodeBucket } from '../../backend/engine/rows/bucket_row.ts';
-import { decodeContent } from '../../backend/engine/rows/content_row.ts';
 import { localRows, type LocalDatabases } from '../../backend/filesystem/backup.ts';
 import {
   archiveName,
@@ -21,9 +19,6 @@ import { isThere } from '../../base/files/is_there.ts';
 import { unlessMissing } from '../../base/system_errors.ts';
 import { readableBytes } from '../../base/text/byte_sizes.ts';
 import { foundReplicaWith } from '../../s3db/cluster/offline_state.ts';
-import { startsWith } from '../../s3db/key_bytes.ts';
-import type { BackupRow } from '../../s3db/state/backup_file.ts';
-import { encodeKey, tablePrefix } from '../../s3db/tables/level_tables.ts';
 import type { Config } from '../../server/config/config.ts';
 import { markNode } from '../../server/disks/marks.ts';
 import { UsageError } from '../../server/errors.ts';
@@ -102,9 +97,13 @@ export async function convertStore(config: Config, conversion: Conversion): Prom
   await writeSynced(state, barrierText);
   await markNode(node, { config, clusterId: conversion.clusterId });
   if (await isThere(staged)) await move(staged, replica.path);
-  // The copy was read back and checked. `retired` goes last, because it says that these steps are unfinished.
-  for (const path of [join(conversion.basePath, archiveName), join(metadataPath, 'users'), retired])
+  const archive = join(conversion.basePath, archiveName);
+  for (const path of [join(archive, 'state'), join(archive, 'users'), join(metadataPath, 'users')])
     await rm(path, { recursive: true, force: true });
+  // The operator may keep other files in a folder of that name.
+  await unlessMissing(rmdir(archive), 'ENOTEMPTY', 'EBUSY', 'ENOTDIR');
+  // This goes last, because it says that these steps are unfinished.
+  await rm(retired, { recursive: true, force: true });
   await syncDirectory(metadataPath);
 }
 
@@ -147,7 +146,7 @@ async function stageReplica(
     index: 1,
     term: 1,
     logTimeMs: databases.state.timeMs(),
-    rows: withFilesRow(localRows(databases)),
+    rows: localRows(databases),
   };
   try {
     await foundReplicaWith(source, {
@@ -160,21 +159,6 @@ async function stageReplica(
     await rm(staged, { recursive: true, force: true });
     throw error;
   }
-}
-
-/** Adds the row that says that objects are files, if one is. */
-async function* withFilesRow(rows: AsyncIterable<BackupRow>): AsyncGenerator<BackupRow> {
-  const objects = tablePrefix('objects');
-  let hasFiles = false;
-  for await (const row of rows) {
-    const [key, value] = row;
-    if (!hasFiles && startsWith(key, objects) && isContentKey(key.subarray(objects.length))) {
-      const { locator } = decodeContent(value);
-      hasFiles = locator !== undefined && isFileLocator(locator);
-    }
-    yield row;
-  }
-  if (hasFiles) yield [encodeKey('state', formerFilesRow.key), formerFilesRow.encode({})];
 }
 
 async function sizeOf(folder: string): Promise<number> {

@@ -16,7 +16,8 @@ import { giveFile, ownerToGiveTo } from '../../server/disks/owners.ts';
 import { inTime } from '../../server/disks/state_copies.ts';
 import { UsageError } from '../../server/errors.ts';
 import { checkDistinct } from '../plan/lists.ts';
-import { ownFolder } from '../plan/store_plan.ts';
+import { readNode } from '../plan/survey.ts';
+import { foldersOnDisk, ownFolder } from '../plan/store_plan.ts';
 import { requireConvertible } from './convert.ts';
 import { messageOf } from '../../base/text/error_causes.ts';
 import { isThere } from '../../base/files/is_there.ts';
@@ -46,8 +47,9 @@ export async function orderGrowth(config: Config, disks: GrowthOrder): Promise<s
   );
   const order = [...earlier, ...disks];
   const warnings = await checkOrder(basePath, order);
-  if (basename(basePath) !== ownFolder) warnings.push(...(await noteGrowth(config)));
-  await writeOwnFile(config, { file: orderFilePath(basePath), content: `${JSON.stringify(order)}\n` });
+  const content = `${JSON.stringify(order)}\n`;
+  if (basename(basePath) !== ownFolder) warnings.push(...(await noteGrowth(config, content)));
+  await writeOwnFile(config, { file: orderFilePath(basePath), content });
   return warnings;
 }
 
@@ -72,18 +74,15 @@ export async function addRecoveryKey(config: Config): Promise<string | undefined
 }
 
 /** Returns a warning if the config's folder is read-only. */
-async function noteGrowth(config: Config): Promise<string[]> {
+async function noteGrowth(config: Config, content: string): Promise<string[]> {
   const file = grownFilePath(config);
   try {
-    await writeOwnFile(config, {
-      file,
-      content: `The store in ${config.base_path} has further disks. s3d makes no new store there while this file exists.\n`,
-    });
+    await writeOwnFile(config, { file, content });
     return [];
   } catch (error) {
     if (!hasCode(error, 'EACCES', 'EPERM', 'EROFS')) throw error;
     return [
-      `${file} can't be made; create it, or else s3d makes an empty store if ${config.base_path} is lost`,
+      `${file} can't be made; copy ${orderFilePath(config.base_path)} there, or else s3d makes an empty store if ${config.base_path} is lost`,
     ];
   }
 }
@@ -107,12 +106,47 @@ async function writeOwnFile(
 export async function dueOrder(basePath: string, say: (line: string) => void): Promise<GrowthOrder> {
   try {
     const order = await readGrowthOrder(basePath);
+    await refuseOldCopy(basePath, order);
     await checkOrder(basePath, order);
     return order;
   } catch (error) {
+    if (error instanceof OutgrownError) throw error;
     say(postponed(basePath, error));
     return [];
   }
+}
+
+class OutgrownError extends UsageError {}
+
+/** @throws UsageError if the store of a config has grown, and its first folder is lost, not mounted, or an old copy */
+export async function refuseOutgrown(config: Config): Promise<void> {
+  const { base_path: basePath } = config;
+  const file = grownFilePath(config);
+  if (!(await isThere(file))) return;
+  if (!hasFilesystemStore(config.metadata.path))
+    throw new UsageError(
+      `${basePath} has no store, but it had one with further disks. Mount its disk; if that is lost, run 's3d recover -disks' with the others. To begin again, remove ${file}`,
+      { kind: 'unavailable' },
+    );
+  await refuseOldCopy(basePath, await readGrowthOrder(basePath, file));
+}
+
+/** @throws OutgrownError if one of the disks has a shard node of the store, although the folder isn't converted */
+async function refuseOldCopy(basePath: string, order: GrowthOrder): Promise<void> {
+  const isOfServer = basename(basePath) === ownFolder;
+  // A disk that can't be read proves nothing, and the check of the order reports it.
+  const stamps = await Promise.allSettled(
+    order.map(({ path }) =>
+      inTime(path, readNode(join(path, isOfServer ? ownFolder : '', foldersOnDisk.node))),
+    ),
+  );
+  const used = order.filter((_, at) => stamps[at]?.status === 'fulfilled' && stamps[at].value !== undefined);
+  if (used.length === 0) return;
+  const paths = used.map(({ path }) => path).join(', ');
+  const advice = isOfServer ? 'name them on the line too' : "run 's3d recover -disks' with them";
+  throw new OutgrownError(
+    `${basePath} is probably a copy from before the store grew, because ${paths} of 's3d disk add' have shards; ${advice}. If they belong to another store, remove ${orderFilePath(basePath)}${isOfServer ? '' : " and the config's file .grown"}`,
+  );
 }
 
 /** Returns the warning for an order that a start can't carry out. */

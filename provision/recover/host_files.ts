@@ -17,7 +17,7 @@ import {
   type RecoveryFile,
 } from '../../server/recovery_file/sealed_file.ts';
 import type { FoundDisks } from './find_disks.ts';
-import { convertedFilePath, hasLostFolder } from '../../server/config/converted.ts';
+import { convertedFilePath, grownFilePath } from '../../server/config/converted.ts';
 
 /** A host's config and secret: from its system disk, or from a recovery file. */
 export interface HostFiles {
@@ -36,8 +36,8 @@ export async function survivingConfig(options: RecoverOptions): Promise<Config |
   if (file === undefined || !existsSync(file)) return undefined;
   const config = await loadConfig(file, { basePath: options.basePath });
   if (config.nodes.length + config.db.length > 0 || options.disks === undefined) return config;
-  // The folder of a store that has grown is lost, and with it the file that names the first node.
-  if (hasLostFolder(config)) return undefined;
+  // The folder of a store that has grown is lost or old, and lacks the file that names the first node.
+  if (existsSync(grownFilePath(config))) return undefined;
   throw new UsageError(
     `${file} is for a store in one folder, which is recovered without -disks; for a store on several disks, run this in another folder, or give another -config`,
   );

@@ -51,10 +51,9 @@ export function clusterControl(parts: ControlParts): Omit<ClusterControl, keyof 
     }
   };
   const empty = async (id: number, remove: boolean): Promise<void> => {
-    // Emptying a node moves only shards. The files on a dead disk are lost in any case.
-    const isUp = nodes().some((node) => node.id === id && node.state() !== 'down');
-    if (id === filesNode && isUp && (await formerFilesRow.read(state)) !== undefined) {
-      const message = `the disk of node ${id} still has objects as files; run 's3d admin code recode', and wait until 's3d admin code status' says that it is done`;
+    // Emptying a node moves only shards. A disk that is away may come back with the only copy of its files.
+    if (id === filesNode && (await formerFilesRow.read(state)) !== undefined) {
+      const message = `the disk of node ${id} still has objects as files; run 's3d admin code recode', and wait until 's3d admin code status' says that it is done. If the disk is lost, first delete the objects that it names`;
       throw new ControlRefusedError('has_files', message);
     }
     await change((set) => emptyMember(code.withoutNeedFor(set, id), { id, remove, shards: shards(set) }));

@@ -2,13 +2,11 @@
  * A store that began with the filesystem backend has the tables of its first shard node and replica in a file of
  * `base_path`. They are laid over the config, so that s3d never edits the operator's file.
  */
-import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { readTextFile } from '../../base/files/text_file.ts';
 import { hasCode } from '../../base/system_errors.ts';
 import { UsageError } from '../errors.ts';
-import { hasFilesystemStore } from './backend.ts';
 import type { Config } from './config.ts';
 
 export function convertedFilePath(basePath: string): string {
@@ -38,8 +36,10 @@ export function orderFilePath(basePath: string): string {
 }
 
 /** @throws UsageError if the file is damaged */
-export async function readGrowthOrder(basePath: string): Promise<GrowthOrder> {
-  const file = orderFilePath(basePath);
+export async function readGrowthOrder(
+  basePath: string,
+  file = orderFilePath(basePath),
+): Promise<GrowthOrder> {
   const text = (await readOwnFile(file)) ?? '[]';
   try {
     return orderSchema.parse(JSON.parse(text));
@@ -48,16 +48,10 @@ export async function readGrowthOrder(basePath: string): Promise<GrowthOrder> {
   }
 }
 
-/** Returns the file beside the config which says that its store has further disks. It outlasts the disk with `base_path`. */
+/**
+ * Returns the file beside the config that names the disks of the order, in the same form. It outlasts the disk with
+ * `base_path`, and isn't rolled back with it.
+ */
 export function grownFilePath({ file }: Pick<Config, 'file'>): string {
   return `${file}.grown`;
-}
-
-/** Returns whether the store of a config has grown, and its first folder is lost or not mounted. */
-export function hasLostFolder(config: Config): boolean {
-  return (
-    config.backend === 'filesystem' &&
-    existsSync(grownFilePath(config)) &&
-    !hasFilesystemStore(config.metadata.path)
-  );
 }

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { appendFile, mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { appendFile, cp, mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { S3 } from '@aws-sdk/client-s3';
 import { expect, onTestFinished, test } from 'vitest';
@@ -178,6 +178,8 @@ test('a store of plain init grows by one command, unless it serves a directory',
     expect(await restart()).toContain("the disks of 's3d disk add' are not added");
     await mkdir(server.path('d'));
     await succeed(server, 'admin', 'jobs', 'pause', 'gc');
+    await running?.kill('SIGTERM');
+    await cp(server.path('data'), server.path('snapshot'), { recursive: true });
     expect(await restart()).toContain('converting the metadata');
     await check(client());
     await succeed(server, 'admin', 'jobs', 'resume', 'gc');
@@ -189,6 +191,9 @@ test('a store of plain init grows by one command, unless it serves a directory',
     await running?.kill('SIGTERM');
     await rm(server.path('data'), { recursive: true });
     expect((await server.run([])).stderr).toContain('it had one with further disks');
+    await cp(server.path('snapshot'), server.path('data'), { recursive: true });
+    expect((await server.run([])).stderr).toContain('a copy from before the store grew');
+    await rm(server.path('data'), { recursive: true });
     await succeed(server, 'recover', '-disks', 'b,c,d', '-secret-file', 'secret', '-yes');
     await restart();
     await check(client());

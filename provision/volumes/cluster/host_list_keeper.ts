@@ -29,7 +29,7 @@ import { readReports } from '../../../server/history/stored_history.ts';
 import type { ProcessContext } from '../../../server/process/context.ts';
 import type { NoStanding, Standing } from './exchange.ts';
 import { lineText, type Host } from './line.ts';
-import { whyNotNew } from './meeting.ts';
+import { OldCopyError, refuseOldCopy, whyNotNew } from './meeting.ts';
 import { entryOf, hasJoined, isAdmitted, type HostList } from './host_list.ts';
 import { admit, withFacts } from './host_list_changes.ts';
 import { saveHostListFile, type HostListFile } from './host_list_file.ts';
@@ -96,6 +96,7 @@ export class HostListKeeper {
       name: 'the list of the hosts',
       turn: (signal) => abortable(signal, () => this.#round(running)).then(() => roundMs),
       failed: (error) => {
+        if (error instanceof OldCopyError) context.fatal(error);
         // Other parts report a database that is away.
         const isNews = !(error instanceof UnavailableError) && String(error) !== lastFailure;
         context.logger[isNews ? 'warn' : 'debug'](
@@ -178,7 +179,9 @@ export class HostListKeeper {
     const absent = line.filter(({ host }) => host !== own.host && !hasJoined(entryOf(hostList, host)));
     const answers = await Promise.all(absent.map(async (host) => [host, await ask(host.host)] as const));
     const obstacles = new Map<string, string>();
+    const isAlone = this.#saved === undefined && hostList.hosts.length === 1;
     for (const [host, answer] of answers) {
+      if (isAlone) refuseOldCopy(host.host, { ...this.#options, answer });
       const obstacle = isAdmitted(hostList, host)
         ? 'it was admitted, and has not started yet'
         : (whyNotNew(answer, { ...this.#options, hostList }) ?? (await this.#admit(running, host)));

@@ -72,6 +72,22 @@ export function whyNotNew(
   return answer.isMounted || !store.hostList.hadMounts ? undefined : "its disks aren't mounted";
 }
 
+export class OldCopyError extends UsageError {}
+
+/**
+ * For a host whose disks say that it is a machine by itself.
+ * @throws OldCopyError if the answer shows that its store has become a cluster, so that those disks are an old copy
+ */
+export function refuseOldCopy(
+  host: string,
+  { answer, secrets }: { readonly answer: Standing | NoStanding; readonly secrets: string },
+): void {
+  if (!('disks' in answer) || answer.secrets !== secrets || (answer.hostList?.version ?? 0) === 0) return;
+  throw new OldCopyError(
+    `this host's disks are a copy from before the store grew to ${host}, so they are not served; mount the current ones, or mount empty ones and start again, which fills them from the other hosts`,
+  );
+}
+
 /** Returns the outcome of one round, or what to wait for. */
 function decide(answers: ReadonlyMap<string, Standing | NoStanding>, meeting: Meeting): Outcome | string {
   const { own, self, hosts } = meeting;

@@ -23,10 +23,14 @@ import { saveHostListFile } from './host_list_file.ts';
 import { HostListKeeper } from './host_list_keeper.ts';
 import { addedReplicas, chooseCluster, codeOfLine, describeCluster, layoutOf } from './layout.ts';
 import { hostsOfLine, lineText, portsOf } from './line.ts';
-import { lineTerm, meet, sparing, type Ask } from './meeting.ts';
+import { lineTerm, meet, refuseOldCopy, sparing, type Ask } from './meeting.ts';
 import { findOwnHost } from './own_host.ts';
 import { flawsOf, hostListOfAnswer, seatOfMember, seatOfNewcomer, type Seat, type Start } from './seat.ts';
 import { limitMs } from './waiting.ts';
+import { withTimeout } from '../../../base/async/waiting.ts';
+
+/** Time for which a machine waits to hear that its store is a cluster already. */
+const oldCopyMs = 3000;
 
 /** @throws UsageError */
 export async function prepareHost(
@@ -99,9 +103,17 @@ async function joinCluster(claimed: ClaimedDisks, start: Start): Promise<Prepare
       });
       isStoring = true;
       seat = await seatOfNewcomer(claimed, { ...start, sealed, met, flaws });
+    } else if (seat.saved === undefined && seat.hostList.hosts.length === 1) {
+      // The keeper goes on asking those that don't answer in time.
+      const others = hosts.filter(({ host }) => host !== own.host);
+      const asked = others.map(async ({ host }) =>
+        refuseOldCopy(host, { answer: await exchange.ask(host), secrets: offered ?? '' }),
+      );
+      await withTimeout(Promise.all(asked), { ms: oldCopyMs, late: () => [] });
     }
   } catch (error) {
     exchange.close();
+    await seat?.lock.release();
     throw error;
   }
   const { hostList, saved, mayFound, ...store } = seat;

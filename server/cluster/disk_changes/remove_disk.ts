@@ -19,6 +19,7 @@ import { isSame } from '../../disks/failed_disk_rows.ts';
 import { isOn } from '../../disks/mark_disk.ts';
 import type { OwnDisks } from '../../disks/own_disks.ts';
 import { otherFilesOn, uncheckedText } from './other_files.ts';
+import { diskStore } from '../../../backend/migration/disks/rows.ts';
 
 /** The removals that are under way. `nodes` are those of the disk's process, by which it finds the row after a restart. */
 export const removalRows = defineRow({
@@ -58,6 +59,13 @@ export class DiskRemover {
     const { found: kept, unchecked } = await otherFilesOn(path, this.#context.config);
     if (kept.length > 0) {
       const message = `${path} also has ${kept.join(', ')}, which the store needs; move that to another disk first, or remove only ${first.path} and keep the disk`;
+      throw new ControlRefusedError('other_files', message);
+    }
+    const hasMinio = this.#context.config.minio.disks.some(
+      (disk) => isOn(path, { path: disk }) || isOn(disk, first),
+    );
+    if (hasMinio && (await diskStore.read(state))?.isFreed !== true) {
+      const message = `${path} has MinIO's files, from which objects may still be read; finish the move with 's3d admin migrate free -all' first`;
       throw new ControlRefusedError('other_files', message);
     }
     if (await state.exists('state', auditHaltedKey)) {
