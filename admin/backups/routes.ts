@@ -70,7 +70,8 @@ export function backupRoutes(
   router.serve('POST /metadata/backup/record', ({ body }, c) => {
     requireConfigKey(c);
     const createdMs = Date.parse(body.last_write);
-    if (body.cluster !== clusterId) throw invalid('the backup is of another store');
+    // Only a backup of s3db has a log index. It names the cluster of the replicas, whose ID is not the store's.
+    if (body.index === 0 && body.cluster !== clusterId) throw invalid('the backup is of another store');
     // It would stay the newest backup, and nothing would be kept for the real ones.
     if (createdMs > (state.timeMs() ?? Infinity) + aheadMs || createdMs < 0)
       throw invalid("last_write must be a time that has passed by the store's clock");
