@@ -12,6 +12,7 @@ import { essential } from '../../s3db/database.ts';
 import { decodeBackup, type BackupHead } from '../../s3db/state/backup_file.ts';
 import type { BackupName, BackupPlace } from './place.ts';
 import { lastBackupMs, noSchedule, scheduleRow, type Schedule } from './schedule_row.ts';
+import { reasonOfOutdated } from '../../s3db/backup/restore.ts';
 
 interface BackupJobOptions {
   readonly state: GlobalState;
@@ -80,12 +81,15 @@ export class BackupJob {
 
   async #isDue({ signal }: LeasedRun): Promise<boolean> {
     const { state, intervalMs, nowMs } = this.#options;
+    const halt = await state.get('state', auditHaltedKey);
+    // The newest file is what people restore, so it must not have a state that is known to be outdated.
+    if (halt !== undefined && reasonOfOutdated(halt) !== undefined) return false;
     const schedule = await this.#read();
     // The metadata may be from a time at which the clock was ahead.
     const since = (timeMs: number): number => Math.abs(nowMs() - timeMs);
     if (this.#askedMs > schedule.triedMs) return true;
     // A backup that succeeded still holds the failure of the attempt before it, which a restore brings back.
-    if (schedule.hasFailed && !this.#hasTried && (await state.exists('state', auditHaltedKey))) return true;
+    if (schedule.hasFailed && !this.#hasTried && halt !== undefined) return true;
     const isLacking =
       schedule.triedMs !== lastBackupMs(schedule) || !(await this.#isPlaceProven(schedule, signal));
     return since(schedule.triedMs) >= (isLacking ? Math.min(retryMs, intervalMs) : intervalMs);

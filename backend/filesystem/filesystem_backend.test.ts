@@ -3,12 +3,12 @@ import { quietLogger } from '../../base/testing/quiet_logger.ts';
 import { cp, mkdtemp, readdir, rename, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { anyone, get, newBucket, patternOf, put, region } from '../../tests/contract/requests.ts';
 import type { Engine } from '../engine/engine.ts';
 import { auditReportRow, type AuditReport } from '../state/audit_report.ts';
 import { auditHaltedKey } from '../state/lineage.ts';
-import { openAuditedBackend } from './filesystem_backend.ts';
+import { openAuditedBackend, openFilesystemBackend } from './filesystem_backend.ts';
 import { LocalState } from './local_state.ts';
 
 let basePath: string;
@@ -30,7 +30,7 @@ async function restart(meanwhile: () => Promise<void> = () => Promise.resolve())
 
 /** Restarts without the archive, which would mend the metadata. */
 function restartUnarchived(meanwhile: () => Promise<void>): Promise<void> {
-  return restart(() => rm(join(basePath, 'archive'), { recursive: true }).then(meanwhile));
+  return restart(() => rm(join(basePath, 'archive.s3d'), { recursive: true }).then(meanwhile));
 }
 
 /** Returns the report of this start's audit. */
@@ -206,4 +206,12 @@ describe('the filesystem backend', () => {
     const where = { bucket: await newBucket(backend), key: 'k' };
     await put(backend, where, 'still works');
   });
+});
+
+it('a store is not opened without its separate metadata, which the archive would otherwise clone', async () => {
+  const folder = await mkdtemp(join(tmpdir(), 's3d-elsewhere-'));
+  onTestFinished(() => rm(folder, { recursive: true }));
+  const options = { basePath: join(folder, 'data'), region: 'us-east-1', logger: quietLogger };
+  await (await openFilesystemBackend({ ...options, metadataPath: join(folder, 'ssd') })).close();
+  await expect(openFilesystemBackend(options)).rejects.toThrow(`is in ${join(folder, 'ssd')}`);
 });

@@ -34,7 +34,7 @@ export interface FilesystemBackendOptions extends Pick<
   EngineOptions,
   'compression' | 'cache' | 'verifyObjects' | 'readGcDelayMs' | 'remotes'
 > {
-  /** Directory for all data of the backend: `state/` (LevelDB), `archive/` (its archive) and `fs/` (content). */
+  /** Directory for all data of the backend: `state/` (LevelDB), `archive.s3d/` (its archive) and `fs/` (content). */
   readonly basePath: string;
   /** Directory for `state/`, if the metadata should be on another disk than the content. Default: `basePath`. */
   readonly metadataPath?: string;

@@ -1,9 +1,9 @@
-import { appendFile, readFile, rm, stat } from 'node:fs/promises';
-import { join } from 'node:path';
+import { appendFile, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { join, relative, resolve } from 'node:path';
 import { syncDirectory } from '../../base/files/durable_files.ts';
 import { ownText } from '../../base/files/text_file.ts';
 import type { Logger } from '../../base/logger.ts';
-import { isNoSpace, unlessMissing } from '../../base/system_errors.ts';
+import { hasCode, isNoSpace, unlessMissing } from '../../base/system_errors.ts';
 import { counted } from '../../base/text/counted.ts';
 import type { GlobalState } from '../state/global_state.ts';
 import { auditHaltedKey } from '../state/lineage.ts';
@@ -31,8 +31,13 @@ interface MetadataOptions extends MetadataPlace {
   readonly archive?: Pick<ArchiveOptions, 'windowMs' | 'checkEveryMs' | 'measureDisk'>;
 }
 
-/** Folder in `basePath`. It lies beside the content, so it outlives a separate disk of the metadata. */
-export const archiveName = 'archive';
+/**
+ * Folder in `basePath`. It lies beside the content, so it outlives a separate disk of the metadata. An upgrade creates
+ * it, so its name must not be that of a served directory or of the operator's backups.
+ */
+export const archiveName = 'archive.s3d';
+/** File in the archive that names the directory of the databases, unless that is `basePath`. */
+export const pointerName = 'metadata-path';
 /** Name of `state/` during the last steps of a conversion for several disks. Afterwards, `state` is a file. */
 export const retiredStateName = 'state.converted';
 /** File in `basePath` that lists the content files which no row referenced after the last loss. */
@@ -69,6 +74,7 @@ export async function openMetadata(
 ): Promise<{ readonly state: LocalState; readonly users: LocalState | undefined }> {
   const { logger } = options;
   await refuseConverted(options);
+  await refuseOtherPlace(options);
   await using undo = new AsyncDisposableStack();
   const directories: string[] = [];
   const open = async (name: keyof LocalDatabases, more?: LocalStateOptions): Promise<LocalState> => {
@@ -81,6 +87,7 @@ export async function openMetadata(
   };
   const state = await open('state', options.state);
   const users = options.hasUsers ? await open('users') : undefined;
+  await notePlace(options);
   await haltAfterLoss(state, { ...options, directories });
   undo.move();
   return { state, users };
@@ -93,6 +100,31 @@ async function refuseConverted({ basePath, metadataPath = basePath }: MetadataPl
   throw new RecoveryNeededError(
     `the store in ${basePath} has grown to several disks, so the filesystem backend can't open it; if its converted.toml is lost, run 's3d recover -disks' with all its disks`,
   );
+}
+
+/** A second copy of the databases would be filled from the archive, and then write to it beside the first. */
+async function refuseOtherPlace({ basePath, metadataPath = basePath }: MetadataPlace): Promise<void> {
+  if (await isThere(join(metadataPath, 'state'))) return;
+  const last = resolve(basePath, await readPointer(basePath));
+  if (!(await isThere(join(last, 'state')))) return;
+  throw new RecoveryNeededError(
+    `the metadata of the store in ${basePath} is in ${last}, not in ${metadataPath}; name that folder, or move state/ and users/ from there`,
+  );
+}
+
+async function notePlace({ basePath, metadataPath = basePath }: MetadataPlace): Promise<void> {
+  const isInside = !relative(basePath, metadataPath).startsWith('..');
+  const place = isInside ? relative(basePath, metadataPath) : resolve(metadataPath);
+  if (place === (await readPointer(basePath))) return;
+  await writeFile(join(basePath, archiveName, pointerName), place).catch((error: unknown) => {
+    // The archive has yielded then, and says so.
+    if (!isNoSpace(error) && !hasCode(error, 'ENOENT', 'ENOTDIR')) throw error;
+  });
+}
+
+async function readPointer(basePath: string): Promise<string> {
+  const bytes = await unlessMissing(readFile(join(basePath, archiveName, pointerName)), 'ENOTDIR');
+  return bytes === undefined ? '' : ownText(bytes);
 }
 
 /** Moves the notes of possible losses into the row that halts deletion, which `health` shows. */

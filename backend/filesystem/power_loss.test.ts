@@ -112,5 +112,5 @@ it('a power loss after the first writes of a new store takes none of its directo
     await users.close();
   }
   // LevelDB syncs its own files, which PowerLoss can't see.
-  expect((await readdir(join(left, 'srv/s3d'))).toSorted()).toEqual(['archive', 'fs', 'state', 'users']);
+  expect((await readdir(join(left, 'srv/s3d'))).toSorted()).toEqual(['archive.s3d', 'fs', 'state', 'users']);
 });

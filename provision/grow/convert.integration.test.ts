@@ -64,11 +64,11 @@ test('a conversion that was cut off takes what was written since, and then stops
   await store.addBucket('first');
   await expect(store.convert(() => Promise.reject(new Error('killed')))).rejects.toThrow('killed');
   await store.addBucket('second');
-  await writeFile(store.path('archive/of-the-operator'), '');
+  await writeFile(store.path('archive.s3d/of-the-operator'), '');
   await store.convert();
   expect(await store.rows()).toEqual({ buckets: 2, hasFiles: false, isHalted: false });
-  expect(await readdir(store.path('.'))).toEqual(['archive', 'db', 'fs', 'shards', 'state']);
-  expect(await readdir(store.path('archive'))).toEqual(['of-the-operator']);
+  expect(await readdir(store.path('.'))).toEqual(['archive.s3d', 'db', 'fs', 'shards', 'state']);
+  expect(await readdir(store.path('archive.s3d'))).toEqual(['of-the-operator']);
   await expect(store.addBucket('third')).rejects.toThrow('has grown');
 });
 

@@ -8,6 +8,7 @@ import { localRows, type LocalDatabases } from '../../backend/filesystem/backup.
 import {
   archiveName,
   openStoppedMetadata,
+  pointerName,
   retiredStateName,
   type MetadataPlace,
 } from '../../backend/filesystem/metadata.ts';
@@ -98,7 +99,12 @@ export async function convertStore(config: Config, conversion: Conversion): Prom
   await markNode(node, { config, clusterId: conversion.clusterId });
   if (await isThere(staged)) await move(staged, replica.path);
   const archive = join(conversion.basePath, archiveName);
-  for (const path of [join(archive, 'state'), join(archive, 'users'), join(metadataPath, 'users')])
+  for (const path of [
+    join(archive, 'state'),
+    join(archive, 'users'),
+    join(archive, pointerName),
+    join(metadataPath, 'users'),
+  ])
     await rm(path, { recursive: true, force: true });
   // The operator may keep other files in a folder of that name.
   await unlessMissing(rmdir(archive), 'ENOTEMPTY', 'EBUSY', 'ENOTDIR');

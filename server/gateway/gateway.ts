@@ -135,7 +135,7 @@ export async function startGateway(
   const identities = openUsers(context, state);
   const { directory, users, credentials } = identities;
   const checkRules = ruleWarnings(context, identities);
-  const locks = new LockService({ database: state, logger });
+  const locks = new LockService({ database: gate?.guardingLocks(state) ?? state, logger });
   shutdown.add('locks', async () => locks.close());
 
   const { port } = config;

@@ -2,6 +2,7 @@ import { ownText } from '../../base/files/text_file.ts';
 import { sleep } from '../../base/time/clock.ts';
 import type { Database, ReadOptions } from '../../s3db/database.ts';
 import { OldStateError, UnavailableError } from '../../s3db/errors.ts';
+import type { LockDatabase } from '../../s3db/locks/lock_store.ts';
 
 /**
  * What a process may do with its metadata. `unchecked`: it was not compared with the disks yet. `readOnly`: missing
@@ -93,6 +94,25 @@ export class StateGate {
       },
       timeMs: () => database.timeMs(),
       close: () => database.close(),
+    };
+  }
+
+  /** Locks are rows of table `state`, but an outdated state would give the same fencing token twice. */
+  guardingLocks(database: LockDatabase): LockDatabase {
+    return {
+      get: async (table, key, options) => {
+        await this.admit('read', options);
+        return database.get(table, key, options);
+      },
+      scan: async (request) => {
+        await this.admit('read');
+        return database.scan(request);
+      },
+      batch: async (batch, options) => {
+        await this.admit('write', options);
+        return database.batch(batch, options);
+      },
+      timeMs: () => database.timeMs(),
     };
   }
 

@@ -56,7 +56,9 @@ async function recover(server: FolderServer, ...flags: string[]): Promise<Record
 
 test('a start mends both databases after kill -9, and a copy of the running store serves its older objects', async () => {
   await using server = await filled(60);
-  expect(await server.run(['admin', 'user', 'add', 'bob', '-account', '123456789012'])).toMatchObject({ code: 0 });
+  expect(await server.run(['admin', 'user', 'add', 'bob', '-account', '123456789012'])).toMatchObject({
+    code: 0,
+  });
   await server.stop('SIGKILL');
   await flipBit(server.path(own, 'state'), /\.log$/);
   await flipBit(server.path(own, 'users'), /^MANIFEST/, 0.2);
@@ -77,7 +79,7 @@ test('a start mends both databases after kill -9, and a copy of the running stor
 test('without an archive, a start refuses damage, and recover keeps all that is intact', async () => {
   await using server = await filled(60);
   await server.stop();
-  await rm(server.path(own, 'archive'), { recursive: true });
+  await rm(server.path(own, 'archive.s3d'), { recursive: true });
   await flipBit(server.path(own, 'state'), /\.log$/);
   const refused = await server.refused(['data']);
   expect(refused).toMatchObject({
@@ -104,7 +106,9 @@ test('without an archive, a start refuses damage, and recover keeps all that is 
 test('recover goes back to a moment or a backup, and a copy of the stopped store can be put back', async () => {
   await using server = await filled(10);
   const moment = new Date().toISOString();
-  expect(await server.run(['admin', 'user', 'add', 'bob', '-account', '123456789012'])).toMatchObject({ code: 0 });
+  expect(await server.run(['admin', 'user', 'add', 'bob', '-account', '123456789012'])).toMatchObject({
+    code: 0,
+  });
   await put(server.client(), numbers(10, 14));
   expect(await server.run(['admin', 'db', 'backup', 'one.backup'])).toMatchObject({ code: 0 });
   await put(server.client(), numbers(14, 16));
@@ -158,7 +162,7 @@ test("the advice works for a store of 's3d init'", async () => {
   };
   await s3dOutput(['init', '-port', String(await freePortBlock()), '-yes'], launcher);
   await run();
-  await rm(server.path('data/archive'), { recursive: true });
+  await rm(server.path('data/archive.s3d'), { recursive: true });
   await flipBit(server.path('data/state'), /^MANIFEST/, 0.2);
   const { stderr } = await runS3d([], launcher);
   const [advice = ''] = /recover [^']*/.exec(stderr) ?? [];

@@ -81,7 +81,7 @@ async function crash(): Promise<void> {
 /** Writes more than the journal may have before a new base is due. */
 async function causeBase(): Promise<void> {
   const bases = async (): Promise<number> =>
-    (await readdir(path('archive/state'))).filter((name) => name.endsWith('.base')).length;
+    (await readdir(path('archive.s3d/state'))).filter((name) => name.endsWith('.base')).length;
   const before = await bases();
   for (let at = 0; at < 17; at++) await state.set('objects', keyOf(0), Buffer.alloc(1024 * 1024));
   await expect.poll(bases, patience).not.toBe(before);
@@ -152,8 +152,8 @@ describe('a start', () => {
     "takes from LevelDB's log what a power cut took from the journal (at once: %s)",
     async (atOnce) => {
       await crash();
-      const journals = (await readdir(path('archive/state'))).filter((name) => name.endsWith('.journal'));
-      await truncate(path('archive/state', journals.toSorted().at(-1)!), 3000);
+      const journals = (await readdir(path('archive.s3d/state'))).filter((name) => name.endsWith('.journal'));
+      await truncate(path('archive.s3d/state', journals.toSorted().at(-1)!), 3000);
       if (!atOnce) {
         await open();
         await state.close();
@@ -162,9 +162,9 @@ describe('a start', () => {
       await open();
       await expectRows();
       expect(await halted()).toBe('');
-      expect((await readdir(path('archive/state'))).filter((name) => name.startsWith('0002'))).toHaveLength(
-        atOnce ? 3 : 0,
-      );
+      expect(
+        (await readdir(path('archive.s3d/state'))).filter((name) => name.startsWith('0002')),
+      ).toHaveLength(atOnce ? 3 : 0);
     },
   );
 
@@ -183,7 +183,7 @@ describe('a start', () => {
     await copy(path('state'), join(root, name));
     await rename(join(root, name), path('state', name));
     await rm(path('state/CURRENT'));
-    await remove(path('archive'));
+    await remove(path('archive.s3d'));
     await open();
     await expectRows();
   });
@@ -210,14 +210,14 @@ describe('a start', () => {
     await expect(open()).rejects.toThrow(
       /is not the metadata that this store has last served; run 's3d recover'/,
     );
-    await remove(path('archive/state'));
+    await remove(path('archive.s3d/state'));
     await open();
     await expectRows(10);
   });
 
   test('refuses damage without an archive, each time', async () => {
     await state.close();
-    await remove(path('archive'));
+    await remove(path('archive.s3d'));
     await flipBit(path('state'), /\.log$/);
     for (let round = 0; round < 2; round++)
       await expect(open()).rejects.toThrow(/no archive yet.*'s3d recover'/);
@@ -255,10 +255,10 @@ describe('while it runs', () => {
     'a bit in the archive %s is mended',
     async (name) => {
       await state.close();
-      await flipBit(path('archive/state'), name);
+      await flipBit(path('archive.s3d/state'), name);
       await open({ checkEveryMs: 50 });
       await expect
-        .poll(() => readdir(path('archive/state')), patience)
+        .poll(() => readdir(path('archive.s3d/state')), patience)
         .toContainEqual(expect.stringMatching(/^0002.*base$/));
       await state.close();
       await remove(path('state'));
@@ -281,7 +281,7 @@ describe('while it runs', () => {
   test('damage that a read finds is remembered if it cannot be mended', async () => {
     await state.close();
     disk = { ...disk, freeBytes: 0 };
-    await remove(path('archive'));
+    await remove(path('archive.s3d'));
     await open();
     await flipBit(path('state'), /\.ldb$/);
     await expect(expectRows()).rejects.toThrow('the metadata is damaged');
@@ -314,15 +314,15 @@ describe('while it runs', () => {
     await state.set('objects', keyOf(0), Buffer.alloc(1024 * 1024));
     await state.close();
     await (await LocalState.open(path('state'))).close();
-    await rm(path('archive/state/head'));
-    const files = await readdir(path('archive/state'));
+    await rm(path('archive.s3d/state/head'));
+    const files = await readdir(path('archive.s3d/state'));
     disk = { ...disk, freeBytes: 0 };
     await open();
     await state.close();
-    expect(await readdir(path('archive/state'))).toEqual(files);
+    expect(await readdir(path('archive.s3d/state'))).toEqual(files);
     disk = { ...disk, freeBytes: reserveOf(disk) };
     await open();
-    expect(await readdir(path('archive/state'))).not.toContain(files[0]);
+    expect(await readdir(path('archive.s3d/state'))).not.toContain(files[0]);
   });
 
   test('older files go when space is scarce, and the rest is enough', async () => {
@@ -331,7 +331,7 @@ describe('while it runs', () => {
     await causeBase();
     disk = { ...disk, freeBytes: 400 * 1024 ** 2 };
     const first = async (): Promise<unknown> =>
-      unlessMissing(stat(path('archive/state/0001-000000000000.journal')));
+      unlessMissing(stat(path('archive.s3d/state/0001-000000000000.journal')));
     await expect.poll(first, patience).toBeUndefined();
     await write(1);
     await crash();
@@ -341,8 +341,8 @@ describe('while it runs', () => {
   });
 
   test.each([
-    ['archive/state', 'state'],
-    ['state', 'archive/state'],
+    ['archive.s3d/state', 'state'],
+    ['state', 'archive.s3d/state'],
   ])('a copy that lists %s first and reads later has all earlier writes', async (...folders) => {
     await state.close();
     await open({ checkEveryMs: 50 });

@@ -138,9 +138,11 @@ async function inspect(
   if (mounts === undefined) return [];
   const isMounted = (point: string): boolean => mounts.some((mount) => mount.point === point);
   const absent: NamedMount[] = [];
-  for (const { point, file } of named.filter((one) => !isMounted(one.point))) {
+  const all = (await readMounts({ withSelfBound: true })) ?? [];
+  for (const { point, file, mayBeSelfBound } of named.filter((one) => !isMounted(one.point))) {
     const real = (await follow(point)).names.at(-1) ?? point;
-    if (!isMounted(real)) absent.push({ point: real, file });
+    const isBound = mayBeSelfBound === true && all.some((mount) => mount.point === real);
+    if (!isMounted(real) && !isBound) absent.push({ point: real, file });
   }
   return Promise.all(
     paths.map(async (path, at) => {

@@ -24,7 +24,12 @@ test('fstab names disks, also those that are mounted by hand', () => {
 # /note
   UUID=2\t/mnt/my\\040disk/  xfs nofail 0 2
 /dev/mapper/vault /vault ext4 noauto
+/srv /srv none bind,nosuid
 /swapfile none swap sw 0 0
 tmpfs /tmp tmpfs defaults`;
-  expect(parseFstab(text)).toEqual(['/mnt/my disk', '/vault']);
+  expect(parseFstab(text)).toEqual([
+    { point: '/mnt/my disk', mayBeSelfBound: false },
+    { point: '/vault', mayBeSelfBound: false },
+    { point: '/srv', mayBeSelfBound: true },
+  ]);
 });

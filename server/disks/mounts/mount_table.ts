@@ -14,10 +14,13 @@ export interface Mount {
 export interface NamedMount {
   readonly point: string;
   readonly file: string;
+  /** Whether it is a bind mount or a subvolume, which can look like a folder that is bound to itself. */
+  readonly mayBeSelfBound?: boolean;
 }
 
 const fstab = '/etc/fstab';
 const unitFolders = ['/etc/systemd/system', '/run/systemd/system', '/run/systemd/generator'];
+const selfBinding = /\b(?:r?bind|btrfs|subvol)\b/;
 const closed = ['EACCES', 'EPERM', 'ENOTDIR', 'EISDIR', 'ELOOP'];
 
 export function isBelow(path: string, point: string): boolean {
@@ -25,13 +28,13 @@ export function isBelow(path: string, point: string): boolean {
 }
 
 /** Returns the mounts of this process, or undefined if the system doesn't tell. */
-export async function readMounts(): Promise<Mount[] | undefined> {
+export async function readMounts({ withSelfBound = false } = {}): Promise<Mount[] | undefined> {
   const text = await readText('/proc/self/mountinfo');
-  return text === '' ? undefined : parseMounts(text);
+  return text === '' ? undefined : parseMounts(text, { withSelfBound });
 }
 
 /** Parses the lines of proc_pid_mountinfo(5). A folder that is bound to itself, as systemd's sandbox does, is no mount. */
-export function parseMounts(text: string): Mount[] {
+export function parseMounts(text: string, { withSelfBound = false } = {}): Mount[] {
   const all = fieldsOf(text).map(([, , device, root = '', point = '']) => ({ device, root, point }));
   const isSelfBound = ({ device, root, point }: (typeof all)[number]): boolean =>
     all.some(
@@ -42,7 +45,7 @@ export function parseMounts(text: string): Mount[] {
         join(outer.root, relative(outer.point, point)) === root,
     );
   return all
-    .filter((one) => one.root === '/' || !isSelfBound(one))
+    .filter((one) => withSelfBound || one.root === '/' || !isSelfBound(one))
     .map(({ root, point }) => ({ point, root }));
 }
 
@@ -54,22 +57,26 @@ export function mountOf(path: string, mounts: readonly Mount[]): Mount | undefin
 
 /** Returns the mount points of disks in fstab and in systemd's mount units. */
 export async function readNamedMounts(): Promise<NamedMount[]> {
-  const named = parseFstab(await readText(fstab)).map((point) => ({ point, file: fstab }));
+  const named: NamedMount[] = parseFstab(await readText(fstab)).map((one) => ({ ...one, file: fstab }));
   for (const folder of unitFolders) {
     const names = (await unlessMissing(readdir(folder), ...closed)) ?? [];
     for (const file of names.filter((name) => name.endsWith('.mount')).map((name) => join(folder, name))) {
       const lines = (await readText(file)).split('\n').map((line) => line.trim());
       const point = lines.findLast((line) => line.startsWith('Where='))?.slice('Where='.length) ?? '';
-      if (isAbsolute(point) && !lines.includes('Type=tmpfs')) named.push({ point: resolve(point), file });
+      const mayBeSelfBound = lines.some((line) => /^(?:Type|Options)=/.test(line) && selfBinding.test(line));
+      if (isAbsolute(point) && !lines.includes('Type=tmpfs'))
+        named.push({ point: resolve(point), file, mayBeSelfBound });
     }
   }
   return named.filter(({ point }) => point !== '/');
 }
 
 /** Returns the mount points in the text of fstab(5). One with `noauto` counts too: somebody mounts it after the boot. */
-export function parseFstab(text: string): string[] {
-  return fieldsOf(text).flatMap(([source = '', point = '', type]) =>
-    source.startsWith('#') || !isAbsolute(point) || type === 'tmpfs' || type === 'swap' ? [] : resolve(point),
+export function parseFstab(text: string): Omit<NamedMount, 'file'>[] {
+  return fieldsOf(text).flatMap(([source = '', point = '', type, options]) =>
+    source.startsWith('#') || !isAbsolute(point) || type === 'tmpfs' || type === 'swap'
+      ? []
+      : { point: resolve(point), mayBeSelfBound: selfBinding.test(`${type} ${options}`) },
   );
 }
 
