@@ -47,7 +47,7 @@ export interface DirectoryLock {
   readonly wasSeized?: boolean;
   /** Runs a write, unless another process has taken the directory over. Absent if none can. */
   readonly guard?: <T>(write: () => Promise<T>) => Promise<T>;
-  release(): Promise<void>;
+  readonly release: () => Promise<void>;
 }
 
 /** Writes a small file atomically and durably: temporary file, fdatasync, rename, fsync of the directory. */

@@ -31,14 +31,14 @@ export function serveConfig(flags: Flags, print: (line: string) => void): Promis
         grownFilePath(config),
       ];
       if (flags.dbOnly || !files.some(existsSync)) return config;
-      const { convertIfOrdered } = await import('../../provision/grow/configured_store.ts');
-      await convertIfOrdered(config, { load, logger: openLogger(flags.logLevel), say: print });
+      await import('../../provision/grow/configured_store.ts').then(({ convertIfOrdered }) =>
+        convertIfOrdered(config, { load, logger: openLogger(flags.logLevel), say: print }),
+      );
       return load();
     },
     onStarted: async ({ config, roles }) => {
       if (config.disks.joining.length === 0) return;
-      const { endOrder } = await import('../../provision/grow/order.ts');
-      await endOrder(config.base_path, roles);
+      await import('../../provision/grow/order.ts').then(({ endOrder }) => endOrder(config.base_path, roles));
     },
   });
 }

@@ -39,7 +39,10 @@ export async function planGrowth(
     const mounts = (await readMounts()) ?? [];
     const isVolume = ({ realPath }: Disk): boolean =>
       mounts.some(({ point, root }) => point === realPath && root !== '/');
-    refuse(newFolders, newFolders.map((disk, at) => (isVolume(disk) ? undefined : shared.problems[at])));
+    refuse(
+      newFolders,
+      newFolders.map((disk, at) => (isVolume(disk) ? undefined : shared.problems[at])),
+    );
   }
   return {
     joining: newFolders.map(({ path }, at) => ({ path, isShared: shared.problems[at] !== undefined })),

@@ -38,11 +38,13 @@ export async function openRebuiltTables(
   const { logger, memory, refusesDamage = false } = options;
   const onProgress = logger === undefined ? undefined : logRebuild(logger);
   const open = (place: string): Promise<BytesLevel> =>
-    openBytesLevel(place, { ...memory, hasOwnerFile: true, check: { toleratesDamage: !refusesDamage } }).catch(
-      (error: unknown) => {
-        throw failureOf(directory, error) ?? error;
-      },
-    );
+    openBytesLevel(place, {
+      ...memory,
+      hasOwnerFile: true,
+      check: { toleratesDamage: !refusesDamage },
+    }).catch((error: unknown) => {
+      throw failureOf(directory, error) ?? error;
+    });
   try {
     const level = await openRebuilt(directory, open, { onProgress });
     if (refusesDamage) return level;

@@ -2,10 +2,11 @@ import type { FailedDiskView } from '../../admin/cluster/cluster_view.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
 import { reusedFor } from '../../base/async/reused_for.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
-import { isSame, readFailedDisks } from '../disks/failed_disk_rows.ts';
+import { readFailedDisks } from '../disks/failed_disk_rows.ts';
 import type { OwnDisks } from '../disks/own_disks.ts';
 import type { ConnectedDatabase } from '../database/databases.ts';
 import type { LiveNodes } from './live_nodes.ts';
+import { isSame } from '../disks/directories.ts';
 
 /** Time for which a result is reused, because one request for metrics needs it several times. */
 const keptMs = 1000;

@@ -70,3 +70,10 @@ export function nodeDirectoryIds(roles: {
 export function filesFolderOf({ path }: Pick<NodeConfig, 'path'>): string {
   return resolve(path, '..', 'fs');
 }
+
+export function isSame(
+  a: Pick<DataDirectory, 'role' | 'id'>,
+  b: Pick<DataDirectory, 'role' | 'id'>,
+): boolean {
+  return a.role === b.role && a.id === b.id;
+}

@@ -3,7 +3,7 @@ import type { GlobalState } from '../../backend/state/global_state.ts';
 import { WorkLoop } from '../../base/async/work_loop.ts';
 import { essential, type Operation } from '../../s3db/database.ts';
 import type { ProcessContext } from '../process/context.ts';
-import type { DataDirectory } from './directories.ts';
+import { isSame, type DataDirectory } from './directories.ts';
 import type { OwnDisks } from './own_disks.ts';
 import { converted, number, oneOf, optional, text } from '../../backend/state/fields.ts';
 import { defineRow } from '../../backend/state/row.ts';
@@ -76,13 +76,6 @@ export async function readFailedDisks(state: GlobalState, signal?: AbortSignal):
   const request = { table: 'state', prefix: failedRows.key, limit: maxRows } as const;
   const { items } = await state.scan(request, { deadlineMs: readMs, ...(signal && { signal }) });
   return items.map(({ value }) => failedRows.decode(value));
-}
-
-export function isSame(
-  a: Pick<DataDirectory, 'role' | 'id'>,
-  b: Pick<DataDirectory, 'role' | 'id'>,
-): boolean {
-  return a.role === b.role && a.id === b.id;
 }
 
 function change(

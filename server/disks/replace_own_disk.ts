@@ -7,10 +7,9 @@ import { hasCode } from '../../base/system_errors.ts';
 import { withTimeout } from '../../base/async/waiting.ts';
 import { UsageError } from '../errors.ts';
 import type { ProcessContext } from '../process/context.ts';
-import { nameOf } from './directories.ts';
+import { isSame, nameOf } from './directories.ts';
 import { isDiskError } from './disk_errors.ts';
 import { hangMs } from './disk_watch.ts';
-import { isSame } from './failed_disk_rows.ts';
 import { isOn, markDisk, NotMountedError } from './mark_disk.ts';
 import type { OwnDisks } from './own_disks.ts';
 

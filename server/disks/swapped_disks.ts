@@ -12,9 +12,8 @@ import type { Config } from '../config/config.ts';
 import { entryOf, type DiskEntry } from '../config/disks_file.ts';
 import type { DbConfig, NodeConfig, Roles } from '../config/roles.ts';
 import { readCheckedFile } from './checked_file.ts';
-import { diskFolder, folderOn, mountPointOf, nameOf, type DataDirectory } from './directories.ts';
+import { isSame, diskFolder, folderOn, mountPointOf, nameOf, type DataDirectory } from './directories.ts';
 import { DiskCalls } from './disk_calls.ts';
-import { isSame } from './failed_disk_rows.ts';
 
 type Name = Pick<DataDirectory, 'role' | 'id'>;
 type Members = Pick<Roles, 'nodes' | 'dbs'>;

@@ -7,10 +7,9 @@ import { patientForegroundClock } from '../../base/time/patient_clock.ts';
 import { essential } from '../../s3db/database.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
 import { createOnce, readIfPresent, replaceFile } from '../certificates/files.ts';
-import type { DataDirectory } from '../disks/directories.ts';
+import { isSame, type DataDirectory } from '../disks/directories.ts';
 import { DiskCalls } from '../disks/disk_calls.ts';
 import { hangMs } from '../disks/disk_watch.ts';
-import { isSame } from '../disks/failed_disk_rows.ts';
 import type { OwnDisks } from '../disks/own_disks.ts';
 import type { ProcessContext } from '../process/context.ts';
 import {

@@ -117,7 +117,8 @@ export class Recoder extends EngineJob {
     const { state } = this.#context;
     const fenced = (await isFenced(state, row.sinceVersion)) && !(await turn.steps.isFormerCodeStaged());
     if (!fenced && row.left === 0) {
-      const waiting = 'writes that began with a former code may still finish; this usually takes two minutes';
+      const waiting =
+        'writes that began with a former code may still finish; this usually takes two minutes, and up to 45 after a crash';
       return this.#resting({ ...row, waiting }, fenceMs);
     }
     // Uploads come first: one that is completed before they are read is among the versions afterwards.

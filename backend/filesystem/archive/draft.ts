@@ -7,7 +7,12 @@ import { join } from 'node:path';
 import { syncDirectory, writeSynced } from '../../../base/files/durable_files.ts';
 import { isThere } from '../../../base/files/is_there.ts';
 import { makePrivateDirectory } from '../../../base/files/private_directory.ts';
-import { holdLevelLock, LevelStore, requireUnused, type LevelOperation } from '../../../base/level/level_store.ts';
+import {
+  holdLevelLock,
+  LevelStore,
+  requireUnused,
+  type LevelOperation,
+} from '../../../base/level/level_store.ts';
 import { unlessMissing } from '../../../base/system_errors.ts';
 import { ownerFileName } from '../../../base/level/owner_file.ts';
 
@@ -123,7 +128,8 @@ export async function finishReplacement(directory: string): Promise<void> {
 async function moveFiles(from: string, to: string): Promise<void> {
   for (const entry of await readdir(from, { withFileTypes: true })) {
     // A loss that nobody has been told of yet is also one of the new files.
-    const stays = ['LOCK', ownerFileName].includes(entry.name) || (entry.name === lossName && to.endsWith(names.leaving));
+    const stays =
+      ['LOCK', ownerFileName].includes(entry.name) || (entry.name === lossName && to.endsWith(names.leaving));
     if (entry.isFile() && !stays) await rename(join(from, entry.name), join(to, entry.name));
   }
   await syncDirectory(to);

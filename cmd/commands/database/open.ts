@@ -67,7 +67,7 @@ export async function withReplicas<T>(
 export async function withEngine<T>(call: Call, use: (engine: EngineAdmin) => Promise<T>): Promise<T> {
   const config = await databaseConfig(call);
   if (hasNoReplicas(config)) {
-    const admin = (await import('./one_folder.ts')).folderAdmin(call, config);
+    const admin = await import('./one_folder.ts').then(({ folderAdmin }) => folderAdmin(call, config));
     return use({ ...admin, restore: () => Promise.reject(withoutReplicas(call)) });
   }
   if (usesPostgres(config))
