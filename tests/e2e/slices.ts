@@ -28,6 +28,7 @@ export const slices: Readonly<Record<string, readonly string[]>> = {
   clients: ['bad_input', 'clients', 'clients/', 'content', 'export', 'python_sdk', 'stopping', 'tools'],
   cluster: [
     'erasure_sets',
+    'folder_to_cluster',
     'growth_hosts',
     'maintenance',
     'membership',
