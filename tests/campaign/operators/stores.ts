@@ -1,5 +1,5 @@
 /** The ways to make a store, as the manual gives them. */
-import { cp, readFile, rm, writeFile } from 'node:fs/promises';
+import { appendFile, cp, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { rootKey, type Machine } from './machine.ts';
 import type { Site } from './site.ts';
@@ -33,9 +33,16 @@ export interface Store {
   readonly keyFile?: string;
 }
 
+interface Recipe {
+  readonly command: Shape['command'];
+  /** TOML that is added to the config of `s3d server` or of a single machine. */
+  readonly settings: string;
+}
+
 /** Gives the site's machines what they need for their first start. */
-export async function makeStore(site: Site, command: Shape['command']): Promise<Store> {
-  if (command === 'init') return init(site);
+export async function makeStore(site: Site, { command, settings }: Recipe): Promise<Store> {
+  if (command === 'init') return init(site, settings);
+  await writeFile(settingsFile(site), settings);
   setServerLine(site, volumesOf(site));
   return { command, access: { port: 9000, ca: undefined, ...rootKey } };
 }
@@ -47,14 +54,22 @@ export function volumesOf({ machines }: Site): string[] {
   );
 }
 
-export function setServerLine({ machines }: Site, volumes: readonly string[]): void {
-  for (const machine of machines) {
+export function setServerLine(site: Site, volumes: readonly string[]): void {
+  for (const machine of site.machines) {
     machine.line = ['server', ...volumes];
-    machine.variables = { S3D_ROOT_USER: rootKey.accessKeyId, S3D_ROOT_PASSWORD: rootKey.secretAccessKey };
+    machine.variables = {
+      S3D_ROOT_USER: rootKey.accessKeyId,
+      S3D_ROOT_PASSWORD: rootKey.secretAccessKey,
+      S3D_EXTRA_CONFIG: settingsFile(site),
+    };
   }
 }
 
-async function init(site: Site): Promise<Store> {
+function settingsFile({ view }: Site): string {
+  return join(view, '../settings.toml');
+}
+
+async function init(site: Site, settings: string): Promise<Store> {
   const { machines, first } = site;
   const paths = first.bays.map(({ path }) => path);
   const isCluster = machines.length > 1;
@@ -67,6 +82,7 @@ async function init(site: Site): Promise<Store> {
   const made = JSON.parse(stdout) as { recovery_key?: string };
   const home = first.home.outside;
   const config = await readFile(join(home, isCluster ? 'cluster.toml' : 'config/server.toml'), 'utf8');
+  if (!isCluster) await appendFile(join(home, 'config/server.toml'), settings);
   const [, accessKeyId = '', secretAccessKey = ''] =
     /\[\[auth\]\]\naccess_key_id = "(.+)"\nsecret_access_key = "(.+)"/.exec(config) ?? [];
   const keyFile = join(site.view, '../recovery-key');

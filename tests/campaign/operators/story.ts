@@ -27,7 +27,9 @@ export async function play({ shape, events }: Plan, setting: Setting): Promise<v
   await using site = await Site.open({ ...setting, hasFstab, clockOffsetMs });
   while (site.machines.length < shape.hosts) await site.addMachine(shape.disks);
   await events[0]?.prepare?.(site);
-  const store = await makeStore(site, shape.command);
+  // A recode ends only after the epochs of killed processes, which by default last most of an hour.
+  const settings = events.some(({ reshape }) => reshape !== undefined) ? '\n[gc]\nepoch = "8s"\n' : '';
+  const store = await makeStore(site, { command: shape.command, settings });
   await using client = new Client({ site, store }, random.fork());
   const killer = new Killer({ site, log }, random.fork());
   const operator = new Operator({ site, store, client, killer, patienceMs, log });

@@ -23,8 +23,8 @@ import {
 import { Violation } from '../violation.ts';
 
 export const damage: readonly OperatorEvent[] = [
-  { name: 'flip-log', fits: () => true, run: (scene) => flip(scene, /state\/\d+\.log$/) },
-  { name: 'flip-manifest', fits: () => true, run: (scene) => flip(scene, /state\/MANIFEST-\d+$/) },
+  { name: 'flip-log', fits: () => true, run: (scene) => flip(scene, /state[\d-]*\/\d+\.log$/) },
+  { name: 'flip-manifest', fits: () => true, run: (scene) => flip(scene, /state[\d-]*\/MANIFEST-\d+$/) },
   { name: 'flip-any', fits: () => true, run: (scene) => flip(scene) },
   { name: 'full', fits: () => true, run: full },
   { name: 'replacement', fits: hasSpareDisks, run: replacement },
