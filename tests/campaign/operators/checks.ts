@@ -1,5 +1,5 @@
 /** What must hold after each event. */
-import { keyPattern } from './client.ts';
+
 import { askHealth, type Report } from './health.ts';
 import { chooseBays, insist, namesOf, readEverything, writeSome, type Scene } from './scene.ts';
 
@@ -45,7 +45,7 @@ export async function uploadLostObjects(
   const { site, client, operator, log } = scene;
   await operator.attend(
     'health passes, or names an object',
-    ({ passes, messages }) => passes || messages.some((text) => keyPattern.test(text)),
+    ({ passes, namesObject }) => passes || namesObject,
   );
   let lost = client.ledger.keys;
   await insist(scene, 'every object reads that the event has spared', async () => {

@@ -1,4 +1,5 @@
 import type { DisksMayFail, Finding, Protection } from '../../../admin/cluster/api.ts';
+import { keyPattern } from './client.ts';
 import type { Machine } from './machine.ts';
 
 /** Numbers of disks that may fail, by the word of `health`. */
@@ -13,6 +14,8 @@ export interface Report {
   readonly passes: boolean;
   /** Whether it names a fault, rather than something that it doesn't know yet. */
   readonly warns: boolean;
+  /** Whether any finding names an object of the client. */
+  readonly namesObject: boolean;
   readonly claim: Claim;
   /** The findings but for notes, each with its remedy. */
   readonly messages: readonly string[];
@@ -33,6 +36,7 @@ export async function askHealth(machine: Machine): Promise<Report | undefined> {
   const faults = findings.filter(({ severity }) => severity !== 'note');
   return {
     passes: code === 0,
+    namesObject: findings.some(({ problem }) => keyPattern.test(problem)),
     warns: faults.some(({ unknown }) => unknown !== true),
     claim: {
       withoutStop: disks?.without_stop ?? 0,

@@ -35,8 +35,8 @@ const maxStarts = 3;
 export class Operator {
   /** Number of times that s3d has named a fault, by `health` or by refusing to start. */
   warnings = 0;
-  /** Number of times that it has run `s3d recover` to its end. */
-  recoveries = 0;
+  /** Called when `s3d recover` has succeeded, before s3d is started again. */
+  onRecovered: (() => void) | undefined;
   /** Whether late disks are out of reach, so that advice to mount them can't be followed. */
   lacksDisks = false;
   readonly #around: Surroundings;
@@ -113,7 +113,7 @@ export class Operator {
         log(`${one.name}$ s3d ${lines[at]?.words.join(' ')} (exit ${results[at]?.code})\n${text}`);
       const refusal = results.filter(({ code }) => code !== 0).map(printed);
       if (refusal.length === 0) {
-        if (words[0] === 'recover') this.recoveries++;
+        if (words[0] === 'recover') this.onRecovered?.();
         // Of the further steps that it names, `health` repeats those that are needed.
         this.#toRestart = this.#answers
           .filter(({ text }) => adviceIn(text).restart)

@@ -64,25 +64,33 @@ async function mostRolledBack(scene: Scene): Promise<void> {
   const replicas = random.shuffled(await replicaBays(site));
   const isRecoveredFirst = random.chance(0.5) && site.machines.length === 1;
   const late = replicas.slice(2);
-  await rollBack(scene, replicas.slice(0, 2));
+  const snapshotMs = await rollBack(scene, replicas.slice(0, 2));
   await boot(scene, late);
   await probe(scene);
-  if (isRecoveredFirst) await goOnWithout(scene, late);
+  if (isRecoveredFirst) await goOnWithout(scene, late, snapshotMs);
   for (const bay of late) await bay.mount();
   if (site.machines.some(({ isOn }) => !isOn)) await boot(scene);
   await probe(scene);
   await operator.attend('health passes', ({ passes }) => passes);
 }
 
-/** The operator can't reach these disks, and does what is advised until the store answers again, or nothing is left to do. */
-async function goOnWithout(scene: Scene, away: readonly Bay[]): Promise<void> {
+/**
+ * The operator can't reach these disks, and does what is advised until the store is recovered without them.
+ * @param lostSinceMs time after which only these disks have the changes, which the operator gives up by the recovery
+ */
+async function goOnWithout(scene: Scene, away: readonly Bay[], lostSinceMs = Infinity): Promise<void> {
   const { operator, client } = scene;
   scene.log(`the operator goes on without ${namesOf(away)}`);
+  let isRecovered = false;
   operator.lacksDisks = true;
-  const { recoveries } = operator;
-  await operator.attend('a recovery has been tried', () => operator.recoveries > recoveries);
+  operator.onRecovered = () => {
+    isRecovered = true;
+    client.ledger.allowLossSince(lostSinceMs);
+  };
+  await operator.attend('the store is recovered', () => isRecovered);
   operator.lacksDisks = false;
-  client.assertRightAnswers();
+  operator.onRecovered = undefined;
+  await readEverything(scene, 'after the recovery');
   await probe(scene);
 }
 
@@ -109,8 +117,6 @@ async function halves(scene: Scene): Promise<void> {
   home.disk = newSystem;
   await boot(scene, old);
   await goOnWithout(scene, old);
-  await readEverything(scene, 'after the recovery');
-  await probe(scene);
   await powerOff(scene);
   client.apartSinceMs = partedMs;
   home.disk = oldSystem;
