@@ -14,10 +14,10 @@ const bucket = 'audited';
 /** For what the audit does, which runs every five seconds. */
 const patience = { timeout: 60_000, interval: 200 };
 
-/** Each backend runs in one process, whose metadata is in one directory. */
+/** Each backend runs in one process, whose metadata is in these directories. */
 const stores = [
-  { backend: 'filesystem', nodes: 0, databases: 0, metadata: 'state', orphansOfObject: 1 },
-  { backend: 'distributed', nodes: 5, databases: 1, metadata: 'db', orphansOfObject: 5 },
+  { backend: 'filesystem', nodes: 0, databases: 0, metadata: ['state', 'archive.s3d'], orphansOfObject: 1 },
+  { backend: 'distributed', nodes: 5, databases: 1, metadata: ['db'], orphansOfObject: 5 },
 ];
 
 describe.each(stores)('an operator decides about content without metadata: $backend', (store) => {
@@ -56,7 +56,7 @@ describe.each(stores)('an operator decides about content without metadata: $back
     await s3().send(new CreateBucketCommand({ Bucket: bucket }));
     for (const key of ['a', 'b', 'c']) await putRandom(s3(), { bucket, key, sizeBytes: 10_000 });
     await server.kill('SIGTERM');
-    await rm(join(config.basePath, metadata), { recursive: true });
+    for (const name of metadata) await rm(join(config.basePath, name), { recursive: true });
     await start();
 
     await expect.poll(async () => (await audit()).halted, patience).toBe(true);
