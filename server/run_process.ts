@@ -24,7 +24,7 @@ import { chooseRoles } from './config/roles.ts';
 import { Settings } from './config/settings.ts';
 import { oneThread, threadPlan } from './config/threads.ts';
 import { requireUsedTables } from './config/used_tables.ts';
-import { awaitConfigMount, awaitStoreMounts } from './disks/mounts/store_mounts.ts';
+import { awaitConfigMount, awaitStoreMounts, awaitUnmarkedMounts } from './disks/mounts/store_mounts.ts';
 import { logMoves, OwnDisks, placeSwappedDisks } from './disks/own_disks.ts';
 import { ownedFolderOfLog, ownedFoldersOfMetadata } from './disks/owned_folders.ts';
 import { exitCodes, UsageError } from './errors.ts';
@@ -223,7 +223,9 @@ async function loadOnDisks(
   const loaded = withRoles(await (prepare?.(load) ?? load()));
   // The store may do without the swapped disks. The running process tries again, and logs what fails.
   const moves = hasFoundDisks ? [] : await placeSwappedDisks(loaded.config, loaded.roles).catch(() => []);
-  return { ...(moves.length === 0 ? loaded : withRoles(await load())), configText, moves };
+  const placed = moves.length === 0 ? loaded : withRoles(await load());
+  const config = hasFoundDisks ? placed.config : await awaitUnmarkedMounts(placed.config, placed.roles);
+  return { config, roles: chooseRoles(flags, config), configText, moves };
 }
 
 /** Returns the directories in which this process stores data, without those that are out of service. */
