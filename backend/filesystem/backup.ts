@@ -57,16 +57,23 @@ export async function* localBackup(
 ): AsyncGenerator<Uint8Array> {
   const logTime = new Date(databases.state.timeMs()).toISOString();
   const head = { cluster: clusterId, index: 0, term: 0, logTime, created: new Date(nowMs).toISOString() };
-  yield* encodeBackup(head, localRows(databases));
+  yield* fromSnapshots(databases, (rows) => encodeBackup(head, rows));
 }
 
 /** Yields the rows of such a backup. */
-export async function* localRows({ state, users }: LocalDatabases): AsyncGenerator<BackupRow> {
+export function localRows(databases: LocalDatabases): AsyncGenerator<BackupRow> {
+  return fromSnapshots(databases, (rows) => rows);
+}
+
+async function* fromSnapshots<T>(
+  { state, users }: LocalDatabases,
+  use: (rows: AsyncIterable<BackupRow>) => AsyncIterable<T>,
+): AsyncGenerator<T> {
   const ofState = state.snapshot();
   try {
     const ofUsers = users.snapshot();
     try {
-      yield* withFilesRow(merged({ state: checked(ofState), users: checked(ofUsers) }));
+      yield* use(withFilesRow(merged({ state: checked(ofState), users: checked(ofUsers) })));
     } finally {
       await ofUsers.close();
     }

@@ -306,8 +306,8 @@ export const mutants: readonly Mutant[] = [
     name: 'the first members overwrite a change',
     bug: 'A process that found no members writes those of its configuration over newer ones.',
     file: 'backend/distributed/members/member_registry.ts',
-    find: `conditions: [{ table: 'state', key: membersKey, exists: false }],`,
-    replace: `conditions: [],`,
+    find: `conditions: [essential, { table: 'state', key: membersKey, exists: false }],`,
+    replace: `conditions: [essential],`,
     only: 'backend/distributed/members/members.test.ts',
   },
   {
