@@ -44,7 +44,8 @@ export function startMoves(context: ProcessContext, sources: MoveSources): Moves
     statuses: () => control.answers(),
     post: (slot, path, body) => control.post(slot, path, body),
     nodes: () => domainNodes(sources.members()),
-    growth: () => sources.members().growth,
+    // Without this setting, the operator places the replicas.
+    growth: () => (settings.current.metadata.move_replicas ? sources.members().growth : undefined),
     nodesUp: () => idsOf(sources.nodes().filter((node) => node.state() === 'up')),
     slots: () => ({ own: idsOf(context.roles.dbs), configured: idsOf(context.config.db) }),
     settings: () => settings.current,
