@@ -7,9 +7,6 @@ import type { ContentId, DataStore, Locator } from '../data_store.ts';
 import { defineRow } from '../state/row.ts';
 import type { CodeShape } from './erasure/codec.ts';
 
-/** ID of the shard node on the disk that has the files. */
-export const filesNode = 0;
-
 export const filesCode: CodeShape = { data: 1, parity: 0 };
 
 /** The files, on this host or another. Nothing new is written there. */

@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { readdir, rename, rm, rmdir, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { filesNode } from '../../backend/distributed/former_files.ts';
+import { filesNode } from '../../backend/files_node.ts';
 import { decodeBucket } from '../../backend/engine/rows/bucket_row.ts';
 import { localRows, type LocalDatabases } from '../../backend/filesystem/backup.ts';
 import {

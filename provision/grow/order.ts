@@ -2,7 +2,7 @@
 import { realpath, rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { replaceFile } from '../../base/files/durable_files.ts';
-import { filesNode } from '../../backend/distributed/former_files.ts';
+import { filesNode } from '../../backend/files_node.ts';
 import { checkNewDisk } from '../../server/cluster/disk_changes/new_disk.ts';
 import { hasFilesystemStore } from '../../server/config/backend.ts';
 import type { Config } from '../../server/config/config.ts';

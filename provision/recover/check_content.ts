@@ -18,7 +18,8 @@ import type { Operation, ScanPage } from '../../s3db/database.ts';
 import type { StateMachine } from '../../s3db/state/state_machine.ts';
 import type { SurvivingNode } from './host.ts';
 import { intactShards, ShardCursor, type FoundShard } from './shard_cursor.ts';
-import { filesNode, isFileLocator, type FormerFiles } from '../../backend/distributed/former_files.ts';
+import { isFileLocator, type FormerFiles } from '../../backend/distributed/former_files.ts';
+import { filesNode } from '../../backend/files_node.ts';
 import { ContentDamagedError, ContentMissingError, type Locator } from '../../backend/data_store.ts';
 import { endStream } from '../../base/async/owned_stream.ts';
 

@@ -29,7 +29,7 @@ import { warningsOfMarks } from './marks.ts';
 import type { RecoverOptions } from './options.ts';
 import { hasServed, originOf, originRows, readMarks } from './origin.ts';
 import type { Choice, Source } from './source.ts';
-import { filesNode } from '../../backend/distributed/former_files.ts';
+import { filesNode } from '../../backend/files_node.ts';
 import { localFiles } from '../../server/shard_host/former_files.ts';
 
 /** The chosen metadata in a temporary folder, checked against the shards. */

@@ -20,7 +20,7 @@ import { openDisks } from './store.ts';
 import { surveyDisks } from './survey.ts';
 import { dueOrder } from '../grow/order.ts';
 import { readGrowthOrder } from '../../server/config/converted.ts';
-import { filesNode } from '../../backend/distributed/former_files.ts';
+import { filesNode } from '../../backend/files_node.ts';
 
 interface Line {
   readonly paths: readonly string[];

@@ -14,7 +14,7 @@ import type { PreparedStore } from './prepared_store.ts';
 import type { VolumeSettings } from './settings.ts';
 import { saveStoreFiles } from './store.ts';
 import { convertStore } from '../grow/convert.ts';
-import { filesNode } from '../../backend/distributed/former_files.ts';
+import { filesNode } from '../../backend/files_node.ts';
 import type { Logger } from '../../base/logger.ts';
 
 /** Locks the disks, opens or makes the secrets, and plans the store. Without `mayJoin`, a host must be a member already. */

@@ -23,7 +23,8 @@ import type { ClusterControl, DiskControl } from '../../admin/cluster/cluster_co
 import { ControlRefusedError } from '../../control/refused_error.ts';
 import type { StoreCode } from './store_code.ts';
 import type { OldStateWatch } from './old_state/watch.ts';
-import { filesNode, formerFilesRow } from '../../backend/distributed/former_files.ts';
+import { formerFilesRow } from '../../backend/distributed/former_files.ts';
+import { filesNode } from '../../backend/files_node.ts';
 
 interface ControlParts {
   readonly registry: MemberRegistry;

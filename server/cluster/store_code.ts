@@ -30,7 +30,8 @@ import {
   type CodedStore,
 } from './code_rules.ts';
 import { recodeObstacle, writableDisks } from './recode_room.ts';
-import { filesCode, filesNode, formerFilesRow } from '../../backend/distributed/former_files.ts';
+import { filesCode, formerFilesRow } from '../../backend/distributed/former_files.ts';
+import { filesNode } from '../../backend/files_node.ts';
 
 /** Time for which the recoder reuses the answers of the disks. */
 const disksMs = 1000;

@@ -4,7 +4,7 @@ import { directoryIds } from '../../base/files/directory_ids.ts';
 import { rememberLast } from '../../base/remember_last.ts';
 import type { Config } from '../config/config.ts';
 import type { DbConfig, NodeConfig } from '../config/roles.ts';
-import { filesNode } from '../../backend/distributed/former_files.ts';
+import { filesNode } from '../../backend/files_node.ts';
 
 /** Directory of a shard node or of a database replica. */
 export interface DataDirectory extends Pick<FailedDiskView, 'role' | 'id' | 'host' | 'path'> {

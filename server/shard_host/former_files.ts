@@ -2,7 +2,8 @@
 import { decode, encode } from 'cborg';
 import { z } from 'zod';
 import { ContentDamagedError, ContentMissingError } from '../../backend/data_store.ts';
-import { filesNode, type FormerFiles } from '../../backend/distributed/former_files.ts';
+import { type FormerFiles } from '../../backend/distributed/former_files.ts';
+import { filesNode } from '../../backend/files_node.ts';
 import type { Membership } from '../../backend/distributed/ports.ts';
 import { ContentFiles } from '../../backend/filesystem/file_data_store.ts';
 import { OwnedStream, endStream } from '../../base/async/owned_stream.ts';

@@ -17,7 +17,8 @@ import { isSameCode, type CodeShape } from '../erasure/codec.ts';
 import { decodeLocator } from '../locator.ts';
 import type { StoreCodes } from '../members/members.ts';
 import type { RecodePass } from './recode_row.ts';
-import { filesNode, isFileLocator } from '../former_files.ts';
+import { isFileLocator } from '../former_files.ts';
+import { filesNode } from '../../files_node.ts';
 
 export interface StepOptions {
   readonly mover: Mover;
