@@ -12,6 +12,7 @@ import {
 import { rebalanceRow } from '../../backend/distributed/rebalance/rebalance_row.ts';
 import { hasRepairs } from '../../backend/distributed/transfer/repair_rows.ts';
 import { scanProgress, scanWanted } from '../../backend/distributed/repair/scan_cursor.ts';
+import { forgetDroppedDamage } from '../../backend/engine/content/damage_list.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
 import { essential } from '../../s3db/database.ts';
 import { askScrub } from '../../shards/scrub_protocol.ts';
@@ -81,11 +82,13 @@ export function clusterMaintenance(context: ProcessContext, parts: MaintenancePa
       );
       return { isPaused, bytesPerSecond, isAutomatic: rate === 'auto', intervalMs, nodes: scrubs };
     },
-    orderScrub: (order) =>
-      writeScrubOrder(state, {
+    orderScrub: async (order) => {
+      await writeScrubOrder(state, {
         isPaused: order === 'pause',
         request: order === 'start' ? randomUUID() : undefined,
-      }),
+      });
+      if (order === 'start') await forgetDroppedDamage({ state, logger });
+    },
     rebalance: async () => {
       const [isStopped, row] = await Promise.all([isRebalanceStopped(state), rebalanceRow.read(state)]);
       const isBehind = (row?.membersVersion ?? Infinity) < registry.current.version;

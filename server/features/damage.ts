@@ -1,11 +1,14 @@
 import { unread } from '../../admin/cluster/verdict.ts';
-import { DamageChecks, remainingDamage } from '../../backend/engine/content/damage_check.ts';
-import { maxListedDamage, type Damage } from '../../backend/engine/content/damage_list.ts';
+import { DamageChecks, reportDamage } from '../../backend/engine/content/damage_check.ts';
+import { maxListedDamage, type Damage, type DamageReport } from '../../backend/engine/content/damage_list.ts';
 import { counted } from '../../base/text/counted.ts';
 import { sharedReading } from '../metrics/reading.ts';
 import { healthReading, type Feature } from './feature.ts';
 
-type Reading = () => Promise<readonly Damage[] | undefined>;
+type Reading = () => Promise<DamageReport | undefined>;
+
+const unnamed =
+  "more objects were damaged than 'health' could name; run 's3d admin scrub start', which ends this warning, and read your objects again to find the others";
 
 const ofUpload =
   "upload the part again, or abort the upload; if it has been completed since, 's3d admin scrub start' names its object";
@@ -18,23 +21,25 @@ export const damage: Feature<undefined, Reading> = {
     gateway.context.shutdown.add('the checks of damaged objects', () => checks.close());
     return sharedReading(
       async () => {
-        const list = await remainingDamage(gateway.engine);
-        checks.startDue(list);
-        return list;
+        const report = await reportDamage(gateway.engine);
+        checks.startDue(report.objects);
+        return report;
       },
-      { ...healthReading, keepMs: ({ length }) => (length === 0 ? 0 : 1000) },
+      { ...healthReading, keepMs: ({ objects }) => (objects.length === 0 ? 0 : 1000) },
     );
   },
   warnings: (gateway) => async () => {
-    const list = await gateway.part();
-    if (list === undefined) return [unread('the list of damaged objects')];
+    const report = await gateway.part();
+    if (report === undefined) return [unread('the list of damaged objects')];
+    const { objects: list, hasDropped } = report;
+    if (list.length === 0) return hasDropped ? [unnamed] : [];
     const count = counted(new Set(list.map(nameOf)).size, 'object', 'objects');
     const bound = list.length >= maxListedDamage ? 'at least ' : '';
     const warning = `s3d has found damaged or missing content of ${bound}${count}; check the disks`;
-    return list.length === 0 ? [] : [warning];
+    return [warning];
   },
   suggestions: (gateway) => async () => {
-    const list = (await gateway.part()) ?? [];
+    const list = (await gateway.part())?.objects ?? [];
     return [...new Map(list.map((one) => [nameOf(one), one]))].map(
       ([name, { versionId = 'null', upload }]) => ({
         problem: `${name} is damaged`,

@@ -5,7 +5,7 @@ import { ContentMismatchError } from '../../data_store.ts';
 import type { EngineContext } from '../context.ts';
 import { decodeContent, type ContentRow } from '../rows/content_row.ts';
 import { checksumOfPart } from './content_stream.ts';
-import { isDeleted, listedDamage, unlistDamage, type Damage } from './damage_list.ts';
+import { isDeleted, readDamage, unlistDamage, type Damage, type DamageReport } from './damage_list.ts';
 import { reportMismatch, verified } from './verification.ts';
 
 const pauses = { firstMs: 5000, longestMs: 600_000 };
@@ -13,12 +13,17 @@ const pauses = { firstMs: 5000, longestMs: 600_000 };
 const pausePerReadMs = 100;
 
 /** Returns the damaged objects that still exist, and takes the others off the list. */
-export async function remainingDamage(context: EngineContext): Promise<Damage[]> {
-  const list = await listedDamage(context);
+export async function remainingDamage(context: EngineContext): Promise<readonly Damage[]> {
+  return (await reportDamage(context)).objects;
+}
+
+/** Does what `remainingDamage` does, and also tells whether the list has dropped something. */
+export async function reportDamage(context: EngineContext): Promise<DamageReport> {
+  const { objects: list, hasDropped } = await readDamage(context);
   const areDeleted = await Promise.all(list.map((one) => isDeleted(context, one)));
   const deleted = list.filter((_, at) => areDeleted[at]).map(({ partId }) => partId);
   if (deleted.length > 0) await unlistDamage(context, deleted);
-  return list.filter((_, at) => !areDeleted[at]);
+  return { objects: list.filter((_, at) => !areDeleted[at]), hasDropped };
 }
 
 /** Reads the listed objects again in the background, one at a time, and each after ever longer pauses. */

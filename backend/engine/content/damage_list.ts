@@ -50,8 +50,19 @@ const listRow = defineRow({
 
 type Context = Pick<EngineContext, 'state' | 'logger'>;
 
-export async function listedDamage({ state }: Context): Promise<readonly Damage[]> {
-  return (await listRow.read(state))?.objects ?? [];
+export interface DamageReport {
+  readonly objects: readonly Damage[];
+  /** Whether a read has found damage for which the list had no room, since `forgetDroppedDamage`. */
+  readonly hasDropped: boolean;
+}
+
+export async function readDamage({ state }: Context): Promise<DamageReport> {
+  const list = await listRow.read(state);
+  return { objects: list?.objects ?? [], hasDropped: list?.hasDropped === true };
+}
+
+export async function listedDamage(context: Context): Promise<readonly Damage[]> {
+  return (await readDamage(context)).objects;
 }
 
 /** Returns whether the object has been replaced or deleted. */
@@ -104,13 +115,14 @@ export function unlistDamage(context: Context, partIds: readonly Uint8Array[]): 
   });
 }
 
-/** Returns whether a read has found damage for which the list had no room, since `forgetDroppedDamage`. */
-export async function hasDroppedDamage({ state }: Context): Promise<boolean> {
-  return (await listRow.read(state))?.hasDropped === true;
+export async function hasDroppedDamage(context: Context): Promise<boolean> {
+  return (await readDamage(context)).hasDropped;
 }
 
 export function forgetDroppedDamage(context: Context): Promise<void> {
-  return changeList(context, async (list) => ({ ...list, hasDropped: undefined }));
+  return changeList(context, async (list) =>
+    list.hasDropped === true ? { ...list, hasDropped: undefined } : undefined,
+  );
 }
 
 type List = ValueOf<typeof listRow>;
