@@ -22,7 +22,7 @@ it('warns of damage that found no room on the list after the named objects are g
     });
   await state.delete('objects', contentId);
 
-  const part = await damage.open!({ engine, context: { shutdown: { add: () => undefined } } } as never);
+  const part = damage.open!({ engine, context: { shutdown: { add: () => undefined } } } as never);
   const warnings = damage.warnings!({ part } as never);
   await expect.poll(warnings).toEqual([expect.stringContaining('more objects were damaged')]);
   await clusterMaintenance(engine as never, { state } as never).orderScrub('start');
