@@ -1,6 +1,7 @@
 /** The ways to make a store, as the manual gives them. */
 import { appendFile, cp, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { run } from '../network/ip.ts';
 import { rootKey, type Machine } from './machine.ts';
 import type { Site } from './site.ts';
 
@@ -82,7 +83,7 @@ async function init(site: Site, settings: string): Promise<Store> {
   const made = JSON.parse(stdout) as { recovery_key?: string };
   const home = first.home.outside;
   const config = await readFile(join(home, isCluster ? 'cluster.toml' : 'config/server.toml'), 'utf8');
-  if (!isCluster) await appendFile(join(home, 'config/server.toml'), settings);
+  if (!isCluster) await appendFile(join(home, 'config/server.toml'), settings, { flush: true });
   const [, accessKeyId = '', secretAccessKey = ''] =
     /\[\[auth\]\]\naccess_key_id = "(.+)"\nsecret_access_key = "(.+)"/.exec(config) ?? [];
   const keyFile = join(site.view, '../recovery-key');
@@ -103,6 +104,8 @@ async function init(site: Site, settings: string): Promise<Store> {
 export async function installHosts(machines: readonly Machine[], from: string): Promise<void> {
   for (const machine of machines) {
     await cp(join(from, 'hosts', machine.address), machine.home.outside, { recursive: true });
+    // A real operator's copies reach the disk long before the next power cut.
+    await run('sync', ['--file-system', machine.home.outside]);
     machine.line = ['-config', 'cluster.toml', '-node-host', machine.address];
   }
   await rm(join(from, 'hosts'), { recursive: true });
