@@ -223,7 +223,7 @@ clean: ## everything that was made, but not data/
 .PHONY: bench bench-content bench-policy bench-replication bench-strangers bench-storage bench-faults bench-background
 .PHONY: bench-garbage bench-million bench-recover bench-scale bench-migrate bench-idle bench-soak bench-cgroups bench-memory
 .PHONY: bench-s3db bench-peers bench-starts bench-threads bench-archive bench-replicas bench-sources bench-keys bench-binary
-.PHONY: bench-tenants bench-vault
+.PHONY: bench-tenants bench-vault bench-growth
 
 bench: $(WASM) ## throughput, latency and memory, beside this machine's limits; BESIDE=../other-checkout MINUTES=10: beside that one
 ifdef BESIDE
@@ -271,6 +271,9 @@ bench-million: $(WASM) ## background jobs beside a million objects: CPU time whi
 
 bench-recover: $(WASM) ## time of s3d recover with 100,000 and a million objects, from a backup and from the archive
 	node tests/bench/recover.ts
+
+bench-growth: $(WASM) ## memory while one folder becomes four disks, at OBJECTS=1e5,1e6
+	node tests/bench/growth.ts $(addprefix --objects ,$(OBJECTS))
 
 bench-scale: $(WASM) ## rows read and CPU time of each background job and of a start, at OBJECTS=1e5,1e6; ONLY=rebuild selects
 	node tests/bench/scale.ts --objects $(if $(OBJECTS),$(OBJECTS),1e5,1e6) --only '$(ONLY)' $(SCALE_OPTIONS)

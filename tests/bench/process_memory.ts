@@ -16,6 +16,11 @@ export async function peakMemoryMiB(pid: number): Promise<number> {
   return sizeMiB(status, 'VmHWM');
 }
 
+/** Returns the current memory of a process in MiB, without the mapped files that the kernel can drop at any time. */
+export async function anonymousMemoryMiB(pid: number): Promise<number> {
+  return sizeMiB(await readFile(`/proc/${pid}/status`, 'utf8'), 'RssAnon');
+}
+
 /** Returns the current memory of a process, from Linux's `smaps_rollup`. */
 export async function processMemory(pid: number): Promise<ProcessMemory> {
   const sizes = await readFile(`/proc/${pid}/smaps_rollup`, 'utf8');

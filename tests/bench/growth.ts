@@ -1,0 +1,112 @@
+/**
+ * `make bench-growth`: fills a store of one folder, adds three disks, and waits until its files have become shards. It prints the
+ * server's largest memory in each step, for each number of objects. `--minutes` ends the last step early.
+ */
+import { mkdir, readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { parseArgs } from 'node:util';
+import type { CodeStatus } from '../../sdk/typescript/src/index.ts';
+import { askAdmin } from '../harness/cluster_status.ts';
+import { s3dOutput } from '../harness/run_s3d.ts';
+import { ServerProcess } from '../harness/server_process.ts';
+import { writeTestConfig } from '../harness/test_config.ts';
+import { drive, type Load } from './load.ts';
+import { print } from './print.ts';
+import { cpuSeconds } from './process_cpu.ts';
+import { anonymousMemoryMiB } from './process_memory.ts';
+
+const { values } = parseArgs({
+  options: {
+    objects: { type: 'string', default: '1e5,1e6' },
+    minutes: { type: 'string', default: '240' },
+  },
+});
+const limitMs = Number(values.minutes) * 60_000;
+const sampleMs = 250;
+/** Number of objects that are read at the end. */
+const reads = 2000;
+
+for (const objects of values.objects.split(',').map(Number)) await measure(objects);
+
+async function measure(objects: number): Promise<void> {
+  await using cleanup = new AsyncDisposableStack();
+  // Without `inline`, even the smallest object is a file. The short delay lets the files be freed during the run.
+  const config = await writeTestConfig({ nodes: 0, databases: 0, extra: '[gc]\ndelay = "1m"' });
+  cleanup.defer(() => config.remove());
+  const caFile = join(config.basePath, 'certs', 'ca.pem');
+  const start = (): ServerProcess => {
+    const logFile = join(config.directory, 'server.log');
+    const server = ServerProcess.spawn({ name: 's3d', args: ['-config', config.file], logFile });
+    cleanup.defer(async () => {
+      await server.kill('SIGKILL');
+    });
+    return server;
+  };
+  const send = async (url: string, load: Pick<Load, 'method' | 'path' | 'maxRequests'>): Promise<void> => {
+    const { failed } = await drive(
+      { urls: [url], ca: await readFile(caFile) },
+      { ...load, ...(load.method === 'PUT' && { bodyBytes: 100 }), inFlight: 64, durationMs: Infinity },
+    );
+    if (failed > 0) throw new Error(`${failed} requests have failed`);
+  };
+
+  const folder = start();
+  const first = await urlOf(folder);
+  const target = { urls: [first], ca: await readFile(caFile) };
+  await drive(target, {
+    method: 'PUT',
+    path: () => '/bench',
+    inFlight: 1,
+    durationMs: Infinity,
+    maxRequests: 1,
+  });
+  await watch(folder, async () => {
+    await send(first, { method: 'PUT', path: (i) => `/bench/${i}`, maxRequests: objects });
+    return `${objects} objects, stored in one folder`;
+  });
+  const disks = ['b', 'c', 'd'].map((name) => join(config.directory, name));
+  for (const disk of disks) await mkdir(disk);
+  await s3dOutput(['disk', 'add', ...disks, '-system-disk', '-config', config.file]);
+  await folder.kill('SIGTERM');
+
+  const grown = start();
+  await watch(grown, () =>
+    urlOf(grown).then(() => `${objects} objects, the start that converts the metadata`),
+  );
+  const url = await urlOf(grown);
+  await watch(grown, async () => {
+    const endMs = performance.now() + limitMs;
+    for (;;) {
+      await sleep(5000);
+      const { recode } = (await askAdmin({ url, caFile }, { path: '/code' })).body as CodeStatus;
+      if (recode?.state === 'done' || performance.now() > endMs)
+        return `${objects} objects, ${recode?.versions} of them turned into shards`;
+    }
+  });
+  const path = (i: number): string => `/bench/${Math.floor((i * objects) / reads)}`;
+  await send(url, { method: 'GET', path, maxRequests: reads });
+}
+
+async function urlOf(server: ServerProcess): Promise<string> {
+  while (server.running) {
+    const url = /s3d ready.*?(https:\S+)/.exec(server.stdout.join('\n'))?.[1];
+    if (url !== undefined) return url;
+    await sleep(sampleMs);
+  }
+  throw new Error('the server has ended');
+}
+
+/** Prints the name that a step returns, with the largest memory in each quarter of its time. */
+async function watch({ pid }: ServerProcess, step: () => Promise<string>): Promise<void> {
+  const before = { ms: performance.now(), cpu: await cpuSeconds([pid]) };
+  const samples: number[] = [];
+  const work = step();
+  do samples.push(await anonymousMemoryMiB(pid));
+  while ((await Promise.race([work, sleep(sampleMs)])) === undefined);
+  const quarters = Map.groupBy(samples, (_, at) => Math.floor((4 * at) / samples.length));
+  const peaks = [...quarters.values()].map((some) => Math.round(Math.max(...some)));
+  const seconds = (performance.now() - before.ms) / 1000;
+  const cpu = (await cpuSeconds([pid])) - before.cpu;
+  print(`${await work}: ${peaks.join(', ')} MiB; ${seconds.toFixed(0)} s, ${cpu.toFixed(0)} s of CPU time`);
+}
