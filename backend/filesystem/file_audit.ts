@@ -15,6 +15,7 @@ import { isAbsenceCertain } from '../state/state_rows.ts';
 import { WorkLoop } from '../../base/async/work_loop.ts';
 import type { StoredContent } from './content_directory.ts';
 import type { FileDataStore } from './file_data_store.ts';
+import { markedContent } from './open_lineage_file.ts';
 
 const filesPerPause = 100;
 const pauseMs = 20;
@@ -23,8 +24,6 @@ const raiseEveryMs = 5000;
 /** Maximum number of orphans that one pass removes. The next pass removes the rest. */
 const defaultMaxOrphans = 100_000;
 const retryMs = 60_000;
-/** ID of the content directory, which is the only store of this metadata. */
-const storeId = 0;
 
 interface FileAuditPorts {
   readonly state: GlobalState;
@@ -66,12 +65,7 @@ export class FileAudit {
   constructor(ports: FileAuditPorts) {
     this.#ports = ports;
     const { data, logger } = ports;
-    this.#store = {
-      id: storeId,
-      name: 'the content directory',
-      mark: (change) => data.mark(change),
-      isEmpty: () => data.isEmpty(),
-    };
+    this.#store = markedContent(data);
     this.#loop = new WorkLoop({
       name: 'the orphan audit',
       jobs: [this.job],
@@ -123,15 +117,17 @@ export class FileAudit {
     if (found === undefined) return undefined;
     const counts = { orphans: found.count, shards: found.files };
     const needsApproval = !approved && isSuspicious(counts);
-    const isUnmarked = standings.get(storeId) === 'unmarked';
+    const isUnmarked = standings.get(this.#store.id) === 'unmarked';
     // There are few orphans, or an operator has approved their deletion. So the metadata belongs to this directory,
     // which gets its first mark. Without an approval, the orphans are removed only after a later start.
-    if (isUnmarked && !needsApproval) await lineage.compare([this.#store], { admit: new Set([storeId]) });
+    if (isUnmarked && !needsApproval)
+      await lineage.compare([this.#store], { admit: new Set([this.#store.id]) });
     const mayDelete = !needsApproval && (approved || !isUnmarked);
     const deleted = mayDelete ? await this.#remove(found.orphans) : 0;
     if (deleted === undefined) return undefined;
-    const asks = needsApproval && !isLikeCrash(counts, { isMarked: standings.get(storeId) === 'known' });
-    const awaitingApproval = asks ? [{ node: storeId, ...counts }] : [];
+    const asks =
+      needsApproval && !isLikeCrash(counts, { isMarked: standings.get(this.#store.id) === 'known' });
+    const awaitingApproval = asks ? [{ node: this.#store.id, ...counts }] : [];
     const report = { finishedMs: clock(), ...counts, deleted, awaitingApproval };
     await auditReportRow.write(state, report);
     // If there are too many orphans for one pass, the approval stays valid for the next ones.

@@ -4,6 +4,8 @@ import { join } from 'node:path';
 import { stringify } from 'smol-toml';
 import { expect, onTestFinished, test } from 'vitest';
 import { formerFilesRow } from '../../backend/distributed/former_files.ts';
+import { decodeBucket, encodeBucket } from '../../backend/engine/rows/bucket_row.ts';
+import { bucketKey } from '../../backend/engine/rows/row_keys.ts';
 import { openFilesystemBackend } from '../../backend/filesystem/filesystem_backend.ts';
 import { openStoppedMetadata } from '../../backend/filesystem/metadata.ts';
 import { auditHaltedKey } from '../../backend/state/lineage.ts';
@@ -108,4 +110,38 @@ test('a store stays as it is while deletion is halted, or a bucket is public by 
   await Promise.all([state.close(), users.close()]);
   await expect(store.convert(record)).rejects.toThrow('deletion is halted');
   await store.addBucket('third');
+});
+
+test('a store whose metadata is an older copy than its files stays as it is', async () => {
+  const store = await newStore();
+  await store.addBucket('first');
+  await cp(store.path('state'), store.path('copy'), { recursive: true });
+  await store.addBucket('second');
+  for (const name of ['state', 'archive.s3d']) await rm(store.path(name), { recursive: true });
+  await rename(store.path('copy'), store.path('state'));
+  await expect(store.convert()).rejects.toThrow('deletion is halted');
+});
+
+test('metadata that is lost is mended before the conversion, or prevents it', async () => {
+  const [archived, bare] = [await newStore(), await newStore()];
+  for (const store of [archived, bare]) {
+    await store.addBucket('first');
+    await rm(store.path('state'), { recursive: true });
+  }
+  await archived.convert();
+  expect(await archived.rows()).toMatchObject({ buckets: 1 });
+  await rm(bare.path('archive.s3d'), { recursive: true });
+  await expect(bare.convert()).rejects.toThrow('deletion is halted');
+});
+
+test("a bucket that is being migrated counts as files, because its objects may be MinIO's", async () => {
+  const store = await newStore();
+  await store.addBucket('first');
+  const { state, users } = await openStoppedMetadata(store.place);
+  const row = decodeBucket((await state.get('buckets', bucketKey('first')))!);
+  const settingPlaces = new Map([['migration', '{}']] as const);
+  await state.set('buckets', bucketKey('first'), encodeBucket({ ...row, settingPlaces }));
+  await Promise.all([state.close(), users.close()]);
+  await store.convert();
+  expect(await store.rows()).toMatchObject({ hasFiles: true });
 });

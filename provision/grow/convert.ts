@@ -12,7 +12,7 @@ import {
   retiredStateName,
   type MetadataPlace,
 } from '../../backend/filesystem/metadata.ts';
-import { auditHaltedKey } from '../../backend/state/lineage.ts';
+import { standingOfFiles } from '../../backend/filesystem/open_lineage_file.ts';
 import { isAbsenceCertain, scanPages } from '../../backend/state/state_rows.ts';
 import { syncDirectory, writeSynced } from '../../base/files/durable_files.ts';
 import { freeSpaceOf } from '../../base/files/free_space.ts';
@@ -21,6 +21,7 @@ import { unlessMissing } from '../../base/system_errors.ts';
 import { readableBytes } from '../../base/text/byte_sizes.ts';
 import { foundReplicaWith } from '../../s3db/cluster/offline_state.ts';
 import type { Config } from '../../server/config/config.ts';
+import { filesFolderOf } from '../../server/disks/directories.ts';
 import { markNode } from '../../server/disks/marks.ts';
 import { UsageError } from '../../server/errors.ts';
 import type { Reporter } from '../reporter.ts';
@@ -65,10 +66,14 @@ export function requireConvertible({
 export async function convertStore(config: Config, conversion: Conversion): Promise<void> {
   const { metadataPath } = conversion;
   const [state, retired] = [join(metadataPath, 'state'), join(metadataPath, retiredStateName)];
-  const hasState = (await unlessMissing(stat(state)))?.isDirectory() === true;
-  if (!hasState && !(await isThere(retired))) return;
   const replica = config.db[0];
   const node = config.nodes.find(({ id }) => id === filesNode);
+  const isRetired = await isThere(retired);
+  // A lost `state/` is mended or refused as at any other start. A disk that was replaced has no `fs/`.
+  const hasState =
+    (await unlessMissing(stat(state)))?.isDirectory() ??
+    (!isRetired && node !== undefined && (await isThere(filesFolderOf(node))) && !(await isThere(node.path)));
+  if (!hasState && !isRetired) return;
   const hasGrown = config.nodes.some(({ beside }) => beside !== undefined);
   if (
     replica === undefined ||
@@ -85,7 +90,7 @@ export async function convertStore(config: Config, conversion: Conversion): Prom
     requireConvertible(config);
     const databases = await openStoppedMetadata(conversion);
     try {
-      await requireFit(databases);
+      await requireFit(databases, { files: filesFolderOf(node), logger: conversion.logger });
       await stageReplica(databases, { ...conversion, staged, slot: replica.id });
       await conversion.record();
       // The locks are still held, so no other s3d has written since the copy.
@@ -113,12 +118,17 @@ export async function convertStore(config: Config, conversion: Conversion): Prom
   await syncDirectory(metadataPath);
 }
 
-async function requireFit({ state, users }: LocalDatabases): Promise<void> {
+async function requireFit(
+  { state, users }: LocalDatabases,
+  { files, logger }: Pick<Conversion, 'logger'> & { readonly files: string },
+): Promise<void> {
   if (!(await isAbsenceCertain(state)) || !(await isAbsenceCertain(users)))
     throw refusal("its metadata is damaged. Run 's3d recover' first");
-  if (await state.exists('state', auditHaltedKey))
+  // No later start looks at the mark of these files, which is what shows that the metadata is an older copy.
+  const standing = await standingOfFiles(state, { directory: files, logger });
+  if (standing !== 'known')
     throw refusal(
-      "deletion is halted, so it may have files that its metadata doesn't know. Start it as before, and do what 's3d admin health' says",
+      `${standing === undefined ? 'deletion is halted' : 'its files have not been checked'}, so it may have files that its metadata doesn't know. Start it as before, and do what 's3d admin health' says`,
     );
   for await (const { items } of scanPages(state, {
     table: 'buckets',
