@@ -4,6 +4,10 @@
  */
 import { decodeRecord } from '../../base/bytes/cbor_record.ts';
 import type { ContentId, DataStore, Locator } from '../data_store.ts';
+import { decodeBucket } from '../engine/rows/bucket_row.ts';
+import { readBackups } from '../state/backup_rows.ts';
+import { number } from '../state/fields.ts';
+import type { GlobalState } from '../state/global_state.ts';
 import { defineRow } from '../state/row.ts';
 import type { CodeShape } from './erasure/codec.ts';
 
@@ -19,6 +23,28 @@ export const formerFilesRow = defineRow({
   version: 1,
   fields: {},
 });
+
+/** Takes the place of that row. Backups from before `endedMs`, by the store's clock, may name files. */
+export const recodedFilesRow = defineRow({
+  key: 'recoded-files',
+  kind: 'recoded files',
+  version: 1,
+  fields: { endedMs: number },
+});
+
+/** Returns why the disk with the files must stay in the store, with the remedy, or undefined if it may leave. */
+export async function needForFiles(state: GlobalState): Promise<string | undefined> {
+  if ((await formerFilesRow.read(state)) !== undefined)
+    return "still has objects as files; run 's3d admin code recode', and wait until 's3d admin code status' says that it is done. If the disk is lost, first delete the objects that it names";
+  const [recoded, backups] = await Promise.all([recodedFilesRow.read(state), readBackups(state)]);
+  if ((backups.at(-1)?.createdMs ?? Infinity) >= (recoded?.endedMs ?? 0)) return undefined;
+  return "has the only copy of files that the last backup needs; first make a new one with 's3d admin db backup FILE'. Earlier backups can't be restored without this disk";
+}
+
+/** Returns whether a row of table `buckets` is being migrated. Its objects may then be MinIO's files on the first disk. */
+export function isMigrating(bucketRow: Uint8Array): boolean {
+  return decodeBucket(bucketRow).settingPlaces.has('migration');
+}
 
 /** Returns whether the content is a file. Its locator begins with a record's version, and all others with a CBOR array. */
 export function isFileLocator(locator: Locator): boolean {

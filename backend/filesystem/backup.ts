@@ -6,7 +6,7 @@ import { stateKey } from '../state/keys.ts';
 import type { LocalState } from './local_state.ts';
 import { storedTimeKey } from './stored_clock.ts';
 import { isContentKey } from '../distributed/content_index.ts';
-import { formerFilesRow, isFileLocator } from '../distributed/former_files.ts';
+import { formerFilesRow, isFileLocator, isMigrating } from '../distributed/former_files.ts';
 import { decodeContent } from '../engine/rows/content_row.ts';
 
 /** The two databases of a store. */
@@ -88,12 +88,14 @@ async function* checked(rows: AsyncIterable<BackupRow>): AsyncGenerator<BackupRo
       yield [key, openValue(key, stored)];
 }
 
-/** Adds the row by which a distributed store knows that objects are files, if one is. Table `objects` sorts before it. */
+/** Adds the row by which a distributed store knows that objects are files, if one may be. The tables that tell sort before it. */
 async function* withFilesRow(rows: AsyncIterable<BackupRow>): AsyncGenerator<BackupRow> {
-  const [rowKey, objects] = [encodeKey('state', formerFilesRow.key), tablePrefix('objects')];
+  const rowKey = encodeKey('state', formerFilesRow.key);
+  const [buckets, objects] = [tablePrefix('buckets'), tablePrefix('objects')];
   const row: BackupRow = [rowKey, formerFilesRow.encode({})];
   let isDue = false;
   for await (const [key, value] of rows) {
+    isDue ||= startsWith(key, buckets) && isMigrating(value);
     if (!isDue && startsWith(key, objects) && isContentKey(key.subarray(objects.length))) {
       const { locator } = decodeContent(value);
       isDue = locator !== undefined && isFileLocator(locator);

@@ -105,6 +105,7 @@ export const stateKeys = [
       'rebalance-stopped': 'While this row exists, rebalancing only repairs.',
       'recode-progress': "Request to give old objects the store's erasure code, and its progress.",
       'former-files': 'While this row exists, objects may still be files of the filesystem backend.',
+      'recoded-files': 'When the last of those files became shards. Earlier backups need the first disk.',
       'recode-lease': 'Lease of the process that recodes.',
       'retired/{content ID}{index}{node}': 'Old copy of a moved shard, which is deleted later.',
       'removal/{node}{content ID}{index}': 'Shard of deleted content that its node must still delete.',

@@ -23,7 +23,7 @@ import type { ClusterControl, DiskControl } from '../../admin/cluster/cluster_co
 import { ControlRefusedError } from '../../control/refused_error.ts';
 import type { StoreCode } from './store_code.ts';
 import type { OldStateWatch } from './old_state/watch.ts';
-import { formerFilesRow } from '../../backend/distributed/former_files.ts';
+import { needForFiles } from '../../backend/distributed/former_files.ts';
 import { filesNode } from '../../backend/files_node.ts';
 
 interface ControlParts {
@@ -53,10 +53,8 @@ export function clusterControl(parts: ControlParts): Omit<ClusterControl, keyof 
   };
   const empty = async (id: number, remove: boolean): Promise<void> => {
     // Emptying a node moves only shards. A disk that is away may come back with the only copy of its files.
-    if (id === filesNode && (await formerFilesRow.read(state)) !== undefined) {
-      const message = `the disk of node ${id} still has objects as files; run 's3d admin code recode', and wait until 's3d admin code status' says that it is done. If the disk is lost, first delete the objects that it names`;
-      throw new ControlRefusedError('has_files', message);
-    }
+    const need = id === filesNode ? await needForFiles(state) : undefined;
+    if (need !== undefined) throw new ControlRefusedError('has_files', `the disk of node ${id} ${need}`);
     await change((set) => emptyMember(code.withoutNeedFor(set, id), { id, remove, shards: shards(set) }));
   };
   return {

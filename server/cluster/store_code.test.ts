@@ -3,6 +3,7 @@ import { buffer } from 'node:stream/consumers';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { isFenced } from '../../backend/distributed/epochs.ts';
 import { codeText, parseCodeText } from '../../backend/distributed/erasure/codec.ts';
+import { formerFilesRow, needForFiles } from '../../backend/distributed/former_files.ts';
 import { decodeLocator } from '../../backend/distributed/locator.ts';
 import { finishRecoding } from '../../backend/distributed/members/code_changes.ts';
 import { MemberRegistry } from '../../backend/distributed/members/member_registry.ts';
@@ -10,7 +11,8 @@ import { addMember, emptyMember, seedMembers } from '../../backend/distributed/m
 import { defaultTiming } from '../../backend/distributed/ports.ts';
 import { nodesOnHosts, openCluster } from '../../backend/distributed/testing/cluster.ts';
 import { openEngineAndContext, type Engine, type EngineOptions } from '../../backend/engine/engine.ts';
-import { currentKey, deletedPrefix, versionsOfKey } from '../../backend/engine/rows/row_keys.ts';
+import { decodeBucket, encodeBucket } from '../../backend/engine/rows/bucket_row.ts';
+import { bucketKey, currentKey, deletedPrefix, versionsOfKey } from '../../backend/engine/rows/row_keys.ts';
 import { decodeVersion, encodeVersion } from '../../backend/engine/rows/version_row.ts';
 import {
   authorize,
@@ -73,7 +75,7 @@ async function open(configured = '2+2', options: Partial<EngineOptions> = {}, fo
   onTestFinished(() => engine.close());
   await engine.createBucket({ bucket, owner, region: 'r' });
   const openCode = (members = registry): StoreCode => {
-    const config = { rs, storage_classes: [ownClass], lifecycle, disks };
+    const config = { rs, storage_classes: [ownClass], lifecycle, disks, nodes: [] };
     const opened = new StoreCode({
       config,
       engine: context,
@@ -499,6 +501,49 @@ describe('recoding', () => {
       '2+2',
       '4+2',
     ]);
+  });
+});
+
+describe('a store that began in one folder', () => {
+  async function withFiles(configured?: string) {
+    const store = await open(configured);
+    await formerFilesRow.write(store.state, {});
+    return store;
+  }
+
+  it('gets the code of its disks again after a backup of that time was restored', async () => {
+    const [restored, chosen] = [await withFiles('1+0'), await open('1+0')];
+    for (const store of [restored, chosen]) await store.code().followGrowth();
+    expect(await restored.code().status()).toMatchObject({
+      code: { data: 4, parity: 2 },
+      recode: { state: 'running' },
+    });
+    expect((await chosen.code().status()).code).toEqual({ data: 1, parity: 0 });
+  });
+
+  it('keeps its first disk until a backup is newer than the recode', async () => {
+    const { state, recode } = await withFiles();
+    const backUpAt = (createdMs: number) =>
+      state.batch({ conditions: [], operations: recordBackup({ createdMs, index: 1 }, []) });
+    expect(await needForFiles(state)).toContain('still has objects as files');
+    expect(await recode()).toMatchObject({ state: 'done' });
+    expect(await needForFiles(state)).toBeUndefined();
+    await backUpAt(state.timeMs() - 60_000);
+    expect(await needForFiles(state)).toContain('that the last backup needs');
+    await backUpAt(state.timeMs());
+    expect(await needForFiles(state)).toBeUndefined();
+  });
+
+  it("counts as without parity while objects may be MinIO's files", async () => {
+    const { state, recode } = await withFiles();
+    const row = decodeBucket((await state.get('buckets', bucketKey(bucket)))!);
+    const settingPlaces = new Map([['migration', '{}']] as const);
+    await state.set('buckets', bucketKey(bucket), encodeBucket({ ...row, settingPlaces }));
+    expect(await recode()).toMatchObject({
+      state: 'waiting',
+      problem: expect.stringContaining('is being migrated') as unknown,
+    });
+    expect(await formerFilesRow.read(state)).toBeDefined();
   });
 });
 

@@ -39,7 +39,7 @@ const disksMs = 1000;
 const countMs = 5000;
 
 interface CodeParts {
-  readonly config: Pick<Config, 'rs' | 'storage_classes' | 'lifecycle' | 'disks'>;
+  readonly config: Pick<Config, 'rs' | 'storage_classes' | 'lifecycle' | 'disks' | 'nodes'>;
   readonly engine: EngineContext;
   readonly registry: MemberRegistry;
   readonly nodes: Membership;
@@ -133,6 +133,14 @@ export class StoreCode implements CodeControl {
    */
   async followGrowth(): Promise<boolean> {
     const { config, engine, registry } = this.#parts;
+    if (await this.#isRestoredFolder(registry.current)) {
+      await engine.requireFormat(11);
+      await registry.change((set) => {
+        if (set.codes !== undefined) return set;
+        const automatic = withCode(set, { code: config.rs, configured: config.rs, isAutomatic: true });
+        return { ...automatic, growth: { sinceVersion: automatic.version, stage: 'due' } };
+      });
+    }
     if (registry.current.growth?.stage === 'due') {
       await engine.requireFormat(7);
       const usable = await this.#roomyDisks();
@@ -239,6 +247,19 @@ export class StoreCode implements CodeControl {
     const { rs, disks } = this.#parts.config;
     if (set.setSize !== undefined || disks.keep_code) return false;
     return set.codes === undefined ? isFirstCode(rs, set) : set.codes.isAutomatic === true;
+  }
+
+  /**
+   * Returns whether the metadata is from a backup of the time when the store had one folder. That has no members, so all
+   * of today's disks look like its first ones, and their code 1+0 like the operator's choice.
+   */
+  async #isRestoredFolder({ version, members, codes, growth }: MemberSet): Promise<boolean> {
+    const { rs, disks, nodes } = this.#parts.config;
+    if (version === 0 || members.length < 2 || codes !== undefined || growth !== undefined) return false;
+    if (!isSameCode(rs, filesCode) || disks.keep_code) return false;
+    const addedIds = nodes.flatMap(({ id, beside }) => (beside === undefined ? [] : [id]));
+    const isAddedAtOnce = members.some(({ id, sinceVersion }) => sinceVersion === 1 && addedIds.includes(id));
+    return isAddedAtOnce || this.#hasFiles();
   }
 
   async #roomyDisks(): Promise<number[]> {

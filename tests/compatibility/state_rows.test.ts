@@ -19,7 +19,7 @@ import type { ContentLayout } from '../../backend/distributed/locator.ts';
 import { decodeMembers, encodeMembers, membersKey } from '../../backend/distributed/members/members.ts';
 import { recodeRow } from '../../backend/distributed/recode/recode_row.ts';
 import { hostListRow } from '../../provision/volumes/cluster/host_list_row.ts';
-import { formerFilesRow } from '../../backend/distributed/former_files.ts';
+import { formerFilesRow, recodedFilesRow } from '../../backend/distributed/former_files.ts';
 import { rebalanceRow } from '../../backend/distributed/rebalance/rebalance_row.ts';
 import {
   decodePosition,
@@ -342,6 +342,7 @@ describe('rows of shard nodes', () => {
   });
   const recode = { sinceVersion: 3, isDone: false, versions: 7, bytes: 2 ** 40 };
   testCodec(formerFilesRow, { 'former files': {} });
+  testCodec(recodedFilesRow, { 'recoded files': { endedMs: 1_800_000_000_000 } });
   testCodec(recodeRow, {
     'recode request': recode,
     'recode in a pass': {

@@ -6,14 +6,15 @@ import type { EngineContext } from '../../engine/context.ts';
 import { EngineJob, mayWork } from '../../engine/engine_job.ts';
 import { movesAtOnce } from '../../engine/tiers/mover.ts';
 import type { LeasedRun } from '../../jobs/lease.ts';
-import { isAbsenceCertain, type Row } from '../../state/state_rows.ts';
+import type { GlobalState } from '../../state/global_state.ts';
+import { isAbsenceCertain, scanPages, type Row } from '../../state/state_rows.ts';
 import { isFenced } from '../epochs.ts';
 import { finishRecoding } from '../members/code_changes.ts';
 import type { MemberRegistry } from '../members/member_registry.ts';
 import type { StoreCodes } from '../members/members.ts';
 import { recodeRow, type RecodePass, type RecodeRow } from './recode_row.ts';
 import { RecodeSteps, type Outcome, type StepOptions } from './recode_steps.ts';
-import { formerFilesRow } from '../former_files.ts';
+import { formerFilesRow, isMigrating, recodedFilesRow } from '../former_files.ts';
 
 /** These two don't shrink beside clients, or a pass would never catch up with one that appends keys. */
 const rowsPerPage = 256;
@@ -30,6 +31,8 @@ const waitMs = 30_000;
 const restMs = { perRow: 10, most: 3_600_000 };
 /** Heads and index entries in table `versions` begin with lower bytes, and all bucket names with higher ones. */
 const beforeBuckets = Uint8Array.of(2);
+const untilMigrated =
+  "a bucket is being migrated, and may have objects that only MinIO's files on the first disk hold; see 's3d admin migrate status'";
 
 interface RecoderOptions extends StepOptions {
   readonly members: Pick<MemberRegistry, 'refresh' | 'change'>;
@@ -180,7 +183,13 @@ export class Recoder extends EngineJob {
     if (pass.hasFound || !pass.isFenced) return row;
     if (!(await isAbsenceCertain(state, signal)))
       return this.#resting({ ...row, waiting: "the metadata's files have not passed their check" }, waitMs);
-    await state.batch({ conditions: [essential], operations: [formerFilesRow.delete()] });
+    if ((await formerFilesRow.read(state)) !== undefined) {
+      if (await hasMigratingBucket(state)) return this.#resting({ ...row, waiting: untilMigrated }, waitMs);
+      const endedMs = state.timeMs();
+      if (endedMs === undefined) return row;
+      const operations = [formerFilesRow.delete(), recodedFilesRow.put({ endedMs })];
+      await state.batch({ conditions: [essential], operations });
+    }
     await this.#options.members.change((set) => finishRecoding(set, row.sinceVersion));
     logger.info({ versions: row.versions, bytes: row.bytes }, 'recoding has ended');
     return { ...row, isDone: true };
@@ -190,6 +199,16 @@ export class Recoder extends EngineJob {
     this.#rest = { untilMs: this.#context.monotonicMs() + ms, row: recodeRow.encode(row) };
     return row;
   }
+}
+
+async function hasMigratingBucket(state: GlobalState): Promise<boolean> {
+  for await (const { items } of scanPages(state, {
+    table: 'buckets',
+    prefix: new Uint8Array(0),
+    limit: rowsPerPage,
+  }))
+    if (items.some(({ value }) => isMigrating(value))) return true;
+  return false;
 }
 
 function withOutcomes(row: RecodeRow, outcomes: readonly Outcome[]): RecodeRow {
