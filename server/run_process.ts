@@ -3,7 +3,7 @@ import { Admission } from '../base/async/admission.ts';
 import { bufferPool } from '../base/bytes/buffer_pool.ts';
 import { exitNow } from '../base/files/exit_now.ts';
 import { formatAddress } from '../base/http/address.ts';
-import { Ownership } from '../base/level/ownership.ts';
+import { outwaitOwners } from '../base/level/outwait.ts';
 import type { Logger } from '../base/logger.ts';
 import { RowChanges } from '../s3db/tables/row_changes.ts';
 import { SharedThread } from '../shards/store/disk_pace.ts';
@@ -112,7 +112,7 @@ export async function runProcess(flags: Flags, options: ProcessOptions): Promise
   const stopReload = watchReload(reloads);
   try {
     const starting = (async () => {
-      await Ownership.outwait(ownedFolders(config, disks));
+      await outwaitOwners(ownedFolders(config, disks));
       await ballast.drop();
       const tracer = await openTracer({ config, roles, logger, shutdown });
       const meters = await processMeters(config);

@@ -1,4 +1,4 @@
-import { mkdtemp, readdir, rm } from 'node:fs/promises';
+import { mkdtemp, open, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import * as path from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -6,6 +6,7 @@ import type { LogRecord, Position, ScanItem } from './append_log.ts';
 import { Log } from './log.ts';
 import type { LogOptions } from './log_options.ts';
 import { bufferPool } from '../base/bytes/buffer_pool.ts';
+import { NodeFileSystem } from '../base/files/node_file_system.ts';
 import { Random, SimulatedDisk } from '../base/files/testing/simulated_disk.ts';
 
 const DIRECTORY = '/log';
@@ -42,6 +43,21 @@ describe('Log on a real disk', () => {
   });
   afterEach(async () => {
     await rm(directory, { recursive: true });
+  });
+
+  it('is not reached by a late write of the process that it was taken from', async () => {
+    const old = await Log.open({ directory });
+    await old.append([record('before')]);
+    await old.close();
+    await using segment = await open(path.join(directory, '0000000001.seg'), 'r+');
+    const { size } = await segment.stat();
+    const fileSystem = Object.assign(new NodeFileSystem(), {
+      lock: async () => ({ wasSeized: true, release: () => Promise.resolve() }),
+    });
+    await using log = await Log.open({ directory, fileSystem });
+    await log.append([record('after')]);
+    await segment.write('late'.repeat(100), size);
+    expect(keys(await collect(log.scan()))).toEqual(['before', 'after']);
   });
 
   it('gives back what was appended, in order, after a reopen too', async () => {

@@ -39,7 +39,7 @@ import { LogDisk } from './log_disk.ts';
 import { openLocked, type OpenParts } from './log_opening.ts';
 import { withDefaults, type LogOptions } from './log_options.ts';
 import { readRecord, readRun, scanSegments, type ReadSource } from './log_reader.ts';
-import type { RecoveryReport } from './recovery.ts';
+import { detachNewest, type RecoveryReport } from './recovery.ts';
 import type { SegmentFiles } from './segment_files.ts';
 import { measureOlder } from './segment_sizes.ts';
 import type { Summaries } from './summaries.ts';
@@ -129,11 +129,13 @@ export class Log implements AppendLog {
     const lock = await takeLock(full);
     const disk = new LogDisk(full, lock);
     try {
-      const parts = await openLocked({ ...full, fileSystem: disk.fileSystem });
+      const guarded = { ...full, fileSystem: disk.fileSystem };
+      if (disk.wasSeized) await detachNewest(guarded);
+      const parts = await openLocked(guarded);
       const log = new Log(parts, disk);
       // Never write after damage: seal the damaged segment as it is and start a new one.
-      // The same goes for a segment to whose end a paused process may still write.
-      if (parts.recovery.damaged.length > 0 || parts.active.segment.sealed || lock.wasSeized === true)
+      // The same goes for a segment that a paused process may still reach, if it was not detached from that.
+      if (parts.recovery.damaged.length > 0 || parts.active.segment.sealed || disk.wasSeized)
         await log.roll();
       return log;
     } catch (error) {

@@ -42,6 +42,11 @@ export class LogDisk {
     };
   }
 
+  /** See `DirectoryLock`. */
+  get wasSeized(): boolean {
+    return this.#lock.wasSeized === true;
+  }
+
   /**
    * Closes all files and then releases the lock. It first waits for the calls that are running, however long they hang:
    * a late write must not reach a file that was opened again, or whose descriptor has the same number.
@@ -55,10 +60,10 @@ export class LogDisk {
     await this.#lock.release();
   }
 
-  #run<T>(action: () => Promise<T>): Promise<T> {
+  #run<T>(action: () => Promise<T>, { isDurable = false } = {}): Promise<T> {
     if (this.#isReleased) return this.#refuse();
     const { guard } = this.#lock;
-    return this.calls.runEssential(guard === undefined ? action : () => guard(action));
+    return this.calls.runEssential(guard === undefined ? action : () => guard(action, { isDurable }));
   }
 
   #refuse(): Promise<never> {
@@ -77,8 +82,9 @@ export class LogDisk {
             ? this.#refuse()
             : this.calls.run(() => this.#read(file, { path, target, position })),
         write: (pieces, position) => this.#run(() => file.write(pieces, position)),
-        dataSync: () => this.#run(() => file.dataSync()),
-        writeDurably: (pieces, position) => this.#run(() => file.writeDurably(pieces, position)),
+        dataSync: () => this.#run(() => file.dataSync(), { isDurable: true }),
+        writeDurably: (pieces, position) =>
+          this.#run(() => file.writeDurably(pieces, position), { isDurable: true }),
         truncate: (sizeBytes) => this.#run(() => file.truncate(sizeBytes)),
         size: () => this.#run(() => file.size()),
         // If the call is rejected before it starts, `release` closes the file.

@@ -1,5 +1,6 @@
 import { LogDamagedError } from './errors.ts';
 import { readSmallFile, writeFileDurably, type File, type FileSystem } from '../base/files/file_system.ts';
+import { isNoSpace } from '../base/system_errors.ts';
 import {
   createIdentity,
   decodeLogIdFile,
@@ -17,6 +18,7 @@ import {
 import { readAround, scanSegment } from './segment_scanner.ts';
 
 const LOG_ID_FILE = 'log.id';
+const COPY_FILE = 'segment.tmp';
 const MAX_TORN_FILES = 16;
 const COPY_BYTES = 1024 * 1024;
 /**
@@ -109,6 +111,29 @@ export async function loadIdentity(
   const bytes = encodeLogIdFile(id);
   await writeFileDurably(place.fileSystem, { directory: place.directory, name: LOG_ID_FILE, bytes });
   return createIdentity(id);
+}
+
+/**
+ * Replaces the newest segment by a copy. A paused process that still has it open then writes to a file that nobody reads.
+ * On a disk without room for the copy, the segment stays.
+ */
+export async function detachNewest(place: Place): Promise<void> {
+  const { fileSystem, directory } = place;
+  const segment = (await listSegments(place)).at(-1);
+  if (segment === undefined) return;
+  const [path, copy] = [`${directory}/${segmentFileName(segment)}`, `${directory}/${COPY_FILE}`];
+  const file = await fileSystem.open(path, 'read');
+  try {
+    await copyRange(place, { file, name: COPY_FILE, from: 0, to: await file.size() });
+  } catch (error) {
+    if (!isNoSpace(error)) throw error;
+    await removeIfThere(place, COPY_FILE);
+    return;
+  } finally {
+    await file.close();
+  }
+  await fileSystem.rename(copy, path);
+  await fileSystem.syncDirectory(directory);
 }
 
 /**
@@ -294,10 +319,19 @@ async function copyTorn(
   range: { readonly file: File; readonly segment: number; readonly from: number; readonly to: number },
 ): Promise<string> {
   const name = tornFileName(range.segment, range.from);
-  const path = `${place.directory}/${name}`;
-  if ((await place.fileSystem.readDirectory(place.directory)).includes(name))
-    await place.fileSystem.unlink(path);
-  const target = await place.fileSystem.open(path, 'create');
+  await copyRange(place, { ...range, name });
+  await removeOldTornFiles(place);
+  await place.fileSystem.syncDirectory(place.directory);
+  return name;
+}
+
+/** Copies a range of a file into a new one with this name, and syncs its content. */
+async function copyRange(
+  place: Place,
+  range: { readonly file: File; readonly name: string; readonly from: number; readonly to: number },
+): Promise<void> {
+  await removeIfThere(place, range.name);
+  const target = await place.fileSystem.open(`${place.directory}/${range.name}`, 'create');
   try {
     const buffer = Buffer.allocUnsafe(Math.min(COPY_BYTES, range.to - range.from));
     for (let at = range.from; at < range.to; at += COPY_BYTES) {
@@ -309,9 +343,11 @@ async function copyTorn(
   } finally {
     await target.close();
   }
-  await removeOldTornFiles(place);
-  await place.fileSystem.syncDirectory(place.directory);
-  return name;
+}
+
+async function removeIfThere({ fileSystem, directory }: Place, name: string): Promise<void> {
+  if ((await fileSystem.readDirectory(directory)).includes(name))
+    await fileSystem.unlink(`${directory}/${name}`);
 }
 
 function tornFileName(segment: number, offset: number): string {

@@ -1,6 +1,5 @@
 import { appendFile, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { join, relative, resolve } from 'node:path';
-import { syncDirectory } from '../../base/files/durable_files.ts';
 import { ownText } from '../../base/files/text_file.ts';
 import type { Logger } from '../../base/logger.ts';
 import { hasCode, isNoSpace, unlessMissing } from '../../base/system_errors.ts';
@@ -8,9 +7,9 @@ import { counted } from '../../base/text/counted.ts';
 import type { GlobalState } from '../state/global_state.ts';
 import { auditHaltedKey } from '../state/lineage.ts';
 import { ArchiveFolder } from './archive/archive_folder.ts';
-import { lossName } from './archive/draft.ts';
 import type { ArchiveOptions } from './archive/level_archive.ts';
-import type { ArchivedPlace } from './archive/mend.ts';
+import { forgetLoss, lossName } from './archive/lost_writes.ts';
+import type { ArchivedPlace } from './archive/compare.ts';
 import type { LocalDatabases } from './backup.ts';
 import { contentName, readRun, storedContents } from './content_directory.ts';
 import { LocalState, type LocalStateOptions } from './local_state.ts';
@@ -141,10 +140,7 @@ async function haltAfterLoss(
     { reason },
     "writes may be lost: nothing is deleted until an operator runs 's3d admin audit resume'",
   );
-  for (const directory of directories) {
-    await rm(join(directory, lossName), { force: true });
-    await syncDirectory(directory);
-  }
+  for (const directory of directories) await forgetLoss(directory);
 }
 
 /** Lists the content files that no row references. Returns a sentence about them, if there are any. */

@@ -45,8 +45,11 @@ export interface File {
 export interface DirectoryLock {
   /** Whether the last holder may only be paused. A write that it had begun can then still arrive. */
   readonly wasSeized?: boolean;
-  /** Runs a write, unless another process has taken the directory over. Absent if none can. */
-  readonly guard?: <T>(write: () => Promise<T>) => Promise<T>;
+  /**
+   * Runs a write, unless another process has taken the directory over. Absent if none can. A write that is acknowledged
+   * afterwards needs `isDurable`.
+   */
+  readonly guard?: <T>(write: () => Promise<T>, options: { readonly isDurable: boolean }) => Promise<T>;
   readonly release: () => Promise<void>;
 }
 

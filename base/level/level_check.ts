@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { MalformedBytesError } from '../bytes/byte_codec.ts';
 import { hasCode, unlessMissing } from '../system_errors.ts';
 import { LevelDamagedError, LevelIncompleteError } from './damage.ts';
-import { readLogFile } from './log_file.ts';
+import { hasDamagedEnd, readLogFile } from './log_file.ts';
 import { firstManifest, readManifest, type LevelVersion, type TableFacts } from './manifest.ts';
 import { checkTableFile } from './table_file.ts';
 
@@ -38,6 +38,16 @@ export async function checkTablesInUse(directory: string, signal: AbortSignal): 
         throw new LevelIncompleteError(`${directory}: table ${number} is missing`, { cause: error });
     }
   }
+}
+
+/** Returns the path of the newest log if `hasDamagedEnd`. `checkLevel` accepts such a log, like a torn one. */
+export async function logWithDamagedEnd(directory: string): Promise<string | undefined> {
+  const log = filesAmong((await unlessMissing(readdir(directory))) ?? []).logs.at(-1);
+  if (log === undefined) return undefined;
+  const path = join(directory, log.name);
+  // The check reports a log that can't be read.
+  const bytes = await unlessMissing(readFile(path), 'EIO');
+  return bytes !== undefined && hasDamagedEnd(bytes) ? path : undefined;
 }
 
 /** A table file that the MANIFEST names. */

@@ -5,7 +5,7 @@ import { syncDirectory, writeSynced } from '../files/durable_files.ts';
 import { isThere } from '../files/is_there.ts';
 import { hasCode } from '../system_errors.ts';
 import { LevelDamagedError } from './damage.ts';
-import { logWithRecord } from './log_file.ts';
+import { logWithRecords } from './log_file.ts';
 import { firstEdit, firstManifest } from './manifest.ts';
 
 /**
@@ -57,7 +57,7 @@ async function create(directory: string): Promise<void> {
   const temporary = join(directory, `${randomInt(2 ** 40, 2 ** 47)}.dbtmp`);
   await writeFile(join(directory, markName), '');
   try {
-    await writeSynced(temporary, logWithRecord(firstEdit()));
+    await writeSynced(temporary, logWithRecords([firstEdit()]));
     await rename(temporary, join(directory, firstManifest));
     await syncDirectory(directory);
     await writeSynced(temporary, firstCurrent);

@@ -6,6 +6,7 @@ import { causesOf } from '../text/error_causes.ts';
 import { isThere } from '../files/is_there.ts';
 import { BackgroundCheck, forgetCheck, type CheckOptions } from './background_check.ts';
 import { checkedCursor } from './checked_cursor.ts';
+import { skipFileNumbers } from './file_numbers.ts';
 import { isLacking, probeFileSystem } from './file_system_probe.ts';
 import { createIfNew, markName } from './level_creation.ts';
 import type {
@@ -18,7 +19,7 @@ import type {
 import { CursorIterator, queuedCursor, type LevelIterator } from './level_iterator.ts';
 import { LevelMemory, newestLog } from './level_memory.ts';
 import { DirectoryLockedError, lockHolder } from './lock_holder.ts';
-import { ownerFileName } from './owner_file.ts';
+import { ownerFileName } from './owner_process.ts';
 import { Ownership } from './ownership.ts';
 import { RowCache } from './row_cache.ts';
 import { openOnDiskThread } from './threads/disk_threads.ts';
@@ -80,9 +81,11 @@ export class LevelStore {
    */
   static async open(directory: string, options: LevelStoreOptions = {}): Promise<LevelStore> {
     if (options.mustExist !== true) await makePrivateDirectory(directory);
-    const open = (): Promise<LevelStore> => LevelStore.#open(directory, options);
-    if (options.hasOwnerFile !== true) return open();
-    const { ownership, locked: store } = await Ownership.take(directory, open);
+    if (options.hasOwnerFile !== true) return LevelStore.#open(directory, options);
+    const { ownership, locked: store } = await Ownership.take(directory, {
+      lock: ({ wasSeized }) => LevelStore.#open(directory, { ...options, wasSeized }),
+      requireUnlocked: () => requireUnlocked(directory),
+    });
     store.#ownership = ownership;
     return store;
   }
@@ -100,15 +103,22 @@ export class LevelStore {
       throw holder === undefined ? error : new DirectoryLockedError(directory, holder);
     });
     const writeBufferSize = options.writeBufferBytes ?? 4 * 1024 * 1024;
-    const level = await openUnlocked(
-      { directory, onDisk: directory },
-      {
-        compression: options.compression ?? true,
-        cacheSize: options.cacheBytes ?? 8 * 1024 * 1024,
-        writeBufferSize,
-        createIfMissing: isNew,
-      },
-    ).catch(async (error: unknown) => {
+    const open = async (): Promise<LevelDatabase> => {
+      if (options.wasSeized === true && !isNew) {
+        await requireUnlocked(directory);
+        await skipFileNumbers(directory);
+      }
+      return openUnlocked(
+        { directory, onDisk: directory },
+        {
+          compression: options.compression ?? true,
+          cacheSize: options.cacheBytes ?? 8 * 1024 * 1024,
+          writeBufferSize,
+          createIfMissing: isNew,
+        },
+      );
+    };
+    const level = await open().catch(async (error: unknown) => {
       await check?.removeLinks();
       throw error;
     });
@@ -137,7 +147,7 @@ export class LevelStore {
 
   async get(key: Uint8Array): Promise<Uint8Array | undefined> {
     if (this.#rows !== undefined) return (await this.getMany([key]))[0];
-    return this.#read([key], () => this.#level.get(key));
+    return this.#ifOwned(this.#read([key], () => this.#level.get(key)));
   }
 
   /** Returns the values in the order of `keys`, as one consistent view. */
@@ -145,7 +155,19 @@ export class LevelStore {
     const load = (some: Uint8Array[]): Promise<(Uint8Array | undefined)[]> =>
       this.#read(some, () => this.#level.getMany(some));
     this.#check?.assertUsable();
-    return this.#rows === undefined ? load([...keys]) : this.#rows.read(keys, load);
+    return this.#ifOwned(this.#rows === undefined ? load([...keys]) : this.#rows.read(keys, load));
+  }
+
+  /** Resolves when no other process can have taken the directory over; see `Ownership`. */
+  async confirmOwner(): Promise<void> {
+    await this.#ownership?.confirm();
+  }
+
+  /** Holds back what a read has found after a pause of the process, because a new owner may have changed it. */
+  #ifOwned<T>(read: Promise<T>): Promise<T> {
+    const ownership = this.#ownership;
+    if (ownership?.isLeaseOver !== true) return read;
+    return Promise.all([read, ownership.confirm()]).then(([result]) => result);
   }
 
   /**
@@ -175,7 +197,8 @@ export class LevelStore {
     reading: { readonly range: LevelRange; readonly keyOf: (item: T) => Uint8Array },
   ): LevelIterator<T> {
     const check = this.#check;
-    const queued = queuedCursor(cursor, this.#calls);
+    const calls = queuedCursor(cursor, this.#calls);
+    const queued = { ...calls, nextv: (size: number) => this.#ifOwned(calls.nextv(size)) };
     return new CursorIterator(
       check?.isPending === true ? checkedCursor(queued, { ...reading, check }) : queued,
     );
@@ -274,7 +297,7 @@ export class LevelStore {
     if (await this.#memory.mayMove()) await Promise.allSettled(this.#olderReads);
     const batch = (): Promise<void> => this.#level.batch(operations, sync);
     const write = (): Promise<void> =>
-      this.#calls.runEssential(() => this.#ownership?.guard(batch) ?? batch());
+      this.#calls.runEssential(() => this.#ownership?.guard(batch, { isDurable: sync }) ?? batch());
     try {
       await (this.#rows === undefined ? write() : this.#rows.write(operations, write));
     } finally {
@@ -373,6 +396,8 @@ export interface LevelStoreOptions {
   readonly mustExist?: boolean;
   /** Whether other processes are also kept out by `Ownership`. A database beside a log has the log's. Default false. */
   readonly hasOwnerFile?: boolean;
+  /** For a database beside a log: whether the log was taken from a process that may only be paused. Default false. */
+  readonly wasSeized?: boolean | undefined;
 }
 
 /** Options of a database that has next to no rows. */
@@ -418,10 +443,13 @@ async function openUnlocked(
  */
 export async function holdLevelLock(directory: string): Promise<DirectoryLock> {
   await createDirectories(directory);
-  const { ownership, locked } = await Ownership.take(directory, () => openLockLevel(directory));
+  const { ownership, locked } = await Ownership.take(directory, {
+    lock: () => openLockLevel(directory),
+    requireUnlocked: () => requireUnlocked(directory),
+  });
   return {
     wasSeized: ownership.wasSeized,
-    guard: (write) => ownership.guard(write),
+    guard: (write, options) => ownership.guard(write, options),
     release: () => ownership.release(() => locked.close()),
   };
 }
@@ -443,15 +471,26 @@ function openLockLevel(directory: string): Promise<LevelDatabase> {
  * @throws DirectoryLockedError
  */
 export async function requireUnused(directory: string): Promise<void> {
+  const tryLock = (): Promise<void> => requireUnlocked(directory);
+  const lock = (): Promise<Pick<LevelDatabase, 'close'>> =>
+    tryLock().then(() => ({ close: () => Promise.resolve() }));
+  const { ownership } = await Ownership.take(directory, { lock, requireUnlocked: tryLock });
+  await ownership.release(() => Promise.resolve());
+}
+
+/**
+ * Tries the system's lock on a database, which is neither read nor changed. All other errors are left to its opening.
+ * @throws DirectoryLockedError
+ */
+export async function requireUnlocked(directory: string): Promise<void> {
   // LevelDB takes the lock before it finds that no database fits these options.
   const options = { ...smallest, createIfMissing: false, errorIfExists: true };
-  const { ownership, locked } = await Ownership.take(directory, () =>
-    openUnlocked({ directory, onDisk: directory }, options).catch((error: unknown) => {
+  await openUnlocked({ directory, onDisk: directory }, options).then(
+    (level) => level.close(),
+    (error: unknown) => {
       if (error instanceof DirectoryLockedError) throw error;
-      return { close: () => Promise.resolve() };
-    }),
+    },
   );
-  await ownership.release(() => locked.close());
 }
 
 /** Whether only LevelStore has written to the Level database in `directory`. */

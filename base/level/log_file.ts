@@ -2,8 +2,14 @@ import { crc32c } from '@node-rs/crc32';
 
 const blockBytes = 32 * 1024;
 const headerBytes = 7;
+const sectorBytes = 512;
+/** So many zeros before the end of a sector or the file count as bytes that were never written. */
+const unwrittenBytes = 16;
+/** The polynomial of CRC-32C, with its bits reversed. */
+const polynomial = 0x82f63b78;
 const full = 1;
 const first = 2;
+const middle = 3;
 const last = 4;
 
 /** Contents of a LevelDB log (doc/log_format.md). */
@@ -60,6 +66,56 @@ export function readLogFile(bytes: Uint8Array): LogContents {
   return { records, end: bad || open !== undefined ? 'torn' : 'clean' };
 }
 
+/**
+ * Returns whether the last record is unreadable although it was written completely. A crash leaves a record that is cut
+ * short, or that has sectors of zeros. Damage that looks like that is recognized only if it is a single bit.
+ */
+export function hasDamagedEnd(bytes: Uint8Array): boolean {
+  const bad = readLogFile(bytes).end === 'torn' ? firstUnreadable(bytes) : undefined;
+  if (bad === undefined) return false;
+  const rest = Buffer.from(bytes.subarray(bad.at, bad.end));
+  if (isOneBitOff(rest)) return true;
+  if (headerBytes + rest.readUInt16LE(4) > rest.length) return false;
+  for (let to = sectorBytes - (bad.at % sectorBytes); to - sectorBytes < rest.length; to += sectorBytes) {
+    if (
+      rest
+        .subarray(0, to)
+        .subarray(-unwrittenBytes)
+        .every((byte) => byte === 0)
+    )
+      return false;
+  }
+  return true;
+}
+
+/** Returns the beginning of the first fragment that has a header but can't be read, and the end of its block. */
+function firstUnreadable(bytes: Uint8Array): { readonly at: number; readonly end: number } | undefined {
+  for (let block = 0; block < bytes.length; block += blockBytes) {
+    const end = Math.min(block + blockBytes, bytes.length);
+    for (let at = block; end - at >= headerBytes;) {
+      const fragment = readFragment(bytes, at, end);
+      if (fragment === undefined) return { at, end };
+      at += headerBytes + fragment.data.length;
+    }
+  }
+  return undefined;
+}
+
+/** Whether these bytes are one fragment, except for one bit. */
+function isOneBitOff(fragment: Buffer): boolean {
+  const isOneBit = (bits: number): boolean => bits !== 0 && (bits & (bits - 1)) === 0;
+  const [stored, crc] = [fragment.readUInt32LE(), crc32c(fragment.subarray(headerBytes - 1))];
+  const inLength = fragment.readUInt16LE(4) ^ (fragment.length - headerBytes);
+  if (inLength !== 0) return isOneBit(inLength) && maskCrc(crc) === stored;
+  if (isOneBit(maskCrc(crc) ^ stored)) return true;
+  // A CRC is linear, so the change that a bit causes depends only on its distance from the end.
+  for (let change = 1, bits = 8 * (fragment.length - headerBytes + 1); bits > 0; bits--) {
+    change = (change >>> 1) ^ (change & 1 ? polynomial : 0);
+    if (maskCrc(crc ^ change) === stored) return true;
+  }
+  return false;
+}
+
 /** Returns all complete records of a log file, also those behind damage. */
 export function salvageRecords(bytes: Uint8Array): Uint8Array[] {
   const records: Uint8Array[] = [];
@@ -87,13 +143,27 @@ export function salvageRecords(bytes: Uint8Array): Uint8Array[] {
   return records;
 }
 
-/** Returns a log file with one record, which must fit into a block. */
-export function logWithRecord(record: Uint8Array): Uint8Array {
-  const bytes = Buffer.concat([Buffer.alloc(headerBytes), record]);
-  bytes.writeUInt16LE(record.length, 4);
-  bytes.writeUInt8(full, 6);
-  bytes.writeUInt32LE(maskedCrc(bytes.subarray(headerBytes - 1)));
-  return bytes;
+/** Returns a log file with these records. */
+export function logWithRecords(records: readonly Uint8Array[]): Uint8Array {
+  const pieces: Uint8Array[] = [];
+  let left = blockBytes;
+  for (const record of records) {
+    for (let at = 0, isStart = true; isStart || at < record.length; isStart = false) {
+      if (left < headerBytes) {
+        pieces.push(Buffer.alloc(left));
+        left = blockBytes;
+      }
+      const data = record.subarray(at, at + left - headerBytes);
+      at += data.length;
+      const bytes = Buffer.concat([Buffer.alloc(headerBytes), data]);
+      bytes.writeUInt16LE(data.length, 4);
+      bytes.writeUInt8(at === record.length ? (isStart ? full : last) : isStart ? first : middle, 6);
+      bytes.writeUInt32LE(maskedCrc(bytes.subarray(headerBytes - 1)));
+      pieces.push(bytes);
+      left -= bytes.length;
+    }
+  }
+  return Buffer.concat(pieces);
 }
 
 interface Fragment {

@@ -1,4 +1,4 @@
-import { ByteReader } from '../bytes/byte_codec.ts';
+import { ByteReader, ByteWriter } from '../bytes/byte_codec.ts';
 import { LevelDamagedError } from './damage.ts';
 
 /** The files of a Level database according to its MANIFEST (LevelDB's db/version_edit.cc). */
@@ -6,6 +6,8 @@ export interface LevelVersion {
   /** Number of the first log to replay when the database is opened. */
   readonly logNumber: number;
   readonly previousLogNumber: number;
+  /** Number of the next file that LevelDB creates. */
+  readonly nextNumber: number;
   /** The tables by their numbers. */
   readonly tables: ReadonlyMap<number, TableFacts>;
 }
@@ -40,6 +42,14 @@ export function firstEdit(): Uint8Array {
   return Uint8Array.of(comparator, order.length, ...order, logNumberTag, 0, nextFile, 2, lastSequence, 0);
 }
 
+/** Returns a record that only sets the number of the next file. */
+export function nextFileEdit(number: number): Uint8Array {
+  const out = new ByteWriter();
+  out.varint(nextFile);
+  out.varint(number);
+  return out.finish();
+}
+
 /**
  * Applies all edits of a MANIFEST.
  * @throws LevelDamagedError, MalformedBytesError
@@ -48,6 +58,7 @@ export function readManifest(records: readonly Uint8Array[]): LevelVersion {
   const tables = new Map<number, TableFacts>();
   let logNumber = 0;
   let previousLogNumber = 0;
+  let nextNumber = 0;
   for (const record of records) {
     const input = new ByteReader(record);
     while (input.remaining > 0) {
@@ -63,6 +74,8 @@ export function readManifest(records: readonly Uint8Array[]): LevelVersion {
           previousLogNumber = input.varint();
           break;
         case nextFile:
+          nextNumber = input.varint();
+          break;
         case lastSequence:
           input.varint();
           break;
@@ -88,5 +101,5 @@ export function readManifest(records: readonly Uint8Array[]): LevelVersion {
       }
     }
   }
-  return { logNumber, previousLogNumber, tables };
+  return { logNumber, previousLogNumber, nextNumber, tables };
 }

@@ -1,15 +1,19 @@
 /** The file that names the process which uses a directory. README.md has its format and the protocol. */
-import { createHash } from 'node:crypto';
+import { createHash, randomUUID } from 'node:crypto';
 import { constants } from 'node:fs';
 import { open, stat, type FileHandle } from 'node:fs/promises';
+import { hostname } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { isOnLocalFileSystem } from '../files/local_file_system.ts';
-import { hasCode, isNoDescriptor } from '../system_errors.ts';
+import { hasCode, isNoDescriptor, unlessMissing } from '../system_errors.ts';
+import { ownerFileName, processesName } from './owner_process.ts';
 
-export const ownerFileName = 'OWNER';
 /** The size never changes, so a new record needs no space, and a cached size hides nothing of it. */
 const recordBytes = 512;
 const checksumLength = 8;
+/** The wait for a free file descriptor. */
+const descriptorWait = { tries: 200, pauseMs: 50 };
 
 export interface OwnerRecord {
   readonly state: 'asks' | 'holds' | 'free';
@@ -29,15 +33,22 @@ export interface OwnerRecord {
 
 export type OwnerReading = OwnerRecord | 'empty' | 'damaged';
 
+/** The file of one directory, as one claim uses it. */
 export class OwnerFile {
+  readonly directory: string;
   readonly isLocal: boolean;
-  readonly #path: string;
   readonly #handle: FileHandle;
+  readonly #self: Pick<OwnerRecord, 'claim' | 'host' | 'processes' | 'pid'>;
 
-  private constructor(path: string, opened: { readonly handle: FileHandle; readonly isLocal: boolean }) {
-    this.#path = path;
+  private constructor(
+    directory: string,
+    opened: Pick<OwnerRecord, 'isLocal' | 'processes'> & { readonly handle: FileHandle },
+  ) {
+    this.directory = directory;
     this.#handle = opened.handle;
     this.isLocal = opened.isLocal;
+    const host = encodeURIComponent(hostname()).slice(0, 100);
+    this.#self = { claim: randomUUID(), host, processes: opened.processes, pid: process.pid };
   }
 
   /** Opens the file of a directory, and creates it if it is missing. */
@@ -47,7 +58,7 @@ export class OwnerFile {
     const handle = await open(path, constants.O_RDWR | constants.O_CREAT | constants.O_NOFOLLOW, 0o600);
     try {
       if (process.geteuid?.() === 0) await giveToOwnerOf(directory, handle);
-      return new OwnerFile(path, { handle, isLocal });
+      return new OwnerFile(directory, { handle, isLocal, processes: await processesName() });
     } catch (error) {
       await handle.close();
       throw error;
@@ -62,7 +73,24 @@ export class OwnerFile {
     return this.#use(constants.O_RDONLY, readRecord);
   }
 
-  async write(record: OwnerRecord): Promise<void> {
+  /** Writes the record of this process. */
+  write(state: OwnerRecord['state'], more: Pick<OwnerRecord, 'wasSeized'> = {}): Promise<void> {
+    return this.putBack({ state, ...this.#self, fd: this.fd, isLocal: this.isLocal, ...more });
+  }
+
+  isOwn(reading: OwnerReading): boolean {
+    return typeof reading === 'object' && reading.claim === this.#self.claim;
+  }
+
+  /** Names the process of a record, for messages. */
+  nameOf(owner: OwnerReading): string {
+    if (typeof owner !== 'object') return 'another process';
+    const isHere = owner.processes !== undefined && owner.processes === this.#self.processes;
+    return isHere ? `process ${owner.pid}` : `process ${owner.pid} on ${owner.host}`;
+  }
+
+  /** Writes a record as it is. */
+  async putBack(record: OwnerRecord): Promise<void> {
     const text = JSON.stringify(record).padEnd(recordBytes - checksumLength);
     await this.#use(constants.O_WRONLY, (handle) => handle.write(checksumOf(text) + text, 0, 'latin1'));
   }
@@ -79,19 +107,34 @@ export class OwnerFile {
   /** NFS and FUSE drop their cache of a file when it is opened, and pass its changes on when it is closed. */
   async #use<T>(flags: number, action: (handle: FileHandle) => Promise<T>): Promise<T> {
     if (this.isLocal) return action(this.#handle);
-    await using fresh = await open(this.#path, flags | constants.O_NOFOLLOW).catch((error: unknown) => {
-      if (!hasCode(error, 'ENOENT', 'ENOTDIR') && !isNoDescriptor(error)) throw error;
-      return undefined;
-    });
+    await using fresh = await this.#reopen(flags);
     // Another disk may have been mounted at the path.
     const isSame = fresh !== undefined && (await this.#is(await fresh.stat({ bigint: true })));
     return await action(isSame ? fresh : this.#handle);
+  }
+
+  /** Waits for a descriptor, because the one that is open may show a cached record. */
+  async #reopen(flags: number): Promise<FileHandle | undefined> {
+    for (let tries = 1; ; tries++) {
+      try {
+        const path = join(this.directory, ownerFileName);
+        return await unlessMissing(open(path, flags | constants.O_NOFOLLOW), 'ENOTDIR');
+      } catch (error) {
+        if (!isNoDescriptor(error) || tries === descriptorWait.tries) throw error;
+        await sleep(descriptorWait.pauseMs);
+      }
+    }
   }
 
   async #is(other: { readonly dev: bigint; readonly ino: bigint }): Promise<boolean> {
     const { dev, ino } = await this.#handle.stat({ bigint: true });
     return other.dev === dev && other.ino === ino;
   }
+}
+
+/** Reads the file of a directory without creating it. */
+export async function readOwnerOf(directory: string): Promise<OwnerReading> {
+  return (await unlessMissing(readOwnerFile(join(directory, ownerFileName)))) ?? 'empty';
 }
 
 export async function readOwnerFile(path: string): Promise<OwnerReading> {

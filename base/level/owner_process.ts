@@ -1,7 +1,8 @@
 /** Asks Linux about the process that an owner file names. */
 import { readFile, readlink } from 'node:fs/promises';
 import { hasCode, unlessMissing } from '../system_errors.ts';
-import { ownerFileName, type OwnerRecord } from './owner_file.ts';
+
+export const ownerFileName = 'OWNER';
 
 /** Returns a name that is the same for all processes that know each other by the same IDs. */
 export async function processesName(): Promise<string | undefined> {
@@ -21,9 +22,11 @@ export async function processesName(): Promise<string | undefined> {
  * Returns a path that leads to the record's file as its process sees it. `gone`: that process has ended, or has closed the
  * file. `unknown`: it belongs to another machine, container or user.
  */
-export async function findOwner(
-  record: OwnerRecord,
-): Promise<{ readonly path: string } | 'gone' | 'unknown'> {
+export async function findOwner(record: {
+  readonly processes?: string | undefined;
+  readonly pid: number;
+  readonly fd: number;
+}): Promise<{ readonly path: string } | 'gone' | 'unknown'> {
   if (record.processes === undefined || record.processes !== (await processesName())) return 'unknown';
   const path = `/proc/${record.pid}/fd/${record.fd}`;
   try {

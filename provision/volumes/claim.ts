@@ -6,7 +6,7 @@ import { lockFolderOf, NodeFileSystem } from '../../base/files/node_file_system.
 import { makePrivateDirectory } from '../../base/files/private_directory.ts';
 import { requireSuitableFileSystem } from '../../base/level/level_store.ts';
 import { DirectoryLockedError } from '../../base/level/lock_holder.ts';
-import { Ownership } from '../../base/level/ownership.ts';
+import { outwaitOwners } from '../../base/level/outwait.ts';
 import { hasCode, isNoSpace } from '../../base/system_errors.ts';
 import { messageOf } from '../../base/text/error_causes.ts';
 import { ownedFolderOfLog, ownedFoldersOfMetadata } from '../../server/disks/owned_folders.ts';
@@ -42,7 +42,7 @@ export async function claimDisks(
     }
   };
   const outwait = ({ path, folder }: Disk): Promise<void> =>
-    inTime(path, Ownership.outwait(ownedFolders(folder))).catch(async (error: unknown) => {
+    inTime(path, outwaitOwners(ownedFolders(folder))).catch(async (error: unknown) => {
       // A disk that hangs is judged when it is claimed.
       if (error instanceof DirectoryLockedError) throw await explained(error, path);
     });

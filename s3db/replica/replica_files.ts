@@ -136,7 +136,10 @@ async function openWhole(options: WholeOptions): Promise<ReplicaFiles> {
     if (cluster !== undefined && recovered.snapshot === undefined) {
       throw new RaftLogDamagedError(`${directory}: the replica belongs to a cluster, but its log is gone`);
     }
-    state = await openState(options, recovered.snapshot?.index === 0);
+    state = await openState(options, {
+      isAllInLog: recovered.snapshot?.index === 0,
+      wasSeized: log.disk.wasSeized,
+    });
     if (cluster === undefined && state.applied.index > 0) {
       throw new RaftLogDamagedError(`${directory}: there is a state, but the replica belongs to no cluster`);
     }
@@ -153,9 +156,13 @@ async function openWhole(options: WholeOptions): Promise<ReplicaFiles> {
  * Opens the state. If it is damaged but the log still has all entries since the first, quarantines the state and
  * rebuilds it from the log.
  */
-async function openState(options: WholeOptions, isAllInLog: boolean): Promise<StateMachine> {
+async function openState(
+  options: WholeOptions,
+  { isAllInLog, wasSeized }: { readonly isAllInLog: boolean; readonly wasSeized: boolean },
+): Promise<StateMachine> {
   const { directory, logger, commandForms } = options;
   const stateOptions = {
+    wasSeized,
     ...given({ memory: options.memory }),
     ...given({ forms: commandForms }),
     ...(logger === undefined ? {} : { onRebuild: logRebuild(logger) }),

@@ -84,6 +84,8 @@ export interface StateMachineOptions {
   readonly memory?: TablesMemory;
   /** Called with the progress while a state from an older version is rebuilt. */
   readonly onRebuild?: RebuildOptions['onProgress'];
+  /** See `LevelStoreOptions`. */
+  readonly wasSeized?: boolean;
 }
 
 type KeptOptions = StateMachineOptions & { readonly forms: CommandForms };
@@ -135,10 +137,8 @@ export class StateMachine implements AppliedState {
     const kept = { forms: commandForms, ...options };
     const current = await currentStateDirectory(directory);
     const path = await rebuiltState(directory, current, options);
-    const opened = await readState(await openBytesLevel(path, { ...options.memory, check: {} }), {
-      path,
-      ...kept,
-    });
+    const level = await openBytesLevel(path, { ...options.memory, check: {}, wasSeized: options.wasSeized });
+    const opened = await readState(level, { path, ...kept });
     // The old state is kept until the rebuilt one is open.
     await removeOldStates(directory);
     return new StateMachine(directory, opened, kept);

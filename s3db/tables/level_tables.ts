@@ -45,13 +45,13 @@ export interface TablesMemory {
   readonly writeBufferBytes?: number;
 }
 
-type TablesOptions = TablesMemory & Pick<LevelStoreOptions, 'check' | 'hasOwnerFile'>;
+type TablesOptions = TablesMemory & Pick<LevelStoreOptions, 'check' | 'hasOwnerFile' | 'wasSeized'>;
 
 /** Opens a Level database with tables. Creates it if it is missing. */
 export function openBytesLevel(directory: string, options: TablesOptions = {}): Promise<BytesLevel> {
-  const { check, hasOwnerFile, ...memory } = options;
+  const { check, hasOwnerFile, wasSeized, ...memory } = options;
   return LevelStore.open(directory, {
-    ...given({ check, hasOwnerFile }),
+    ...given({ check, hasOwnerFile, wasSeized }),
     rowCacheBytes: memory.rowCacheBytes ?? 8 * 1024 * 1024,
     cacheBytes: memory.cacheBytes ?? 32 * 1024 * 1024,
     writeBufferBytes: memory.writeBufferBytes ?? 16 * 1024 * 1024,

@@ -3,17 +3,23 @@ import { LogFullError } from '../../wal/errors.ts';
 import { causesOf } from '../../base/text/error_causes.ts';
 import { abortable } from '../../base/async/waiting.ts';
 import { IndexDamagedError, IndexLostError } from '../errors.ts';
-import type { CheckOptions } from '../../base/level/background_check.ts';
 import { hasCode } from '../../base/system_errors.ts';
 import type { IndexOperation, IndexStorage } from '../../base/level/index_storage.ts';
 import { LevelDamagedError } from '../../base/level/damage.ts';
 import { needsRebuild } from '../../base/level/level_rebuild.ts';
-import { destroyLevel, emptyLevel, hasLevel, LevelStore, isLevelFull } from '../../base/level/level_store.ts';
+import {
+  destroyLevel,
+  emptyLevel,
+  hasLevel,
+  LevelStore,
+  isLevelFull,
+  type LevelStoreOptions,
+} from '../../base/level/level_store.ts';
 
 /** Maximum number of keys that one call of LevelDB looks up. */
 const MAX_KEYS = 512;
 
-interface LevelIndexOptions {
+interface LevelIndexOptions extends Pick<LevelStoreOptions, 'wasSeized'> {
   /** Whether a file that the disk can't read is an error. Default: it is damage, and the index is deleted. */
   readonly keepsUnreadable?: boolean;
   readonly signal?: AbortSignal | undefined;
@@ -68,7 +74,7 @@ export class LevelIndex implements CheckedLater {
       if (await needsRebuild(directory))
         throw new LevelDamagedError(`${directory}: an older version wrote it`);
       const check = { signal: options.signal, foregroundBytes: options.foregroundBytes ?? Infinity };
-      const store = await openLevel(directory, { mustExist, check });
+      const store = await openLevel(directory, { mustExist, check, wasSeized: options.wasSeized });
       return new LevelIndex({ store, directory, discarded: false });
     } catch (error) {
       if (!isDamage(error)) throw error;
@@ -137,7 +143,7 @@ async function openEmptied(directory: string): Promise<LevelStore> {
 /** @throws LogFullError if the disk is too full to open the database */
 async function openLevel(
   directory: string,
-  options: { readonly mustExist: boolean; readonly check?: CheckOptions },
+  options: Pick<LevelStoreOptions, 'mustExist' | 'check' | 'wasSeized'>,
 ): Promise<LevelStore> {
   try {
     return await LevelStore.open(directory, { compression: false, ...options });

@@ -287,6 +287,7 @@ export class ShardStore implements ShardStorage {
       const opened: CheckedLater = await (options.openIndex?.(place) ??
         LevelIndex.open(place, {
           keepsUnreadable: canFailAlone,
+          wasSeized: log.disk.wasSeized,
           signal,
           ...(defersChecks && { foregroundBytes: FOREGROUND_CHECK_BYTES }),
         }));

@@ -33,7 +33,7 @@ export interface Head {
   readonly isClosed: boolean;
 }
 
-/** What the names of the files say. All lists begin with the oldest. */
+/** The files of an archive, as their names describe them. All lists begin with the oldest. */
 export interface Listing extends Pick<Catalog, 'bases' | 'parts'> {
   readonly journals: readonly JournalFile[];
 }
@@ -141,8 +141,11 @@ export class ArchiveFolder {
     const files = await this.#journalsOf(chain);
     const first = files.findLastIndex(({ after }) => after <= index);
     let last = index;
-    for (const file of first === -1 ? [] : files.slice(first)) {
+    const rest = first === -1 ? [] : files.slice(first);
+    for (const [at, file] of rest.entries()) {
       for (const entry of await this.#entriesOf(file)) {
+        // A process that was paused may have added this to its file after another one had taken over.
+        if (entry.position.index > (rest[at + 1]?.after ?? Infinity)) break;
         if (entry.position.index <= last) continue;
         if (entry.position.index > ++last) return;
         yield entry;

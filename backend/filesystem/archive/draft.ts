@@ -14,10 +14,8 @@ import {
   type LevelOperation,
 } from '../../../base/level/level_store.ts';
 import { unlessMissing } from '../../../base/system_errors.ts';
-import { ownerFileName } from '../../../base/level/owner_file.ts';
-
-/** File beside a database that says why it may lack writes, until deletion is halted for that reason. */
-export const lossName = 'MAY-LACK-WRITES';
+import { ownerFileName } from '../../../base/level/owner_process.ts';
+import { lossName } from './lost_writes.ts';
 
 const names = { draft: 'draft', decided: 'draft-decided', entering: 'draft-entering', leaving: 'leaving' };
 const asideName = /^set-aside-(\d+)$/;

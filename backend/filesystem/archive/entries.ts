@@ -34,11 +34,21 @@ export function isSameWrite(a: Position, b: Position): boolean {
   return a.history === b.history && a.index === b.index && a.term === b.term;
 }
 
-/** Returns what the database must write for an entry. */
+/** Returns the operations that the database must write for an entry. */
 export function operationsOf({ position, operations }: Entry): LevelOperation[] {
+  return [...operations, { type: 'put', key: positionKey, value: encodePosition(position) }];
+}
+
+/** Returns a position with a checksum, as its row has it. */
+export function encodePosition(position: Position): Uint8Array {
   const out = new ByteWriter();
   writePosition(out, position);
-  return [...operations, { type: 'put', key: positionKey, value: sealValue(positionKey, out.finish()) }];
+  return sealValue(positionKey, out.finish());
+}
+
+/** @throws ValueDamagedError */
+export function decodePosition(value: Uint8Array): Position {
+  return readPosition(new ByteReader(openValue(positionKey, value)));
 }
 
 /**
@@ -47,13 +57,13 @@ export function operationsOf({ position, operations }: Entry): LevelOperation[] 
  */
 export async function positionOf(level: BytesLevel): Promise<Position | undefined> {
   const value = await level.get(positionKey);
-  return value && positionIn({ type: 'put', key: positionKey, value });
+  return value && decodePosition(value);
 }
 
 /** Returns the position that an operation stores, if it stores one. */
 export function positionIn(operation: LevelOperation): Position | undefined {
   if (operation.type !== 'put' || !bytesEqual(operation.key, positionKey)) return undefined;
-  return readPosition(new ByteReader(openValue(positionKey, operation.value)));
+  return decodePosition(operation.value);
 }
 
 /** Returns the entries that LevelDB's own logs still have, oldest first; undefined if it has no log. */
@@ -65,7 +75,7 @@ export async function entriesInLevel(directory: string): Promise<Entry[] | undef
   });
 }
 
-/** Returns those of the entries that continue a position without a gap. */
+/** Returns the entries that continue a position without a gap. */
 export function entriesAfter(position: Position, entries: readonly Entry[]): Entry[] {
   const following: Entry[] = [];
   for (const entry of entries) {

@@ -53,6 +53,8 @@ export class JournalWriter {
   #file: FileHandle | undefined;
   #sizeBytes = 0;
   #isDirty = false;
+  /** Whether the file's name is durable, or a sync of it has begun. */
+  #isListed = true;
   /** Stays rejected after a failure, because a later sync could succeed without the lost pages. */
   #synced = Promise.resolve();
 
@@ -75,7 +77,8 @@ export class JournalWriter {
   sync(): Promise<void> {
     const file = this.#file;
     if (this.#isDirty && file !== undefined) this.#synced = this.#synced.then(() => file.datasync());
-    this.#isDirty = false;
+    if (!this.#isListed) this.#synced = this.#synced.then(() => syncDirectory(this.#directory));
+    [this.#isDirty, this.#isListed] = [false, true];
     return this.#synced;
   }
 
@@ -87,9 +90,9 @@ export class JournalWriter {
   }
 
   async #beginFile(after: number): Promise<FileHandle> {
-    // A file of this name has no entry that can be read, or the journal would go on after that.
-    this.#file = await open(join(this.#directory, journalName({ chain: this.#chain, after })), 'w', 0o600);
-    await syncDirectory(this.#directory);
+    // If the file exists, it is that of another process which has taken the store over.
+    this.#file = await open(join(this.#directory, journalName({ chain: this.#chain, after })), 'wx', 0o600);
+    this.#isListed = false;
     return this.#file;
   }
 }

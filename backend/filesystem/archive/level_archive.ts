@@ -1,34 +1,27 @@
-import { randomBytes, randomInt } from 'node:crypto';
-import { readdir, stat } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
 import { WorkLoop } from '../../../base/async/work_loop.ts';
-import { diskOf } from '../../../base/files/free_space.ts';
 import { checkTablesInUse } from '../../../base/level/level_check.ts';
-import { unlessMissing } from '../../../base/system_errors.ts';
 import { messageOf } from '../../../base/text/error_causes.ts';
 import { ArchiveUnavailableError } from '../../../s3db/backup/archive/archive_store.ts';
 import { logLimitBytes } from '../../../s3db/backup/archive/budget.ts';
 import type { Base } from '../../../s3db/backup/archive/catalog.ts';
 import type { SnapshotRow } from '../../../s3db/state/state_snapshot.ts';
 import { openValue, type BytesLevel, type LevelOperation } from '../../../s3db/tables/level_tables.ts';
-import { reserveOf } from '../disk_space.ts';
 import { namesOf } from './archive_folder.ts';
+import { ChainWriter } from './chain_writer.ts';
+import type { ArchivedPlace, OpenedLevel } from './compare.ts';
 import { damageIn } from './damage.ts';
-import { operationsOf, type Entry, type Position } from './entries.ts';
-import { JournalWriter } from './journal.ts';
-import { openMended, type ArchivedPlace, type OpenedLevel } from './mend.ts';
+import { noteStop } from './lost_writes.ts';
+import { openMended } from './mend.ts';
 import { bytesOfBase, prune, removeUnfinished } from './prune.ts';
+import { hasRoom, NoRoomError, requireRoom, sizeOfLevel, type ArchiveDisk } from './room.ts';
 
-export interface ArchiveOptions extends ArchivedPlace {
+export interface ArchiveOptions extends ArchivedPlace, ArchiveDisk {
   /** How far back the archive reaches; at least an hour. */
   readonly windowMs?: number | undefined;
   /** Least time between two checks of all files. Default: ten minutes. */
   readonly checkEveryMs?: number | undefined;
-  readonly measureDisk?: typeof diskOf | undefined;
 }
 
-/** Longest time for which an entry is only in the page cache. */
-const syncMs = 1000;
 const turnMs = 2000;
 const retryMs = 30_000;
 const pruneEveryMs = 60_000;
@@ -40,8 +33,8 @@ const foregroundBytes = 8 * 1024 * 1024;
 const leastJournalBytes = 64 * 1024;
 
 /**
- * An open database with its archive. Each write goes to the journal at the same time. No failure of the archive fails a
- * write: the archive then yields, and begins a new chain when it can.
+ * An open database with its archive, which it keeps fit for a mend: it begins a chain when there is none, takes the bases,
+ * and checks the files of both.
  */
 export class LevelArchive {
   readonly level: BytesLevel;
@@ -51,30 +44,28 @@ export class LevelArchive {
   readonly damage: Promise<Error>;
   readonly #damage = Promise.withResolvers<Error>();
   #options: ArchiveOptions;
-  readonly #term = randomInt(2 ** 32);
+  readonly #writer: ChainWriter;
   readonly #loop: WorkLoop;
   /** Aborted when no base may be finished any more. */
   readonly #abandoned = new AbortController();
-  #position: Position;
-  #chain = 0;
-  /** Undefined while the archive has yielded. */
-  #journal: JournalWriter | undefined;
   /** Newest base of the chain. */
   #base: Base | undefined;
-  /** Size that the journal may still grow by before a base is due. */
-  #leftBytes = 0;
+  /** The writer's `appendedBytes` at which the next base is due. */
+  #baseDueBytes = 0;
   #problem: string | undefined;
-  #lastTurn: Promise<unknown> = Promise.resolve();
-  #syncTimer: NodeJS.Timeout | undefined;
   /** Times of the monotonic clock. Nothing is pruned before the base has been read back. */
   readonly #dueMs = { archiveCheck: 0, tablesCheck: 0, prune: Infinity };
 
-  private constructor({ level, position, continues }: OpenedLevel, options: ArchiveOptions) {
-    this.level = level;
-    this.wasConfirmed = continues !== undefined;
+  private constructor(opened: OpenedLevel, options: ArchiveOptions) {
+    this.level = opened.level;
+    this.wasConfirmed = opened.continues !== undefined;
     this.damage = this.#damage.promise;
     this.#options = options;
-    this.#position = position ?? { history: randomBytes(8).toString('hex'), index: 0, term: 0, timeMs: 0 };
+    const onYield = (cause: unknown): void => {
+      this.#base = undefined;
+      this.#failed(cause);
+    };
+    this.#writer = new ChainWriter(opened, { ...options, onYield });
     // The start has begun a check of its own.
     this.#dueMs.tablesCheck = this.#nextCheckMs(performance.now());
     this.#loop = new WorkLoop({
@@ -100,7 +91,7 @@ export class LevelArchive {
 
   /** Says why damage could not be mended now; undefined if it could. */
   get warning(): string | undefined {
-    if (this.#journal !== undefined && this.#base !== undefined) return undefined;
+    if (this.#writer.chain !== undefined && this.#base !== undefined) return undefined;
     const { directory } = this.#options;
     return this.#problem === undefined
       ? `${directory} has no archive yet, so damage to it can't be mended; wait until its first copy is written`
@@ -109,20 +100,18 @@ export class LevelArchive {
 
   /** Writes to the database, durably, and to the journal. */
   batch(operations: readonly LevelOperation[]): Promise<void> {
-    return this.#inTurn(() => this.#write(operations));
+    return this.#distrustOnError(this.#writer.batch(operations));
   }
 
   /** Resolves when all writes that have begun are durable in the journal, or the archive has yielded. */
-  async sync(): Promise<void> {
-    await this.#lastTurn;
-    const journal = this.#journal;
-    await journal?.sync().catch((error: unknown) => this.#inTurn(() => this.#yield(journal, error)));
+  sync(): Promise<void> {
+    return this.#writer.sync();
   }
 
   /** Notes that `fs/run` has counted this start. */
-  async noteRun(run: number): Promise<void> {
+  noteRun(run: number): Promise<void> {
     this.#options = { ...this.#options, run };
-    await this.#inTurn(() => this.#writeHead({ isClosed: false }));
+    return this.#writer.noteRun(run);
   }
 
   /** Takes no more bases, because the database is damaged or has failed. */
@@ -133,13 +122,10 @@ export class LevelArchive {
   /** Completes the archive and closes the database. No write may follow. */
   async close(): Promise<void> {
     await this.#loop.close();
-    if (this.#journal !== undefined && this.#base === undefined && !this.#abandoned.signal.aborted)
+    if (this.#lacksBase() && !this.#abandoned.signal.aborted)
       await this.#takeBase().catch((error: unknown) => this.#failed(error));
-    await this.#inTurn(async () => {
-      await this.#writeHead({ isClosed: true });
-      this.#journal = undefined;
-    });
-    clearTimeout(this.#syncTimer);
+    await this.#writer.close();
+    if (!this.#abandoned.signal.aborted) await noteStop(this.#options, this.#writer.position);
     await this.level.close();
   }
 
@@ -147,96 +133,28 @@ export class LevelArchive {
     const { folder, directory } = this.#options;
     if (continues === undefined) await this.#beginChain();
     else {
-      const { chain, lacking } = continues;
-      [this.#chain, this.#journal] = [chain, new JournalWriter(folder.path, chain)];
-      for (const entry of lacking) await this.#append(entry);
-      await this.#writeHead({ isClosed: false });
+      await this.#writer.resume(continues);
       const { bases, journals } = await folder.list();
-      const base = bases.findLast((one) => one.chain === chain);
+      const base = bases.findLast(({ chain }) => chain === this.#writer.chain);
       if (base !== undefined) {
-        const since = journals.filter((one) => one.chain === chain && one.after >= base.index);
+        const since = journals.filter((one) => one.chain === base.chain && one.after >= base.index);
         const bytes = await folder.bytesOf(namesOf({ journals: since }));
-        const limitBytes = logLimitBytes(await bytesOfBase(folder, base));
-        this.#leftBytes = limitBytes - Math.max(bytes, since.length * leastJournalBytes);
-        this.#base = base;
+        const usedBytes = Math.max(bytes, since.length * leastJournalBytes);
+        await this.#useBase(base, this.#writer.appendedBytes - usedBytes);
       }
     }
-    if (
-      this.#journal !== undefined &&
-      this.#base === undefined &&
-      (await sizeOf(directory)) <= foregroundBytes
-    )
-      await this.#takeBase();
+    if (this.#lacksBase() && (await sizeOfLevel(directory)) <= foregroundBytes) await this.#takeBase();
   }
 
-  #inTurn<T>(action: () => Promise<T>): Promise<T> {
-    const turn = this.#lastTurn.then(action);
-    // The caller gets the error.
-    this.#lastTurn = turn.catch(() => undefined);
-    return turn;
+  #lacksBase(): boolean {
+    return this.#writer.chain !== undefined && this.#base === undefined;
   }
 
-  async #write(operations: readonly LevelOperation[]): Promise<void> {
-    const { history, index } = this.#position;
-    this.#position = { history, index: index + 1, term: this.#term, timeMs: Date.now() };
-    const entry = { position: this.#position, operations };
-    const written = this.level.batch(operationsOf(entry));
-    await Promise.allSettled([written, this.#append(entry)]);
-    try {
-      await written;
-    } catch (error) {
+  #distrustOnError(write: Promise<void>): Promise<void> {
+    return write.catch((error: unknown) => {
       this.distrust();
       throw error;
-    }
-  }
-
-  async #append(entry: Entry): Promise<void> {
-    const journal = this.#journal;
-    if (journal === undefined) return;
-    try {
-      const sizeBytes = await journal.append(entry);
-      this.#leftBytes -= sizeBytes;
-      this.#syncTimer ??= setTimeout(() => void this.#syncLater(journal), syncMs).unref();
-    } catch (error) {
-      await this.#yield(journal, error);
-    }
-  }
-
-  async #syncLater(journal: JournalWriter): Promise<void> {
-    this.#syncTimer = undefined;
-    await this.sync();
-    // The second half of the reserve is for deletions.
-    await this.#requireRoom({ reserves: 0.5 }).catch((error: unknown) =>
-      this.#inTurn(() => this.#yield(journal, error)),
-    );
-  }
-
-  /** Ends the journal's file, so that the position is durable in it. Needs the turn. */
-  async #writeHead({ isClosed }: { readonly isClosed: boolean }): Promise<void> {
-    const { folder, run } = this.#options;
-    const journal = this.#journal;
-    if (journal === undefined) return;
-    try {
-      await journal.endFile();
-      await folder.writeHead({ chain: this.#chain, run, position: this.#position, isClosed });
-    } catch (error) {
-      await this.#yield(journal, error);
-    }
-  }
-
-  /** Ends the chain. Needs the turn, because the head must be gone before a write is acknowledged without the journal. */
-  async #yield(journal: JournalWriter, cause: unknown): Promise<void> {
-    if (journal !== this.#journal) return;
-    const { folder, logger } = this.#options;
-    [this.#journal, this.#base] = [undefined, undefined];
-    this.#failed(cause);
-    for (const result of await Promise.allSettled([folder.removeHead(), journal.endFile()])) {
-      if (result.status === 'rejected' && result.reason !== cause)
-        logger.error(
-          { err: result.reason as unknown, folder: folder.path },
-          "the archive's chain could not be ended",
-        );
-    }
+    });
   }
 
   /** Reports an error of the background work. Returns whether another attempt would be costly. */
@@ -260,6 +178,7 @@ export class LevelArchive {
     const { folder, directory, windowMs = 0 } = this.#options;
     const due = this.#dueMs;
     if (this.#abandoned.signal.aborted) return;
+    await this.level.confirmOwner();
     if (performance.now() >= due.tablesCheck) {
       const startMs = performance.now();
       await checkTablesInUse(directory, signal);
@@ -269,22 +188,23 @@ export class LevelArchive {
     }
     if (this.#base !== undefined && performance.now() >= due.archiveCheck)
       await this.#check(this.#base, signal);
-    if (this.#base !== undefined && performance.now() >= due.prune) {
-      const disk = await this.#measure();
-      await prune(folder, { base: this.#base, windowMs, isScarce: disk.freeBytes < 4 * reserveOf(disk) });
+    const base = this.#base;
+    if (base !== undefined && performance.now() >= due.prune) {
+      await prune(folder, { base, windowMs, isScarce: !(await hasRoom(this.#options, { reserves: 4 })) });
       due.prune = performance.now() + pruneEveryMs;
     }
-    if (this.#journal === undefined) await this.#beginChain();
-    if (this.#journal === undefined || (this.#base !== undefined && this.#leftBytes > 0)) return;
+    if (this.#writer.chain === undefined) await this.#beginChain();
     // A stop waits for a chain's first base.
-    await this.#takeBase(this.#base === undefined ? undefined : signal);
+    if (this.#lacksBase()) await this.#takeBase();
+    else if (this.#base !== undefined && this.#writer.appendedBytes >= this.#baseDueBytes)
+      await this.#takeBase(signal);
   }
 
   /** Reads all that a mend would need, and ends the chain if any of it is damaged. */
   async #check(base: Base, signal: AbortSignal): Promise<void> {
     const { folder, directory } = this.#options;
     const startMs = performance.now();
-    const [journal, goal] = await this.#inTurn(async () => [this.#journal, this.#position.index] as const);
+    const goal = await this.#writer.between(() => this.#writer.position.index);
     let reached = base.index;
     for await (const _ of folder.entriesAfter(base)) {
       signal.throwIfAborted();
@@ -294,12 +214,10 @@ export class LevelArchive {
     if (hasHead && reached >= goal && (await folder.isIntact(base, signal))) {
       this.#dueMs.archiveCheck = this.#nextCheckMs(startMs);
       this.#dueMs.prune = 0;
-    } else if (journal !== undefined) {
-      // If the database is damaged too, what is left of the chain is needed.
+    } else if (this.#writer.chain === base.chain) {
+      // If the database is damaged too, the rest of the chain is needed.
       await checkTablesInUse(directory, signal);
-      await this.#inTurn(() =>
-        this.#yield(journal, new Error(`a file in ${folder.path} is damaged or missing`)),
-      );
+      await this.#writer.end(base.chain, new Error(`a file in ${folder.path} is damaged or missing`));
     }
   }
 
@@ -308,65 +226,53 @@ export class LevelArchive {
     await folder.removeHead();
     await folder.prepare();
     const { bases, parts, journals } = await folder.list();
-    const bytes = await sizeOf(directory);
-    await this.#requireRoom({ bytes }).catch(async (error: unknown) => {
+    const bytes = await sizeOfLevel(directory);
+    if (!(await hasRoom(this.#options, { bytes }))) {
       const outdated = namesOf({ bases, parts, journals });
-      if (!(error instanceof NoRoomError) || outdated.length === 0) throw error;
       // The outdated files go only if that makes room for current ones.
-      await this.#requireRoom({ bytes: 2 * bytes - (await folder.bytesOf(outdated)) });
+      await requireRoom(this.#options, { bytes: 2 * bytes - (await folder.bytesOf(outdated)) });
       await folder.remove(outdated);
-    });
-    await this.#inTurn(async () => {
-      this.#chain = 1 + Math.max(this.#chain, bases.at(-1)?.chain ?? 0, journals.at(-1)?.chain ?? 0);
-      [this.#journal, this.#problem] = [new JournalWriter(folder.path, this.#chain), undefined];
-      // Without a write of its own, a copy from before an older release's writes would have the position of the base.
-      await this.#write([]);
-      await this.#writeHead({ isClosed: false });
-    });
+    }
+    this.#problem = undefined;
+    const newest = Math.max(bases.at(-1)?.chain ?? 0, journals.at(-1)?.chain ?? 0);
+    await this.#distrustOnError(this.#writer.begin(newest));
   }
 
   async #takeBase(stopping?: AbortSignal): Promise<void> {
     const { folder, directory } = this.#options;
     const signal = AbortSignal.any([this.#abandoned.signal, ...(stopping === undefined ? [] : [stopping])]);
     await removeUnfinished(folder);
-    await this.#requireRoom({ bytes: await sizeOf(directory) });
+    await requireRoom(this.#options, { bytes: await sizeOfLevel(directory) });
     // Damage that LevelDB doesn't notice must not get into the archive.
     if (this.#base !== undefined) await checkTablesInUse(directory, signal);
-    const { rows, position, journal, leftBytes } = await this.#inTurn(async () => {
-      const journal = this.#journal;
-      await journal?.endFile().catch((error: unknown) => this.#yield(journal, error));
-      const rows = this.level.iterate({ highWaterMarkBytes: 256 * 1024 });
-      return { rows, position: this.#position, journal, leftBytes: this.#leftBytes };
-    });
+    const { rows, chain, position, appendedBytes } = await this.#writer.between(
+      () => {
+        const { chain, position, appendedBytes } = this.#writer;
+        const rows = this.level.iterate({ highWaterMarkBytes: 256 * 1024 });
+        return { rows, chain, position, appendedBytes };
+      },
+      { endsFile: true },
+    );
     try {
+      if (chain === undefined) return;
       const admit = (): Promise<void> =>
-        this.#requireRoom({}).catch((error: unknown) => {
+        requireRoom(this.#options).catch((error: unknown) => {
           // The estimate was too low, so the next attempt must not follow at once.
           throw new ArchiveUnavailableError(messageOf(error));
         });
-      const base = await folder.writeBase(checkedRows(rows, signal), { chain: this.#chain, position, admit });
-      const limitBytes = logLimitBytes(await bytesOfBase(folder, base));
-      if (journal === undefined || journal !== this.#journal) return;
-      [this.#base, this.#problem] = [base, undefined];
-      this.#leftBytes += limitBytes - leftBytes;
-      Object.assign(this.#dueMs, { archiveCheck: 0, prune: Infinity });
+      const base = await folder.writeBase(checkedRows(rows, signal), { chain, position, admit });
+      await this.#useBase(base, appendedBytes);
     } finally {
       await rows.close();
     }
   }
 
-  /** @throws NoRoomError unless so many of the disk's reserves stay free after writing `bytes` */
-  async #requireRoom({ bytes = 0, reserves = 1 }): Promise<void> {
-    const disk = await this.#measure();
-    if (disk.freeBytes - bytes >= reserves * reserveOf(disk)) return;
-    throw new NoRoomError(
-      `the disk with ${this.#options.folder.path} is too full; add space, or delete objects`,
-    );
-  }
-
-  #measure(): ReturnType<typeof diskOf> {
-    const { folder, measureDisk = diskOf } = this.#options;
-    return measureDisk(dirname(folder.path));
+  /** @param atBytes the writer's `appendedBytes` at the base's index */
+  async #useBase(base: Base, atBytes: number): Promise<void> {
+    const limitBytes = logLimitBytes(await bytesOfBase(this.#options.folder, base));
+    if (base.chain !== this.#writer.chain) return;
+    [this.#base, this.#problem, this.#baseDueBytes] = [base, undefined, atBytes + limitBytes];
+    Object.assign(this.#dueMs, { archiveCheck: 0, prune: Infinity });
   }
 
   #nextCheckMs(startMs: number): number {
@@ -374,8 +280,6 @@ export class LevelArchive {
     return nowMs + (this.#options.checkEveryMs ?? Math.max(600_000, pausePerCheck * (nowMs - startMs)));
   }
 }
-
-class NoRoomError extends ArchiveUnavailableError {}
 
 /** @throws ValueDamagedError */
 async function* checkedRows(
@@ -387,12 +291,4 @@ async function* checkedRows(
     openValue(row[0], row[1]);
     yield row;
   }
-}
-
-/** Returns the size of LevelDB's tables and logs. */
-async function sizeOf(directory: string): Promise<number> {
-  let bytes = 0;
-  for (const name of (await readdir(directory)).filter((one) => /\.(?:ldb|log)$/.test(one)))
-    bytes += (await unlessMissing(stat(join(directory, name))))?.size ?? 0;
-  return bytes;
 }

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import {
+  appendFile,
   cp,
   mkdir,
   mkdtemp,
@@ -68,6 +69,11 @@ async function expectRows(count = written): Promise<void> {
 
 async function halted(): Promise<string> {
   return String(Buffer.from((await state.get('state', auditHaltedKey)) ?? []));
+}
+
+async function newestJournal(): Promise<string> {
+  const journals = (await readdir(path('archive.s3d/state'))).filter((name) => name.endsWith('.journal'));
+  return path('archive.s3d/state', journals.toSorted().at(-1)!);
 }
 
 /** Goes on with the files as `kill -9` would leave them. */
@@ -152,8 +158,7 @@ describe('a start', () => {
     "takes from LevelDB's log what a power cut took from the journal (at once: %s)",
     async (atOnce) => {
       await crash();
-      const journals = (await readdir(path('archive.s3d/state'))).filter((name) => name.endsWith('.journal'));
-      await truncate(path('archive.s3d/state', journals.toSorted().at(-1)!), 3000);
+      await truncate(await newestJournal(), 3000);
       if (!atOnce) {
         await open();
         await state.close();
@@ -222,6 +227,72 @@ describe('a start', () => {
     for (let round = 0; round < 2; round++)
       await expect(open()).rejects.toThrow(/no archive yet.*'s3d recover'/);
   });
+});
+
+describe('without an archive, a start halts deletion and keeps the files', () => {
+  const cutLog = async (): Promise<void> => {
+    const log = await largestFile(path('state'), /\.log$/);
+    await truncate(log, (await stat(log)).size - 10);
+  };
+
+  test.each([
+    ['a bit in the last record after a crash', crash, faults['a bit in the last record of the log']!],
+    [
+      'a bit in the last record after a stop',
+      () => state.close(),
+      faults['a bit in the last record of the log']!,
+    ],
+    ['a log that is cut short after a stop', () => state.close(), cutLog],
+  ])('for %s', async (_, end, damage) => {
+    await end();
+    await remove(path('archive.s3d'));
+    await damage();
+    await mkdir(path('fs/ab'), { recursive: true });
+    await writeFile(path('fs/ab', `${'ab'.repeat(32)}-1`), 'newer');
+    await open();
+    await expectRows(written - 10);
+    expect(await halted()).toMatch(/last record.*was damaged|lacks writes that it had when it was stopped/);
+    expect(await halted()).toContain("1 file that the metadata doesn't know is kept");
+    await state.delete('state', auditHaltedKey);
+    await crash();
+    await open();
+    expect(await halted()).toBe('');
+  });
+
+  test('but not for a write that a crash has torn', async () => {
+    await crash();
+    await remove(path('archive.s3d'));
+    await cutLog();
+    await open();
+    expect(await halted()).toBe('');
+  });
+});
+
+test('a bit in the last record halts deletion if a power cut took that write from the journal', async () => {
+  await crash();
+  await truncate(await newestJournal(), 3000);
+  await flipBit(path('state'), /\.log$/, -9);
+  await open();
+  expect(await halted()).toContain('was damaged, so the last writes may be lost');
+});
+
+test("a late entry of a paused process doesn't take the place of the new owner's", async () => {
+  const left = join(root, 'taken-over');
+  await copy(basePath, left);
+  const journal = await newestJournal();
+  const { size } = await stat(journal);
+  await state.set('parts', Buffer.from('late'), valueOf(0));
+  const late = (await readFile(journal)).subarray(size);
+  await state.close();
+  basePath = left;
+  const old = await newestJournal();
+  await open();
+  await write(2);
+  await appendFile(old, late);
+  await state.close();
+  await remove(path('state'));
+  await open();
+  await expectRows();
 });
 
 describe('after a release without the archive has written', () => {

@@ -1,3 +1,5 @@
+import { appendFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import type { Keyring } from '../../../backend/content/encryption/keyring.ts';
 import { ContentMissingError } from '../../../backend/data_store.ts';
 import { decodeContent } from '../../../backend/engine/rows/content_row.ts';
@@ -5,10 +7,27 @@ import { decodeVersion } from '../../../backend/engine/rows/version_row.ts';
 import { ContentFiles } from '../../../backend/filesystem/file_data_store.ts';
 import { mapConcurrently } from '../../../base/async/concurrently.ts';
 import { messageOf } from '../../../base/text/error_causes.ts';
+import { loadClusterSecret } from '../../../server/certificates/cluster_secret.ts';
+import type { Config } from '../../../server/config/config.ts';
+import { UsageError } from '../../../server/errors.ts';
+import type { CheckedBackup } from '../../database/backup.ts';
 import { lackOfKey, pagesOf, unreadableOf, type Rows, type Unreadable } from '../check_content.ts';
+import { describeCheck, maxShown, openKeyring, warningsOfKeys } from '../draft.ts';
+import { isMigrating } from '../follow_up.ts';
 import { refuseUnlessLost } from '../host.ts';
+import type { RecoverOptions } from '../options.ts';
 
-export interface FileCounts {
+export interface CheckedObjects {
+  /** The result of the check. The lines have names that clients have chosen. */
+  readonly checked: readonly string[];
+  readonly warnings: readonly string[];
+  readonly content: 'whole' | 'unchecked' | 'unreadable';
+  readonly counts: FileCounts;
+  /** The first of the versions that can't be read. */
+  readonly unreadable: readonly Unreadable[];
+}
+
+interface FileCounts {
   /** Files that the versions need, and those of them that were found. */
   needed: number;
   found: number;
@@ -29,8 +48,49 @@ interface CheckOptions {
 
 const versionsAtOnce = 16;
 
+/** Checks the objects of a state, and appends those that can't be read to the file `list`. */
+export async function checkObjects(
+  { readsShards, reporter }: Pick<RecoverOptions, 'readsShards' | 'reporter'>,
+  of: {
+    readonly config: Config;
+    readonly rows: Rows;
+    readonly list: string;
+    readonly backup: CheckedBackup | undefined;
+  },
+): Promise<CheckedObjects> {
+  const { config, rows, list, backup } = of;
+  const { secret, clusterId } = await loadClusterSecret(config.cluster.secret_file);
+  const { keyring, warnings } = await openKeyring({ config, secret });
+  warnings.push(...(await warningsOfKeys(rows, keyring)));
+  const unreadable: Unreadable[] = [];
+  reporter.progress('checking the objects');
+  const counts = await checkFiles(rows, {
+    directory: join(config.base_path, 'fs'),
+    keyring,
+    readsAll: readsShards,
+    onUnreadable: async (versions) => {
+      unreadable.push(...versions.slice(0, maxShown - unreadable.length));
+      await appendFile(list, versions.map((one) => `${JSON.stringify(one)}\n`).join(''), { mode: 0o600 });
+    },
+  });
+  if (backup !== undefined && backup.cluster !== clusterId && counts.found === 0) {
+    throw new UsageError(
+      `this is a backup of another store, and none of its files is here; if ${config.cluster.secret_file} was lost, put back your copy of it`,
+      { kind: 'refused' },
+    );
+  }
+  const hasUnchecked = counts.remote > 0 || (await isMigrating(rows));
+  return {
+    counts,
+    unreadable,
+    warnings,
+    content: counts.unreadable > 0 ? 'unreadable' : hasUnchecked ? 'unchecked' : 'whole',
+    checked: describeCheck(counts, { shown: unreadable, hasUnchecked, parts: 'files' }),
+  };
+}
+
 /** Names the versions that can't be read with these files and keys. */
-export async function checkFiles(state: Rows, options: CheckOptions): Promise<FileCounts> {
+async function checkFiles(state: Rows, options: CheckOptions): Promise<FileCounts> {
   const counts: FileCounts = { needed: 0, found: 0, remote: 0, versions: 0, unreadable: 0 };
   const files = new ContentFiles(
     { path: options.directory, run: 0, format: 2, isLocal: false },

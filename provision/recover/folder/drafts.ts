@@ -10,10 +10,10 @@ import {
   faultOf,
   openUnlessFaulty,
   readEnd,
-  rebuildNewest,
   type ArchivedPlace,
   type Fault,
-} from '../../../backend/filesystem/archive/mend.ts';
+} from '../../../backend/filesystem/archive/compare.ts';
+import { rebuildNewest } from '../../../backend/filesystem/archive/mend.ts';
 import { databaseOf, type LocalDatabases } from '../../../backend/filesystem/backup.ts';
 import { StoredClock } from '../../../backend/filesystem/stored_clock.ts';
 import { salvaged, salvageLevel, type LostRange } from '../../../base/level/level_salvage.ts';
@@ -31,7 +31,7 @@ export interface Origin {
   readonly line: string;
   /** Time of its last write; undefined if that is unknown. */
   readonly timeMs: number | undefined;
-  /** Why it may lack acknowledged writes. */
+  /** Says why it may lack acknowledged writes. */
   readonly loss?: string | undefined;
 }
 
@@ -71,7 +71,7 @@ export async function draftNewest(
   const scratch = await LevelStore.open(scratchPath);
   let isFilled: boolean;
   try {
-    // What a foreign or empty folder has must not be mixed with the archive.
+    // The rows of a foreign or empty folder must not be mixed with the archive.
     const isOwn = fault.kind !== 'foreign' && fault.kind !== 'empty';
     const lost = isOwn ? await salvageLevel(place.directory, scratch) : [{}];
     isFilled = await fillFromArchive(draft, { place, lost });

@@ -1,9 +1,7 @@
 import { existsSync } from 'node:fs';
-import { appendFile, rename, rm, stat } from 'node:fs/promises';
+import { rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { Draft, finishReplacement, lockForMending } from '../../../backend/filesystem/archive/draft.ts';
-import type { ArchivedPlace } from '../../../backend/filesystem/archive/mend.ts';
-import type { LocalDatabases } from '../../../backend/filesystem/backup.ts';
+import { lockForMending } from '../../../backend/filesystem/archive/draft.ts';
 import {
   archiveName,
   openStoppedMetadata,
@@ -12,41 +10,33 @@ import {
 } from '../../../backend/filesystem/metadata.ts';
 import { auditHaltedKey } from '../../../backend/state/lineage.ts';
 import { ownText } from '../../../base/files/text_file.ts';
-import { isLevelFull, LevelStore } from '../../../base/level/level_store.ts';
+import { isLevelFull, type LevelStore } from '../../../base/level/level_store.ts';
 import { DirectoryLockedError } from '../../../base/level/lock_holder.ts';
 import type { Logger } from '../../../base/logger.ts';
 import { messageOf } from '../../../base/text/error_causes.ts';
 import { getRow, tablePrefix, toLevelOperation } from '../../../s3db/tables/level_tables.ts';
 import { scanLevel } from '../../../s3db/tables/scan.ts';
-import { loadClusterSecret } from '../../../server/certificates/cluster_secret.ts';
 import type { Config } from '../../../server/config/config.ts';
 import { UsageError } from '../../../server/errors.ts';
-import { readBackup, recordOf, type CheckedBackup } from '../../database/backup.ts';
+import { readBackup, recordOf } from '../../database/backup.ts';
 import type { Reporter } from '../../reporter.ts';
-import type { Rows, Unreadable } from '../check_content.ts';
-import { describeCheck, maxShown, openKeyring, warningsOfKeys } from '../draft.ts';
-import { followUpOf, isMigrating } from '../follow_up.ts';
+import type { Rows } from '../check_content.ts';
+import { followUpOf } from '../follow_up.ts';
 import { refuseUnlessLost } from '../host.ts';
 import { OptionError, type RecoverOptions } from '../options.ts';
-import { checkFiles, type FileCounts } from './check_files.ts';
-import { draftBackup, draftMoment, draftNewest, openIfIntact, type Origin } from './drafts.ts';
+import { checkObjects, type CheckedObjects } from './check_files.ts';
+import { choose } from './choose.ts';
+import type { Origin } from './drafts.ts';
 
-/** What a recovery of the filesystem backend has found. */
-export interface FolderPlan {
+/** The findings of a recovery of the filesystem backend. */
+export interface FolderPlan extends CheckedObjects {
   /** Says where the metadata comes from. */
   readonly lines: readonly string[];
-  /** The result of the check. The lines have names that clients have chosen. */
-  readonly checked: readonly string[];
-  readonly warnings: readonly string[];
-  /** What to do once s3d runs. */
+  /** Steps for the operator once s3d runs. */
   readonly steps: readonly string[];
   /** `state`: no database is replaced. */
   readonly source: Origin['source'] | 'state';
   readonly timeMs: number | undefined;
-  readonly content: 'whole' | 'unchecked' | 'unreadable';
-  readonly counts: FileCounts;
-  /** The first of the versions that can't be read. */
-  readonly unreadable: readonly Unreadable[];
 }
 
 export interface RecoveredFolder extends FolderPlan {
@@ -54,20 +44,13 @@ export interface RecoveredFolder extends FolderPlan {
   readonly setAside: readonly string[];
   /** List of the versions that can't be read. */
   readonly file: string | null;
-  /** Why deletion is halted, if it is. */
+  /** The reason for which deletion is halted, if it is. */
   readonly halted: string | undefined;
 }
 
 interface FolderRecovery extends Pick<RecoverOptions, 'wanted' | 'readsShards' | 'workFolder' | 'reporter'> {
   /** Unless this resolves with true, no database is replaced. */
   readonly confirm: (question: string, plan: FolderPlan) => Promise<boolean>;
-}
-
-/** One of the two databases: as it is, or with the draft that is to replace it. */
-interface Chosen {
-  readonly directory: string;
-  readonly level: LevelStore;
-  readonly replacement?: { readonly draft: Draft; readonly origin: Origin };
 }
 
 /** Recovers a store of the filesystem backend. Resolves with undefined if the operator declines. */
@@ -126,7 +109,7 @@ async function replaceDatabases(
   const list = join(config.base_path, 'unreadable.s3d-recovering');
   await rm(list, { force: true });
   held.defer(() => rm(list, { force: true }));
-  const checked = await check(options, { config, rows, list, backup });
+  const checked = await checkObjects(options, { config, rows, list, backup });
   const origins = [state, users].flatMap(({ replacement }) => replacement?.origin ?? []);
   const isRestore = backup !== undefined || typeof wanted.moment?.to === 'number';
   const followUp = origins.some(({ loss }) => loss !== undefined) ? await followUpOf(rows, []) : undefined;
@@ -154,86 +137,6 @@ async function replaceDatabases(
   const file = plan.counts.unreadable === 0 ? null : join(config.base_path, `unreadable-${Date.now()}.jsonl`);
   if (file !== null) await rename(list, file);
   return { ...plan, setAside, file };
-}
-
-async function choose(
-  { wanted, workFolder }: FolderRecovery,
-  of: {
-    readonly name: keyof LocalDatabases;
-    readonly place: ArchivedPlace;
-    readonly backup: CheckedBackup | undefined;
-    readonly held: AsyncDisposableStack;
-  },
-): Promise<Chosen> {
-  const { name, place, backup, held } = of;
-  const { directory } = place;
-  await finishReplacement(directory);
-  let draft: Draft | undefined;
-  held.defer(async () => draft?.[Symbol.asyncDispose]());
-  const newDraft = async (): Promise<Draft> => {
-    await draft?.[Symbol.asyncDispose]();
-    return (draft = await Draft.create(directory));
-  };
-  const { to = 'latest', chain } = wanted.moment ?? {};
-  let origin: Origin;
-  if (backup !== undefined && wanted.backup !== undefined) {
-    origin = await draftBackup(await newDraft(), { place, name, file: wanted.backup, backup });
-  } else if (to !== 'latest') {
-    // The two archives count their chains apart.
-    origin = await draftMoment(await newDraft(), {
-      place,
-      toMs: to,
-      chain: name === 'state' ? chain : undefined,
-    });
-  } else {
-    const found = await openIfIntact(place);
-    if (found instanceof LevelStore) return { directory, level: held.adopt(found, (level) => level.close()) };
-    origin = await draftNewest(place, { fault: found, newDraft, workFolder });
-  }
-  if (draft === undefined) throw new Error('each origin has filled a draft');
-  await draft.flush();
-  return { directory, level: draft.level, replacement: { draft, origin } };
-}
-
-/** Checks the objects of a state, and appends those that can't be read to the file `list`. */
-async function check(
-  { readsShards, reporter }: FolderRecovery,
-  of: {
-    readonly config: Config;
-    readonly rows: Rows;
-    readonly list: string;
-    readonly backup: CheckedBackup | undefined;
-  },
-): Promise<Pick<FolderPlan, 'checked' | 'warnings' | 'content' | 'counts' | 'unreadable'>> {
-  const { config, rows, list, backup } = of;
-  const { secret, clusterId } = await loadClusterSecret(config.cluster.secret_file);
-  const { keyring, warnings } = await openKeyring({ config, secret });
-  warnings.push(...(await warningsOfKeys(rows, keyring)));
-  const unreadable: Unreadable[] = [];
-  reporter.progress('checking the objects');
-  const counts = await checkFiles(rows, {
-    directory: join(config.base_path, 'fs'),
-    keyring,
-    readsAll: readsShards,
-    onUnreadable: async (versions) => {
-      unreadable.push(...versions.slice(0, maxShown - unreadable.length));
-      await appendFile(list, versions.map((one) => `${JSON.stringify(one)}\n`).join(''), { mode: 0o600 });
-    },
-  });
-  if (backup !== undefined && backup.cluster !== clusterId && counts.found === 0) {
-    throw new UsageError(
-      `this is a backup of another store, and none of its files is here; if ${config.cluster.secret_file} was lost, put back your copy of it`,
-      { kind: 'refused' },
-    );
-  }
-  const hasUnchecked = counts.remote > 0 || (await isMigrating(rows));
-  return {
-    counts,
-    unreadable,
-    warnings,
-    content: counts.unreadable > 0 ? 'unreadable' : hasUnchecked ? 'unchecked' : 'whole',
-    checked: describeCheck(counts, { shown: unreadable, hasUnchecked, parts: 'files' }),
-  };
 }
 
 async function requireOwnStore({ base_path: basePath, cluster }: Config): Promise<void> {
