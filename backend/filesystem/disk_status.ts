@@ -2,7 +2,7 @@ const slots = { writes: 0, refusals: 1, hasFailed: 2, messageBytes: 3, pages: 4 
 const slotCount = 5;
 const maxMessageBytes = 1024;
 
-/** What happened to the writes of content since the start. It lies in shared memory, so all threads see it at once. */
+/** Counts and failures of the writes of content since the start. It lies in shared memory, so all threads see it at once. */
 export class DiskStatus {
   readonly memory: SharedArrayBuffer;
   readonly #slots: Uint32Array;

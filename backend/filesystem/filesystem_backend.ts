@@ -93,7 +93,7 @@ export interface ServerOptions
   readonly onState?: (state: GlobalState) => Promise<void>;
 }
 
-/** What the engines of one process share, in a form that can be sent to another thread. */
+/** The state that the engines of one process share, in a form that can be sent to another thread. */
 export interface SharedFiles {
   readonly directory: ContentDirectory;
   /** Memory of the `DiskStatus`. */

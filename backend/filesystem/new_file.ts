@@ -11,7 +11,7 @@ import type { DiskSpace } from './disk_space.ts';
 
 const { O_WRONLY, O_CREAT, O_EXCL, O_DIRECT } = fs.constants;
 
-/** What the new files of one directory have in common. */
+/** The settings and services that the new files of one directory share. */
 export interface NewFilePorts {
   readonly disk: DiskObserver;
   readonly space: DiskSpace | undefined;

@@ -101,7 +101,7 @@ export class FileCheck {
     const paused = this.job.isPaused && this.#isInDoubt ? "; run 's3d admin jobs resume file-check'" : '';
     if (this.#hasMissed) {
       return [
-        `files are missing in fs/; if its disk isn't mounted, or it is an older copy, stop s3d and put the right one in place before you delete objects${paused}`,
+        `files are missing in fs/; if its disk isn't mounted, or only fs/ was put back from an older copy, stop s3d and put the right one in place; if the whole store was copied while it ran, or the files are lost, upload the named objects again or delete them${paused}`,
       ];
     }
     return this.#isInDoubt

@@ -1,34 +1,19 @@
 import { Job } from '../../../base/async/job.ts';
 import { Pace } from '../../../base/async/pace.ts';
 import { WorkLoop } from '../../../base/async/work_loop.ts';
-import { bufferPool } from '../../../base/bytes/buffer_pool.ts';
 import { counted } from '../../../base/text/counted.ts';
-import { bytesEqual } from '../../../s3db/key_bytes.ts';
 import type { DiskRate } from '../../../shards/store/disk_pace.ts';
 import { automaticScrubRate, type ScrubOrder, type ScrubStatus } from '../../../shards/store/scrubber.ts';
-import type { Locator } from '../../data_store.ts';
 import { remainingDamage } from '../../engine/content/damage_check.ts';
-import {
-  hasDroppedDamage,
-  forgetDroppedDamage,
-  listedDamage,
-  maxListedDamage,
-  tryListDamage,
-  unlistDamage,
-} from '../../engine/content/damage_list.ts';
+import { hasDroppedDamage, forgetDroppedDamage, maxListedDamage } from '../../engine/content/damage_list.ts';
 import type { EngineContext } from '../../engine/context.ts';
 import { readUsages } from '../../state/read_usage.ts';
-import { progressRow, type Progress } from './rows.ts';
-import { faultOf, firstPosition, isAfter, usedFiles, type Step } from './used_files.ts';
+import { progressRow } from './rows.ts';
+import { ScrubSlices, stepBytes, type Counts } from './scrub_slices.ts';
+import { firstPosition } from './used_files.ts';
 
-/** Time after which the position is stored. A longer file is read to its end first. */
-const sliceMs = 5000;
 const pauses = { idleMs: 60_000, forRoomMs: 2000, retryMs: 10_000 };
-/** Fixed cost of an object or part in bytes, which stands for its rows and its seek. */
-const stepBytes = 16 * 1024;
 const maxUsageRows = 100_000;
-/** Further damage of one pass is only counted. */
-const maxLogged = 10_000;
 
 interface FileScrubberOptions {
   /** Returns the settings that are in effect now. */
@@ -38,14 +23,9 @@ interface FileScrubberOptions {
   readonly isInDoubt: () => boolean;
 }
 
-type Counts = { -readonly [Field in keyof Progress]: Progress[Field] };
-
 /**
- * Reads every file that an object or upload uses, when that is due or requested, and puts the damaged ones on the list
- * of damaged objects. It continues after a pause or a restart at the file where it was.
- *
- * The list is short. A pass remembers the range in which it found damage that didn't fit, and that range is read again as
- * the list gets room. Until then, there is a warning.
+ * Decides when the files are scrubbed and how fast, and reports on it. A pass continues after a pause or a restart at the
+ * file where it was. While a pass has found damage that isn't listed yet, there is a warning.
  */
 export class FileScrubber {
   readonly job = new Job({
@@ -58,12 +38,10 @@ export class FileScrubber {
         "check the disk, and set scrub.rate to auto or a higher rate, or raise scrub.interval, with 's3d admin config set'",
     },
   });
-  /** Counted since the start. */
-  readonly activity = { scrubbedBytes: 0, scrubs: 0, damagedRanges: 0 };
   readonly #context: EngineContext;
   readonly #options: FileScrubberOptions;
   readonly #loop: WorkLoop;
-  readonly #pace: Pace;
+  readonly #slices: ScrubSlices;
   #order: ScrubOrder;
   #pausing = new AbortController();
   /** Ahead of its row while a slice runs. Undefined before the first pass. */
@@ -74,7 +52,8 @@ export class FileScrubber {
     this.#context = context;
     this.#options = options;
     this.#order = options.order;
-    this.#pace = new Pace({ perSecond: () => this.#rate(), turn: (signal) => this.job.turn(signal) });
+    const pace = new Pace({ perSecond: () => this.#rate(), turn: (signal) => this.job.turn(signal) });
+    this.#slices = new ScrubSlices(context, { job: this.job, pace });
     this.#loop = new WorkLoop({
       name: 'the scrubber',
       jobs: [this.job],
@@ -108,6 +87,10 @@ export class FileScrubber {
     this.#loop.wake();
   }
 
+  get activity(): ScrubSlices['activity'] {
+    return this.#slices.activity;
+  }
+
   /** Bytes per second of a pass beside clients. */
   get busyRate(): number {
     const { rate, intervalMs } = this.#options.settings();
@@ -135,7 +118,7 @@ export class FileScrubber {
     };
   }
 
-  /** Returns what the list of damaged objects doesn't tell. */
+  /** Returns the problems that the list of damaged objects doesn't show. */
   async warnings(): Promise<string[]> {
     // The flag is taken over before it is removed, so it is read first.
     const isDropped = await hasDroppedDamage(this.#context);
@@ -190,7 +173,8 @@ export class FileScrubber {
     if (hasWork) {
       await this.job.round(async () => {
         try {
-          await (listsMore ? this.#listMore(progress, signal) : this.#goOn(progress, signal));
+          if (!listsMore) progress.request = this.#order.request;
+          await (listsMore ? this.#slices.listMore(progress, signal) : this.#slices.goOn(progress, signal));
         } catch (error) {
           if (!signal.aborted) throw error;
           this.job.interrupted();
@@ -215,86 +199,4 @@ export class FileScrubber {
       ...{ damaged: 0, unchecked: 0, uncheckedBefore, unlistedFrom, unlistedTo },
     });
   }
-
-  /** Does a slice of the pass. */
-  async #goOn(progress: Counts, signal: AbortSignal): Promise<void> {
-    const { logger, clock } = this.#context;
-    progress.request = this.#order.request;
-    const listed = (await listedDamage(this.#context)).filter(({ isMismatch }) => !isMismatch);
-    let endMs = performance.now() + sliceMs;
-    for await (const step of usedFiles(this.#context, { from: progress.at ?? firstPosition })) {
-      const { position, file, unchecked } = step;
-      progress.at = position;
-      if (endsSlice(step, endMs)) return;
-      const err = await this.#check(step, signal);
-      if (unchecked !== undefined && progress.unchecked++ < maxLogged)
-        logger.error(unchecked, 'scrub found an object whose metadata is damaged');
-      if (file !== undefined && err !== undefined) {
-        const { bucket, key, versionId, upload } = file.entry;
-        this.activity.damagedRanges++;
-        if (progress.damaged++ < maxLogged)
-          logger.error({ err, bucket, key, versionId, upload }, 'scrub found a damaged or missing file');
-        if (!(await tryListDamage(this.#context, file.entry))) {
-          // A crash must not lose the first one, so the slice ends.
-          if (progress.unlistedFrom === undefined) endMs = 0;
-          widenUnlisted(progress, step);
-        }
-      } else if (file !== undefined && listed.some(({ partId }) => bytesEqual(partId, file.entry.partId)))
-        await unlistDamage(this.#context, [file.entry.partId]);
-      progress.checkedBytes += step.sizeBytes;
-      this.job.reached(Math.min(progress.checkedBytes / Math.max(progress.totalBytes, 1), 1));
-    }
-    const { checkedBytes: totalBytes, damaged, unchecked } = progress;
-    Object.assign(progress, {
-      at: undefined,
-      finishedMs: Math.floor(clock()),
-      totalBytes,
-      uncheckedBefore: 0,
-    });
-    this.job.reached(undefined);
-    this.activity.scrubs++;
-    if (damaged + unchecked > 0)
-      logger.error({ damaged, unchecked }, "scrub found damage; see 's3d admin health'");
-    else if (totalBytes > 0) logger.info({ bytes: totalBytes }, 'scrub found nothing');
-  }
-
-  /** Does a slice of the range with unlisted damage, until the list is full again. */
-  async #listMore(progress: Counts, signal: AbortSignal): Promise<void> {
-    const endMs = performance.now() + sliceMs;
-    for await (const step of usedFiles(this.#context, { from: progress.unlistedFrom ?? firstPosition })) {
-      if (progress.unlistedTo !== undefined && isAfter(step.position, progress.unlistedTo)) break;
-      progress.unlistedFrom = step.position;
-      if (endsSlice(step, endMs)) return;
-      if ((await this.#check(step, signal)) === undefined || step.file === undefined) continue;
-      if (!(await tryListDamage(this.#context, step.file.entry))) return;
-    }
-    Object.assign(progress, { unlistedFrom: undefined, unlistedTo: undefined });
-  }
-
-  /** Reads the step's file at the pace, and returns what is wrong with it. */
-  async #check({ file }: Step, signal: AbortSignal): Promise<unknown> {
-    await this.#pace.take(stepBytes, signal);
-    const check = async (locator: Locator): Promise<void> => {
-      for await (const chunk of await this.#context.data.read(locator, { signal })) {
-        const { length } = chunk;
-        bufferPool.sent(chunk);
-        this.activity.scrubbedBytes += length;
-        this.job.did(length);
-        await this.#pace.take(length, signal);
-      }
-    };
-    return file && faultOf(file, { check, signal });
-  }
-}
-
-/** The position of an unchecked object may be before parts that were read, so a slice never ends there. */
-function endsSlice({ unchecked }: Step, endMs: number): boolean {
-  return unchecked === undefined && performance.now() > endMs;
-}
-
-function widenUnlisted(progress: Counts, { position }: Step): void {
-  const { unlistedFrom: from, unlistedTo: to } = progress;
-  if (from === undefined || isAfter(from, position)) progress.unlistedFrom = position;
-  // A range without an end reaches to the last version.
-  if (from === undefined || (to !== undefined && isAfter(position, to))) progress.unlistedTo = position;
 }

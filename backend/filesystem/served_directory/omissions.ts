@@ -7,7 +7,7 @@ const maxRemembered = 10_000;
 
 /**
  * Logs what listings of a served directory leave out. Every listing finds the same gaps again, so each is logged once.
- * What exceeds the rate limit is logged by a later listing.
+ * A later listing logs the entries that exceed the rate limit.
  */
 export class Omissions {
   readonly #logger: Logger;
