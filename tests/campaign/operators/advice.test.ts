@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { adviceIn } from './advice.ts';
+import { adviceIn, announcedLossMs } from './advice.ts';
 
 describe('advice', () => {
   it.each([
@@ -31,6 +31,14 @@ describe('advice', () => {
     expect(
       adviceIn("only if you give the newer changes up, run 's3d admin db accept-older'").commands,
     ).toMatchObject([{ condition: 'sacrifice' }]);
+  });
+
+  it('takes a loss as announced only by a warning, and only after the time of the state', () => {
+    const state = 'The store will have the state of 1970-01-01T00:00:07.000Z, from replica 1.\n';
+    const warning = 'warning: this state comes from an older copy of the database: it lacks changes';
+    expect(announcedLossMs(`${state}warning: the missing disks may hold a newer state`)).toBe(Infinity);
+    expect(announcedLossMs(state + warning)).toBe(7000);
+    expect(announcedLossMs(warning)).toBe(-Infinity);
   });
 
   it('tells the advice to restart from a mention', () => {

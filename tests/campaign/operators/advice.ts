@@ -49,6 +49,16 @@ export function adviceIn(message: string): Advice {
   };
 }
 
+/**
+ * Returns the wall-clock time after which the plan of `s3d recover` says that changes are lost: -Infinity if it warns of
+ * a loss without a time, and Infinity if it warns of none. That a missing disk may be newer announces no loss.
+ */
+export function announcedLossMs(plan: string): number {
+  if (!/warning: .*(?:it lacks changes|is known to be outdated)/.test(plan)) return Infinity;
+  const time = /will have the state of (\S+Z)/.exec(plan)?.[1];
+  return time === undefined ? -Infinity : Date.parse(time);
+}
+
 function conditionIn(clause: string): Command['condition'] {
   if (/\bonly if\b|\bgive\b.* up\b/i.test(clause)) return 'sacrifice';
   return /\bif\b.*\b(?:lost|for good|gone|dead)\b/i.test(clause) ? 'loss' : 'none';

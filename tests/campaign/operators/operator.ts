@@ -35,8 +35,8 @@ const maxStarts = 3;
 export class Operator {
   /** Number of times that s3d has named a fault, by `health` or by refusing to start. */
   warnings = 0;
-  /** Called when `s3d recover` has succeeded, before s3d is started again. */
-  onRecovered: (() => void) | undefined;
+  /** Called when `s3d recover` has succeeded, with all that it had printed before it was confirmed. */
+  onRecovered: ((plan: string) => void) | undefined;
   /** Whether late disks are out of reach, so that advice to mount them can't be followed. */
   lacksDisks = false;
   readonly #around: Surroundings;
@@ -100,8 +100,10 @@ export class Operator {
   async type(machine: Machine, words: readonly string[]): Promise<boolean> {
     const { site, killer, log } = this.#around;
     const machines = words[0] === 'recover' ? site.machines.filter(({ isOn }) => isOn) : [machine];
-    // This stands for the answer to its question.
-    let flags: string[] = words[0] === 'recover' && !words.includes('-yes') ? ['-yes'] : [];
+    // `-yes` stands for the answer to its question. An operator who wants to read the plan first waits to be asked for it.
+    const readsPlan = this.onRecovered !== undefined;
+    let flags: string[] = words[0] === 'recover' && !words.includes('-yes') && !readsPlan ? ['-yes'] : [];
+    let plan = '';
     for (;;) {
       const lines = machines.map((one) => ({ machine: one, words: this.#filled(one, words, flags) }));
       const results = await killer.run(lines);
@@ -113,7 +115,7 @@ export class Operator {
         log(`${one.name}$ s3d ${lines[at]?.words.join(' ')} (exit ${results[at]?.code})\n${text}`);
       const refusal = results.filter(({ code }) => code !== 0).map(printed);
       if (refusal.length === 0) {
-        if (words[0] === 'recover') this.onRecovered?.();
+        if (words[0] === 'recover') this.onRecovered?.(plan);
         // Of the further steps that it names, `health` repeats those that are needed.
         this.#toRestart = this.#answers
           .filter(({ text }) => adviceIn(text).restart)
@@ -125,6 +127,7 @@ export class Operator {
         (flag) => ![...words, ...flags].includes(flag) && new RegExp(`[ '(]${flag}\\b`).test(refusal.join()),
       );
       if (asked.length === 0) return false;
+      if (asked.includes('-yes')) plan = refusal.join('\n');
       flags = [...flags, ...asked];
     }
   }

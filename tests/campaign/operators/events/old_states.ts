@@ -3,6 +3,7 @@ import { copyFile, lstat, mkdir, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { unlessMissing } from '../../../../base/system_errors.ts';
 import type { Disk } from '../../../harness/disks.ts';
+import { announcedLossMs } from '../advice.ts';
 import type { Bay } from '../bay.ts';
 import { becomeWhole, uploadLostObjects } from '../checks.ts';
 import {
@@ -76,16 +77,17 @@ async function mostRolledBack(scene: Scene): Promise<void> {
 
 /**
  * The operator can't reach these disks, and does what is advised until the store is recovered without them.
- * @param lostSinceMs time after which only these disks have the changes, which the operator gives up by the recovery
+ * @param lostSinceMs time after which only these disks have the changes. They may be lost as far as `recover` has announced it
  */
 async function goOnWithout(scene: Scene, away: readonly Bay[], lostSinceMs = Infinity): Promise<void> {
-  const { operator, client } = scene;
+  const { site, operator, client } = scene;
   scene.log(`the operator goes on without ${namesOf(away)}`);
   let isRecovered = false;
   operator.lacksDisks = true;
-  operator.onRecovered = () => {
+  operator.onRecovered = (plan) => {
     isRecovered = true;
-    client.ledger.allowLossSince(lostSinceMs);
+    const announcedMs = announcedLossMs(plan) - (Date.now() + site.clockOffsetMs) + performance.now();
+    client.ledger.allowLossSince(Math.max(lostSinceMs, announcedMs - promiseMs));
   };
   await operator.attend('the store is recovered', () => isRecovered);
   operator.lacksDisks = false;
