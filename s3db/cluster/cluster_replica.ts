@@ -19,7 +19,7 @@ import { PeerLinks, type SlotHolders } from './peer_links.ts';
 import type { PeerSet } from './peer_set.ts';
 import { PreferredLeader } from './preferred_leader.ts';
 import type { LogEnd } from '../raft/return_check.ts';
-import type { Message, ReplicaId } from '../raft/types.ts';
+import type { Entry, Message, ReplicaId } from '../raft/types.ts';
 import { CopyPermit } from '../replica/copy_permit.ts';
 import type { RowChanges } from '../tables/row_changes.ts';
 import { Replica } from '../replica/replica.ts';
@@ -45,6 +45,7 @@ interface ClusterReplicaOptions {
   readonly logToMatch: LogEnd | undefined;
   /** Called with each message from a peer, to remember the vote or acknowledgement in it. */
   readonly onMessage: (message: Message) => void;
+  readonly onCommitted: (entries: readonly Entry[]) => void;
   readonly directory: string;
   readonly peers: PeerSet;
   readonly members: SlotHolders;
@@ -134,6 +135,7 @@ export class ClusterReplica {
       clock: nodeClock,
       random: Math.random,
       onFatal: options.onFatal,
+      onCommitted: options.onCommitted,
       onChange: () => this.replica.changed(),
       beforeSending: () =>
         this.copyPermit?.follow(this.driver.status(), {

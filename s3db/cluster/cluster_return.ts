@@ -3,11 +3,13 @@ import { greet, pause, type Greeting } from './bootstrap.ts';
 import type { Logger } from '../../base/logger.ts';
 import { ReturnCheck, type DiskContents, type PeerAnswer, type ReturnVerdict } from '../raft/return_check.ts';
 import type { Configuration, ReplicaId } from '../raft/types.ts';
+import type { RecordedRun } from '../replica/term_history.ts';
 import { compareLogs, type CommittedLog } from './log_comparison.ts';
 
 interface ReturnOptions {
   readonly own: DiskContents;
   readonly committed: CommittedLog;
+  readonly terms: readonly RecordedRun[];
   /** Replicas whose history an operator has given up for that of this disk. What they remember doesn't count. */
   readonly givenUp: readonly ReplicaId[];
   readonly clusterId: string;
@@ -34,18 +36,25 @@ interface ReturnOptions {
 export const twoStatesAdvice = "stop s3d and run 's3d recover', which goes on with the newest state";
 
 const warnEveryMs = 5000;
-/** Rounds for which a replica waits for a comparison of the logs. They are counted, because a busy start lets time pass. */
+const obstacles = {
+  differ: `the other replicas lack changes that this one has, because they were started from older copies of their disks; ${twoStatesAdvice}`,
+  ahead: `the replicas that answer can't show that they have all changes of this one; start the others, or if they are lost, ${twoStatesAdvice}`,
+};
+/** Rounds for which a replica waits for all peers to compare their logs. They are counted, because a busy start lets time pass. */
 const maxUnanswered = 10;
 const nobody: Configuration = { voters: [], learners: [], removed: [] };
 
 /**
  * Checks a restarted replica that belongs to a cluster: asks the others whether its disk still has all votes and log
  * entries that it confirmed (`ReturnCheck`). Resolves when the replica may take part or must be quarantined. Until then
- * it neither votes nor acknowledges entries. Nor does it while the others lack entries that it has committed. Rejects when aborted, or if the cluster has removed the replica.
+ * it neither votes nor acknowledges entries. Nor does it unless the others are known to have the entries that it has
+ * committed. Rejects when aborted, or if the cluster has removed the replica.
  */
 export async function returnToCluster(
   options: ReturnOptions,
-): Promise<Exclude<ReturnVerdict, { kind: 'wait' }> | { readonly kind: 'superseded' | 'givenUp' }> {
+): Promise<
+  Exclude<ReturnVerdict, { kind: 'wait' }> | { readonly kind: 'superseded' | 'givenUp' | 'unproven' }
+> {
   const { own, peers, signal, logger, slotOf } = options;
   const namesOf = (ids: readonly ReplicaId[]): string =>
     ids
@@ -56,7 +65,7 @@ export async function returnToCluster(
       .join(', ');
   const check = new ReturnCheck(own);
   let majoritySinceMs: number | undefined;
-  let unansweredRounds = 0;
+  let rounds = 0;
   let hasDiffered = false;
   let warnAtMs = performance.now() + warnEveryMs;
   for (;;) {
@@ -85,16 +94,16 @@ export async function returnToCluster(
       options.onObstacle(options.refusal);
       if (isTimeToWarn) logger.error({}, options.refusal);
     } else if (verdict.kind === 'enter') {
-      const logs = await compareWith(heard, options);
-      if (logs === 'givenUp') return { kind: 'givenUp' };
+      // Once the logs have differed, the others' silence is no reason to go on.
+      const isPatient = hasDiffered || ++rounds < maxUnanswered;
+      const logs = await compareWith(heard, { ...options, isPatient });
+      if (logs === 'givenUp' || logs === 'unproven') return { kind: logs };
       hasDiffered ||= logs === 'differ';
-      if (logs === 'differ') {
-        const obstacle = `the other replicas lack changes that this one has, because they were started from older copies of their disks; ${twoStatesAdvice}`;
-        options.onObstacle(obstacle);
-        if (isTimeToWarn) logger.error({}, obstacle);
-      }
-      // Once the logs have differed, the others' silence is no reason to take part.
-      if (logs === 'differ' || (logs === 'unknown' && (hasDiffered || ++unansweredRounds < maxUnanswered))) {
+      if (logs !== 'agree') {
+        if (logs !== 'unknown') options.onObstacle(obstacles[logs]);
+        if (isTimeToWarn && logs !== 'unknown') logger.error({}, obstacles[logs]);
+        if (isTimeToWarn && logs === 'unknown')
+          logger.warn({}, 'this replica waits for the others to compare their logs with its own');
         await pause(signal);
         continue;
       }
@@ -134,9 +143,18 @@ export async function returnToCluster(
 /** Compares the committed entries with the peers that have answered. Of two histories, only that of a majority may run. */
 async function compareWith(
   heard: readonly Greeting[],
-  { own, committed, clusterId, peers, self, signal }: ReturnOptions,
-): Promise<'agree' | 'differ' | 'givenUp' | 'unknown'> {
-  const asking = { replicaId: own.id, slot: self().slot, clusterId, log: committed };
+  {
+    own,
+    committed,
+    clusterId,
+    terms,
+    peers,
+    self,
+    signal,
+    isPatient,
+  }: ReturnOptions & { readonly isPatient: boolean },
+): Promise<'agree' | 'differ' | 'givenUp' | 'unknown' | 'ahead' | 'unproven'> {
+  const asking = { replicaId: own.id, slot: self().slot, clusterId, log: committed, terms };
   const answers = await Promise.all(
     heard.flatMap(({ slot, replicaId, cluster }) => {
       const peer = peers.get(slot);
@@ -150,10 +168,14 @@ async function compareWith(
   if (found.has('lacks')) return 'differ';
   if (found.has('confirms')) return 'agree';
   const { voters } = own.configuration;
-  if (found.has('later') || (answers.length === 0 && voters.some((id) => id !== own.id))) return 'unknown';
-  if (!found.has('differs')) return 'agree';
+  if (answers.length === 0 && voters.some((id) => id !== own.id)) return 'unknown';
+  if (answers.every(({ comparison }) => comparison === 'agrees')) return 'agree';
+  const isOpen = found.has('later') || found.has('ahead') || found.has('unproven');
+  if (isOpen && isPatient) return 'unknown';
+  if (found.has('unproven')) return 'unproven';
   const agreeing = [own.id, ...answers.flatMap((one) => (one.comparison === 'agrees' ? one.replicaId : []))];
-  return 2 * voters.filter((id) => agreeing.includes(id)).length > voters.length ? 'agree' : 'differ';
+  if (2 * voters.filter((id) => agreeing.includes(id)).length > voters.length) return 'agree';
+  return found.has('later') ? 'unknown' : found.has('differs') ? 'differ' : 'ahead';
 }
 
 /** Describes an outdated disk for logs and for `damaged.json`. */

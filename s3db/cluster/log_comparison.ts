@@ -13,6 +13,8 @@ import type { Batch, Condition } from '../database.ts';
 import { UnavailableError, UnknownOutcomeError } from '../errors.ts';
 import { asBuffer } from '../key_bytes.ts';
 import type { ReplicaId } from '../raft/types.ts';
+import type { PeerMemoryFile } from '../replica/peer_memory_file.ts';
+import { runsContain, runsDiffer, type RecordedRun } from '../replica/term_history.ts';
 import type { StartingPoint } from '../replica/replica_files.ts';
 import { mintRequestId } from '../request_id.ts';
 import type { StateMachine } from '../state/state_machine.ts';
@@ -29,9 +31,12 @@ export interface CommittedLog {
 /**
  * `agrees`: nothing differs, as far as both logs show. `confirms`: the same, from a working cluster. `differs`: the two
  * have different histories. `lacks`: a working cluster lacks entries of the asking replica. `givenUp`: the histories
- * differ, and an operator has chosen the peer's. `later`: the peer could not tell in time.
+ * differ, and an operator has chosen the peer's. `later`: the peer could not tell in time. `ahead`: nothing differs, but
+ * the peer would replace the asking replica's entries, and can't show that it has them. `unproven`: the same, from a
+ * working cluster.
  */
-export type Comparison = 'agrees' | 'confirms' | 'differs' | 'lacks' | 'givenUp' | 'later';
+export type Comparison =
+  'agrees' | 'confirms' | 'differs' | 'lacks' | 'givenUp' | 'later' | 'ahead' | 'unproven';
 
 type Checks = readonly (EntryCheck & { readonly index: number })[];
 
@@ -40,11 +45,14 @@ interface Question {
   readonly slot: number;
   readonly clusterId: string;
   readonly checks: Checks;
+  /** The last terms of the replica. Release 0.18.0 omits them. */
+  readonly terms?: readonly RecordedRun[];
 }
 
 interface Answer {
   readonly comparison: Comparison;
   readonly checks: Checks;
+  readonly terms?: readonly RecordedRun[];
   readonly isGivenUp: boolean;
 }
 
@@ -54,11 +62,13 @@ interface Answerer {
   readonly member: ClusterReplica | undefined;
   readonly start: StartingPoint | undefined;
   readonly state: StateMachine;
+  readonly remembered: Pick<PeerMemoryFile, 'memory' | 'terms'>;
 }
 
 export const compareMethod = 'db.compare';
 /** Two histories may have the same terms, and the entry with which a term begins has no data. So several are compared. */
 const comparedEntries = 4;
+const comparedTerms = 16;
 const stepMs = 1000;
 
 /** Returns the committed log of a replica that doesn't run yet. */
@@ -77,21 +87,35 @@ export function storedLog({ hardState, log }: StartingPoint, state: StateMachine
 /** Asks a peer. One whose program lacks the call agrees. */
 export async function compareLogs(
   peer: Peer,
-  own: { readonly replicaId: ReplicaId; readonly log: CommittedLog } & Pick<Question, 'slot' | 'clusterId'>,
+  own: { readonly replicaId: ReplicaId; readonly log: CommittedLog } & Required<
+    Pick<Question, 'slot' | 'clusterId' | 'terms'>
+  >,
   signal: AbortSignal,
 ): Promise<Comparison> {
   const { replicaId, slot, clusterId, log } = own;
-  const question: Question = { replicaId: String(replicaId), slot, clusterId, checks: await lastChecks(log) };
+  const question: Question = {
+    replicaId: String(replicaId),
+    slot,
+    clusterId,
+    checks: await lastChecks(log),
+    terms: own.terms.slice(-comparedTerms),
+  };
   try {
     const header = Buffer.from(JSON.stringify(question));
     const reply = await peer.call(compareMethod, { header }, { deadlineMs: 3 * stepMs, signal });
     await discard(reply.body);
-    const { comparison, checks, isGivenUp } = JSON.parse(asBuffer(reply.header).toString()) as Answer;
-    const found = comparison === 'agrees' && (await differs(log, checks)) ? 'differs' : comparison;
+    const {
+      comparison,
+      checks,
+      terms = [],
+      isGivenUp,
+    } = JSON.parse(asBuffer(reply.header).toString()) as Answer;
+    const isDifferent = runsDiffer(own.terms, terms) || (await differs(log, checks));
+    const found = isDifferent ? 'differs' : comparison;
     return isGivenUp && (found === 'differs' || found === 'lacks') ? 'givenUp' : found;
   } catch (error) {
     if (!(error instanceof TransportError)) throw error;
-    return error.code === 'protocol' ? 'agrees' : 'later';
+    return error.code === 'protocol' && error.message.includes('there is no handler') ? 'agrees' : 'later';
   }
 }
 
@@ -112,7 +136,8 @@ export async function readGivenUp(state: Pick<StateMachine, 'get'>): Promise<Rep
   return idsIn(await state.get(givenUpReplicas.table, givenUpReplicas.key));
 }
 
-async function answerOf(question: Question, { clusterId, member, start, state }: Answerer): Promise<Answer> {
+async function answerOf(question: Question, self: Answerer): Promise<Answer> {
+  const { clusterId, member, start, state } = self;
   const isWorking = member !== undefined && member.driver.status().leader !== 0n;
   // After the barrier, this replica has every entry that its cluster has ever committed.
   if (isWorking) await member.replica.readBarrier(stepMs);
@@ -120,14 +145,31 @@ async function answerOf(question: Question, { clusterId, member, start, state }:
   if (log === undefined || clusterId !== question.clusterId)
     return { comparison: 'agrees', checks: [], isGivenUp: false };
   const isGivenUp = (await readGivenUp(state)).includes(BigInt(question.replicaId));
-  const isDifferent = await differs(log, question.checks);
-  if (!isWorking)
-    return { comparison: isDifferent ? 'differs' : 'agrees', checks: await lastChecks(log), isGivenUp };
+  const { runs } = self.remembered.terms;
+  const isDifferent = runsDiffer(runs, question.terms ?? []) || (await differs(log, question.checks));
+  const isUnknown = !isDifferent && (await isUnknownTo(log, question, self));
+  if (!isWorking) {
+    const comparison = isDifferent ? 'differs' : isUnknown ? 'ahead' : 'agrees';
+    return { comparison, checks: await lastChecks(log), terms: runs.slice(-comparedTerms), isGivenUp };
+  }
+  if (isUnknown) return { comparison: 'unproven', checks: [], isGivenUp };
   const lacks = isDifferent || question.checks.some(({ index }) => index > log.commit);
   if (lacks && !isGivenUp)
     await recordOutdated(member, `database ${question.slot} has changes that it lacks`);
   if (!lacks && isGivenUp) await takeBack(member, BigInt(question.replicaId));
   return { comparison: lacks ? 'lacks' : 'confirms', checks: [], isGivenUp };
+}
+
+/** Returns whether the log is compacted past the asking replica's end, and nothing else shows that it had that end. */
+async function isUnknownTo(
+  log: CommittedLog,
+  { checks: [end], terms = [], replicaId }: Question,
+  { remembered }: Answerer,
+): Promise<boolean> {
+  if (end === undefined || end.index > log.commit || (await log.checkAt(end.index)) !== undefined)
+    return false;
+  const sharedTerm = remembered.memory.of(BigInt(replicaId))?.term ?? 0;
+  return !runsContain(remembered.terms.runs, { other: terms, sharedTerm });
 }
 
 async function recordOutdated(member: ClusterReplica, reason: string): Promise<void> {

@@ -67,6 +67,8 @@ export interface DriverOptions {
   readonly onFatal: (error: ReplicaFailedError) => void;
   /** Called after anything that may have changed `status()`. */
   readonly onChange?: () => void;
+  /** Called with committed entries before they are applied. */
+  readonly onCommitted?: (entries: readonly Entry[]) => void;
   /** Called at each tick, and before any message shows a new term, role or configuration. */
   readonly beforeSending?: (() => void) | undefined;
 }
@@ -413,6 +415,7 @@ export class RaftDriver {
   }
 
   #apply(entries: readonly Entry[]): void {
+    this.#options.onCommitted?.(entries);
     this.#applying = this.#applyRound(entries).then(
       () => {
         this.#applying = undefined;

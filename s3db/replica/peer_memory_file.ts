@@ -3,8 +3,10 @@ import { join } from 'node:path';
 import { replaceFile } from '../../base/files/durable_files.ts';
 import type { Logger } from '../../base/logger.ts';
 import { PeerMemory, type KnownPosition } from '../raft/peer_memory.ts';
-import type { Message, ReplicaId } from '../raft/types.ts';
+import type { RetainedLog } from '../raft/reconcile.ts';
+import type { Entry, Message, ReplicaId } from '../raft/types.ts';
 import { checksum } from './replica_identity.ts';
+import { TermHistory, type RecordedRun } from './term_history.ts';
 import { hasCode } from '../../base/system_errors.ts';
 
 const fileName = 'peers.json';
@@ -22,13 +24,19 @@ interface PositionJson {
   readonly index: number;
 }
 
+interface Contents {
+  readonly positions: readonly (readonly [ReplicaId, KnownPosition])[];
+  readonly terms: readonly RecordedRun[];
+}
+
 /**
- * Stores on disk which votes and acknowledgements a replica got from its peers, so that they survive a restart of all
- * replicas. The file is saved with a delay, so a crash loses the last seconds. The replica also works without it, so
- * errors on reading or writing it are not fatal.
+ * Stores on disk what a replica needs to judge a peer that returns: the votes and acknowledgements that it got, and the
+ * terms that it has committed. The file is saved with a delay, so a crash loses the last seconds. The replica also works
+ * without it, so errors on reading or writing it are not fatal.
  */
 export class PeerMemoryFile {
   readonly memory: PeerMemory;
+  readonly terms: TermHistory;
   readonly #path: string;
   readonly #logger: Pick<Logger, 'warn'>;
   #beforeSave: (() => Promise<void>) | undefined;
@@ -38,9 +46,10 @@ export class PeerMemoryFile {
   /** Whether the last save failed. Only the first of several failures is logged. */
   #isFailing = false;
 
-  private constructor(path: string, memory: PeerMemory, logger: Pick<Logger, 'warn'>) {
+  private constructor(path: string, { positions, terms }: Contents, logger: Pick<Logger, 'warn'>) {
     this.#path = path;
-    this.memory = memory;
+    this.memory = new PeerMemory(positions);
+    this.terms = new TermHistory(terms);
     this.#logger = logger;
   }
 
@@ -51,9 +60,9 @@ export class PeerMemoryFile {
     { beforeSave }: { readonly beforeSave?: () => Promise<void> } = {},
   ): Promise<PeerMemoryFile> {
     const path = join(directory, fileName);
-    let positions: [ReplicaId, KnownPosition][] = [];
+    let contents: Contents = { positions: [], terms: [] };
     try {
-      positions = parse(await readFile(path, 'utf8'));
+      contents = parse(await readFile(path, 'utf8'));
     } catch (error) {
       if (!hasCode(error, 'ENOENT')) {
         logger.warn(
@@ -62,13 +71,23 @@ export class PeerMemoryFile {
         );
       }
     }
-    const file = new PeerMemoryFile(path, new PeerMemory(positions), logger);
+    const file = new PeerMemoryFile(path, contents, logger);
     file.#beforeSave = beforeSave;
     return file;
   }
 
   observe(message: Message): void {
     if (this.memory.observe(message)) this.#changed = true;
+  }
+
+  /** Makes the terms fit the log with which the replica starts. See `TermHistory.align`. */
+  alignTerms(log: RetainedLog, commit: number): void {
+    this.terms.align(log, commit);
+    this.#changed = true;
+  }
+
+  observeCommitted(entries: readonly Entry[]): void {
+    if (this.terms.observe(entries)) this.#changed = true;
   }
 
   /**
@@ -91,7 +110,7 @@ export class PeerMemoryFile {
   async #save(): Promise<void> {
     this.#changed = false;
     try {
-      const content = serialize(this.memory.entries());
+      const content = serialize({ positions: this.memory.entries(), terms: this.terms.runs });
       await this.#beforeSave?.();
       await replaceFile(this.#path, { temporary: `${this.#path}.tmp`, content });
       this.#isFailing = false;
@@ -109,11 +128,11 @@ export class PeerMemoryFile {
   }
 }
 
-function serialize(positions: readonly (readonly [ReplicaId, KnownPosition])[]): string {
+function serialize({ positions, terms }: Contents): string {
   const peers = positions.map(([replicaId, { term, vote, index }]): PositionJson => {
     return { replicaId: replicaId.toString(), term, vote: vote.toString(), index };
   });
-  const body = JSON.stringify({ format, peers });
+  const body = JSON.stringify({ format, peers, terms });
   return `${body}\n${checksum(body)}\n`;
 }
 
@@ -121,13 +140,17 @@ function serialize(positions: readonly (readonly [ReplicaId, KnownPosition])[]):
  * Parses the output of `serialize`.
  * @throws Error if the text is anything else
  */
-function parse(text: string): [ReplicaId, KnownPosition][] {
+function parse(text: string): Contents {
   const [body = '', sum] = text.split('\n');
   if (sum !== checksum(body)) throw new Error('the checksum does not match');
-  const json = JSON.parse(body) as { readonly format: number; readonly peers: readonly PositionJson[] };
+  const json = JSON.parse(body) as {
+    readonly format: number;
+    readonly peers: readonly PositionJson[];
+    readonly terms?: readonly RecordedRun[];
+  };
   if (json.format !== format) throw new Error(`format ${json.format} is not supported by this version`);
-  return json.peers.map(({ replicaId, term, vote, index }) => [
-    BigInt(replicaId),
-    { term, vote: BigInt(vote), index },
-  ]);
+  const positions = json.peers.map(
+    ({ replicaId, term, vote, index }) => [BigInt(replicaId), { term, vote: BigInt(vote), index }] as const,
+  );
+  return { positions, terms: json.terms ?? [] };
 }

@@ -1,7 +1,10 @@
 import { cp, readdir, rename, rm } from 'node:fs/promises';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { auditHalted, givenUpReplicas, reasonOfOutdated } from '../backup/restore.ts';
 import type { Database } from '../database.ts';
+import { UnavailableError } from '../errors.ts';
+import { Replica } from '../replica/replica.ts';
 import { loadIdentity } from '../replica/replica_identity.ts';
 import { until } from '../testing/driver_cluster.ts';
 import { TestCluster } from '../testing/test_cluster.ts';
@@ -40,12 +43,26 @@ async function fork(writes: number): Promise<void> {
   await write('fork', writes);
 }
 
-beforeEach(async () => {
-  cluster = await TestCluster.start({ size: 3 });
-});
 afterEach(() => cluster.close());
 
 describe('a replica that returns to a majority of older copies', { timeout: 90_000 }, () => {
+  beforeEach(async () => {
+    cluster = await TestCluster.start({ size: 3 });
+  });
+
+  it("waits for as long as the others can't compare their logs", async () => {
+    await fork(40);
+    const barrier = vi
+      .spyOn(Replica.prototype, 'readBarrier')
+      .mockRejectedValue(new UnavailableError('busy'));
+    onTestFinished(() => barrier.mockRestore());
+    await cluster.startServer(3);
+    await until('both were asked twelve times', () => barrier.mock.calls.length >= 24, 30_000);
+    barrier.mockRestore();
+    await until('it waits', () => isWaiting(3), 30_000);
+    expect(cluster.failures).toEqual([]);
+  });
+
   it.each([1, 40])('waits, and they record that they are outdated after %i writes', async (writes) => {
     await fork(writes);
     await cluster.startServer(3);
@@ -79,5 +96,44 @@ describe('a replica that returns to a majority of older copies', { timeout: 90_0
     expect(Buffer.from((await database(3).get('t', key))!).toString()).toBe('fork');
     expect(await readdir(cluster.directoryOf(3))).toContain('damaged-000001');
     expect(await database().get(auditHalted.table, auditHalted.key)).toBeUndefined();
+  });
+});
+
+describe('a replica that returns to logs that were compacted past its end', { timeout: 90_000 }, () => {
+  const hasDamaged = async () => (await readdir(cluster.directoryOf(3))).includes('damaged-000001');
+  const valueAt3 = async () => Buffer.from((await database(3).get('t', key))!).toString();
+  const compact = () => write('long'.repeat(1000), 60);
+
+  beforeEach(async () => {
+    const retention = { entries: 2, bytes: 16 * 1024 };
+    cluster = await TestCluster.start({ size: 3, retention, logSegmentBytes: 16 * 1024 });
+  });
+
+  it('waits if they are of another history', async () => {
+    await fork(1);
+    // Their term is then not lower than that of the third, which would give them away.
+    await stop(1, 2).then(() => start(1, 2));
+    await compact();
+    await stop(1, 2).then(() => start(1, 2));
+    await cluster.startServer(3);
+    await until('it waits', () => isWaiting(3), 30_000);
+    expect(await database().get(auditHalted.table, auditHalted.key)).toBeDefined();
+  });
+
+  it.each([
+    ['catches up if they are of its history', false],
+    ["keeps its files if they can't show that", true],
+  ])('%s', async (_, hasForgotten) => {
+    await write('first', 3);
+    await cluster.caughtUp();
+    await stop(3);
+    await compact();
+    await write('last', 1);
+    await stop(1, 2);
+    for (const id of hasForgotten ? [1, 2] : []) await rm(join(cluster.directoryOf(id), 'peers.json'));
+    await start(1, 2);
+    await start(3);
+    expect(await valueAt3()).toBe('last');
+    expect(await hasDamaged()).toBe(hasForgotten);
   });
 });

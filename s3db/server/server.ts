@@ -269,6 +269,8 @@ export class S3dbServer {
     const { driver, clusterId, secret, tracer } = transport;
     const self = peerIdOf(id);
     this.#watchCheck();
+    const { start, state } = this.#files;
+    if (start !== undefined) this.#peerMemory.alignTerms(start.log, storedLog(start, state).commit);
     this.#transport = await listenTransport({
       tracer,
       driver,
@@ -292,6 +294,7 @@ export class S3dbServer {
             ...this.#files,
             clusterId: this.#identity.cluster?.id,
             member: this.#member,
+            remembered: this.#peerMemory,
           })),
           ...laneHandlers(this.#service).calls,
         },
@@ -305,7 +308,6 @@ export class S3dbServer {
     const store = staticCredentials([
       { ...credentials, accountId: '', displayName: 's3db', admin: false, policy: [] },
     ]);
-    const { start } = this.#files;
     const reasonToWait = mustJoin(this.#options) ?? refusalOf(this.#identity.cluster, this.#options);
     if (start === undefined) this.#entering = this.#enter();
     else if (this.#contacts.peers.bySlot.size > 0 || reasonToWait !== undefined)
@@ -391,6 +393,7 @@ export class S3dbServer {
       const verdict = await returnToCluster({
         own,
         committed: storedLog(start, this.#files.state),
+        terms: this.#peerMemory.terms.runs,
         givenUp: await readGivenUp(this.#files.state),
         slotOf,
         nameOf: (slot) => this.#contacts.peers.nameOf(slot),
@@ -407,10 +410,11 @@ export class S3dbServer {
       });
       if (verdict.kind !== 'enter') {
         // With a successor, the files are never deleted.
-        if (verdict.kind === 'givenUp') this.#successor = cluster.id;
-        const replaced = verdict.kind === 'givenUp' ? 'an operator has accepted an older state' : superseded;
+        if (verdict.kind === 'givenUp' || verdict.kind === 'unproven') this.#successor = cluster.id;
         await this.#setAside(
-          verdict.kind === 'outdated' ? describeOutdated(verdict, { own, slotOf }) : replaced,
+          verdict.kind === 'outdated'
+            ? describeOutdated(verdict, { own, slotOf })
+            : keptBecause[verdict.kind],
         );
         await this.#enter();
         return;
@@ -456,6 +460,7 @@ export class S3dbServer {
       start,
       logToMatch,
       onMessage: (message) => this.#peerMemory.observe(message),
+      onCommitted: (entries) => this.#peerMemory.observeCommitted(entries),
       directory: options.directory,
       peers: this.#contacts.peers,
       members: this.#members,
@@ -695,6 +700,11 @@ function openPeerMemory({ directory, logger }: S3dbServerOptions): Promise<PeerM
 }
 
 const superseded = 'a recovery has replaced the database of this replica';
+const keptBecause = {
+  superseded,
+  givenUp: 'an operator has accepted an older state',
+  unproven: "the other replicas can't show that they have all changes of this one, so its files are kept",
+};
 const readyStepMs = 500;
 /** Interval of the periodic tasks (`#maintain`). */
 const maintainEveryMs = 500;
