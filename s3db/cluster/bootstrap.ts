@@ -103,6 +103,8 @@ export async function firstBoot(options: FirstBootOptions): Promise<FirstBoot> {
   const { replicaId, slot } = identity;
   const self = { slot, replicaId };
   let warnAtMs = performance.now() + warnEveryMs;
+  // After a recovery, the one replica with the state opens later than the empty ones.
+  const adviseAtMs = performance.now() + 4 * warnEveryMs;
   for (;;) {
     const greetings = await Promise.all(
       [...peers.values()].map((peer) => greet(peer, greetingOf(identity, options), signal)),
@@ -146,7 +148,7 @@ export async function firstBoot(options: FirstBootOptions): Promise<FirstBoot> {
         [
           joinsOnly === undefined
             ? `no cluster yet: ${mustJoin ?? 'every [[db]] must answer, with the same [[db]] configuration'}`
-            : "this replica was set aside and waits for one that still belongs to its cluster; if none is left, run 's3d recover'",
+            : `this replica is empty, and waits to be filled by one that belongs to its cluster${performance.now() < adviseAtMs ? '' : "; if all of those are lost for good, stop s3d and run 's3d recover'"}`,
           ...silent.map((other) => `${options.nameOf(other)} does not answer`),
           ...differing.map((greeting) => `${options.nameOf(greeting.slot)} has another configuration`),
         ].join('; '),
