@@ -84,7 +84,11 @@ export async function runProcess(flags: Flags, options: ProcessOptions): Promise
   const memory = memoryPlan(config, { roles, threads: plan, machine });
   bufferPool.useSharedMemory(memory.poolBytes);
   const log = new LogHistory();
-  const logger = openLogger(flags.logLevel, { isShared: plan.gateways > 1, history: log });
+  const logger = openLogger(flags.logLevel, {
+    isShared: plan.gateways > 1,
+    history: log,
+    configFile: config.file,
+  });
   for (const warning of await configWarnings(config)) logger.warn({ file: config.file }, warning);
   logMoves(moves, logger);
   if (unused !== undefined) logger.warn({ backend: config.backend }, unused);

@@ -1,11 +1,12 @@
 import { isHelpFlag } from '../../server/config/arguments.ts';
-import { completeCommands } from '../../server/config/command_line.ts';
+import { completeCommands, completeRecover } from '../../server/config/command_line.ts';
 import { exitCodes, UsageError } from '../../server/errors.ts';
 import { describeFailure } from '../../server/process/start_failure.ts';
 import { Call, type Environment } from '../cli/call.ts';
 import { groupUsage, helpText } from '../cli/help.ts';
 import { Output, type Stream } from '../cli/output.ts';
 import { findCommand, parseCall } from '../cli/parse.ts';
+import { recoveryDisks } from './recover/advice.ts';
 import { commands } from './table.ts';
 
 /** The parts of `process` that a command uses. */
@@ -32,7 +33,7 @@ export async function runCommand(
     stderr,
     isJson,
     argv: own,
-    complete: (text) => completeCommands(text, own, env),
+    complete: (text) => completeRecover(completeCommands(text, own, env), () => recoveryDisks(own, env)),
   });
   try {
     return await dispatch(argv, { env, output, asksForHelp: own.some(isHelpFlag) });

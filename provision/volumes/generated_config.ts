@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { stringify } from 'smol-toml';
 import type { CodeShape } from '../../backend/distributed/erasure/codec.ts';
 import { given } from '../../base/given.ts';
+import { recoveryDisksFile } from '../../server/config/command_line.ts';
 import { UsageError } from '../../server/errors.ts';
 import { adminTable, commonTables, mergeTables, storeTables, type Tables } from '../plan/config_tables.ts';
 import { certificateCopies, copyNames, mainCertificateKeys } from './certs_dir.ts';
@@ -13,6 +14,7 @@ import type { PreparedStore } from './prepared_store.ts';
 import { runNames } from './running.ts';
 import { databaseKey, secretFileName } from './secrets.ts';
 import type { VolumeSettings } from './settings.ts';
+import { volumesText } from './volumes.ts';
 
 /** MinIO's widest code. */
 const maxShards = 16;
@@ -121,6 +123,7 @@ export function runFiles(
         keys: [{ id: masterKey.id, key: masterKey.key }],
       }),
     }),
+    [recoveryDisksFile]: volumesText(settings.volumes),
     [runNames.config]: `${title}\n${stringify(mergeTables(tables, layout, hostKeys, settings.extra))}`,
   };
 }

@@ -54,19 +54,24 @@ export function processMark(pid: number): string | undefined {
  * @throws UsageError if there are several
  */
 export function runningConfig(env: Environment): string | undefined {
-  const configs = runFolders(env)
-    .filter((folder) => {
-      const mark = unlessClosed(() => ownText(readFileSync(join(folder, runNames.process)))) ?? '';
-      const pid = Number.parseInt(mark, 10);
-      return pid > 0 && processMark(pid) === mark;
-    })
-    .map((folder) => join(folder, runNames.config));
+  const configs = runningConfigs(env);
   if (configs.length <= 1) return configs[0];
   const choices = configs.map((file) => {
     const [title = ''] = ownText(readFileSync(file)).split('\n');
     return `  -config ${shellQuote(file)}    ${title}`;
   });
   throw new UsageError(["several 's3d server' run here; choose one:", ...choices].join('\n'));
+}
+
+/** Returns the configs of all `s3d server` that this user runs here. */
+export function runningConfigs(env: Environment): string[] {
+  return runFolders(env)
+    .filter((folder) => {
+      const mark = unlessClosed(() => ownText(readFileSync(join(folder, runNames.process)))) ?? '';
+      const pid = Number.parseInt(mark, 10);
+      return pid > 0 && processMark(pid) === mark;
+    })
+    .map((folder) => join(folder, runNames.config));
 }
 
 function unlessClosed<T>(read: () => T): T | undefined {

@@ -38,6 +38,14 @@ export function parseVolumes(words: readonly string[], source: string): Volumes 
   return { kind: 'folders', paths };
 }
 
+/** Returns the folders or URLs as `-disks` of `s3d recover` takes them. */
+export function volumesText(volumes: Volumes): string {
+  if (volumes.kind === 'folders') return volumes.paths.join();
+  const urlOf = ({ scheme, host, port, path }: HostVolume): string =>
+    `${scheme}://${host.includes(':') ? `[${host}]` : host}${port === undefined ? '' : `:${port}`}${path}`;
+  return volumes.disks.map(urlOf).join();
+}
+
 function parseUrl(text: string, source: string): HostVolume {
   // `URL` would encode the path, and drop a port that is the scheme's default.
   const [, scheme, address, name, port, path] =

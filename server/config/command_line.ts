@@ -1,7 +1,8 @@
-import { accessSync, constants, existsSync, realpathSync } from 'node:fs';
+import { accessSync, constants, existsSync, readFileSync, realpathSync } from 'node:fs';
 import { delimiter, dirname, join, resolve } from 'node:path';
 import { isSea } from 'node:sea';
 import { fileURLToPath } from 'node:url';
+import { ownText } from '../../base/files/text_file.ts';
 import { inText, shellQuote } from '../../base/text/shell_quote.ts';
 import { givenValue } from './arguments.ts';
 
@@ -62,6 +63,23 @@ export function completeCommands(
       return value === undefined ? [] : [`-${of.flag}`, value];
     });
     return inText([s3dCommand(), words, ...flags.map(shellQuote)].join(' '));
+  });
+}
+
+/** File beside the generated config of `s3d server`, with the value of `-disks` for `s3d recover`. */
+export const recoveryDisksFile = 'recovery-disks';
+
+/** Returns the value of `-disks` that `s3d recover` needs in place of this config, if it is that of an `s3d server`. */
+export function recoveryDisksOf(configFile: string): string | undefined {
+  const file = join(dirname(configFile), recoveryDisksFile);
+  return existsSync(file) ? ownText(readFileSync(file)) : undefined;
+}
+
+/** Adds `-disks` to the advice to run `s3d recover`. The config of `s3d server` is gone when that command runs. */
+export function completeRecover(text: string, disks: () => string | undefined): string {
+  return text.replaceAll(/(?<=\b[Rr]un )'s3d recover((?: -[^'\n]*)?)'/g, (whole, flags: string) => {
+    const list = flags.includes('-disks') ? undefined : disks();
+    return list === undefined ? whole : inText(`s3d recover -disks ${shellQuote(list)}${flags}`);
   });
 }
 

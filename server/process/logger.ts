@@ -2,6 +2,7 @@ import type { Logger } from '../../base/logger.ts';
 import { rememberLast } from '../../base/remember_last.ts';
 import { isMainThread, threadId } from 'node:worker_threads';
 import { pino } from 'pino';
+import { completeRecover, recoveryDisksOf } from '../config/command_line.ts';
 import type { LogLevel } from '../config/flags.ts';
 import type { LogHistory } from './diagnostics/log_history.ts';
 import { LogWriter } from './log_writer.ts';
@@ -24,18 +25,25 @@ const timeField = rememberLast((ms: number) => `,"time":"${new Date(ms).toISOStr
  * ready ...`.
  * @param options.isShared whether several threads of the process write logs
  * @param options.history also gets every line, for `s3d admin logs`
+ * @param options.configFile lets the advice to recover name the disks of an `s3d server`
  */
 export function openLogger(
   level: LogLevel,
-  options: { readonly isShared?: boolean; readonly history?: LogHistory } = {},
+  options: { readonly isShared?: boolean; readonly history?: LogHistory; readonly configFile?: string } = {},
 ): Logger & { flush(): void } {
   const writer = new LogWriter(stderrDescriptor, options);
+  const disks = options.configFile === undefined ? undefined : recoveryDisksOf(options.configFile);
   const logger = pino(
     {
       level,
       base: isMainThread ? null : { thread: threadId },
       timestamp: () => timeField(Date.now()),
       formatters: { level: (label) => ({ level: label }) },
+      ...(disks !== undefined && {
+        serializers: {
+          msg: (text: unknown) => (typeof text === 'string' ? completeRecover(text, () => disks) : text),
+        },
+      }),
       redact: { paths: secretFields, censor: '[secret]' },
     },
     {

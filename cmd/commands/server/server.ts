@@ -11,7 +11,8 @@ import { confineTempFolder, prepareStore, writeDisks } from '../../../provision/
 import { minioFileName } from '../../../server/recovery_file/contents.ts';
 import { stateFiles } from '../../../provision/volumes/state_files.ts';
 import { pathsIn, unservedFiles } from '../../../provision/volumes/unserved_files.ts';
-import { shellQuote } from '../../../server/config/command_line.ts';
+import { volumesText } from '../../../provision/volumes/volumes.ts';
+import { completeRecover, shellQuote } from '../../../server/config/command_line.ts';
 import { parseFlags } from '../../../server/config/flags.ts';
 import { loadConfig } from '../../../server/config/load.ts';
 import { UsageError } from '../../../server/errors.ts';
@@ -32,8 +33,10 @@ import { endOrder } from '../../../provision/grow/order.ts';
  */
 export async function server(call: Call): Promise<number> {
   const manager = ServiceManager.starting(say);
+  let disks: string | undefined;
   try {
     const settings = readSettings(call);
+    disks = volumesText(settings.volumes);
     for (const notice of settings.notices) say(`warning: ${notice}`);
     const store = await prepareStore(settings, { say });
     try {
@@ -43,7 +46,11 @@ export async function server(call: Call): Promise<number> {
     }
   } catch (error) {
     const isUsage = error instanceof UsageError;
-    call.output.error(isUsage ? error.kind : 'failure', isUsage ? error.message : describeFailure(error));
+    const message = isUsage ? error.message : describeFailure(error);
+    call.output.error(
+      isUsage ? error.kind : 'failure',
+      completeRecover(message, () => disks),
+    );
     return exitCodeOfServer(error);
   }
 }
@@ -107,7 +114,9 @@ async function run(
     },
   );
   for (const { problem, remedy } of await suggestions()) print(`warning: ${problem}; ${remedy}`);
-  return serve(flags, print, {
+  const printAdvice = (text: string): void =>
+    print(completeRecover(text, () => volumesText(settings.volumes)));
+  return serve(flags, printAdvice, {
     suggestions: async () => [...(await suggestions()), ...(store.keeper?.suggestions ?? [])],
     isConfigFound: true,
     hasFoundDisks: true,
