@@ -6,6 +6,7 @@ import { crc32 } from 'node:zlib';
 import { isArchiveKey } from '../../backend/distributed/archive/archive_rows.ts';
 import type { RetainedLog } from '../../s3db/raft/reconcile.ts';
 import type { LogEnd } from '../../s3db/raft/return_check.ts';
+import { runsDiffer, type TermRun as CommittedRun } from '../../s3db/replica/term_history.ts';
 import { clockOffsetIn } from '../../s3db/time/clock_marks.ts';
 import { commandForms } from '../../s3db/wire/command.ts';
 
@@ -15,11 +16,11 @@ interface TermRun {
   readonly first: number;
   last: number;
   /** CRC-32 and wall-clock time of the term's first command, as far as the log shows them. */
-  crc?: number;
+  crc?: number | undefined;
   beganMs?: number | undefined;
 }
 
-/** What a replica's log says about its history. It is plain JSON. */
+/** The history of a replica, as its log shows it. It is plain JSON. */
 export interface LogOutline {
   /** The newest terms, in order. */
   readonly terms: readonly Readonly<TermRun>[];
@@ -33,8 +34,9 @@ type Committed = Pick<Copy, 'outline'> & { readonly commit: number };
 
 const maxTerms = 200;
 
-export function outlineOf({ snapshot, entries }: RetainedLog): LogOutline {
-  const terms: TermRun[] = [];
+/** @param earlier the terms of the entries that were compacted */
+export function outlineOf({ snapshot, entries }: RetainedLog, earlier: readonly CommittedRun[]): LogOutline {
+  const terms: TermRun[] = earlier.map(({ term, first, last, crc }) => ({ term, first, last, crc }));
   let lastChange: LogOutline['lastChange'];
   let offsetMs: number | undefined;
   for (const { index, term, type, data } of entries) {
@@ -62,7 +64,7 @@ export function outlineOf({ snapshot, entries }: RetainedLog): LogOutline {
 export function endsOutside(copy: Copy, { outline, lastIndex }: Copy): boolean {
   if (copy.lastIndex > lastIndex) return true;
   const run = runAt(outline, copy.lastIndex);
-  if (run === undefined) return false;
+  if (run === undefined) return runsDiffer(copy.outline?.terms ?? [], outline?.terms ?? []);
   if (run.term !== copy.lastTerm) return true;
   if (copy.outline === undefined) return copy.timeMs + 1 < (run.beganMs ?? 0);
   return differ(run, copy.outline.terms.at(-1));

@@ -95,6 +95,10 @@ export function choose(findings: Findings): Newest {
   };
 }
 
+export function copyOf(source: FoundSource): ReplicaSurvey | ArchiveSurvey {
+  return source.kind === 'replica' ? source.replica : source.archive;
+}
+
 /** If a replica is outdated, keeps only the copies of the history that it lacks, provided there are any. */
 function withoutOutdated(
   findings: Findings,
@@ -125,7 +129,7 @@ function withoutOutdated(
 }
 
 function warningsOfOutdated(outdated: ReplicaSurvey, source: FoundSource): string[] {
-  const copy = source.kind === 'replica' ? source.replica : source.archive;
+  const copy = copyOf(source);
   if (!endsOutside(copy, outdated))
     return [
       'this state is known to be outdated, but no newer one can be read; if a missing disk can still be mounted, do that first',
@@ -157,7 +161,7 @@ function mayGoOn(majority: readonly ReplicaSurvey[], { replicas, marks }: Findin
  * A mark is committed before a disk gets it, so a majority that lacks one consists of older copies. A restored state
  * lacks marks by the operator's choice.
  */
-function lacksMarks(replica: ReplicaSurvey, marks: readonly LineageMark[]): boolean {
+export function lacksMarks(replica: ReplicaSurvey, marks: readonly LineageMark[]): boolean {
   return !replica.isRestored && lastUseMs(replica, marks) > replica.markedMs;
 }
 
@@ -219,7 +223,7 @@ function isOlderCopy(voter: ReplicaSurvey, replicas: readonly ReplicaSurvey[]): 
 }
 
 function abandonedArchives({ archives }: Findings, source: FoundSource): string[] {
-  const copy = source.kind === 'replica' ? source.replica : source.archive;
+  const copy = copyOf(source);
   return archives
     .filter((archive) => archive.clusterId === copy.clusterId && isFurther(archive, copy))
     .map(

@@ -4,10 +4,10 @@ import { tierRows } from '../../backend/engine/rows/tier_rows.ts';
 import { migrationRows, type MigrationRow } from '../../backend/migration/rows.ts';
 import type { Rows } from './check_content.ts';
 
-/** What the operator must know and do because the state is older than the disks and remotes that it names. */
+/** Warnings and steps for the operator, because the state is older than the disks and remotes that it names. */
 interface FollowUp {
   readonly warnings: readonly string[];
-  /** What to do once s3d runs, in this order. */
+  /** The operator's steps once s3d runs, in this order. */
   readonly steps: readonly string[];
 }
 

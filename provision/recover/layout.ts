@@ -20,7 +20,7 @@ export interface Layout {
   readonly missing: readonly Pick<DiskEntry, 'role' | 'id' | 'path'>[];
   /** Whether a replica was not found, and its disk may still have it. */
   readonly lacksReplicaDisk: boolean;
-  /** What the disks file needs, because it lies elsewhere than before. */
+  /** Entries of the disks file for the folders that lie elsewhere than before. */
   readonly entries: readonly DiskEntry[];
 }
 

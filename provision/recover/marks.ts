@@ -3,7 +3,7 @@ import type { LineageMark } from '../../shards/shard_storage.ts';
 import { lastUseMs, type Origin } from './origin.ts';
 import type { Choice } from './source.ts';
 
-type Chosen = Pick<Choice, 'timeMs' | 'hasMajority' | 'archives'>;
+type Chosen = Pick<Choice, 'endMs' | 'hasMajority' | 'archives'>;
 
 /** A mark gets its time shortly before it is in the metadata. */
 const commitMs = 5000;
@@ -16,23 +16,32 @@ const idleMs = 6 * 60_000;
  * @param origin that of the loaded state, with its whole log applied
  */
 export function warningsOfMarks(origin: Origin, marks: readonly LineageMark[], chosen: Chosen): string[] {
-  const { timeMs, hasMajority, archives } = chosen;
+  const { endMs, hasMajority, archives } = chosen;
   const usedMs = lastUseMs(origin, marks);
   if (archives === undefined || usedMs <= origin.markedMs) return [];
-  const isLongAgo = usedMs > Math.max(timeMs, origin.markedMs) + idleMs;
+  const isLongAgo = usedMs > Math.max(endMs, origin.markedMs) + idleMs;
   // A restored state is known to lack the marks that the disks had at the restore.
-  const isOlderCopy = !origin.isRestored && (hasMajority || usedMs + commitMs < timeMs);
+  const isOlderCopy = !origin.isRestored && (hasMajority || usedMs + commitMs < endMs);
   if (!isLongAgo && !isOlderCopy) return [];
-  const near = archives
-    .filter((one) => one.timeMs !== timeMs && Math.abs(one.timeMs - usedMs) < idleMs)
-    .sort((a, b) => b.timeMs - a.timeMs);
-  // An older copy that ran only briefly has not begun a history of its own.
-  const better = near.find(({ history }) => history !== origin.history) ?? near[0];
-  const remedy =
-    better === undefined
-      ? 'look for a newer replica, archive or backup first'
-      : `to take the archive of that time instead, add -to ${timeText(better.timeMs)}`;
   return [
-    `this state ${isOlderCopy ? 'comes from an older copy of the database' : 'is outdated'}: it lacks changes that were made until ${timeText(usedMs)}; ${remedy}`,
+    `this state ${isOlderCopy ? 'comes from an older copy of the database' : 'is outdated'}: it lacks changes that were made until ${timeText(usedMs)}; ${remedyOf(archives, { origin, usedMs })}`,
   ];
+}
+
+/** Names an archive only if it has changes that the state lacks, and says whether it has all of them. */
+function remedyOf(
+  archives: NonNullable<Chosen['archives']>,
+  { origin, usedMs }: { readonly origin: Origin; readonly usedMs: number },
+): string {
+  // A compacted log can't show what it lacks, but another history that reaches the last mark has it.
+  const isOtherHistory = ({ history, timeMs }: (typeof archives)[number]): boolean =>
+    history !== origin.history && usedMs <= timeMs && timeMs < usedMs + idleMs;
+  const ends = archives
+    .filter((one) => one.timeMs > origin.markedMs && (one.hasMore || isOtherHistory(one)))
+    .map(({ timeMs }) => timeMs);
+  if (ends.length === 0) return 'look for a newer replica, archive or backup first';
+  const endMs = Math.max(...ends);
+  return endMs >= usedMs
+    ? `to take the archive that has them instead, add -to ${timeText(endMs)}`
+    : `an archive has some of them, but may lack the newest; to take it instead, add -to ${timeText(endMs)}`;
 }

@@ -29,7 +29,7 @@ export const originRows = [
   { table: 'state', key: diskArchiveRow.key },
 ] as const;
 
-/** @param values those of `originRows` */
+/** Takes the values of `originRows`, in their order. */
 export function originOf([list, lineage, halt, report]: readonly (Uint8Array | undefined)[]): Origin {
   return {
     former: (list && decodeReplicaList(list)?.former) ?? [],

@@ -6,12 +6,14 @@ import { timeText } from '../../s3db/backup/archive/catalog.ts';
 import type { RestoreRequest } from '../../s3db/backup/archive/restore_plan.ts';
 import { isClusterId } from '../../s3db/replica/replica_identity.ts';
 import { UsageError } from '../../server/errors.ts';
+import type { LineageMark } from '../../shards/shard_storage.ts';
 import { openStore } from '../database/archive_target.ts';
 import { readBackup, type CheckedBackup } from '../database/backup.ts';
-import { choose, type FoundSource, type Newest } from './choose.ts';
+import { endsOutside } from './branches.ts';
+import { choose, copyOf, lacksMarks, type FoundSource, type Newest } from './choose.ts';
 import type { Host, SurvivingNode } from './host.ts';
 import type { Wanted, RecoverOptions } from './options.ts';
-import { readMarks } from './origin.ts';
+import { lastUseMs, readMarks } from './origin.ts';
 import { readReplaced } from './replaced.ts';
 import { surveyArchive, type ArchiveSurvey } from './survey_archive.ts';
 import type { ReplicaSurvey } from './survey_replicas.ts';
@@ -22,16 +24,23 @@ export type Source =
 /** The metadata with which the store goes on. */
 export interface Choice extends Omit<Newest, 'source'> {
   readonly source: Source;
-  /** Wall-clock time that the source reaches. */
+  /** Wall-clock time up to which the source has the changes, as far as the disks show. */
   readonly timeMs: number;
+  /** Wall-clock time of its last entry. That is later if s3d has run on an older copy. */
+  readonly endMs: number;
   /** Whether the archive on the disks was written after the time of the source. */
   readonly isArchivedLater: boolean;
   /** IDs of all databases that were seen, but for the one that goes on. */
   readonly former: readonly string[];
   /** The ends of all archives. Undefined if the operator has named a state of the past. */
-  readonly archives: readonly Pick<ArchiveSurvey, 'history' | 'timeMs'>[] | undefined;
+  readonly archives: readonly ArchiveEnd[] | undefined;
   /** Output for the operator, which lists the copies and names the chosen one. */
   readonly lines: readonly string[];
+}
+
+interface ArchiveEnd extends Pick<ArchiveSurvey, 'history' | 'timeMs'> {
+  /** Whether it is known to have an entry that the source lacks. */
+  readonly hasMore: boolean;
 }
 
 interface Survivors {
@@ -102,21 +111,28 @@ export async function findSource(options: RecoverOptions, survivors: Survivors):
     ...host.found.replicas.map(({ database }) => database),
     backup?.backup.cluster,
   ];
-  const { name, timeMs } = describeSource(source);
+  const { name, endMs } = describeSource(source);
+  const completeMs = source.kind === 'replica' ? completeUntilMs(source.replica, marks) : endMs;
+  const chosen = source.kind === 'backup' ? undefined : copyOf(source);
   const usedMs = Math.max(
     ...marks.map(({ point }) => pointTimeMs(point)),
     ...copies.map((copy) => copy.timeMs),
   );
   const wantsNewest = backup === undefined && request.to === 'latest';
-  const isCutShort = !hasMajority && wantsNewest && archives.endMs > timeMs + tornMs;
+  const isCutShort = !hasMajority && wantsNewest && archives.endMs > endMs + tornMs;
   return {
     source,
-    timeMs,
+    timeMs: completeMs ?? endMs,
+    endMs,
     keeps,
     hasMajority,
-    isArchivedLater: archives.onDisksMs > timeMs,
+    isArchivedLater: archives.onDisksMs > endMs,
     archives: wantsNewest
-      ? archives.newest.map((one) => ({ history: one.history, timeMs: one.timeMs }))
+      ? archives.newest.map((one) => ({
+          history: one.history,
+          timeMs: one.timeMs,
+          hasMore: one.clusterId === chosen?.clusterId && endsOutside(one, chosen),
+        }))
       : undefined,
     former: [...new Set(seen.filter(isClusterId))].filter((id) => id !== keeps[0]?.clusterId),
     lines: [
@@ -136,8 +152,7 @@ export async function findSource(options: RecoverOptions, survivors: Survivors):
                   'A majority of the replicas has survived. It has every write, unless these are older copies.',
                 ]
               : []),
-            `The store will have the state of ${timeText(timeMs)}, from ${name}.`,
-            `Any later change is undone, also to users, keys and settings.${usedMs > timeMs ? ` The store ran until at least ${timeText(usedMs)}.` : ''}`,
+            ...describeState(name, { completeMs, usedMs }),
           ]),
     ],
     warnings: [
@@ -154,16 +169,47 @@ export async function findSource(options: RecoverOptions, survivors: Survivors):
   };
 }
 
+/** Returns the ID of the database that the source is a copy of. */
+export function databaseOf(source: Source): string {
+  return source.kind === 'backup' ? source.backup.cluster : copyOf(source).clusterId;
+}
+
 /** Returns whether the operator has named the state, instead of asking for the newest. */
 export function isRestore({ backup, moment }: Wanted): boolean {
   return backup !== undefined || moment !== undefined;
 }
 
-function describeSource(source: Source): { readonly name: string; readonly timeMs: number } {
+/**
+ * Returns the time up to which a replica has the changes, or undefined if it lacks some of an unknown time. An older copy
+ * writes entries of its own once it runs, so its last entry says nothing about that.
+ */
+function completeUntilMs(replica: ReplicaSurvey, marks: readonly LineageMark[]): number | undefined {
+  const { timeMs, markedMs, isOutdated } = replica;
+  if (!lacksMarks(replica, marks)) return isOutdated === true ? undefined : timeMs;
+  if (isOutdated !== true && timeMs <= lastUseMs(replica, marks)) return timeMs;
+  return markedMs === 0 ? undefined : markedMs;
+}
+
+function describeState(
+  name: string,
+  { completeMs, usedMs }: { readonly completeMs: number | undefined; readonly usedMs: number },
+): string[] {
+  if (completeMs === undefined)
+    return [
+      `The store will go on from ${name}, which is an older copy.`,
+      'The changes that it lacks are undone, also to users, keys and settings. Nothing here tells when they were made.',
+    ];
+  return [
+    `The store will have the state of ${timeText(completeMs)}, from ${name}.`,
+    `Any later change is undone, also to users, keys and settings.${usedMs > completeMs ? ` The store ran until at least ${timeText(usedMs)}.` : ''}`,
+  ];
+}
+
+function describeSource(source: Source): { readonly name: string; readonly endMs: number } {
   if (source.kind === 'backup')
-    return { name: `the backup ${source.file}`, timeMs: Date.parse(source.backup.created) };
-  const copy = source.kind === 'replica' ? source.replica : source.archive;
-  return { name: nameOf(copy), timeMs: copy.timeMs };
+    return { name: `the backup ${source.file}`, endMs: Date.parse(source.backup.created) };
+  const copy = copyOf(source);
+  return { name: nameOf(copy), endMs: copy.timeMs };
 }
 
 function nameOf(copy: ReplicaSurvey | ArchiveSurvey): string {

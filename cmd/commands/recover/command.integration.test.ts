@@ -323,6 +323,19 @@ test('after a start with stale replicas, it takes the archive that has the write
   expect(await recoveredKeys()).toEqual(all);
 }, 120_000);
 
+test('an older copy that has run has the time of its data, and no archive is named that has no more', async () => {
+  remove('a', 'b', 'c');
+  for (const disk of ['a', 'b']) cpSync(at(disk).replace('/now/', '/stale/'), at(disk), { recursive: true });
+  const startMs = Date.now();
+  await store.start();
+  await store.process(host.name)!.kill('SIGTERM');
+  const { time, notes, warnings } = await recover();
+  expect(Date.parse(String(time))).toBeLessThan(startMs);
+  expect(notes).toContain(`will have the state of ${String(time)}`);
+  expect(warnings).toContainEqual(saying('it lacks changes'));
+  expect(notes).not.toContain('add -to');
+}, 120_000);
+
 test('it warns of an archive that ended long before the disks were last written', async () => {
   remove('a/db', 'b/db', 'c/db');
   await advanceMark(3_600_000n);

@@ -15,7 +15,7 @@ export interface Company {
   readonly without: readonly string[];
 }
 
-/** What one host has chosen for all. It is plain JSON. */
+/** The choice that one host has made for all. It is plain JSON. */
 export interface Decision extends Omit<Choice, 'source'> {
   /** The host that checks the state, and founds the database if a new one is needed. */
   readonly builder: string;
@@ -44,11 +44,22 @@ export async function decide(
     unused.forEach(options.reporter.warn);
     throw error;
   });
-  const { source, timeMs, keeps, hasMajority, isArchivedLater, lines, archives } = choice;
+  const { source, timeMs, endMs, keeps, hasMajority, isArchivedLater, lines, archives } = choice;
   const replica = source.kind === 'replica' ? source.replica : undefined;
   const database = keeps[0]?.clusterId ?? randomBytes(16).toString('hex');
   const decision = {
-    ...{ timeMs, keeps, hasMajority, isArchivedLater, lines, archives, replica, database, kind: source.kind },
+    ...{
+      timeMs,
+      endMs,
+      keeps,
+      hasMajority,
+      isArchivedLater,
+      lines,
+      archives,
+      replica,
+      database,
+      kind: source.kind,
+    },
     builder: surveys.find((survey) => survey.replicas.some((one) => one === replica))?.name ?? host.name,
     former: [...new Set([...choice.former, ...surveys.flatMap(({ seen }) => seen)])].filter(
       (id) => id !== database,
