@@ -25,6 +25,7 @@ import { fromOwnPages } from './http/csrf_guard.ts';
 import { objectRoutes } from './buckets/object_routes.ts';
 import type { AdminEnv, AdminOptions } from './options.ts';
 import { answerErrors } from './http/errors.ts';
+import { onlyWayOut } from './http/outdated.ts';
 import { routePath } from './http/route_path.ts';
 import { userRoutes } from './users/routes.ts';
 import { recoveryKeyRoutes } from './recovery_key/routes.ts';
@@ -45,6 +46,7 @@ export function createAdminApp(options: AdminOptions): Hono<AdminEnv> {
   app.use('*', fromOwnPages(options.hosts));
   // A joining host has no administrator's key, so this route authenticates it by the cluster secret instead.
   app.route('/', joinRoutes(options.join, options.logger));
+  app.use('*', onlyWayOut(options));
   app.route('/', consoleApplication(options, loginThrottle));
   app.use('/diagnostics/trace/*', ticketedTraces(options));
   // A request that none of these routes answers goes on to the administrators' login.

@@ -19,6 +19,7 @@ import { UserRefusedError } from '../../iam/store/user_refusals.ts';
 import { errorTable } from '../../s3/errors.ts';
 import { missingAdminRoute } from '../../s3/minio/paths.ts';
 import { HttpError } from '../http/errors.ts';
+import { refuseOutdated } from '../http/outdated.ts';
 import type { AdminOptions } from '../options.ts';
 import { invalidArgument, MinioCall } from './call.ts';
 import { logIn } from './login.ts';
@@ -32,7 +33,7 @@ import { Traces } from './traces.ts';
 const maxBodyBytes = 256 * 1024;
 const maxCalls = 64;
 
-export type MinioAdminOptions = MetricsOptions & MinioCall['options'];
+export type MinioAdminOptions = MetricsOptions & MinioCall['options'] & Pick<AdminOptions, 'outdated'>;
 
 /** Signer and call of a request, set as they become known. The answer and the audit log use them. */
 interface Progress {
@@ -84,6 +85,7 @@ class Frame {
     const options = this.#options;
     if (request.stream !== undefined) return this.#traces.next(request.stream);
     if (request.isScrape === true) return this.#metrics(request);
+    refuseOutdated(options);
     const { credential, signedAtMs, payload } = await logIn(request, options);
     progress.signer = { credential, signedAtMs };
     if (request.method === 'GET' && /^\/minio\/admin\/v[34]\/trace$/.test(request.rawPath))

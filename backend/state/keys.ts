@@ -10,6 +10,7 @@ export const stateKeys = [
       'cluster:lineage': 'Lineage of the metadata, and the marks that the stores of content may have.',
       'cluster:audit:halted': 'While this row exists, no content is deleted. A restore writes it too.',
       'cluster:given-up:nodes': 'Shard nodes without which an operator has allowed writes.',
+      'cluster:given-up:recovery': 'Shard nodes that a recovery has lacked, until they return.',
       'cluster:given-up:replicas': 'Replicas that were away when an operator accepted outdated metadata.',
       'audit-report': 'Result of the last audit.',
       'audit-approved': 'The next audit may delete any number of orphans.',

@@ -4,6 +4,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { reasonOfOutdated } from '../../s3db/backup/restore.ts';
 import type { LineageMark, MarkChange } from '../../shards/shard_client.ts';
 import { MemoryState } from '../testing/memory_state.ts';
+import { leftBehindRow, secondHistoryIn } from './left_behind.ts';
 import { auditHaltedKey, Lineage, type MarkedStore } from './lineage.ts';
 
 const quiet = { info: () => undefined, error: () => undefined };
@@ -144,6 +145,26 @@ describe('a witness', () => {
     async (how) => {
       await open()[how]([await ahead()]);
       expect(await isOutdated()).toBe(true);
+    },
+  );
+
+  it.each([
+    ['before', 1000, false, undefined],
+    ['after', -1, false, 'old'],
+    ['after', -1, true, 'old'],
+  ])(
+    'with a mark from %s a recovery without it (%i ms, resumed: %s) names database %s',
+    async (_, ms, isResumed, other) => {
+      const store = await ahead();
+      await state.set('state', auditHaltedKey, Buffer.from('restored'));
+      await leftBehindRow.write(state, { nodes: [1], atMs: nowMs + ms, database: 'old' });
+      if (isResumed) await open().resume([]);
+      // The audit may come first, and must not replace the mark.
+      await open().compare([store], { raise: true });
+      await open().examine([store]);
+      expect(secondHistoryIn(Buffer.from((await state.get('state', auditHaltedKey))!).toString())).toBe(
+        other,
+      );
     },
   );
 

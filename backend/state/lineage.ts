@@ -7,6 +7,7 @@ import type { LineageMark, MarkChange } from '../../shards/shard_client.ts';
 import { auditApprovedKey, auditReportRow } from './audit_report.ts';
 import type { Clock } from '../../base/time/clock.ts';
 import type { GlobalState } from './global_state.ts';
+import { describeSecondHistory, leftBehindRow, type LeftBehind } from './left_behind.ts';
 import { deleteRow, isAbsenceCertain, putRow, tryBatch, unchanged } from './state_rows.ts';
 import { stateKey } from './keys.ts';
 
@@ -62,6 +63,8 @@ interface LineageRow {
    * one.
    */
   readonly points: ReadonlyMap<number, readonly bigint[]>;
+  /** The stores that a recovery has lacked. They have a row of their own. */
+  readonly leftBehind?: LeftBehind | undefined;
 }
 
 interface FoundRow {
@@ -192,14 +195,16 @@ export class Lineage {
     throw new UnavailableError('the lineage row is being changed by others; try again');
   }
 
-  /** Returns a text that changes with each `resume`. What was found before that may be true only of other metadata. */
+  /** Returns a text that changes with each `resume`. Earlier findings may be true only of other metadata. */
   lastDecision(): Promise<string> {
     return lastDecision(this.#options.state);
   }
 
   async #read(): Promise<FoundRow> {
-    const bytes = await this.#options.state.get('state', lineageKey);
-    if (bytes !== undefined) return { row: decodeRow(bytes), bytes };
+    const { state } = this.#options;
+    const leftBehind = await leftBehindRow.read(state);
+    const bytes = await state.get('state', lineageKey);
+    if (bytes !== undefined) return { row: { ...decodeRow(bytes), leftBehind }, bytes };
     const row = { lineage: hexOf(this.#options.randomBytes(16)), former: [], points: new Map() };
     return { row, bytes };
   }
@@ -347,11 +352,22 @@ function relationOf(
   { store, mark }: Pick<Look, 'store' | 'mark'>,
 ): 'known' | 'unmarked' | 'stranger' {
   if (mark === undefined) return 'unmarked';
+  if (hasGoneOn(row, { store, mark })) return 'stranger';
   if (mark.lineage !== row.lineage) return row.former.includes(mark.lineage) ? 'known' : 'stranger';
   const points = row.points.get(store.id) ?? [];
   if (points.includes(mark.point)) return 'known';
   const [first] = points;
   return first !== undefined && mark.point < first ? 'unmarked' : 'stranger';
+}
+
+/** Returns whether a store that a recovery has lacked got a mark from other metadata after that recovery. */
+function hasGoneOn(
+  { leftBehind, lineage, points }: LineageRow,
+  { store, mark }: Pick<Look, 'store' | 'mark'>,
+): boolean {
+  if (mark === undefined || leftBehind?.nodes.includes(store.id) !== true) return false;
+  const isOwn = mark.lineage === lineage && points.get(store.id)?.includes(mark.point) === true;
+  return !isOwn && pointTimeMs(mark.point) > leftBehind.atMs;
 }
 
 /**
@@ -365,6 +381,7 @@ function isNewer(
 ): boolean {
   const { store, mark } = look;
   if (store.isWitness !== true || mark === undefined || relationOf(row, look) !== 'stranger') return false;
+  if (hasGoneOn(row, look)) return halt === undefined || reasonOfOutdated(halt) === undefined;
   if (halt === undefined) {
     // A lineage that began after the store had served this metadata continues it.
     return mark.lineage === row.lineage || mark.point > (row.points.get(store.id)?.at(-1) ?? mark.point);
@@ -376,6 +393,8 @@ function isNewer(
 }
 
 function describe(row: LineageRow, { store, mark }: Look): string {
+  if (mark !== undefined && row.leftBehind !== undefined && hasGoneOn(row, { store, mark }))
+    return describeSecondHistory(row.leftBehind, { name: store.name, untilMs: pointTimeMs(mark.point) });
   if (mark?.lineage !== row.lineage) return `${store.name} served other metadata than this`;
   const time = new Date(pointTimeMs(mark.point)).toISOString();
   return `${store.name} ${servedNewer} than this, up to ${time}`;

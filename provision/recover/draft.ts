@@ -10,6 +10,8 @@ import { placeInVault } from '../../backend/content/encryption/vault_keys.ts';
 import { epochPrefix } from '../../backend/distributed/epochs.ts';
 import { decodeMembers, membersKey } from '../../backend/distributed/members/members.ts';
 import { diskArchiveRow } from '../../backend/state/archive_rows.ts';
+import { leftBehindRow } from '../../backend/state/left_behind.ts';
+import { pointTimeMs } from '../../backend/state/lineage.ts';
 import { deleteRow, putRow, scanPages } from '../../backend/state/state_rows.ts';
 import { makeDirectory } from '../../base/files/durable_directories.ts';
 import { counted } from '../../base/text/counted.ts';
@@ -28,7 +30,7 @@ import type { Host, SurvivingNode } from './host.ts';
 import { warningsOfMarks } from './marks.ts';
 import type { RecoverOptions } from './options.ts';
 import { hasServed, originOf, originRows, readMarks } from './origin.ts';
-import type { Choice, Source } from './source.ts';
+import { databaseOf, type Choice, type Source } from './source.ts';
 import { filesNode } from '../../backend/files_node.ts';
 import { localFiles } from '../../server/shard_host/former_files.ts';
 
@@ -43,7 +45,7 @@ export interface Draft {
   /** The result of the check, for the operator. The lines have names that clients have chosen. */
   readonly lines: readonly string[];
   readonly warnings: readonly string[];
-  /** What to do once s3d runs. */
+  /** The operator's steps once s3d runs. */
   readonly steps: readonly string[];
   /** Writes all versions that can't be read to a file in `base_path`, and returns its path. Null if there are none. */
   saveUnreadable(): Promise<string | null>;
@@ -78,7 +80,7 @@ export async function buildDraft(options: RecoverOptions, inputs: DraftInputs): 
     await load(state, choice.source);
     await resetArchiveReport(state);
     await endEpochs(state);
-    await giveUpMissing(state, nodes);
+    await giveUpMissing(state, inputs);
     const changes = isNew ? await keepArchiveOn(state, inputs) : [];
     const { keyring, warnings } = await openKeyring(host);
     warnings.push(...(await warningsOfKeys(state, keyring)));
@@ -182,13 +184,25 @@ async function keepArchiveOn(state: StateMachine, { host, choice }: DraftInputs)
   return ['The archive on the disks stays on, although it was off in this state.'];
 }
 
-/** Whoever recovers with some of the disks has decided to go on without the others. */
-async function giveUpMissing(state: StateMachine, nodes: readonly SurvivingNode[]): Promise<void> {
+/** Whoever recovers with some of the disks has decided to go on without the others, but not without changes that those take later. */
+async function giveUpMissing(state: StateMachine, { nodes, choice }: DraftInputs): Promise<void> {
   const row = await state.get('state', membersKey);
   const ids = (row === undefined ? [] : decodeMembers(row).members).map(({ id }) => id);
   const missing = ids.filter((id) => !nodes.some((node) => node.id === id));
+  if (missing.length === 0) return writeOffline(state, [givenUpNodesRow.delete(), leftBehindRow.delete()]);
+  const earlier = await leftBehindRow.read(state);
+  // The clock of a new machine may be behind.
+  const markedMs = (await readMarks(nodes)).map(({ point }) => pointTimeMs(point));
+  const parting =
+    earlier?.nodes.some((id) => missing.includes(id)) === true
+      ? earlier
+      : {
+          atMs: Math.ceil(Math.max(Date.now(), choice.endMs, ...markedMs)),
+          database: databaseOf(choice.source),
+        };
   await writeOffline(state, [
-    missing.length === 0 ? givenUpNodesRow.delete() : givenUpNodesRow.put({ nodes: missing }),
+    givenUpNodesRow.put({ nodes: missing }),
+    leftBehindRow.put({ ...parting, nodes: missing }),
   ]);
 }
 

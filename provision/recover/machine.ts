@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto';
+import { mayBeOtherHalf } from '../../server/cluster/old_state/halves.ts';
 import { UsageError } from '../../server/errors.ts';
 import { recordRestore } from '../database/replay.ts';
 import { buildDraft } from './draft.ts';
@@ -44,6 +45,11 @@ export async function recoverMachine(options: Recovery, host: Host): Promise<boo
       ...(mayLackNewer
         ? ['the missing disks may hold a newer state; if one of them can still be mounted, do that first']
         : []),
+      ...(!choice.hasMajority && wouldRunAlone(host)
+        ? [
+            'the missing disks have most replicas, and would go on as a second store if s3d were started on them alone; never do that, because you would have to give up the changes of one of the two',
+          ]
+        : []),
       ...draft.warnings,
     ];
     const checked = { ...draft, warnings, timeMs: choice.timeMs };
@@ -64,6 +70,18 @@ export async function recoverMachine(options: Recovery, host: Host): Promise<boo
   } finally {
     await draft.close();
   }
+}
+
+/** Returns whether the missing disks would take writes without waiting for those that are here. */
+function wouldRunAlone({ config, nodes, found }: Host): boolean {
+  const here = config.nodes.filter(({ id }) => nodes.some((node) => node.id === id));
+  const voters = config.db.filter((db) => db.read_replica !== true);
+  const away = voters.filter(({ id }) => !found.replicas.some(({ slot }) => slot === id));
+  return (
+    2 * here.length < config.nodes.length &&
+    2 * away.length > voters.length &&
+    !mayBeOtherHalf(here, { all: config.nodes, code: config.rs })
+  );
 }
 
 /** Brings back the files of a host whose metadata is in PostgreSQL. */

@@ -9,6 +9,7 @@ import { latestConfiguration } from '../../s3db/raft/configuration_codec.ts';
 import type { KnownPosition } from '../../s3db/raft/peer_memory.ts';
 import type { Entry } from '../../s3db/raft/types.ts';
 import { PeerMemoryFile } from '../../s3db/replica/peer_memory_file.ts';
+import { replacedCopies } from '../../s3db/replica/set_aside.ts';
 import { clockOffsetIn } from '../../s3db/time/clock_marks.ts';
 import { commandForms } from '../../s3db/wire/command.ts';
 import { outlineOf, type LogOutline } from './branches.ts';
@@ -31,6 +32,8 @@ export interface ReplicaSurvey extends Survivor, Origin {
   readonly givenUp?: readonly string[];
 }
 
+type Folder = Pick<FoundReplica, 'path' | 'slot' | 'isSetAside'>;
+
 /**
  * Opens and checks each replica of this host. One that is damaged is left out, with a warning.
  * @throws UsageError if one of them runs
@@ -40,28 +43,37 @@ export async function surveyReplicas(
   warn: (text: string) => void,
 ): Promise<ReplicaSurvey[]> {
   const surveys: ReplicaSurvey[] = [];
-  for (const replica of found.replicas.filter(({ database }) => database !== undefined)) {
+  const unlessLost = async (path: string, step: () => Promise<unknown>): Promise<void> => {
     try {
-      surveys.push(await survey(replica, warn));
+      await step();
     } catch (error) {
       refuseUnlessLost(error);
-      warn(`the replica in ${replica.path} can't be used: ${messageOf(error)}`);
+      warn(`the replica in ${path} can't be used: ${messageOf(error)}`);
     }
-  }
+  };
+  const all: Folder[] = found.replicas.filter(({ database }) => database !== undefined);
+  // A database that has given way to a recovered one may have later changes, and the operator can go back to it.
+  for (const { path, slot } of found.replicas)
+    await unlessLost(path, async () => {
+      for (const below of await replacedCopies(path, slot)) all.push({ path: below, slot, isSetAside: true });
+    });
+  for (const replica of all)
+    await unlessLost(replica.path, async () => surveys.push(await survey(replica, warn)));
   return surveys;
 }
 
 function survey(
-  { path: directory, slot, isSetAside }: FoundReplica,
+  { path: directory, slot, isSetAside }: Folder,
   warn: (text: string) => void,
 ): Promise<ReplicaSurvey> {
   return withReplica(directory, slot, async (files, start, clusterId) => {
     if (files.state.cluster.restore !== undefined) throw new Error('it has only a part of a backup');
     const survivor = survivorOf(files, { start, directory, clusterId });
     const origin = originOf(await files.state.getMany(originRows));
-    const { memory } = await PeerMemoryFile.open(directory, {
+    const { memory, terms } = await PeerMemoryFile.open(directory, {
       warn: (_, text) => warn(`${directory}: ${text}`),
     });
+    terms.align(start.log, start.log.snapshot.index);
     const unapplied = start.log.entries.filter(({ index }) => index > files.state.applied.index);
     const halt = writesOf(auditHaltedKey, unapplied).at(-1);
     return {
@@ -69,7 +81,7 @@ function survey(
       ...origin,
       markedMs: Math.max(origin.markedMs, lastMarkMs(unapplied)),
       ...(halt && { isOutdated: halt.type === 'put' && reasonOfOutdated(halt.value) !== undefined }),
-      outline: outlineOf(start.log),
+      outline: outlineOf(start.log, terms.runs),
       givenUp: (await readGivenUp(files.state)).map(String),
       former: files.identity.cluster?.former ?? [],
       isSetAside,

@@ -19,7 +19,7 @@ import {
 } from './replica_identity.ts';
 import type { TablesMemory } from '../tables/level_tables.ts';
 import { logRebuild } from '../tables/rebuilt_tables.ts';
-import { noteDamage, notedDamage, setAside, setStateAside } from './set_aside.ts';
+import { isReplacedCopy, noteDamage, notedDamage, setAside, setStateAside } from './set_aside.ts';
 import { StateMachine } from '../state/state_machine.ts';
 
 /** The files of a replica: `identity.json`, `log/`, `state-.../`, and quarantined data in `damaged-.../`. */
@@ -97,7 +97,7 @@ export async function openReplicaFiles(options: OpenOptions): Promise<ReplicaFil
 /** Opens the existing directory of a replica. Damaged data causes an error and is not quarantined. */
 export async function openUndamaged(directory: string, slot: number): Promise<ReplicaFiles> {
   const noted = await notedDamage(directory);
-  if (noted !== undefined)
+  if (noted !== undefined && !isReplacedCopy(directory, noted))
     throw new UsageOfDirectoryError(`${directory} is to be set aside: ${noted.reason}`);
   await loadIdentity(directory, slot, { mint: false });
   const files = await openWhole({ directory, slot });

@@ -1,5 +1,5 @@
 import { mkdir, readdir, readFile, rename, rm } from 'node:fs/promises';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { createDirectories } from '../../base/files/create_directories.ts';
 import { replaceFile, syncDirectory, writeSynced } from '../../base/files/durable_files.ts';
 import { unlessMissing } from '../../base/system_errors.ts';
@@ -112,6 +112,25 @@ export async function setAside(directory: string, slot: number, damage: Damage):
  */
 export async function removeOutlived(directory: string): Promise<void> {
   await remove(directory, (await removable(directory)).slice(0, -keptDirectories));
+}
+
+/** Returns the quarantine directories with the data of a cluster that a recovery has replaced. */
+export async function replacedCopies(directory: string, slot: number): Promise<string[]> {
+  const paths = (await asideDirectories.numbers(directory)).map((one) =>
+    asideDirectories.path(directory, one),
+  );
+  const found: string[] = [];
+  for (const path of paths) {
+    const successor = (await notedDamage(path))?.supersededBy;
+    const own = successor === undefined ? undefined : (await identityOf(path, slot))?.cluster?.id;
+    if (own !== undefined && own !== successor) found.push(path);
+  }
+  return found;
+}
+
+/** Returns whether a directory is a quarantine whose data was replaced rather than damaged. */
+export function isReplacedCopy(directory: string, { supersededBy }: Damage): boolean {
+  return supersededBy !== undefined && asideDirectories.has(basename(directory));
 }
 
 /** Quarantines only the state. Call this if the log can rebuild it completely. */

@@ -185,6 +185,7 @@ export async function openDistributed(
       registry,
       holder,
       isAlone: roles.isWholeStore,
+      takesWrites: () => gate.takesWrites(),
       onJob: jobs.add,
     });
     const ports = { state, nodes: () => nodes.members, database, databases };
@@ -298,6 +299,7 @@ export async function startDistributed(
         await Promise.all([
           cluster.warnings?.() ?? [],
           database.warnings?.() ?? [],
+          oldState?.warnings() ?? [],
           archives.warnings(),
           recoveryKey.warnings(),
         ])

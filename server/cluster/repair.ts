@@ -50,6 +50,8 @@ interface KeptParts {
   readonly holder: string;
   /** Whether the store has no other gateway as a rule. */
   readonly isAlone?: boolean;
+  /** Resolves with whether the metadata takes writes. Default: it does. */
+  readonly takesWrites?: () => Promise<boolean>;
   /** Called with each job before it starts. */
   readonly onJob?: (job: Job) => void;
 }
@@ -123,6 +125,7 @@ export function startRepair(context: RepairContext, parts: KeptParts): void {
     ...ports,
     lineage: new Lineage({ state, clock, randomBytes, logger }),
     everyMs: longestAuditIntervalMs,
+    mayRaise: parts.takesWrites,
   });
   const audit = new OrphanAudit({
     ...ports,

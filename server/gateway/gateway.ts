@@ -173,6 +173,7 @@ export async function startGateway(
     ...features.admin,
     view,
     control,
+    outdated: () => gate?.refusal,
     join,
     locks,
     recoveryKey: served.recoveryKey,

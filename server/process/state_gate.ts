@@ -5,7 +5,7 @@ import { OldStateError, UnavailableError } from '../../s3db/errors.ts';
 import type { LockDatabase } from '../../s3db/locks/lock_store.ts';
 
 /**
- * What a process may do with its metadata. `unchecked`: it was not compared with the disks yet. `readOnly`: missing
+ * Says how a process may use its metadata. `unchecked`: it was not compared with the disks yet. `readOnly`: missing
  * disks may have a newer state. `closed`: a newer state is known to exist.
  */
 export type Passage = (typeof passages)[number];
@@ -44,6 +44,11 @@ export class StateGate {
     return ownText(this.#reason.subarray(0, Atomics.load(this.#numbers, slots.reasonBytes)));
   }
 
+  /** The reason while it is closed, and otherwise undefined. */
+  get refusal(): string | undefined {
+    return this.passage === 'closed' ? this.reason : undefined;
+  }
+
   set(passage: Passage, reason = ''): void {
     if (reason !== '') Atomics.store(this.#numbers, slots.reasonBytes, this.#reason.write(reason));
     Atomics.store(this.#numbers, slots.passage, passages.indexOf(passage));
@@ -63,23 +68,22 @@ export class StateGate {
   }
 
   /** Returns why reads are refused, for a readiness check. A check that is under way gets a moment. */
-  async obstacles(): Promise<string[]> {
-    try {
-      await this.admit('read', { deadlineMs: waitMs.probe });
-      return [];
-    } catch (error) {
-      if (!(error instanceof UnavailableError)) throw error;
-      return [error.message];
-    }
+  obstacles(): Promise<string[]> {
+    return this.#refusals('read', { deadlineMs: waitMs.probe });
+  }
+
+  /** Waits as a write would, and returns whether it would pass. */
+  async takesWrites(): Promise<boolean> {
+    return (await this.#refusals('write')).length === 0;
   }
 
   /**
    * Returns the database behind this gate. Table `state` stays in use, because the process needs it to run and to
-   * learn of a decision, and users can be read, because an administrator must sign in to make one.
+   * learn of a decision. Only the keys of the config can make one, because any other may have been revoked.
    */
   guarding(database: Database): Database {
     const read = <T>(table: string, options: ReadOptions | undefined, run: () => Promise<T>): Promise<T> =>
-      table === 'state' || table === 'users' ? run() : (this.admit('read', options)?.then(run) ?? run());
+      table === 'state' ? run() : (this.admit('read', options)?.then(run) ?? run());
     return {
       get: (table, key, options) => read(table, options, () => database.get(table, key, options)),
       scan: (request, options) => read(request.table, options, () => database.scan(request, options)),
@@ -114,6 +118,16 @@ export class StateGate {
       },
       timeMs: () => database.timeMs(),
     };
+  }
+
+  async #refusals(kind: 'read' | 'write', options?: ReadOptions): Promise<string[]> {
+    try {
+      await this.admit(kind, options);
+      return [];
+    } catch (error) {
+      if (!(error instanceof UnavailableError)) throw error;
+      return [error.message];
+    }
   }
 
   #allows(kind: 'read' | 'write'): boolean {

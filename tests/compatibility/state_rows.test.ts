@@ -72,6 +72,7 @@ import { ManualClock } from '../../base/testing/manual_clock.ts';
 import { quietLogger as logger } from '../../base/testing/quiet_logger.ts';
 import type { Operation } from '../../s3db/database.ts';
 import * as locks from '../../s3db/locks/lock_rows.ts';
+import { leftBehindRow } from '../../backend/state/left_behind.ts';
 import { givenUpNodesRow } from '../../server/cluster/old_state/halves.ts';
 import { publishDirectories, viewDirectories } from '../../server/disks/directory_rows.ts';
 import { removalRows } from '../../server/cluster/disk_changes/remove_disk.ts';
@@ -159,6 +160,7 @@ describe('rows of the whole store', () => {
   const report = { finishedMs: timeMs, shards: 900, orphans: 30, deleted: 2 };
   testCodec(dialectRow, { dialect: { name: 'minio', changedMs: timeMs } });
   testCodec(givenUpNodesRow, { 'given-up nodes': { nodes: [2, 3] } });
+  testCodec(leftBehindRow, { 'nodes left behind': { nodes: [2, 3], atMs: 7, database: 'ab' } });
   testCodec(auditReportRow, {
     'audit report': { ...report, awaitingApproval: [] },
     'audit report that awaits approval': {

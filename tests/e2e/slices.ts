@@ -78,6 +78,7 @@ export const slices: Readonly<Record<string, readonly string[]>> = {
     'archive_hold',
     'old_states',
     'old_states_hosts',
+    'two_histories',
     'recover',
     'recover_folder',
     'recover_hosts',

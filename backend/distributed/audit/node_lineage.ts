@@ -15,6 +15,8 @@ interface NodeLineageOptions {
    * written (default 5 s).
    */
   readonly everyMs?: number;
+  /** Resolves with false while the metadata takes no writes. A new mark would then claim changes that nobody has made. */
+  readonly mayRaise?: (() => Promise<boolean>) | undefined;
 }
 
 const defaultEveryMs = 5000;
@@ -51,11 +53,15 @@ export class NodeLineage {
     if (standings !== undefined) this.#marked = held;
   }
 
-  /** Compares the lineage mark of each node that is up with the metadata. See `Lineage.compare`. */
+  /**
+   * Compares the lineage mark of each node that is up with the metadata. See `Lineage.compare`. Also resolves with
+   * undefined if `mayRaise` forbids the new marks.
+   */
   async compare(options: {
     readonly raise: boolean;
     readonly admit?: ReadonlySet<number>;
   }): Promise<ReadonlyMap<number, Standing> | undefined> {
+    if (options.raise && (await this.#options.mayRaise?.()) === false) return undefined;
     const standings = await this.#options.lineage.compare(this.stores(), options);
     this.#unmarked = [...(standings ?? [])].flatMap(([id, standing]) =>
       standing === 'unmarked' ? [id] : [],

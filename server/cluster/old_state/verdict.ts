@@ -1,6 +1,7 @@
 /** Records that the metadata is outdated, and an operator's decision to go on with it. */
 import { diskArchiveRow } from '../../../backend/state/archive_rows.ts';
 import type { GlobalState } from '../../../backend/state/global_state.ts';
+import { leftBehindRow, secondHistoryIn } from '../../../backend/state/left_behind.ts';
 import { acceptedHalt, auditHaltedKey } from '../../../backend/state/lineage.ts';
 import { putRow, tryBatch, unchanged } from '../../../backend/state/state_rows.ts';
 import { ControlRefusedError } from '../../../control/refused_error.ts';
@@ -20,6 +21,9 @@ const maxGivenUp = 64;
 /** Returns the text of the 503, the log and `health`. */
 export function describeOutdated(reason: string): string {
   const shown = reason.length > maxReasonLength ? `${reason.slice(0, maxReasonLength)}...` : reason;
+  const other = secondHistoryIn(reason);
+  if (other !== undefined)
+    return `the store has two histories (${shown}), so nothing is served or deleted; only if you give the changes of that database up, run 's3d admin db accept-older'; to give those of the recovered one up instead, stop s3d and run 's3d recover -database ${other}'`;
   const advice = `the metadata is outdated (${shown}), so nothing is served; mount all disks, stop s3d and run 's3d recover', which goes on with the newest state`;
   return reason === replacedReason
     ? advice
@@ -68,6 +72,7 @@ export async function acceptOlder(state: GlobalState, database: ConnectedDatabas
     } as const;
     const operations = [
       putRow(auditHaltedKey, Buffer.from(acceptedHalt)),
+      leftBehindRow.delete(),
       putRow(givenUpReplicas.key, Buffer.from(givenUp.join(' '))),
       ...(report === undefined ? [] : [diskArchiveRow.put({ ...report, ...fresh })]),
     ];

@@ -1,61 +1,42 @@
-import { randomBytes } from 'node:crypto';
-import { NodeLineage } from '../../../backend/distributed/audit/node_lineage.ts';
-import { defaultTiming, type Membership, type ShardNode } from '../../../backend/distributed/ports.ts';
-import type { GlobalState } from '../../../backend/state/global_state.ts';
-import { auditHaltedKey, Lineage, mayHaveMarks } from '../../../backend/state/lineage.ts';
+import type { Problem } from '../../../admin/cluster/verdict.ts';
+import { auditHaltedKey, mayHaveMarks } from '../../../backend/state/lineage.ts';
 import { abortable, withTimeout } from '../../../base/async/waiting.ts';
 import { WorkLoop } from '../../../base/async/work_loop.ts';
-import { byteString } from '../../../base/bytes/byte_string.ts';
-import { sleep, systemClock } from '../../../base/time/clock.ts';
-import { patientForegroundClock } from '../../../base/time/patient_clock.ts';
 import { reasonOfOutdated } from '../../../s3db/backup/restore.ts';
-import { essential } from '../../../s3db/database.ts';
 import { UnavailableError, UnknownOutcomeError } from '../../../s3db/errors.ts';
-import { twoStatesObstacle, type ConnectedDatabase } from '../../database/databases.ts';
+import { twoStatesObstacle } from '../../database/databases.ts';
 import type { NearbyReplica } from '../../database/hosted_replica.ts';
-import { readReplacedIn } from '../../database/replaced_databases.ts';
 import type { Nearby } from '../../disks/in_service.ts';
 import type { ProcessContext } from '../../process/context.ts';
 import type { Passage, StateGate } from '../../process/state_gate.ts';
-import { givenUpNodesRow, mayBeOtherHalf } from './halves.ts';
-import { acceptOlder, describeOutdated, readReplicaList, recordOutdated, replacedReason } from './verdict.ts';
+import { describeHalf, givenUpNodesRow, mayBeOtherHalf, nameNodes } from './halves.ts';
+import { acceptOlder, describeOutdated } from './verdict.ts';
+import { Witnesses, type WitnessParts } from './witnesses.ts';
 import { WriteMarks } from './write_marks.ts';
 
-interface WatchParts {
-  readonly state: GlobalState;
+interface WatchParts extends WitnessParts {
   readonly gate: StateGate;
-  readonly database: ConnectedDatabase;
   readonly databases: Nearby<NearbyReplica>;
-  readonly nodes: Membership;
-  /** Reads the members row, so that `nodes` has all of them. */
-  readonly refreshMembers: () => Promise<unknown>;
-  /** Returns how the archive on the disks shows that the database is an older copy; undefined if it doesn't. */
-  readonly examineArchive: () => Promise<string | undefined>;
 }
 
-const pausesMs = { open: 1000, other: 250, afterSilence: 10_000 };
-/** Limits for a read of the database, for a disk, for the archive, and for the first connections to other hosts. */
-const limitsMs = { read: 2000, disk: 3000, archive: 5000, connect: 2000, stop: 2000 };
+const pausesMs = { open: 1000, other: 250 };
+/** Limits for a read of the database, and for the last marks. */
+const limitsMs = { read: 2000, stop: 2000 };
+/** Time for which requests wait for a witness that is slow. One that hangs must not keep the store from starting. */
+const patienceMs = 15_000;
 /** A database that was away for this long may have been stopped and started with other disks. */
 const restartMs = 10_000;
 /** Time for which hosts that start together may miss each other before the log speaks of it. */
 const quietMs = 3000;
 
-/** Decides on the main thread whether the metadata may be served. docs/internals/old-states.md has the rules. */
+/** Sets the gate on the main thread, by the verdict and by the disks that have answered. docs/internals/old-states.md has the rules. */
 export class OldStateWatch {
   readonly #context: ProcessContext;
   readonly #parts: WatchParts;
-  readonly #lineage: Lineage;
-  readonly #marks: NodeLineage;
+  readonly #witnesses: Witnesses;
   readonly #writeMarks: WriteMarks;
   readonly #loop: WorkLoop;
-  /** Nodes that have answered since the database started, and those of them that have stayed up since. */
-  readonly #seen = new Set<number>();
-  readonly #examined = new Set<number>();
-  /** The halt under which they were examined; undefined before the first time. */
-  #examinedHalt: string | undefined;
-  /** When to ask again what did not answer. */
-  #retry: { readonly atMs: number; readonly up: string } | undefined;
+  #silentSinceMs: number | undefined;
   #missing: readonly number[] = [];
   #awaySinceMs: number | undefined;
   #readOnlySinceMs: number | undefined;
@@ -63,14 +44,11 @@ export class OldStateWatch {
   #checking: Promise<unknown> = Promise.resolve();
 
   private constructor(context: ProcessContext, parts: WatchParts) {
-    const { state, gate, nodes } = parts;
-    const ports = { clock: systemClock, logger: context.logger };
-    const timing = { ...defaultTiming, callMs: limitsMs.disk };
+    const { state, gate } = parts;
     this.#context = context;
     this.#parts = parts;
-    this.#lineage = new Lineage({ ...ports, state, randomBytes });
-    this.#marks = new NodeLineage({ ...ports, lineage: this.#lineage, nodes, timing });
-    this.#writeMarks = new WriteMarks({ state, gate, marks: this.#marks });
+    this.#witnesses = new Witnesses(context, parts);
+    this.#writeMarks = new WriteMarks({ state, gate, marks: this.#witnesses.marks });
     this.#loop = new WorkLoop({
       name: 'the watch for outdated metadata',
       turn: (signal) => abortable(signal, () => this.#turn()),
@@ -92,6 +70,16 @@ export class OldStateWatch {
     watch.#loop.start();
     await Promise.allSettled([watch.#checking]);
     return watch;
+  }
+
+  /** Returns a line for `health` while a disk that is up has not been compared with the metadata. */
+  warnings(): Problem[] {
+    const { silence } = this.#witnesses;
+    if (silence === undefined) return [];
+    const witness = silence.nodes.length > 0 ? nameNodes(silence.nodes) : 'the archive on the disks';
+    return [
+      { unknown: `the metadata could not be compared with ${witness} yet, so it may be an older copy` },
+    ];
   }
 
   /** @throws ControlRefusedError */
@@ -132,9 +120,10 @@ export class OldStateWatch {
 
   async #decide(): Promise<void> {
     let halt = await this.#readHalt();
-    if (await this.#examine(halt)) halt = await this.#readHalt();
+    if (this.#witnesses.isDue(halt)) halt = await this.#examine(halt);
     const reason = halt && reasonOfOutdated(halt);
     if (reason !== undefined) this.#set('closed', describeOutdated(reason));
+    else if (this.#awaitsWitness()) this.#set('unchecked', '');
     else if (await this.#isHalf()) this.#set('readOnly', describeHalf(this.#missing));
     else this.#set('open', '');
   }
@@ -143,87 +132,25 @@ export class OldStateWatch {
     return this.#parts.state.get('state', auditHaltedKey, { deadlineMs: limitsMs.read });
   }
 
-  /** Looks for a newer state on the disks if one has come up, or after a decision. Returns whether it has looked. */
-  async #examine(halt: Uint8Array | undefined): Promise<boolean> {
-    const { state, nodes } = this.#parts;
-    const haltText = byteString(halt ?? new Uint8Array());
-    if (this.#examinedHalt === undefined) await this.#awaitNodes();
-    const up = nodes().filter(isUp);
-    const upText = up.map(({ id }) => id).join();
-    for (const id of this.#examined) if (!up.some((node) => node.id === id)) this.#examined.delete(id);
-    const isDue =
-      this.#retry?.up === upText
-        ? performance.now() >= this.#retry.atMs
-        : this.#retry !== undefined || up.some(({ id }) => !this.#examined.has(id));
-    if (haltText === this.#examinedHalt && !isDue) return false;
-
-    const own = await this.#examineOwnDisks(up);
-    const known = halt && reasonOfOutdated(halt);
-    const archive = own.isReplaced || known !== undefined ? {} : await this.#examineArchive();
-    const reason = own.isReplaced ? replacedReason : archive.reason;
-    if (reason !== undefined && reason !== known && !(await recordOutdated(state, { reason, halt })))
-      throw new UnavailableError('the halt of deletion has just changed');
-    const answered = (await this.#lineage.examine(this.#marks.stores())).filter(
-      (id) => up.some((node) => node.id === id) && !own.silent.includes(id),
-    );
-    await this.#takeBack(answered);
-    for (const id of answered) for (const set of [this.#seen, this.#examined]) set.add(id);
-    const isComplete = archive.isSilent !== true && answered.length === up.length;
-    const pauseMs = this.#parts.gate.passage === 'open' ? pausesMs.afterSilence : pausesMs.open;
-    this.#retry = isComplete ? undefined : { atMs: performance.now() + pauseMs, up: upText };
-    this.#examinedHalt = haltText;
-    return true;
+  /** Returns the halt after the witnesses were asked. */
+  async #examine(halt: Uint8Array | undefined): Promise<Uint8Array | undefined> {
+    try {
+      await this.#witnesses.examine(halt);
+      return await this.#readHalt();
+    } catch (error) {
+      // The step that has failed may be the write of a verdict.
+      if (this.#parts.gate.passage !== 'closed') this.#set('unchecked', '');
+      throw error;
+    }
   }
 
-  /** The nodes of other hosts count as down until the first connection stands. */
-  async #awaitNodes(): Promise<void> {
-    const { nodes, refreshMembers } = this.#parts;
-    await refreshMembers();
-    const untilMs = performance.now() + limitsMs.connect;
-    const served = await mayHaveMarks(this.#parts.state);
-    const isAwaited = (node: ShardNode): boolean => node.isLocal !== true && served(node.id) && !isUp(node);
-    while (nodes().some(isAwaited) && performance.now() < untilMs) await sleep(20);
-  }
-
-  async #examineOwnDisks(up: readonly ShardNode[]): Promise<{ isReplaced: boolean; silent: number[] }> {
-    const own = this.#context.roles.nodes.filter(({ id }) => up.some((node) => node.id === id));
-    const late = (): never => {
-      throw new Error("the disk doesn't answer");
-    };
-    const limit = { ms: limitsMs.disk, clock: patientForegroundClock, late };
-    // The supervisor of a disk reports why it can't be read.
-    const lists = await Promise.allSettled(own.map(({ path }) => withTimeout(readReplacedIn(path), limit)));
-    const replaced = lists.flatMap((list) => (list.status === 'fulfilled' ? list.value : []));
-    const list = replaced.length === 0 ? undefined : await readReplicaList(this.#parts.database);
-    return {
-      isReplaced: list !== undefined && replaced.includes(list.cluster),
-      silent: own.flatMap(({ id }, at) => (lists[at]?.status === 'rejected' ? id : [])),
-    };
-  }
-
-  /** A disk that hangs must not keep the store from starting, so a failure only leads to another try. */
-  async #examineArchive(): Promise<{ reason?: string | undefined; isSilent?: boolean }> {
-    const examining = this.#parts.examineArchive().then(
-      (reason) => ({ reason }),
-      (error: unknown) => {
-        this.#context.logger.info({ err: error }, 'could not compare the archive on the disks; will retry');
-        return { isSilent: true };
-      },
-    );
-    const limit = { ms: limitsMs.archive, clock: patientForegroundClock };
-    return withTimeout(examining, { ...limit, late: () => ({ isSilent: true }) });
-  }
-
-  /** A disk that has returned can be taken away and recovered again, so the operator's word no longer covers it. */
-  async #takeBack(returned: readonly number[]): Promise<void> {
-    await givenUpNodesRow.update(this.#parts.state, {
-      change: (row) => {
-        const nodes = row?.nodes.filter((id) => !returned.includes(id));
-        return nodes === undefined || nodes.length === row?.nodes.length ? undefined : { nodes };
-      },
-      attempts: 8,
-      conditions: [essential],
-    });
+  /** Returns whether the first request must still wait for a witness that is up, but slow. */
+  #awaitsWitness(): boolean {
+    const { silence } = this.#witnesses;
+    const isSlow = silence !== undefined && (silence.nodes.length > 0 || silence.archive === 'late');
+    this.#silentSinceMs = isSlow ? (this.#silentSinceMs ?? performance.now()) : undefined;
+    const waitedMs = performance.now() - (this.#silentSinceMs ?? -Infinity);
+    return this.#parts.gate.passage === 'unchecked' && waitedMs < patienceMs;
   }
 
   async #isHalf(): Promise<boolean> {
@@ -231,7 +158,7 @@ export class OldStateWatch {
     // Disks that fail later were seen with this database, so they can't have replaced it.
     if (gate.passage === 'open') return false;
     const served = await mayHaveMarks(state);
-    const missing = nodes().filter(({ id }) => served(id) && !this.#seen.has(id));
+    const missing = nodes().filter(({ id }) => served(id) && !this.#witnesses.hasAnswered(id));
     this.#missing = missing.map(({ id }) => id);
     if (!mayBeOtherHalf(missing, { all: nodes(), code: this.#context.settings.code })) return false;
     const givenUp = (await givenUpNodesRow.read(state))?.nodes ?? [];
@@ -243,9 +170,7 @@ export class OldStateWatch {
     const obstacle = await twoStatesObstacle(this.#parts.databases);
     const isLong = performance.now() - this.#awaySinceMs >= restartMs;
     if (!isLong && this.#parts.gate.passage !== 'unchecked') return;
-    this.#seen.clear();
-    this.#examined.clear();
-    this.#examinedHalt = undefined;
+    this.#witnesses.forget();
     if (obstacle !== undefined) this.#set('closed', obstacle);
     else if (this.#parts.gate.passage !== 'closed') this.#set('unchecked', '');
   }
@@ -271,15 +196,6 @@ export class OldStateWatch {
     });
     await withTimeout(finishing, { ms: limitsMs.stop, late: () => undefined });
   }
-}
-
-function describeHalf(missing: readonly number[]): string {
-  const nodes = `${missing.slice(0, 20).join(', ')}${missing.length > 20 ? ' and more' : ''}`;
-  return `s3d has started without the disks of shard ${missing.length === 1 ? 'node' : 'nodes'} ${nodes}, which may have been recovered elsewhere, so it takes no writes; bring them back, or, if nobody has gone on with them, run 's3d admin db accept-missing'`;
-}
-
-function isUp(node: ShardNode): boolean {
-  return node.state() === 'up';
 }
 
 function isAway(error: unknown): boolean {

@@ -1,0 +1,63 @@
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { MemoryState } from '../../../backend/testing/memory_state.ts';
+import { UnavailableError } from '../../../s3db/errors.ts';
+import type { ProcessContext } from '../../process/context.ts';
+import { StateGate } from '../../process/state_gate.ts';
+import { OldStateWatch } from './watch.ts';
+
+const nothing = (): undefined => undefined;
+const mark = vi.fn<() => Promise<undefined>>();
+const examineArchive = vi.fn<() => Promise<string | undefined>>();
+let ids: number[];
+let state: MemoryState;
+let gate: StateGate;
+let close: () => Promise<void>;
+
+function start(): Promise<OldStateWatch> {
+  const context = {
+    logger: { debug: nothing, info: nothing, warn: nothing, error: nothing },
+    roles: { nodes: [], isWholeStore: true },
+    settings: { code: { data: 2, parity: 2 } },
+    shutdown: { add: (_: string, step: typeof close) => (close = step) },
+  };
+  const storage = { mark, usage: async () => ({ shards: 0 }) };
+  const nodes = () => ids.map((id) => ({ id, isLocal: true, state: () => 'up', storage }));
+  const parts = { state, gate, nodes, examineArchive, refreshMembers: async () => undefined };
+  return OldStateWatch.start(
+    context as unknown as ProcessContext,
+    { ...parts, databases: { current: new Map() } } as never,
+  );
+}
+
+beforeEach(() => {
+  ids = [0];
+  state = new MemoryState();
+  gate = new StateGate(StateGate.memory(), new AbortController().signal);
+  for (const witness of [mark, examineArchive]) witness.mockReset().mockResolvedValue(undefined);
+});
+afterEach(() => close());
+
+test('the first request waits for a disk that is up, but has not answered', async () => {
+  mark.mockRejectedValue(new Error('no answer'));
+  const watch = await start();
+  expect(gate.passage).toBe('unchecked');
+  mark.mockResolvedValue(undefined);
+  await expect.poll(() => gate.passage, { timeout: 15_000 }).toBe('open');
+  expect(watch.warnings()).toEqual([]);
+});
+
+test("health isn't good while the archive can't be compared", async () => {
+  examineArchive.mockRejectedValue(new Error('no answer'));
+  const watch = await start();
+  expect(gate.passage).toBe('open');
+  expect(watch.warnings()).toEqual([{ unknown: expect.stringContaining('the archive') as string }]);
+});
+
+test("nothing is served while a verdict can't be written", async () => {
+  await start();
+  expect(gate.passage).toBe('open');
+  vi.spyOn(state, 'batch').mockRejectedValue(new UnavailableError('writes fail'));
+  examineArchive.mockResolvedValue('the archive goes on');
+  ids.push(1);
+  await expect.poll(() => gate.passage, { timeout: 15_000 }).toBe('unchecked');
+});
