@@ -299,7 +299,7 @@ export async function startDistributed(
         await Promise.all([
           cluster.warnings?.() ?? [],
           database.warnings?.() ?? [],
-          oldState?.warnings() ?? [],
+          Promise.resolve(oldState?.warnings() ?? []),
           archives.warnings(),
           recoveryKey.warnings(),
         ])
