@@ -18,6 +18,8 @@ import { examineArchive } from './newer_files.ts';
 import type { ArchiverPorts } from './ports.ts';
 
 interface Parts extends Pick<ArchiverPorts, 'state' | 'nodes'> {
+  /** The metadata without its gate, which opens only after the archive was compared with its rows. */
+  readonly ungated: ArchiverPorts['state'];
   readonly data: DistributedDataStore;
   readonly database: ConnectedDatabase;
   readonly databases: Nearby<NearbyReplica>;
@@ -46,7 +48,8 @@ export function startArchive(context: ProcessContext, parts: Parts): () => Promi
     stallMs,
   });
   const ports = { state, nodes, logger, clock: systemClock };
-  const disks = new DiskArchive({ ...ports, data, secret: identity.secret, randomBytes });
+  const onDisks = { ...ports, data, secret: identity.secret, randomBytes };
+  const disks = new DiskArchive(onDisks);
   const worker = new ArchiveWorker({
     ...ports,
     source,
@@ -74,5 +77,6 @@ export function startArchive(context: ProcessContext, parts: Parts): () => Promi
     await withTimeout(worker.close(), { ms: closeMs, late });
     await source.close();
   });
-  return () => examineArchive({ state, disks, source, clusterId: identity.clusterId });
+  const witness = new DiskArchive({ ...onDisks, state: parts.ungated });
+  return () => examineArchive({ state, disks: witness, source, clusterId: identity.clusterId });
 }

@@ -190,7 +190,8 @@ export async function openDistributed(
     });
     const ports = { state, nodes: () => nodes.members, database, databases };
     const mustWait = (): boolean => gate.passage !== 'open';
-    const examineArchive = startArchive(context, { ...ports, data, jobs, holder, mustWait });
+    const ungated = new DistributedState(rows);
+    const examineArchive = startArchive(context, { ...ports, ungated, data, jobs, holder, mustWait });
     const refreshMembers = (): Promise<unknown> => registry.refresh();
     if (!usesPostgres(config))
       oldState = await OldStateWatch.start(context, { ...ports, gate, examineArchive, refreshMembers });

@@ -106,6 +106,8 @@ test('nothing is served if a disk shows that the replicas are older copies, unti
   await start();
   expect(await keys()).toEqual(['late']);
   await put('next');
+  // The comparison with the archive must not wait for the gate that waits for it.
+  expect(await readFile(server.path('log'), 'utf8')).not.toContain('could not compare the archive');
 });
 
 test('a late replica stops the older state, and the recovery says what it gives up', async () => {
