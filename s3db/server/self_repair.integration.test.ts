@@ -220,6 +220,7 @@ describe('a damaged replica', { timeout: 240_000 }, () => {
     expect((await readdir(cluster.directoryOf(1))).toSorted()).toEqual([
       'identity.json',
       'log',
+      'peers.json',
       'state-000001',
     ]);
     await client.close();
