@@ -55,8 +55,9 @@ export async function noteStop(
 ): Promise<void> {
   // The file is overwritten in place, which works on a full disk.
   const options = { flag: constants.O_WRONLY | constants.O_CREAT, mode: 0o600 };
-  await writeFile(join(directory, stopName), encodePosition(position), options).catch((err: unknown) =>
-    logger.warn({ err, directory }, 'the stop could not be recorded'),
+  // A conversion renames the directory before it closes the database.
+  await unlessMissing(writeFile(join(directory, stopName), encodePosition(position), options)).catch(
+    (err: unknown) => logger.warn({ err, directory }, 'the stop could not be recorded'),
   );
 }
 
