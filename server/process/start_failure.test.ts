@@ -12,6 +12,12 @@ test('what a failure says already is not said again', () => {
   expect(describeFailure(error)).toBe('the replica failed: EIO: i/o error, write');
 });
 
+test('a full disk comes with advice', () => {
+  const cause = coded('LEVEL_IO_ERROR', 'IO error: /data/state/MANIFEST-000011: No space left on device');
+  const text = describeFailure(coded('LEVEL_DATABASE_NOT_OPEN', 'Database failed to open', cause));
+  expect(text).toMatch(/^IO error: .* on device; free space on that disk/);
+});
+
 test('a bug comes with its stack', () => {
   for (const bug of [
     new TypeError('x is undefined'),

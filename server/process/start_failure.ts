@@ -6,6 +6,9 @@ import { exitCodes, UsageError } from '../errors.ts';
 /** Messages of libraries that say less than the error's cause. */
 const uninformative = new Set(['Database failed to open']);
 
+/** The system's words for a full disk. LevelDB passes them on without their code. */
+const fullDisk = /no space left on device|disk quota exceeded/i;
+
 /** Codes of errors that can pass while the config stays as it is. */
 const passingCodes = new Set([
   // A disk is full, or the system lacks another resource.
@@ -25,7 +28,11 @@ export function describeFailure(error: unknown): string {
   const root = chain.at(-1);
   if (root === undefined) return String(error);
   if (!chain.every(isForOperators)) return chain[0]?.stack ?? root.message;
-  return joinMessages(chain.filter(({ message }) => !uninformative.has(message)));
+  const text = joinMessages(chain.filter(({ message }) => !uninformative.has(message)));
+  const lacksAdvice = fullDisk.test(root.message) && !chain.some((one) => one instanceof UsageError);
+  return lacksAdvice
+    ? `${text}; free space on that disk or enlarge it, but delete none of s3d's files`
+    : text;
 }
 
 /**
