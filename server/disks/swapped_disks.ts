@@ -62,7 +62,7 @@ export class SwappedDisks {
       const found = folders.filter(
         (_, at) => typeof holders[at] === 'object' && isSame(holders[at], place.users[0]),
       );
-      // Of two copies of a disk, nobody knows which is the newer one.
+      // If a disk has two copies, nobody knows which is the newer one.
       if (found[0] !== undefined && found.length === 1 && found[0] !== place.folder)
         targets.set(place, found[0]);
     }
@@ -129,8 +129,11 @@ function placesOf({ nodes, dbs }: Members): Place[] {
       const folder = diskFolder(resolve(node.path));
       return { folder, users: [user('node', node), ...replicas.filter((db) => folderOf(db) === folder)] };
     });
+  // A replica that has moved needs a mark also if the node on its disk needs none.
   const alone = replicas.filter(
-    (db) => basename(db.member.path) === 'db' && !ofNodes.some(({ users }) => users.includes(db)),
+    (db) =>
+      basename(db.member.path) === 'db' &&
+      !nodes.some(({ path }) => diskFolder(resolve(path)) === folderOf(db)),
   );
   return [...ofNodes, ...alone.map((db): Place => ({ folder: folderOf(db), users: [db] }))];
 }
