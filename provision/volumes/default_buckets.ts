@@ -2,7 +2,7 @@ import { isBucketName } from '../../backend/engine/buckets/bucket_names.ts';
 import { UsageError } from '../../server/errors.ts';
 import type { Given } from './given.ts';
 
-/** What everybody may do with a bucket and with its objects. */
+/** The actions that everybody may take on a bucket and on its objects. */
 interface Rights {
   readonly bucket: readonly string[];
   readonly objects: readonly string[];

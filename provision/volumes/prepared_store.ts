@@ -13,7 +13,7 @@ export interface PreparedStore extends Pick<ClaimedDisks, 'count' | 'isFounding'
   readonly disks: readonly PlacedDisk[];
   /** The folders that this machine's line names. */
   readonly line: readonly string[];
-  /** Those of them that the process adds to the store. */
+  /** The new folders that the process adds to the store. */
   readonly joining: Growth['joining'];
   /** Whether a disk was ever added or removed. */
   readonly hasGrown: boolean;

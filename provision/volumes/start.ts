@@ -89,7 +89,7 @@ export async function confineTempFolder({ disks, isFounding }: PreparedStore): P
       process.env['TMPDIR'] = own;
       return;
     } catch (error) {
-      // A full disk must still start. What would be put there is optional.
+      // A full disk must still start. The temporary files are optional.
       process.env['TMPDIR'] = folder;
       if (isNoSpace(error)) return;
     }

@@ -24,7 +24,7 @@ export interface ClaimedDisks {
   readonly files: readonly StoreFile[];
   /** Number of the disks that the store was founded with, with those of other hosts. */
   readonly count: number;
-  /** What the newest copy of the disks file says about shard nodes. */
+  /** The entries for shard nodes in the newest copy of the disks file. */
   readonly entries: readonly DiskEntry[];
   /** Whether the store has never served, so that empty disks are new ones rather than missing ones. */
   readonly isFounding: boolean;
@@ -149,7 +149,7 @@ interface Recorded {
   readonly isConverted?: boolean;
 }
 
-/** Returns what the store file of a disk should have. */
+/** Returns the store file that a disk should have. */
 export function storeFileOf(
   { position }: Pick<PlacedDisk, 'position'>,
   { secrets, count, isFounded, besideMinio = false, hasGrown = false, isConverted = false }: Recorded,

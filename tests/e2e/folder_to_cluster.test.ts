@@ -1,4 +1,4 @@
-import { mkdir, readdir, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { ServerHosts } from '../harness/server_hosts.ts';
@@ -44,11 +44,8 @@ test('one folder becomes four disks, six, and three hosts, and outlives the firs
     expect((await hosts.run(1, ['admin', 'code', 'status'])).stdout).toContain(`get the code ${code}`);
   }
   const line = [`http://host1${hosts.disks}/data{1...6}`, `http://host{2...3}${hosts.disks}/data{1...2}`];
-  await restart(1, ...line);
-  await client.underLoad(1, async () => {
-    for (const host of [2, 3]) await restart(host, ...line);
-    await client.untilHostMayFail(1);
-  });
+  await Promise.all([1, 2, 3].map((host) => restart(host, ...line)));
+  await client.underLoad(1, () => client.untilHostMayFail(1));
   await hosts.kill(1);
   await client.readAll(2);
   await client.write(3);
@@ -58,11 +55,9 @@ test('one folder becomes three hosts at once, and each of them serves its files'
   const { hosts, client, restart, files } = await oneFolder();
   const line = `http://host{1...3}${hosts.disks}/data1`;
   await hosts.run(1, ['admin', 'jobs', 'pause', 'gc']);
-  await restart(1, line);
+  await Promise.all([1, 2, 3].map((host) => restart(host, line)));
   await hosts.run(1, ['admin', 'jobs', 'pause', 'recode']);
-  await Promise.all([2, 3].map((host) => restart(host, line)));
   await client.readAll(2);
-  expect((await hosts.run(2, ['admin', 'code', 'status'])).stdout).not.toContain('is done');
   expect(await files()).toHaveLength(10);
   for (const job of ['recode', 'gc']) await hosts.run(1, ['admin', 'jobs', 'resume', job]);
   await client.underLoad(3, () => client.untilHostMayFail(3));
@@ -70,4 +65,31 @@ test('one folder becomes three hosts at once, and each of them serves its files'
   await hosts.kill(1);
   await client.readAll(2);
   await client.write(3);
+}, 400_000);
+
+test('no mistyped line converts one folder', async () => {
+  const { hosts, client, restart } = await oneFolder();
+  await hosts.kill(1, 'SIGTERM');
+  const own = join(hosts.disksOf(1), 'data1/.s3d.sys');
+  const state = async () => [await readdir(own), await readFile(join(own, 'store.json'), 'utf8')];
+  const before = await state();
+  await mkdir(join(hosts.disksOf(1), 'filled/notes'), { recursive: true });
+  const others = `http://host{2...3}${hosts.disks}/data1`;
+  const urls = (...folders: string[]) => folders.map((folder) => `http://host1${hosts.disks}/${folder}`);
+  for (const [words, text] of [
+    [[...urls('data1'), `http://absent{1...2}${hosts.disks}/data1`], 'waiting for the new hosts'],
+    [[...urls('dta1'), others], 'waiting for the other hosts'],
+  ] as const) {
+    hosts.start(1, words);
+    await client.printed([1], text);
+    await hosts.kill(1);
+  }
+  for (const [folder, text] of [
+    ['filled', 'has other files'],
+    ['data2', "doesn't exist"],
+  ] as const)
+    expect((await hosts.run(1, ['server', ...urls('data1', folder), others])).stderr).toContain(text);
+  expect(await state()).toEqual(before);
+  await restart(1, `${hosts.disks}/data1`);
+  await client.readAll(1);
 }, 400_000);

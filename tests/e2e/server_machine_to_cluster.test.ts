@@ -1,4 +1,4 @@
-import { mkdir, readdir, rm, writeFile } from 'node:fs/promises';
+import { cp, mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { beforeAll, expect, test } from 'vitest';
 import { ServerHosts } from '../harness/server_hosts.ts';
@@ -28,22 +28,23 @@ test('a line whose hosts never appear leaves the machine as it was', async () =>
   await restart(1, folders);
   await client.makeBucket(1);
   for (let count = 0; count < 9; count++) await client.write(1);
-  await restart(1, [line[0]!, `http://absent{1...2}${hosts.disks}/data{1...2}`]);
-  await client.write(1);
-  await client.readAll(1);
-  await expect
-    .poll(async () => (await hosts.run(1, ['admin', 'health'])).stdout, { timeout: 60_000 })
-    .toContain('absent1 is in the line, but has not joined the store');
-  expect(await client.health(1)).toMatchObject({ verdict: 'good' });
+  await hosts.kill(1);
+  const storeFile = () => readFile(join(hosts.disksOf(1), 'data1/.s3d.sys/store.json'), 'utf8');
+  const before = await storeFile();
+  hosts.start(1, [line[0]!, `http://absent{1...2}${hosts.disks}/data{1...2}`]);
+  await client.printed([1], "waiting for the new hosts (absent1: it doesn't answer");
   await restart(1, folders);
   await client.readAll(1);
+  expect(await storeFile()).toBe(before);
+  await hosts.kill(1);
+  await cp(hosts.disksOf(1), `${hosts.disksOf(1)}.old`, { recursive: true });
 });
 
 test('a host with used folders is refused, and one that starts first waits for the machine', async () => {
   hosts.start(2, line);
   await client.printed([2], "host1 doesn't answer");
   await hosts.kill(2);
-  await restart(1, line);
+  hosts.start(1, line);
   const notes = join(hosts.disksOf(3), 'data2/notes');
   await mkdir(join(notes, '..'));
   await writeFile(notes, '');
@@ -54,8 +55,9 @@ test('a host with used folders is refused, and one that starts first waits for t
 });
 
 test('four disks become three hosts, and no request fails', async () => {
+  for (const host of [2, 3]) hosts.start(host, line);
+  await client.printed([1], 's3d ready');
   await client.underLoad(1, async () => {
-    for (const host of [2, 3]) hosts.start(host, line);
     await client.printed([2], 'the store has admitted host2');
     await restart(2, line);
     await client.printed([3], 's3d ready');
@@ -85,6 +87,24 @@ test('the first host refuses its former line, and one that renames a host', asyn
     ...['absent1', 'host3'].map((name) => `http://${name}${hosts.disks}/data{1...2}`),
   ]);
   expect([renamed.code, renamed.stderr]).toEqual([78, expect.stringContaining('the line lacks host2:9000')]);
+});
+
+test('disks from before the growth are not served, whether the other hosts answer or not', async () => {
+  const disks = hosts.disksOf(1);
+  await rename(disks, `${disks}.new`);
+  await rename(`${disks}.old`, disks);
+  const env = { MINIO_ROOT_PASSWORD_OLD: 'the first password' };
+  expect((await hosts.run(1, ['server', ...line], env)).stderr).toContain(
+    'a copy from before the store grew',
+  );
+  for (const host of [2, 3]) await hosts.kill(host);
+  hosts.start(1, line);
+  await client.printed([1], "host2: it doesn't answer");
+  await expect(client.write(1, 1)).rejects.toThrow('ECONNREFUSED');
+  await hosts.kill(1);
+  await rm(disks, { recursive: true });
+  await rename(`${disks}.new`, disks);
+  for (const host of [2, 3]) hosts.start(host, line);
 });
 
 test('a host that joined is replaced by an empty one, which gets its replica back', async () => {

@@ -108,7 +108,7 @@ interface Known {
   readonly disks: readonly PlacedDisk[];
   readonly settings: VolumeSettings;
   readonly secrets: Secrets;
-  /** What its disks file says about shard nodes. */
+  /** The entries of its disks file for shard nodes. */
   readonly entries: readonly DiskEntry[];
 }
 

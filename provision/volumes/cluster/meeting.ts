@@ -59,6 +59,27 @@ export function meet(meeting: Meeting): Promise<Outcome> {
   }, meeting);
 }
 
+/**
+ * Holds a machine with a store until all other hosts of its line say in one round that they are new. Without their answers,
+ * the line may be mistyped, or the machine's disks may be a copy from before the store grew.
+ * @throws UsageError if they are such a copy, or if the wait ends
+ */
+export async function awaitNewHosts(
+  others: readonly string[],
+  machine: Parameters<typeof whyNotNew>[1] & Patience & { readonly ask: Ask },
+): Promise<void> {
+  await waitFor(async () => {
+    const answers = await Promise.all(others.map(async (host) => [host, await machine.ask(host)] as const));
+    for (const [host, answer] of answers) refuseOldCopy(host, { ...machine, answer });
+    const obstacles = answers.flatMap(([host, answer]) => {
+      const reason = whyNotNew(answer, machine);
+      return reason === undefined ? [] : `${host}: ${reason}`;
+    });
+    if (obstacles.length === 0) return {};
+    return `the new hosts (${obstacles.join('; ')}); start the same line there, or correct it. Nothing was changed, so if no host has ever joined, the former line still serves the store`;
+  }, machine);
+}
+
 /** Returns why the host that gave this answer must not be admitted to a store, if there is a reason. */
 export function whyNotNew(
   answer: Standing | NoStanding,

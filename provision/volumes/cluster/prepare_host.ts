@@ -23,14 +23,12 @@ import { saveHostListFile } from './host_list_file.ts';
 import { HostListKeeper } from './host_list_keeper.ts';
 import { addedReplicas, chooseCluster, codeOfLine, describeCluster, layoutOf } from './layout.ts';
 import { hostsOfLine, lineText, portsOf } from './line.ts';
-import { lineTerm, meet, refuseOldCopy, sparing, type Ask } from './meeting.ts';
+import { awaitNewHosts, lineTerm, meet, sparing, type Ask } from './meeting.ts';
+import { seatOfMember } from './member_seat.ts';
+import { flawsOf, hostListOfAnswer, seatOfNewcomer } from './newcomer_seat.ts';
 import { findOwnHost } from './own_host.ts';
-import { flawsOf, hostListOfAnswer, seatOfMember, seatOfNewcomer, type Seat, type Start } from './seat.ts';
+import type { Seat, Start } from './seat.ts';
 import { limitMs } from './waiting.ts';
-import { withTimeout } from '../../../base/async/waiting.ts';
-
-/** Time for which a machine waits to hear that its store is a cluster already. */
-const oldCopyMs = 3000;
 
 /** @throws UsageError */
 export async function prepareHost(
@@ -87,12 +85,12 @@ async function joinCluster(claimed: ClaimedDisks, start: Start): Promise<Prepare
   const fitness = { isMounted: flaws.unmounted === undefined, isEmpty: flaws.filled === undefined };
   const standing = async (asking: string): Promise<Standing> => {
     if (isStoring) return { disks: 'storing' };
-    const hostList = keeper?.hostList;
+    const hostList = keeper?.hostList ?? seat?.hostList;
     // A store that began as one folder may have no shards yet.
     const disks = seat?.hasGrown === true ? 'used' : await useOf(claimed.disks);
     return { disks, secrets: offered, hostList, ...fitness, obstacle: keeper?.obstacles.get(asking) };
   };
-  const exchange = await openExchange(start, { standing, hasStore: () => keeper !== undefined });
+  const exchange = await openExchange(start, { standing, hasStore: () => seat !== undefined });
   try {
     if (seat === undefined) {
       const met = await meet({
@@ -104,12 +102,9 @@ async function joinCluster(claimed: ClaimedDisks, start: Start): Promise<Prepare
       isStoring = true;
       seat = await seatOfNewcomer(claimed, { ...start, sealed, met, flaws });
     } else if (seat.saved === undefined && seat.hostList.hosts.length === 1) {
-      // The keeper goes on asking those that don't answer in time.
-      const others = hosts.filter(({ host }) => host !== own.host);
-      const asked = others.map(async ({ host }) =>
-        refuseOldCopy(host, { answer: await exchange.ask(host), secrets: offered ?? '' }),
-      );
-      await withTimeout(Promise.all(asked), { ms: oldCopyMs, late: () => [] });
+      const others = hosts.flatMap(({ host }) => (host === own.host ? [] : host));
+      const { ask } = exchange;
+      await awaitNewHosts(others, { ...start, ask, secrets: offered ?? '', hostList: seat.hostList });
     }
   } catch (error) {
     exchange.close();
