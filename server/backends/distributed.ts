@@ -48,6 +48,7 @@ import { openGatewayEngine } from '../gateway/engine.ts';
 import { startGateway } from '../gateway/gateway.ts';
 import { clusterMetrics } from '../gateway/metrics.ts';
 import { growthLoop } from '../cluster/growth.ts';
+import { outlivePredecessors } from '../cluster/predecessors.ts';
 import { StoreCode } from '../cluster/store_code.ts';
 import { startRepair } from '../cluster/repair.ts';
 import { viewFailedDisks } from '../cluster/failed_disks_view.ts';
@@ -129,6 +130,7 @@ export async function openDistributed(
   publishFailedDisks(context, { state, disks });
   const [first] = roles.nodes;
   const holder = roles.isWholeStore || first === undefined ? 'gateway' : `gateway-${first.id}`;
+  const startedMs = systemClock.nowMs();
   const membership: { registry?: MemberRegistry } = {};
   const data = await DistributedDataStore.open({
     inlineBytes: config.objects.inline,
@@ -187,6 +189,12 @@ export async function openDistributed(
       isAlone: roles.isWholeStore,
       takesWrites: () => gate.takesWrites(),
       onJob: jobs.add,
+    });
+    // The first host may have been a machine with the whole store.
+    const wasMachine = config.node_host !== undefined && first?.id === 0;
+    outlivePredecessors(context, {
+      ...{ state, registry, holders: wasMachine ? [holder, 'gateway'] : [holder], untilMs: startedMs },
+      hasTakenOver: () => own.current.size > 0 && gate.passage === 'open',
     });
     const ports = { state, nodes: () => nodes.members, database, databases };
     const mustWait = (): boolean => gate.passage !== 'open';
