@@ -6,6 +6,7 @@ import { stringify } from 'smol-toml';
 import type { CodeShape } from '../../backend/distributed/erasure/codec.ts';
 import { given } from '../../base/given.ts';
 import { recoveryDisksFile } from '../../server/config/command_line.ts';
+import { widestOfParity } from '../../server/cluster/code_rules.ts';
 import { UsageError } from '../../server/errors.ts';
 import { adminTable, commonTables, mergeTables, storeTables, type Tables } from '../plan/config_tables.ts';
 import { certificateCopies, copyNames, mainCertificateKeys } from './certs_dir.ts';
@@ -16,9 +17,6 @@ import { databaseKey, secretFileName } from './secrets.ts';
 import type { VolumeSettings } from './settings.ts';
 import { volumesText } from './volumes.ts';
 
-/** MinIO's widest code. */
-const maxShards = 16;
-
 /**
  * Returns the erasure code for a number of disks: the usual one, or that with the parity of the standard storage class.
  * @throws UsageError
@@ -28,7 +26,7 @@ export function chooseCode(
   { disks, usual }: { readonly disks: number; readonly usual: CodeShape },
 ): CodeShape {
   if (parity === undefined) return usual;
-  const width = Math.min(disks, maxShards);
+  const width = Math.min(disks, widestOfParity);
   const [least, most] = [Math.min(1, disks - 1), Math.floor(width / 2)];
   if (parity.shards >= least && parity.shards <= most)
     return { data: width - parity.shards, parity: parity.shards };
@@ -102,6 +100,7 @@ export function runFiles(
           backend: 'distributed',
           disks: {
             copy_state: true,
+            ...given({ parity: settings.parity?.shards }),
             ...(plan.rs.parity > 0 &&
               plan.rs.parity <= plan.rs.data &&
               settings.parity?.shards === plan.rs.parity && { keep_code: true }),

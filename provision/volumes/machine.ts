@@ -71,7 +71,7 @@ export async function prepareMachine(
       ...{ secrets, disks, count, isFounding, besideMinio, lock, flags: [] },
       ...{ line: paths, joining, hasGrown, isConverted },
     };
-    const isGrowing = hasGrown || joining.length > 0;
+    const isGrowing = hasGrown || takesHosts || joining.length > 0;
     // The variable may be meant for more disks than the founding plan has.
     const { parity } = settings;
     const unfit = isGrowing && parity !== undefined && (parity.shards === 0 || 2 * parity.shards > count);
@@ -91,11 +91,6 @@ export async function prepareMachine(
           : [
               `${counted(disks.length, 'disk')} with erasure code ${codeText(code)}: ${usablePercent(code)}% of the space is usable`,
             ]),
-        ...(unfit
-          ? [
-              `warning: ${parity.name} has no effect on a store that has grown; it chooses its code by itself, and 's3d admin code set' sets another`,
-            ]
-          : []),
         ...roster.notes,
         ...notes,
       ],

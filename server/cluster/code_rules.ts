@@ -16,6 +16,9 @@ export interface CodedStore {
   readonly usable: readonly number[];
 }
 
+/** Most shards of a code that is given only by its parity, as in MinIO. */
+export const widestOfParity = 16;
+
 /** Returns why the store can't have the code, or undefined if it can. */
 export function misfitOf(code: CodeShape, store: CodedStore): string | undefined {
   const { members, current, classes, usable } = store;
@@ -84,6 +87,18 @@ export function grownCode(store: CodedStore): CodeShape {
   const isWorse = code.parity < current.parity && survivesDomains(current, members);
   const whole = { ...store, usable: members.members.map(({ id }) => id) };
   return isWorse || misfitOf(code, whole) !== undefined ? current : code;
+}
+
+/** Returns the widest code with this parity that has no fewer data shards, and survives a host, rack or zone. */
+export function codeWithParity(parity: number, store: CodedStore): CodeShape | undefined {
+  const { members } = store;
+  const whole = { ...store, usable: members.members.map(({ id }) => id) };
+  const width = Math.min(members.members.filter(takesShards).length, widestOfParity);
+  for (let data = width - parity; parity > 0 && data >= parity; data--) {
+    const code = { data, parity };
+    if (survivesDomains(code, members) && misfitOf(code, whole) === undefined) return code;
+  }
+  return undefined;
 }
 
 /** Returns whether the code is the one that s3d chooses for the members with which the store began. */

@@ -74,8 +74,8 @@ async function open(configured = '2+2', options: Partial<EngineOptions> = {}, fo
   });
   onTestFinished(() => engine.close());
   await engine.createBucket({ bucket, owner, region: 'r' });
-  const openCode = (members = registry): StoreCode => {
-    const config = { rs, storage_classes: [ownClass], lifecycle, disks, nodes: [] };
+  const openCode = (members = registry, parity?: number): StoreCode => {
+    const config = { rs, storage_classes: [ownClass], lifecycle, disks: { ...disks, parity }, nodes: [] };
     const opened = new StoreCode({
       config,
       engine: context,
@@ -106,7 +106,7 @@ async function open(configured = '2+2', options: Partial<EngineOptions> = {}, fo
   return {
     ...{ state, nodes, registry, engine, context, turns, fence, rowsOf },
     code: () => code,
-    otherGateway: async () => openCode(await openRegistry()),
+    otherGateway: async (parity?: number) => openCode(await openRegistry(), parity),
     skip: () => void (skippedMs += 3_600_000),
     restart: async () => {
       await code.recoder.close();
@@ -151,8 +151,8 @@ describe('growth', () => {
           );
         }
       },
-      followed: async () => {
-        const other = await store.otherGateway();
+      followed: async (parity?: number) => {
+        const other = await store.otherGateway(parity);
         await other.followGrowth();
         const { code, former, recode } = await other.status();
         return [...[code, ...former].map(codeText), ...(recode === null ? [] : ['recode'])].join(' ');
@@ -169,6 +169,18 @@ describe('growth', () => {
     const strong = await growing('2+2', 4);
     await strong.add(2);
     expect(await strong.followed()).toBe('4+2 2+2');
+  });
+
+  it('gives new objects the parity of EC:N, or says why not', async () => {
+    const { add, followed, otherGateway } = await growing('1+0', 1);
+    const said = async (parity: number) => JSON.stringify(await (await otherGateway(parity)).suggestions());
+    await add(3);
+    expect(await followed(3)).toBe('2+2 1+0 recode');
+    expect(await said(3)).toContain('no code with that parity fits');
+    await add(2);
+    expect(await followed(3)).toMatch(/^3\+3/);
+    expect(await said(3)).not.toContain('EC:');
+    expect(await said(1)).toContain('code set 5+1');
   });
 
   it('ends a step whose last disk never comes', async () => {

@@ -3,7 +3,7 @@ import type { Suggestion } from '../../admin/cluster/api.ts';
 import type { CodeStatus } from '../../admin/code/api.ts';
 import type { CodeControl, CodeOrder } from '../../admin/code/code_control.ts';
 import { ControlRefusedError } from '../../control/refused_error.ts';
-import { codeText, isSameCode, shardCount, usablePercent } from '../../backend/distributed/erasure/codec.ts';
+import { codeText, isSameCode, shardCount, usablePercent, type CodeShape } from '../../backend/distributed/erasure/codec.ts';
 import { withCode } from '../../backend/distributed/members/code_changes.ts';
 import type { MemberRegistry } from '../../backend/distributed/members/member_registry.ts';
 import { advanceGrowth, takesShards, type MemberSet } from '../../backend/distributed/members/members.ts';
@@ -21,6 +21,7 @@ import { RESERVE_BYTES } from '../../shards/store/shard_store.ts';
 import type { Config } from '../config/config.ts';
 import {
   betterCode,
+  codeWithParity,
   grownCode,
   isFirstCode,
   lossesOf,
@@ -147,7 +148,7 @@ export class StoreCode implements CodeControl {
       await registry.change((set) => {
         if (set.growth?.stage !== 'due') return set;
         const store = { ...this.#store(set), usable };
-        const code = this.#isAutomatic(set) ? grownCode(store) : store.current;
+        const code = this.#isAutomatic(set) ? this.#grownCode(store) : store.current;
         if (isSameCode(code, store.current)) return advanceGrowth(set, 'done');
         if (misfitOf(code, store) !== undefined) return set;
         return advanceGrowth(withCode(set, { code, configured: config.rs, isAutomatic: true }), 'done');
@@ -203,8 +204,9 @@ export class StoreCode implements CodeControl {
       store.members.growth?.stage === 'open' && this.#isAutomatic(store.members)
         ? undefined
         : betterCode(store);
-    const suggestions: Suggestion[] = [];
-    if (better !== undefined)
+    const { parity } = config.disks;
+    const suggestions = this.#paritySuggestions(store);
+    if (better !== undefined && better.parity === (parity ?? better.parity))
       suggestions.push({
         problem:
           `the disks allow the code ${codeText(better)}: objects survive the loss of ${counted(better.parity, 'disk')} and ${usablePercent(better)}% of the space is usable, ` +
@@ -214,13 +216,13 @@ export class StoreCode implements CodeControl {
     if (
       store.members.growth?.stage === 'due' &&
       this.#isAutomatic(store.members) &&
-      !isSameCode(grownCode(store), current)
+      !isSameCode(this.#grownCode(store), current)
     )
       suggestions.push({
-        problem: `new objects get the code ${codeText(grownCode(store))} as soon as enough disks are up and have room`,
+        problem: `new objects get the code ${codeText(this.#grownCode(store))} as soon as enough disks are up and have room`,
         remedy: "see 's3d admin node status'",
       });
-    if (![current, ...former, ...recoded].some((code) => isSameCode(code, config.rs)))
+    if (parity === undefined && ![current, ...former, ...recoded].some((code) => isSameCode(code, config.rs)))
       suggestions.push({
         problem: `the code ${codeText(config.rs)} in [rs] is not used, because ${codeText(current)} was set for the store`,
         remedy: `run 's3d admin code set ${codeText(config.rs)}', or correct the config`,
@@ -237,9 +239,39 @@ export class StoreCode implements CodeControl {
     suggestions.push(
       recode === null
         ? { problem: old, remedy: "run 's3d admin code recode'" }
-        : { problem: `${old}; the job recode is ${recode.state}`, remedy: "see 's3d admin code status'" },
+        : {
+            problem: `${old}; the job recode is ${recode.state}${recode.problem === null ? '' : `: ${recode.problem}`}`,
+            remedy: "see 's3d admin code status'",
+          },
     );
     return suggestions;
+  }
+
+  #grownCode(store: CodedStore): CodeShape {
+    const { parity } = this.#parts.config.disks;
+    return (parity === undefined ? undefined : codeWithParity(parity, store)) ?? grownCode(store);
+  }
+
+  /** Says why new objects don't get the parity of `EC:N`, unless a step of growth is about to give it to them. */
+  #paritySuggestions(store: CodedStore): Suggestion[] {
+    const { parity } = this.#parts.config.disks;
+    const { members, current } = store;
+    if (parity === undefined || parity === current.parity) return [];
+    const code = codeWithParity(parity, store);
+    const isGrowing = members.growth !== undefined && members.growth.stage !== 'done';
+    if (code !== undefined && isGrowing && this.#isAutomatic(members)) return [];
+    const problem = `the standard storage class is EC:${parity}, but new objects get the code ${codeText(current)}`;
+    return [
+      code === undefined
+        ? {
+            problem: `${problem}, because no code with that parity fits the disks and survives the loss of a disk or host`,
+            remedy: 'correct MINIO_STORAGE_CLASS_STANDARD, or add disks',
+          }
+        : {
+            problem: `${problem}, because that variable counts only when the store is made or grows`,
+            remedy: `run 's3d admin code set ${codeText(code)}', or correct MINIO_STORAGE_CLASS_STANDARD`,
+          },
+    ];
   }
 
   /** Returns whether the code follows the disks. One that the operator has chosen doesn't. */

@@ -234,6 +234,13 @@ export const configSchema = z.strictObject({
     .strictObject({
       offered: z.array(name).max(256).default([]).describe('Mount points that the console may add as disks'),
       keep_code: z.boolean().default(false).describe('Whether the code stays when disks or hosts are added'),
+      parity: z
+        .int()
+        .min(0)
+        .optional()
+        .describe(
+          'Set by `s3d server`: the parity shards of `EC:N`, which a code that follows the disks gets',
+        ),
       copy_state: z.boolean().default(false).describe('Set by `s3d server`, whose `base_path` is temporary'),
       line: z
         .array(name)
