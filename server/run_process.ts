@@ -24,6 +24,8 @@ import { chooseRoles } from './config/roles.ts';
 import { Settings } from './config/settings.ts';
 import { oneThread, threadPlan } from './config/threads.ts';
 import { requireUsedTables } from './config/used_tables.ts';
+import { hostNotes } from './disks/host_notes.ts';
+import { endWhenCovered } from './disks/mounts/covered_folders.ts';
 import { awaitConfigMount, awaitStoreMounts, awaitUnmarkedMounts } from './disks/mounts/store_mounts.ts';
 import { logMoves, OwnDisks, placeSwappedDisks } from './disks/own_disks.ts';
 import { ownedFolderOfLog, ownedFoldersOfMetadata } from './disks/owned_folders.ts';
@@ -122,6 +124,7 @@ export async function runProcess(flags: Flags, options: ProcessOptions): Promise
       const meters = await processMeters(config);
       budgetMetric(meters.registry, memory.budgetBytes);
       const admission = new Admission();
+      const suggesters = options.suggestions === undefined ? [] : [options.suggestions];
       const ofThread: ProcessContext = {
         meters,
         memory,
@@ -141,17 +144,19 @@ export async function runProcess(flags: Flags, options: ProcessOptions): Promise
         ownServers: ownServers(roles.dbs.map(({ host, raft_port: port }) => ({ host, port }))),
         rowChanges: new RowChanges(),
         sharedThread: new SharedThread({ admission }),
-        suggestions: options.suggestions,
+        suggestions: async () => (await Promise.all(suggesters.map((read) => read()))).flat(),
         fatal: ending.resolve,
         onReload: (name, reload) => reloads.add(name, reload),
       };
       const context = { ...ofThread, threads: plan.gateways > 1 ? new Threads(ofThread, plan) : undefined };
       disks.followMounts(context);
+      if (config.backend === 'filesystem') await endWhenCovered(context);
       // The start has deadlines, so jobs make way for it as for a client.
       admission.requestStarted();
       const { store, ...addresses } = await start(context, { disks, metrics: meters.registry, configText });
       admission.requestFinished();
       disks.followFile(context);
+      suggesters.push(await hostNotes(context, disks));
       // Node.js would keep a copy of the compiler's cache in memory until the exit: 13 MiB in a gateway.
       flushCompileCache();
       // With many disks, their probes keep the process from ever counting as idle.

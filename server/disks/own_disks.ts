@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { dirname } from 'node:path';
+import { dirname, resolve as resolvePath } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { FailedDiskView } from '../../admin/cluster/cluster_view.ts';
 import { isolateDisks } from '../../base/level/threads/disk_threads.ts';
@@ -13,6 +13,7 @@ import type { ProcessContext } from '../process/context.ts';
 import { directoriesOf, diskFolder, nameOf, type DataDirectory, type DiskProblem } from './directories.ts';
 import { hangMs, tickMs } from './disk_watch.ts';
 import { InService } from './in_service.ts';
+import { endIfCovered } from './mounts/covered_folders.ts';
 import { noMark, probe } from './probe.ts';
 import { Supervisor, type Session } from './supervisor.ts';
 import { patientForegroundClock } from '../../base/time/patient_clock.ts';
@@ -151,6 +152,7 @@ export class OwnDisks {
       const wasAlone = !isLate && isAlone();
       // Disks and replicas that are added later make this one dispensable.
       const isEssential = (): boolean => wasAlone && isAlone();
+      let volume: string | undefined;
       const supervisor: Supervisor<Part> = new Supervisor({
         directory,
         isEssential,
@@ -163,10 +165,18 @@ export class OwnDisks {
         onChange: () => this.#changed(fatal),
         fatal: (error) => fatal(error),
         logger: context.logger,
-        probe: async (one, how) =>
-          (how.write && one.requiresMark && !isEssential()
-            ? await this.#wrongDisk(context, one)
-            : undefined) ?? probe(one, how),
+        probe: async (one, how) => {
+          const checksDisk = how.write && one.requiresMark && !isEssential();
+          const found =
+            (checksDisk ? await this.#wrongDisk(context, one) : undefined) ?? (await probe(one, how));
+          const [before, now] = [volume, 'volume' in found ? found.volume : undefined];
+          volume = now;
+          if (before !== undefined && now !== before) {
+            const stranger = await this.#swappedOf(context).stranger(one, context.roles);
+            if (stranger?.isForeign === true) await endIfCovered(resolvePath(one.path), before);
+          }
+          return found;
+        },
       });
       this.#supervisors.set(directory, supervisor);
       return { isEssential: wasAlone, started: supervisor.start() };

@@ -7,6 +7,7 @@ import { canMountDisks, Disk } from '../harness/disks.ts';
 import { FolderServer } from '../harness/folder_server.ts';
 import { runS3d, type Finished } from '../harness/run_s3d.ts';
 
+const run = promisify(execFile);
 const object = { Bucket: 'photos', Key: 'cat' };
 const Body = randomBytes(100_000);
 const patience = { timeout: 90_000, interval: 1000 };
@@ -32,7 +33,7 @@ async function mount(stack: AsyncDisposableStack, path: string): Promise<Disk> {
 
 /** Returns the names, sizes and times of all that is below a folder. */
 async function listing(folder: string): Promise<string> {
-  return (await promisify(execFile)('find', [folder, '-printf', '%p %s %T@\n'])).stdout;
+  return (await run('find', [folder, '-printf', '%p %s %T@\n'])).stdout;
 }
 
 /** Returns the prefix for a command that sees `file` as /etc/fstab, in a mount namespace of its own. */
@@ -75,14 +76,59 @@ describe.skipIf(!canMountDisks)('a boot before the disks are mounted', () => {
     await mkdir(server.path('mnt'));
     await writeFile(server.path('fstab'), `LABEL=data ${server.path('mnt')} xfs nofail 0 2\n`);
     const prefix = withFstab(server.path('fstab'));
-    const run = (...args: readonly string[]): Promise<Finished> =>
+    const s3d = (...args: readonly string[]): Promise<Finished> =>
       runS3d(args, { cwd: server.folder, env: { HOME: server.folder, ...noWait }, prefix, limitMs: 100_000 });
     const init = ['init', '-base-path', 'mnt/data', '-port', String(server.port)];
-    const answers = [await server.refused(['mnt/d{1...4}'], noWait, prefix), await run(...init)];
+    const answers = [await server.refused(['mnt/d{1...4}'], noWait, prefix), await s3d(...init)];
     expect((await server.run(init)).code).toBe(0);
-    answers.push(await run());
+    answers.push(await s3d());
     for (const { stderr } of answers) expect(stderr).toContain(`/etc/fstab names ${server.path('mnt')}`);
     expect([answers[0]?.code, answers[2]?.code, await readdir(server.path('mnt'))]).toEqual([75, 75, []]);
+  }, 180_000);
+
+  test.each(['mnt/d1', 'mnt/d{1...3}'])(
+    'a store that runs in the bare mount point at %s writes nothing to the disk that comes, and is reported',
+    async (line) => {
+      await using server = await FolderServer.create();
+      await using stack = new AsyncDisposableStack();
+      const disk = await mount(stack, server.path('mnt'));
+      stack.defer(() => server.stop());
+      await server.start([line]);
+      await fill(server);
+      await server.stop();
+      const before = await listing(disk.path);
+      await disk.vanish();
+      await rm(server.path('.local'), { recursive: true });
+      const second = server.spawn([line]);
+      await expect.poll(() => second.stdout.join('\n'), patience).toContain('s3d ready');
+      await server.client().createBucket({ Bucket: 'second' });
+      await disk.restore();
+      await expect.poll(() => second.running, patience).toBe(false);
+      expect(await listing(disk.path)).toBe(before);
+
+      await server.start([line]);
+      await expectObject(server);
+      const { stdout } = await server.run(['admin', 'health']);
+      expect(stdout).toContain(`they lie below the mounts, in ${server.path('mnt/d1')}`);
+      await run('sh', ['-c', /\brm .*/.exec(stdout)?.[0] ?? 'false']);
+      expect((await server.run(['admin', 'health'])).stdout).not.toContain('another store');
+    },
+    180_000,
+  );
+
+  test('a host without a memory makes no store on some of its disks, nor in a volume whose disk it has seen', async () => {
+    await using server = await FolderServer.create();
+    await using stack = new AsyncDisposableStack();
+    await mount(stack, server.path('volume'));
+    const disk = await mount(stack, server.path('volume/d1'));
+    stack.defer(() => server.stop());
+    const partly = await server.refused(['volume/d{1...2}']);
+    expect([partly.code, partly.stderr]).toEqual([75, expect.stringContaining('d2, unlike at the other')]);
+    await server.start(['volume/d1']);
+    await server.stop();
+    await disk.vanish();
+    await rm(server.path('.local'), { recursive: true });
+    expect((await server.refused(['volume/d1'], noWait)).stderr).toContain('d1 was a mount point');
   }, 180_000);
 
   test('a second store in the mount points is left alone, and no folder there joins', async () => {

@@ -1,15 +1,14 @@
 /** Holds a start until its disks are mounted. Otherwise it would make a second store in their mount points, or serve one. */
 import { readdir } from 'node:fs/promises';
-import { withTimeout } from '../../../base/async/waiting.ts';
+import { z } from 'zod';
 import { unlessMissing } from '../../../base/system_errors.ts';
 import { messageOf } from '../../../base/text/error_causes.ts';
 import { sleep } from '../../../base/time/clock.ts';
-import { patientForegroundClock } from '../../../base/time/patient_clock.ts';
 import type { Environment } from '../../config/environment.ts';
 import { exitCodes, UsageError } from '../../errors.ts';
 import { follow } from '../links.ts';
+import { HostMemory } from './host_memory.ts';
 import { isBelow, mountOf, readMounts, readNamedMounts, type Mount, type NamedMount } from './mount_table.ts';
-import { SeenMounts } from './seen_mounts.ts';
 
 /** The folders whose disks aren't mounted, each with the reason why one is expected. */
 export type Unmounted = ReadonlyMap<string, string>;
@@ -29,8 +28,8 @@ interface Waiting {
 const defaultLimitSeconds = 90;
 const soonMs = 5000;
 const pauseMs = 250;
-/** Time for the remembered mounts, which may lie in a home folder on a server that is down. */
-const memoryMs = 10_000;
+
+const seenSchema = z.object({ version: z.literal(1), point: z.string(), root: z.string() });
 
 /**
  * Waits for the mounts that the absolute paths were on at an earlier start, or that the system's config names. Then it
@@ -41,26 +40,20 @@ const memoryMs = 10_000;
 export async function awaitMounts(paths: readonly string[], options: Waiting): Promise<Unmounted> {
   const { say, env = process.env, allowsSystemDisk = env['S3D_ALLOW_SYSTEM_DISK'] === 'on' } = options;
   const limitMs = options.waits === false ? 0 : limitOf(env);
-  const memory = new SeenMounts(env);
-  const remembering = <T>(call: Promise<T>): Promise<T | undefined> =>
-    withTimeout(call, {
-      ms: memoryMs,
-      clock: patientForegroundClock,
-      late: (): never => {
-        throw new Error("its folder doesn't answer");
-      },
-    }).catch((error: unknown) => {
+  const memory = new HostMemory(env, 'mounts');
+  const remembering = <T>(call: Promise<T>): Promise<T | 'unknown'> =>
+    call.catch((error: unknown) => {
       say(`warning: can't use the list of the mounts that s3d has seen: ${messageOf(error)}`);
-      return undefined;
+      return 'unknown' as const;
     });
-  const seen = await remembering(Promise.all(paths.map((path) => memory.read(path))));
+  const seen = await Promise.all(paths.map((path) => remembering(seenMount(memory, path))));
   const named = allowsSystemDisk ? [] : await readNamedMounts();
-  const look = (): Promise<Found[]> => inspect(paths, { seen: allowsSystemDisk ? [] : (seen ?? []), named });
+  const look = (): Promise<Found[]> => inspect(paths, { seen: allowsSystemDisk ? [] : seen, named });
   const found = await untilMounted(look, { ...options, limitMs });
   const present = found.filter(({ reason }) => reason === undefined);
   const changed = present.filter(({ path, mount }) => {
-    const before = seen?.[paths.indexOf(path)];
-    return before !== undefined && (before.point !== mount?.point || before.root !== mount.root);
+    const before = seen[paths.indexOf(path)];
+    return typeof before === 'object' && (before.point !== mount?.point || before.root !== mount.root);
   });
   await remembering(Promise.all(changed.map(({ path }) => memory.forget(path))));
   const mounts = new Map(
@@ -68,7 +61,15 @@ export async function awaitMounts(paths: readonly string[], options: Waiting): P
       mount === undefined || mount.point === '/' ? [] : [[path, mount] as const],
     ),
   );
-  const problem = mounts.size === 0 ? undefined : await remembering(memory.write(mounts));
+  const problem =
+    mounts.size === 0
+      ? undefined
+      : await remembering(
+          memory.write(
+            mounts,
+            [...mounts.values()].map(({ point }) => point),
+          ),
+        );
   if (problem !== undefined && named.every(({ point }) => !paths.some((path) => isBelow(path, point))))
     say(
       `s3d can't remember that ${[...mounts.keys()].join(', ')} must be mounted (${problem}); XDG_STATE_HOME names a folder for that`,
@@ -79,6 +80,11 @@ export async function awaitMounts(paths: readonly string[], options: Waiting): P
 /** Like `awaitMounts`, for a command that makes a store: it doesn't wait, and leaves the warnings to the first start. */
 export async function requireMounts(paths: readonly string[]): Promise<void> {
   await awaitMounts(paths, { waits: false, say: () => undefined });
+}
+
+/** Returns the mount on which a path was at the last start. */
+async function seenMount(memory: HostMemory, path: string): Promise<Mount | undefined> {
+  return (await memory.read(path)).flatMap(({ fields }) => seenSchema.safeParse(fields).data ?? [])[0];
 }
 
 interface Found {
@@ -132,7 +138,10 @@ function unmountedOf(found: readonly Found[]): Unmounted {
 
 async function inspect(
   paths: readonly string[],
-  { seen, named }: { readonly seen: readonly (Mount | undefined)[]; readonly named: readonly NamedMount[] },
+  {
+    seen,
+    named,
+  }: { readonly seen: readonly (Mount | 'unknown' | undefined)[]; readonly named: readonly NamedMount[] },
 ): Promise<Found[]> {
   const mounts = await readMounts();
   if (mounts === undefined) return [];
@@ -150,6 +159,14 @@ async function inspect(
       const [mount, before] = [mountOf(real, mounts), seen[at]];
       const entry = absent.find(({ point }) => isBelow(real, point));
       if (entry !== undefined) return { path, mount, reason: `${entry.file} names ${entry.point}` };
+      if (before === 'unknown') {
+        const isBare = mount?.point === '/' && (await isEmpty(real));
+        return {
+          path,
+          mount,
+          reason: isBare ? "it is empty, and s3d can't tell whether it had a disk" : undefined,
+        };
+      }
       const isGone =
         before !== undefined &&
         isBelow(real, before.point) &&
@@ -170,6 +187,10 @@ async function isBoundMountPoint(
 ): Promise<boolean> {
   if (mount?.point !== before.point || mount.root === before.root) return false;
   if (before.root !== '/' && !mount.root.endsWith(before.root)) return false;
+  return isEmpty(path);
+}
+
+async function isEmpty(path: string): Promise<boolean> {
   return ((await unlessMissing(readdir(path), 'ENOTDIR', 'EACCES')) ?? []).length === 0;
 }
 
