@@ -1,12 +1,13 @@
-/** Converts a store that has a config file, when `s3d disk add` has named disks for it. */
+/** Converts a store that has a config file, when `s3d disk add` has named disks for it, or `s3d init -grow` hosts. */
 import { stringify } from 'smol-toml';
 import { randomBytes } from 'node:crypto';
+import { rm } from 'node:fs/promises';
 import { replaceFile } from '../../base/files/durable_files.ts';
 import { isThere } from '../../base/files/is_there.ts';
 import type { Logger } from '../../base/logger.ts';
 import { loadClusterSecret } from '../../server/certificates/cluster_secret.ts';
 import type { Config } from '../../server/config/config.ts';
-import { convertedFilePath } from '../../server/config/converted.ts';
+import { convertedFilePath, orderFilePath, readGrowthOrder } from '../../server/config/converted.ts';
 import type { Overrides } from '../../server/config/load.ts';
 import { UsageError } from '../../server/errors.ts';
 import { storeTables } from '../plan/config_tables.ts';
@@ -36,6 +37,15 @@ export async function convertIfOrdered(config: Config, { load, logger, say }: St
       logger,
     });
   };
+  const record = (content: string) => () => replaceFile(file, { temporary: `${file}.tmp`, content });
+  if (config.node_host !== undefined && config.backend === 'distributed') {
+    // An order with disks is from before this config, so the folder would be an old copy.
+    if (!(await isThere(orderFilePath(basePath))) || (await readGrowthOrder(basePath)).length > 0) return;
+    // This config doesn't read the file. The former one does, and then finds that its store is a cluster.
+    await convert(config, record(convertedText(config.port))).catch(withFormerConfig(config));
+    await rm(orderFilePath(basePath));
+    return;
+  }
   if (config.backend === 'distributed') {
     if (config.nodes.length === 1 && (await isThere(file))) await convert(config, () => Promise.resolve());
     return;
@@ -45,16 +55,24 @@ export async function convertIfOrdered(config: Config, { load, logger, say }: St
   // The ports are those without `-port`, which moves them at each start.
   const content = convertedText((await load({ port: undefined })).port);
   try {
-    await convert(await load({ convertedText: content }), () =>
-      replaceFile(file, { temporary: `${file}.tmp`, content }),
-    );
+    await convert(await load({ convertedText: content }), record(content));
   } catch (error) {
     if (!(error instanceof UsageError) || (await isThere(file))) throw error;
     say(postponed(basePath, error));
   }
 }
 
-function convertedText(port: number): string {
+function withFormerConfig({ file }: Config): (error: unknown) => never {
+  return (error) => {
+    if (!(error instanceof UsageError) || error.kind !== 'refused') throw error;
+    throw new UsageError(`${error.message}. Until then, use the former config, ${file}.before-cluster`, {
+      cause: error,
+    });
+  };
+}
+
+/** Returns the text of `converted.toml` for a store with this port for clients. */
+export function convertedText(port: number): string {
   // Relative paths let a copy of the store use its own folders.
   const plan = planMachine({ nodes: ['.'], db: ['.'] }, { code: filesCode, port });
   const key = { access_key_id: 'database', secret_access_key: randomBytes(20).toString('hex') };

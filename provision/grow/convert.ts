@@ -2,6 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { readdir, rename, rm, rmdir, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { encodeMembers, membersKey, type MemberSet } from '../../backend/distributed/members/members.ts';
 import { filesNode } from '../../backend/files_node.ts';
 import { decodeBucket } from '../../backend/engine/rows/bucket_row.ts';
 import { localRows, type LocalDatabases } from '../../backend/filesystem/backup.ts';
@@ -20,6 +21,9 @@ import { isThere } from '../../base/files/is_there.ts';
 import { unlessMissing } from '../../base/system_errors.ts';
 import { readableBytes } from '../../base/text/byte_sizes.ts';
 import { foundReplicaWith } from '../../s3db/cluster/offline_state.ts';
+import { firstMembers } from '../../server/cluster/membership.ts';
+import type { BackupRow } from '../../s3db/state/backup_file.ts';
+import { encodeKey } from '../../s3db/tables/level_tables.ts';
 import type { Config } from '../../server/config/config.ts';
 import { filesFolderOf } from '../../server/disks/directories.ts';
 import { markNode } from '../../server/disks/marks.ts';
@@ -91,7 +95,9 @@ export async function convertStore(config: Config, conversion: Conversion): Prom
     const databases = await openStoppedMetadata(conversion);
     try {
       await requireFit(databases, { files: filesFolderOf(node), logger: conversion.logger });
-      await stageReplica(databases, { ...conversion, staged, slot: replica.id });
+      // The config of a host names the nodes of the others too, which must join as a step of growth.
+      const members = config.nodes.length > 1 ? firstMembers({ ...config, nodes: [node] }) : undefined;
+      await stageReplica(databases, { ...conversion, staged, slot: replica.id, members });
       await conversion.record();
       // The locks are still held, so no other s3d has written since the copy.
       await move(state, retired);
@@ -145,7 +151,13 @@ async function requireFit(
 
 async function stageReplica(
   databases: LocalDatabases,
-  { staged, slot, metadataPath, say }: Conversion & { readonly staged: string; readonly slot: number },
+  {
+    staged,
+    slot,
+    members,
+    metadataPath,
+    say,
+  }: Conversion & { readonly staged: string; readonly slot: number; readonly members: MemberSet | undefined },
 ): Promise<void> {
   await rm(staged, { recursive: true, force: true });
   const neededBytes =
@@ -162,7 +174,7 @@ async function stageReplica(
     index: 1,
     term: 1,
     logTimeMs: databases.state.timeMs(),
-    rows: localRows(databases),
+    rows: members === undefined ? localRows(databases) : withMembers(localRows(databases), members),
   };
   try {
     await foundReplicaWith(source, {
@@ -175,6 +187,18 @@ async function stageReplica(
     await rm(staged, { recursive: true, force: true });
     throw error;
   }
+}
+
+async function* withMembers(rows: AsyncIterable<BackupRow>, members: MemberSet): AsyncGenerator<BackupRow> {
+  const row: BackupRow = [encodeKey('state', membersKey), encodeMembers(members)];
+  let isDue = true;
+  for await (const [key, value] of rows) {
+    const order = Buffer.compare(key, row[0]);
+    if (isDue && order >= 0) yield row;
+    isDue &&= order < 0;
+    if (order !== 0) yield [key, value];
+  }
+  if (isDue) yield row;
 }
 
 async function sizeOf(folder: string): Promise<number> {

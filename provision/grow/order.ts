@@ -53,6 +53,11 @@ export async function orderGrowth(config: Config, disks: GrowthOrder): Promise<s
   return warnings;
 }
 
+/** Lets the next start with the config of a host convert the store, which takes no disk then. */
+export function orderConversion(config: Config): Promise<void> {
+  return writeOwnFile(config, { file: orderFilePath(config.base_path), content: '[]\n' });
+}
+
 /**
  * Makes the recovery key with which the other disks bring back the secrets of the first. Returns undefined if the store
  * has one, or has its secrets on each disk anyway, as with `s3d server`.
@@ -131,21 +136,34 @@ export async function refuseOutgrown(config: Config): Promise<void> {
   await refuseOldCopy(basePath, await readGrowthOrder(basePath, file));
 }
 
-/** @throws OutgrownError if one of the disks has a shard node of the store, although the folder isn't converted */
+/**
+ * For a folder that isn't converted. Only the disks of the order can tell whether it is a copy from before they joined.
+ * @throws OutgrownError if one of them has a shard node, or if none is there and unused
+ */
 async function refuseOldCopy(basePath: string, order: GrowthOrder): Promise<void> {
   const isOfServer = basename(basePath) === ownFolder;
-  // A disk that can't be read proves nothing, and the check of the order reports it.
+  const files = `${orderFilePath(basePath)}${isOfServer ? '' : " and the config's file .grown"}`;
   const stamps = await Promise.allSettled(
     order.map(({ path }) =>
       inTime(path, readNode(join(path, isOfServer ? ownFolder : '', foldersOnDisk.node))),
     ),
   );
   const used = order.filter((_, at) => stamps[at]?.status === 'fulfilled' && stamps[at].value !== undefined);
-  if (used.length === 0) return;
+  if (used.length === 0) {
+    const checks = await Promise.allSettled(order.map((disk) => checkOrder(basePath, [disk])));
+    const [problem, ...more] = checks.flatMap((check) =>
+      check.status === 'rejected' ? messageOf(check.reason) : [],
+    );
+    if (problem === undefined || more.length + 1 < order.length) return;
+    throw new OutgrownError(
+      `no disk of 's3d disk add' can be used (${problem}), so it is unknown whether ${basePath} is a copy from before the store grew; mount them. If they have never joined, you can remove ${files} instead`,
+      { kind: 'unavailable' },
+    );
+  }
   const paths = used.map(({ path }) => path).join(', ');
   const advice = isOfServer ? 'name them on the line too' : "run 's3d recover -disks' with them";
   throw new OutgrownError(
-    `${basePath} is probably a copy from before the store grew, because ${paths} of 's3d disk add' have shards; ${advice}. If they belong to another store, remove ${orderFilePath(basePath)}${isOfServer ? '' : " and the config's file .grown"}`,
+    `${basePath} is probably a copy from before the store grew, because ${paths} of 's3d disk add' have shards; ${advice}. If they belong to another store, remove ${files}`,
   );
 }
 

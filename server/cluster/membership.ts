@@ -76,7 +76,7 @@ export async function openMembership(
 }
 
 /** Returns the member set of a new cluster. Placement is balanced, and nodes without a weight weigh by capacity. */
-function firstMembers({ nodes, sets }: Config): MemberSet {
+export function firstMembers({ nodes, sets }: Pick<Config, 'nodes' | 'sets'>): MemberSet {
   const seeds = seedMembers(nodes, sets?.size);
   const fixed = new Set(nodes.flatMap(({ id, weight }) => (weight === undefined ? [] : [id])));
   return { ...balanceMembers(seeds, ({ id }) => !fixed.has(id)), version: seeds.version };

@@ -24,3 +24,17 @@ test('a machine with added disks and replicas becomes a cluster, which survives 
   });
   expect(former.stderr).toContain('start it with the config of the cluster');
 });
+
+test('a store in one folder becomes a cluster by one command', async () => {
+  const { store, host, health, write, readAll } = await oneDisk({ isPlain: true });
+  const others = await store.addHosts(2);
+  await store.kill(host.name, 'SIGTERM');
+  await store.start();
+  await readAll();
+  expect((await health()).protection?.may_fail).toMatchObject({ nodes: 0, hosts: 0 });
+  await store.start(others);
+  await expect.poll(async () => (await health()).protection?.may_fail.hosts, patience).toBe(1);
+  await store.kill(host.name);
+  await expect.poll(() => write(others[0]).then(() => true), patience).toBe(true);
+  await readAll(others[1]);
+});

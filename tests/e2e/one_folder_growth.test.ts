@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { appendFile, cp, mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { appendFile, cp, mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { S3 } from '@aws-sdk/client-s3';
 import { expect, onTestFinished, test } from 'vitest';
@@ -85,7 +85,8 @@ test.skipIf(!canMountDisks)(
   async () => {
     const server = await FolderServer.create();
     const [first] = await mountDisks(server, ['d1', 'd2', 'd3', 'd4']);
-    await writeFile(server.path('extra.toml'), quickly);
+    // The epochs keep their length, so those of the killed process would expire only after 45 minutes.
+    await writeFile(server.path('extra.toml'), '[gc]\ndelay = "2s"\n');
     server.env = { ...server.env, S3D_EXTRA_CONFIG: server.path('extra.toml') };
     await server.start(['d1']);
     const check = await fill(server.client());
@@ -186,6 +187,7 @@ test('a store of plain init grows by one command, unless it serves a directory',
     await expect.poll(() => succeed(server, 'admin', 'code', 'status'), patience).toMatch(/2\+2.*done/s);
     await expect.poll(() => contentFiles(server.path('data')), patience).toEqual([]);
     expect(await readFile(file, 'utf8')).toBe(config);
+    expect((await server.run(['admin', 'health'])).stdout).toContain("has this host's secrets");
 
     await writeFile(server.path('secret'), secretAccessKey, { mode: 0o600 });
     await running?.kill('SIGTERM');
@@ -193,6 +195,9 @@ test('a store of plain init grows by one command, unless it serves a directory',
     expect((await server.run([])).stderr).toContain('it had one with further disks');
     await cp(server.path('snapshot'), server.path('data'), { recursive: true });
     expect((await server.run([])).stderr).toContain('a copy from before the store grew');
+    for (const name of ['b', 'c', 'd']) await rename(server.path(name), server.path(`late-${name}`));
+    expect((await server.run([])).stderr).toContain('so it is unknown whether');
+    for (const name of ['b', 'c', 'd']) await rename(server.path(`late-${name}`), server.path(name));
     await rm(server.path('data'), { recursive: true });
     await succeed(server, 'recover', '-disks', 'b,c,d', '-secret-file', 'secret', '-yes');
     await restart();

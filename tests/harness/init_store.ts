@@ -50,18 +50,29 @@ export class InitStore extends BaseCluster {
     return this.hosts.length > 1;
   }
 
-  async init(): Promise<void> {
+  /** With `isPlain`, the store is in one folder. */
+  async init({ isPlain = false } = {}): Promise<void> {
     const [first] = this.hosts as [InitHost];
     this.#port = await freePortBlock();
     for (const path of this.hosts.flatMap(({ folder, disks }) => [folder, ...disks]))
       await mkdir(path, { recursive: true });
     const hosts = this.isCluster ? ['-hosts', this.hosts.map(({ name }) => name).join()] : [];
     const printed = await s3dOutput(
-      ['init', ...hosts, '-disks', first.disks.join(), '-port', String(this.#port), '-yes', '-json'],
+      [
+        'init',
+        ...hosts,
+        ...(isPlain ? [] : ['-disks', first.disks.join()]),
+        '-port',
+        String(this.#port),
+        '-yes',
+        '-json',
+      ],
       { cwd: this.isCluster ? this.#directory : first.folder },
     );
-    const made = JSON.parse(printed) as { config: string; recovery_key: string };
-    await writeFile(this.#keyFile, made.recovery_key, { mode: 0o600 });
+    const made = JSON.parse(printed) as { config: string; recovery_key?: string };
+    // A plain store would make its authority only at the first start.
+    if (isPlain) await s3dOutput(['certs'], { cwd: first.folder });
+    await writeFile(this.#keyFile, made.recovery_key ?? '', { mode: 0o600 });
     const [, accessKeyId = '', secretAccessKey = ''] =
       /\[\[auth\]\]\naccess_key_id = "(.+)"\nsecret_access_key = "(.+)"/.exec(
         await readFile(made.config, 'utf8'),

@@ -11,15 +11,15 @@ import { s3dOutput } from './run_s3d.ts';
 
 export const patience = { timeout: 150_000, interval: 500 };
 
-/** Starts a store of `s3d init -disks` with one disk and some objects. Its disks are folders. */
-export async function oneDisk() {
+/** Starts a store of `s3d init -disks` with one disk, or one of plain `s3d init`, with some objects. Its disks are folders. */
+export async function oneDisk(options?: { readonly isPlain: boolean }) {
   const directory = await mkdtemp(join(tmpdir(), 's3d-growth-'));
   const store = new InitStore({ directory, logDirectory: directory }, { hosts: 1, disks: 1 });
   onTestFinished(async ({ task }) => {
     await store.close();
     if (task.result?.state !== 'fail') await rm(directory, { recursive: true });
   });
-  await store.init();
+  await store.init(options);
   const host = store.hosts[0]!;
   // A recode and a removal wait for the end of the epochs before them.
   await appendFile(join(host.folder, 'config/server.toml'), '\n[gc]\nepoch = "4s"\n');

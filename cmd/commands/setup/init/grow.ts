@@ -2,13 +2,14 @@ import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { codeText, usablePercent } from '../../../../backend/distributed/erasure/codec.ts';
 import { seedMembers } from '../../../../backend/distributed/members/members.ts';
-import { addHosts, type AddedHosts } from '../../../../provision/plan/add_hosts.ts';
+import { addHosts, type AddedHosts } from '../../../../provision/grow/add_hosts.ts';
 import { parseDisks, parseHosts } from '../../../../provision/plan/cluster_choice.ts';
 import { certificateDirectory } from '../../../../server/certificates/cluster_identity.ts';
 import { newStoreCode } from '../../../../server/cluster/code_rules.ts';
 import type { Config } from '../../../../server/config/config.ts';
 import { adminAddress } from '../../../../server/config/roles.ts';
 import type { Call } from '../../../cli/call.ts';
+import { keyLines } from '../../recovery_key/key_lines.ts';
 import { hostCommands } from './cluster.ts';
 import type { Given } from './questions.ts';
 
@@ -41,7 +42,7 @@ export async function growCluster(call: Call, { flags }: Given): Promise<void> {
   report(call, await addHosts({ file, out, hosts, disks, basePath: flags.basePath }), out);
 }
 
-function report(call: Call, { config, hosts, formerFile }: AddedHosts, out: string): void {
+function report(call: Call, { config, hosts, formerFile, recoveryKey }: AddedHosts, out: string): void {
   const { file, nodes, db, node_host: own } = config;
   const code =
     config.disks.keep_code || config.sets !== undefined ? undefined : newStoreCode(seedMembers(nodes));
@@ -57,6 +58,7 @@ function report(call: Call, { config, hosts, formerFile }: AddedHosts, out: stri
     `changed ${file}${formerFile === undefined ? '' : `; ${formerFile} has the former text with its comments, and must not be started again`}`,
     `back up ${certificateDirectory(config)}: it has the CA's key, of which the disks of a cluster keep no copy`,
     `made ${out}: a folder for each new host; remove it once they are copied`,
+    ...(recoveryKey === undefined ? [] : keyLines(recoveryKey)),
     ...(missing.length === 0
       ? []
       : [`The config also names ${missing.join(', ')}: provide that on each new host too.`]),
@@ -73,7 +75,13 @@ function report(call: Call, { config, hosts, formerFile }: AddedHosts, out: stri
   ].join('\n');
   const folders = hosts.map((host) => ({ host, folder: join(out, host) }));
   call.output.verbatim(
-    { config: file, hosts: folders, restart: formerFile !== undefined, ...commands },
+    {
+      config: file,
+      hosts: folders,
+      restart: formerFile !== undefined,
+      recovery_key: recoveryKey,
+      ...commands,
+    },
     text,
   );
 }

@@ -7,8 +7,8 @@ import { parseFlags } from '../../server/config/flags.ts';
 import { loadConfig } from '../../server/config/load.ts';
 import { chooseRoles } from '../../server/config/roles.ts';
 import { addHosts } from './add_hosts.ts';
-import { writeMachine } from './create.ts';
-import { parseLocalDisks } from './local_disks.ts';
+import { writeMachine } from '../plan/create.ts';
+import { parseLocalDisks } from '../plan/local_disks.ts';
 
 /** Makes a store on three disks. A fourth was added, and has taken over the first replica. */
 async function machine({ hasRun = true } = {}) {
