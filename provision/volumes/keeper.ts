@@ -139,6 +139,9 @@ export class Keeper {
     if (!(await this.#isThere(disk))) return undefined;
     const { nodes, released_nodes: released = [] } = this.#context.config;
     const found = await readStoreFile(folder);
+    const copies = await Promise.all(copiedFiles.map((name) => readStateCopy(folder, name)));
+    // Another store's disk may have been mounted meanwhile, and would lose its secrets.
+    if (!(await this.#isThere(disk))) return undefined;
     const hasGrown =
       store.hasGrown ||
       (typeof found === 'object' && found.version > 1) ||
@@ -150,7 +153,7 @@ export class Keeper {
         'this disk is sealed for a newer password than s3d was started with; restart it with that one',
       );
     if (!isDeepStrictEqual(found, wanted)) await writeStoreFile(folder, wanted);
-    return { folder, copies: await Promise.all(copiedFiles.map((name) => readStateCopy(folder, name))) };
+    return { folder, copies };
   }
 
   /** Runs a call with a deadline. Logs a failure once, and returns undefined then. */

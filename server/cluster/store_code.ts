@@ -3,7 +3,13 @@ import type { Suggestion } from '../../admin/cluster/api.ts';
 import type { CodeStatus } from '../../admin/code/api.ts';
 import type { CodeControl, CodeOrder } from '../../admin/code/code_control.ts';
 import { ControlRefusedError } from '../../control/refused_error.ts';
-import { codeText, isSameCode, shardCount, usablePercent, type CodeShape } from '../../backend/distributed/erasure/codec.ts';
+import {
+  codeText,
+  isSameCode,
+  shardCount,
+  usablePercent,
+  type CodeShape,
+} from '../../backend/distributed/erasure/codec.ts';
 import { withCode } from '../../backend/distributed/members/code_changes.ts';
 import type { MemberRegistry } from '../../backend/distributed/members/member_registry.ts';
 import { advanceGrowth, takesShards, type MemberSet } from '../../backend/distributed/members/members.ts';
