@@ -1,4 +1,4 @@
-import { readFile } from 'node:fs/promises';
+import { readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { replaceFile } from '../../base/files/durable_files.ts';
 import type { Logger } from '../../base/logger.ts';
@@ -7,7 +7,7 @@ import type { RetainedLog } from '../raft/reconcile.ts';
 import type { Entry, Message, ReplicaId } from '../raft/types.ts';
 import { checksum } from './replica_identity.ts';
 import { TermHistory, type RecordedRun } from './term_history.ts';
-import { hasCode } from '../../base/system_errors.ts';
+import { hasCode, unlessMissing } from '../../base/system_errors.ts';
 
 const fileName = 'peers.json';
 const format = 1;
@@ -72,7 +72,13 @@ export class PeerMemoryFile {
       }
     }
     const file = new PeerMemoryFile(path, contents, logger);
-    file.#beforeSave = beforeSave;
+    const device = (await unlessMissing(stat(directory)))?.dev;
+    file.#beforeSave = async () => {
+      await beforeSave?.();
+      // The replica on that disk must keep its own file.
+      if (device !== undefined && (await stat(directory)).dev !== device)
+        throw new Error(`another disk was mounted at ${directory}`);
+    };
     return file;
   }
 
