@@ -53,6 +53,8 @@ export class LevelArchive {
   /** The writer's `appendedBytes` at which the next base is due. */
   #baseDueBytes = 0;
   #problem: string | undefined;
+  /** Why the last check of the files could not be finished. */
+  #checkFailure: string | undefined;
   /** Times of the monotonic clock. Nothing is pruned before the base has been read back. */
   readonly #dueMs = { archiveCheck: 0, tablesCheck: 0, prune: Infinity };
 
@@ -89,10 +91,11 @@ export class LevelArchive {
     return this.#options;
   }
 
-  /** Says why damage could not be mended now; undefined if it could. */
+  /** Says why damage could not be mended now, or why that is unknown. Undefined if it could. */
   get warning(): string | undefined {
-    if (this.#writer.chain !== undefined && this.#base !== undefined) return undefined;
     const { directory } = this.#options;
+    if (this.#writer.chain !== undefined && this.#base !== undefined)
+      return this.#checkFailure && `${directory} and its archive could not be checked: ${this.#checkFailure}`;
     return this.#problem === undefined
       ? `${directory} has no archive yet, so damage to it can't be mended; wait until its first copy is written`
       : `${directory} is not archived, so damage to it can't be mended: ${this.#problem}`;
@@ -175,19 +178,17 @@ export class LevelArchive {
   }
 
   async #maintain(signal: AbortSignal): Promise<void> {
-    const { folder, directory, windowMs = 0 } = this.#options;
+    const { folder, windowMs = 0 } = this.#options;
     const due = this.#dueMs;
     if (this.#abandoned.signal.aborted) return;
     await this.level.confirmOwner();
-    if (performance.now() >= due.tablesCheck) {
-      const startMs = performance.now();
-      await checkTablesInUse(directory, signal);
-      // A compaction gives damaged rows new checksums of LevelDB, but leaves their own.
-      for await (const _ of checkedRows(this.level.iterate(), signal));
-      due.tablesCheck = this.#nextCheckMs(startMs);
+    try {
+      await this.#checkIfDue(signal);
+      this.#checkFailure = undefined;
+    } catch (error) {
+      this.#checkFailure = messageOf(error);
+      throw error;
     }
-    if (this.#base !== undefined && performance.now() >= due.archiveCheck)
-      await this.#check(this.#base, signal);
     const base = this.#base;
     if (base !== undefined && performance.now() >= due.prune) {
       await prune(folder, { base, windowMs, isScarce: !(await hasRoom(this.#options, { reserves: 4 })) });
@@ -198,6 +199,19 @@ export class LevelArchive {
     if (this.#lacksBase()) await this.#takeBase();
     else if (this.#base !== undefined && this.#writer.appendedBytes >= this.#baseDueBytes)
       await this.#takeBase(signal);
+  }
+
+  async #checkIfDue(signal: AbortSignal): Promise<void> {
+    const [{ directory }, due] = [this.#options, this.#dueMs];
+    if (performance.now() >= due.tablesCheck) {
+      const startMs = performance.now();
+      await checkTablesInUse(directory, signal);
+      // A compaction gives damaged rows new checksums of LevelDB, but leaves their own.
+      for await (const _ of checkedRows(this.level.iterate(), signal));
+      due.tablesCheck = this.#nextCheckMs(startMs);
+    }
+    if (this.#base !== undefined && performance.now() >= due.archiveCheck)
+      await this.#check(this.#base, signal);
   }
 
   /** Reads all that a mend would need, and ends the chain if any of it is damaged. */

@@ -14,10 +14,11 @@ import {
 } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { Disk } from '../../../base/files/free_space.ts';
 import { unlessMissing } from '../../../base/system_errors.ts';
 import { quietLogger } from '../../../base/testing/quiet_logger.ts';
+import { ArchiveFolder } from './archive_folder.ts';
 import { auditHaltedKey } from '../../state/lineage.ts';
 import { reserveOf } from '../disk_space.ts';
 import { LocalState } from '../local_state.ts';
@@ -337,6 +338,14 @@ describe('while it runs', () => {
       await expectRows();
     },
   );
+
+  test('an archive that cannot be checked is no reason for confidence', async () => {
+    await state.close();
+    await open({ checkEveryMs: 50 });
+    const unreadable = vi.spyOn(ArchiveFolder.prototype, 'isIntact').mockRejectedValue(new Error('EMFILE'));
+    onTestFinished(() => unreadable.mockRestore());
+    await expect.poll(() => state.archive?.warning, patience).toMatch(/could not be checked: EMFILE/);
+  });
 
   test('a bit in a table is found and mended', async () => {
     await state.close();
