@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { WorkLoop } from '../../base/async/work_loop.ts';
 import { messageOf } from '../../base/text/error_causes.ts';
+import { recoveryDisksFile, shellQuote } from '../../server/config/command_line.ts';
 import { diskFolder, mountPointOf } from '../../server/disks/directories.ts';
 import {
   copiedFiles,
@@ -16,6 +17,7 @@ import type { ProcessContext } from '../../server/process/context.ts';
 import { foldersOnDisk } from '../plan/store_plan.ts';
 import { certificateCopies, type ClientCertificates } from './certs_dir.ts';
 import type { PreparedStore } from './prepared_store.ts';
+import { rememberGrowth } from './remembered_growth.ts';
 import { renewCertificates } from './renewal.ts';
 import type { RunFolder } from './run_folder.ts';
 import { stateFiles, type Place } from './state_files.ts';
@@ -45,6 +47,9 @@ export class Keeper {
   /** Disks with a call under way. One that hangs gets no second call. */
   readonly #busy = new Set<string>();
   readonly #warnings = new Map<string, string>();
+  /** Whether a disk records that the store has grown, and the line that the host remembers with that. */
+  #isGrown = false;
+  #rememberedLine: string | undefined;
   #renewAtMs = performance.now() + renewEveryMs;
 
   constructor(context: ProcessContext, kept: Kept) {
@@ -73,6 +78,7 @@ export class Keeper {
     const surveyed = await Promise.all(
       this.#disks().map((disk) => this.#attempt(disk.folder, () => this.#keepStoreFile(disk))),
     );
+    if (this.#isGrown) await this.#attempt("the host's record of the growth", () => this.#rememberGrowth());
     const disks = surveyed.filter((disk) => disk !== undefined);
     for (const [at, name] of copiedFiles.entries()) {
       const newest = newestCopy(disks.map(({ copies }) => copies[at]));
@@ -82,6 +88,21 @@ export class Keeper {
       for (const { folder } of behind)
         await this.#attempt(folder, () => writeStateCopy(folder, name, newest));
     }
+  }
+
+  async #rememberGrowth(): Promise<void> {
+    const { store, files } = this.#kept;
+    const paths = this.#context.roles.nodes.map(({ path }) => mountPointOf(path));
+    const words = store.keeper === undefined ? paths : (files[recoveryDisksFile] ?? '').split(',');
+    const line = words.map(shellQuote).join(' ');
+    if (line === this.#rememberedLine) return;
+    const problem = await rememberGrowth({ clusterId: store.secrets.clusterId, paths, line });
+    this.#rememberedLine = line;
+    if (problem === undefined) return;
+    this.#context.logger.info(
+      { problem },
+      "this host can't remember that the store has grown; XDG_STATE_HOME names a folder for that",
+    );
   }
 
   /** Returns the disks that the process has now. */
@@ -153,6 +174,7 @@ export class Keeper {
         'this disk is sealed for a newer password than s3d was started with; restart it with that one',
       );
     if (!isDeepStrictEqual(found, wanted)) await writeStoreFile(folder, wanted);
+    this.#isGrown ||= wanted.version > 1;
     return { folder, copies };
   }
 

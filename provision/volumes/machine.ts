@@ -12,6 +12,7 @@ import { awaitDisks } from './late_disks.ts';
 import { checkMinioDisks } from './minio_check.ts';
 import type { PreparedStore } from './prepared_store.ts';
 import { recoverSecrets } from './recovery_key.ts';
+import { refuseFromBeforeGrowth } from './remembered_growth.ts';
 import { rosterOf, type Roster } from './roster.ts';
 import { requireReadable, clusterFileName, makeSecretFiles, openSecrets, sealFor } from './secrets.ts';
 import type { VolumeSettings } from './settings.ts';
@@ -61,6 +62,9 @@ export async function prepareMachine(
       Array.from({ length: count }, (_, at) => at),
     );
     const { disks, foundingFolders: nodes, hasGrown } = roster;
+    const present = disks.flatMap(({ path, member }) => (member === undefined ? [] : path));
+    if (mayJoin && !isFounding && !hasGrown)
+      await refuseFromBeforeGrowth({ clusterId: secrets.clusterId, paths: present }, say);
     const { joining: ofLine, notes } = await planGrowth(roster, settings);
     const wasConverted = files.some((file) => file.isConverted);
     const mayGrow = count === 1 && !isFounding && mayJoin;

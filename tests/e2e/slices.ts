@@ -76,6 +76,7 @@ export const slices: Readonly<Record<string, readonly string[]>> = {
   recovery: [
     'archive',
     'archive_hold',
+    'old_first_disk',
     'old_states',
     'old_states_hosts',
     'two_histories',

@@ -1,6 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { MemoryState } from '../../../backend/testing/memory_state.ts';
-import { UnavailableError } from '../../../s3db/errors.ts';
 import type { ProcessContext } from '../../process/context.ts';
 import { StateGate } from '../../process/state_gate.ts';
 import { OldStateWatch } from './watch.ts';
@@ -56,7 +55,7 @@ test("health isn't good while the archive can't be compared", async () => {
 test("nothing is served while a verdict can't be written", async () => {
   await start();
   expect(gate.passage).toBe('open');
-  vi.spyOn(state, 'batch').mockRejectedValue(new UnavailableError('writes fail'));
+  vi.spyOn(state, 'batch').mockRejectedValue(new Error('writes fail'));
   examineArchive.mockResolvedValue('the archive goes on');
   ids.push(1);
   await expect.poll(() => gate.passage, { timeout: 15_000 }).toBe('unchecked');

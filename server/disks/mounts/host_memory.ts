@@ -22,7 +22,7 @@ export class HostMemory {
   readonly #kind: string;
   readonly #folders: readonly string[];
 
-  constructor(env: Environment, kind: 'mounts' | 'stores') {
+  constructor(env: Environment, kind: 'mounts' | 'stores' | 'grown') {
     const below = (name: string, rest: string): string[] =>
       isAbsolute(env[name] ?? '') ? [join(env[name] ?? '', rest, kind)] : [];
     this.#kind = kind;
