@@ -92,6 +92,8 @@ export class OldStateWatch {
   async acceptMissing(): Promise<void> {
     await this.#check();
     if (this.#parts.gate.passage !== 'readOnly') return;
+    // If the missing disks were recovered, a second history begins here. These marks show it even after a single write.
+    await this.#witnesses.marks.compare({ raise: true });
     await givenUpNodesRow.write(this.#parts.state, { nodes: this.#missing });
     await this.#check();
   }
