@@ -31,8 +31,8 @@ export interface AdminOptions {
   readonly view: ClusterView;
   /** Changes shard nodes and decides about orphans. If absent, there are no routes for this. */
   readonly control?: ClusterControl | AuditControl | undefined;
-  /** Returns why nothing is served, and the way out, while the metadata is known to be outdated. */
-  readonly outdated?: (() => string | undefined) | undefined;
+  /** Returns why such a request is refused, and the way out, while the metadata is or may be outdated. */
+  readonly outdated?: ((kind: 'read' | 'write') => Promise<string | undefined> | undefined) | undefined;
   /** Gives the config to hosts that join the cluster. Absent if no host may join. */
   readonly join?: JoinEndpoint | undefined;
   /** Distributed locks. If absent, there are no routes for them. */

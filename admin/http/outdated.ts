@@ -12,16 +12,24 @@ const wayOut = new Set([
   'POST /audit/resume',
 ]);
 
-/** @throws HttpError while the metadata is known to be outdated */
-export function refuseOutdated({ outdated }: Pick<AdminOptions, 'outdated'>): void {
-  const reason = outdated?.();
+/** A store that lacks half of its disks must still let an operator sign in, look at it, and bring disks back or give them up. */
+const worksInHalf = /^\/(?:console|access|account|diagnostics|disks|nodes|sets|metadata|audit|jobs)(?:\/|$)/;
+
+/** @throws HttpError while the metadata is known to be outdated, and for a change also while missing disks may have a newer one */
+export async function refuseOutdated(
+  { outdated }: Pick<AdminOptions, 'outdated'>,
+  { method, path }: { readonly method: string; readonly path: string },
+): Promise<void> {
+  const isChange = !['GET', 'HEAD', 'OPTIONS'].includes(method) && !worksInHalf.test(path);
+  const reason = await outdated?.(isChange ? 'write' : 'read');
   if (reason !== undefined) throw new HttpError(reason, { code: 'ServiceUnavailable', status: 503 });
 }
 
-/** Refuses all other routes while the metadata is outdated. The gate of the database doesn't cover settings and caches. */
+/** Guards all routes but the way out. The gate of the database doesn't cover settings and caches. */
 export function onlyWayOut(options: Pick<AdminOptions, 'outdated'>): MiddlewareHandler<AdminEnv> {
-  return ({ req: { method, path } }, next) => {
-    if (!wayOut.has(`${method === 'HEAD' ? 'GET' : method} ${path}`)) refuseOutdated(options);
-    return next();
+  return async ({ req }, next) => {
+    if (!wayOut.has(`${req.method === 'HEAD' ? 'GET' : req.method} ${req.path}`))
+      await refuseOutdated(options, req);
+    await next();
   };
 }

@@ -85,7 +85,7 @@ class Frame {
     const options = this.#options;
     if (request.stream !== undefined) return this.#traces.next(request.stream);
     if (request.isScrape === true) return this.#metrics(request);
-    refuseOutdated(options);
+    await refuseOutdated(options, { method: request.method, path: request.rawPath });
     const { credential, signedAtMs, payload } = await logIn(request, options);
     progress.signer = { credential, signedAtMs };
     if (request.method === 'GET' && /^\/minio\/admin\/v[34]\/trace$/.test(request.rawPath))

@@ -173,7 +173,7 @@ export async function startGateway(
     ...features.admin,
     view,
     control,
-    outdated: () => gate?.refusal,
+    outdated: (kind: 'read' | 'write') => gate?.refusal(kind),
     join,
     locks,
     recoveryKey: served.recoveryKey,

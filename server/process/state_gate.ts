@@ -44,9 +44,9 @@ export class StateGate {
     return ownText(this.#reason.subarray(0, Atomics.load(this.#numbers, slots.reasonBytes)));
   }
 
-  /** The reason while it is closed, and otherwise undefined. */
-  get refusal(): string | undefined {
-    return this.passage === 'closed' ? this.reason : undefined;
+  /** Returns why such a call is refused. Unlike `admit`, it doesn't wait for the check, which needs the database. */
+  async refusal(kind: 'read' | 'write'): Promise<string | undefined> {
+    return this.passage === 'unchecked' ? undefined : (await this.#refusals(kind))[0];
   }
 
   set(passage: Passage, reason = ''): void {

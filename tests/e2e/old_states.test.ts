@@ -156,6 +156,8 @@ test('a half takes no write until the operator says so, and then loses only by a
   const advice = "'s3d admin db accept-missing'";
   await expect(put('half')).rejects.toMatchObject(refusal(advice));
   await expect(server.client().deleteObject({ Bucket, Key: 'late' })).rejects.toMatchObject(refusal(advice));
+  const limit = await server.run(['admin', 'limit', 'set', 'bucket', Bucket, '-requests', '1000']);
+  expect(limit.stderr).toContain('admin db accept-missing');
   expect(await keys()).toEqual(['late']);
   expect(await health()).toContain('admin db accept-missing');
   expect(await readFile(server.path('log'), 'utf8')).toContain(advice);
