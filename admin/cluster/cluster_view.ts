@@ -94,6 +94,8 @@ export interface DirectoryView {
   readonly startedMs?: number;
   /** Whether the config of its process names only one replica, and no seeds. */
   readonly needsSeeds?: boolean | undefined;
+  /** Whether its disk also has `base_path`, so that the process can't start without that disk. */
+  readonly hasBasePath?: boolean | undefined;
 }
 
 /**

@@ -28,6 +28,23 @@ test.each([
   expect(lines.join().includes('nodes share one file system')).toBe(new Set(ofNodes).size < ofNodes.length);
 });
 
+test.each([
+  [0, /^no disk may fail.*can't start without the disk of \/mnt\/0/],
+  [1, /^1 disk may fail[^;]*$/],
+])('the disk with base_path takes its host with it, of which %i may fail', (hosts, line) => {
+  const figures = { nodes: 2, hosts, databases: 1 };
+  const members = [0, 1, 2].map((id) => ({ id, state: 'up', up: true }));
+  const health: object = {
+    nodes: members,
+    replication: members,
+    protection: { may_fail: figures, may_fail_for_writes: figures },
+  };
+  const directories = (['node', 'db'] as const).flatMap((role) =>
+    members.map(({ id }) => ({ role, id, host: 'a', path: `/mnt/${id}`, device: id, hasBasePath: id === 0 })),
+  );
+  expect(diskToleranceLines(health, directories).join()).toMatch(line);
+});
+
 const replicas = (...lags: number[]): object[] => lags.map((lag, id) => ({ id, up: true, lag_entries: lag }));
 const archived = { archives: [{ kind: 'disks', state: 'current', spare: 4 }] };
 

@@ -106,13 +106,22 @@ export function diskTolerance(
   };
   // Folders of one file system look like separate disks in the config.
   const [most = 0] = ofNodes;
-  const reason = most > 1 ? `; ${most} nodes share one file system, and fail together` : '';
+  const base = directories.find(({ hasBasePath }) => hasBasePath === true);
+  const reasons = [
+    ...(most > 1 ? [`; ${most} nodes share one file system, and fail together`] : []),
+    ...(base !== undefined && protection.may_fail.hosts <= 0
+      ? [`; s3d can't start without the disk of ${base.path}, which has base_path`]
+      : []),
+  ];
+  // That disk takes its whole host with it at the next start.
+  const withoutStop = (figures: MayFailAnswer): number =>
+    Math.min(disks(figures), base === undefined ? Infinity : Math.max(figures.hosts, 0));
   const content = disks({ ...protection.may_fail, databases: undefined });
   return {
     content,
-    reads: disks(protection.may_fail),
-    writes: disks(protection.may_fail_for_writes),
-    reason,
+    reads: withoutStop(protection.may_fail),
+    writes: withoutStop(protection.may_fail_for_writes),
+    reason: reasons.join(''),
   };
 }
 

@@ -326,6 +326,7 @@ export async function startDistributed(
   growth.start();
   linkClusterJobs(jobs, { state, view, cluster: maintenance });
   publishDirectories(context, {
+    config,
     state,
     disks,
     offered: listedOffers(config),

@@ -1,5 +1,5 @@
 import { stat } from 'node:fs/promises';
-import { resolve } from 'node:path';
+import { dirname, resolve } from 'node:path';
 import type { DirectoryView } from '../../admin/cluster/cluster_view.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
 import { scanPages } from '../../backend/state/state_rows.ts';
@@ -7,7 +7,9 @@ import { diskOf } from '../../base/files/free_space.ts';
 import { reusedFor } from '../../base/async/reused_for.ts';
 import { abortable } from '../../base/async/waiting.ts';
 import { WorkLoop } from '../../base/async/work_loop.ts';
+import { unlessMissing } from '../../base/system_errors.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
+import type { Config } from '../config/config.ts';
 import type { ProcessContext } from '../process/context.ts';
 import { readVersion } from '../version.ts';
 import { isSame, type DataDirectory } from './directories.ts';
@@ -36,6 +38,7 @@ const directoryRows = defineRow({
     startedMs: integer,
     offered: optional(arrayOf(text)),
     needsSeeds: optional(boolean),
+    hasBasePath: optional(boolean),
   },
 });
 const pageRows = 1000;
@@ -44,6 +47,9 @@ const keptMs = 1000;
 const retryMs = 5000;
 /** Interval at which the rows are compared with the disks without a change, because a file system can grow. */
 const refreshMs = 600_000;
+
+/** The paths that a process can't start without. */
+type Essentials = Pick<Config, 'base_path' | 'file'>;
 
 interface Sources {
   readonly state: GlobalState;
@@ -63,7 +69,12 @@ export function publishDirectories(
     disks,
     offered = [],
     needsSeeds = false,
-  }: Sources & { readonly offered?: readonly string[]; readonly needsSeeds?: boolean },
+    config,
+  }: Sources & {
+    readonly offered?: readonly string[];
+    readonly needsSeeds?: boolean;
+    readonly config?: Essentials;
+  },
 ): void {
   if (disks.directories.length === 0) return;
   const startedMs = processStartMs();
@@ -80,12 +91,13 @@ export function publishDirectories(
       const records = disks.directories.map(async (directory) => {
         // The path of a failed disk may hang, or lead to the system disk.
         const isFailed = disks.failed.some((disk) => isSame(disk, directory));
-        const figures = isFailed ? undefined : await abortable(signal, () => measure(directory.path));
+        const figures = isFailed ? undefined : await abortable(signal, () => measure(directory.path, config));
         const row = directoryRows.at(`${directory.role}/${directory.id}`);
         const put = row.put({
           ...placeOf(directory),
           device: figures?.device,
           sizeBytes: figures?.sizeBytes,
+          hasBasePath: figures?.hasBasePath,
           ...process,
         });
         const stored = await state.get('state', row.key, { deadlineMs: readMs, signal });
@@ -131,8 +143,19 @@ function placeOf({
 }
 
 /** It has no time limit, because each further try would hold another thread if the disk hangs. */
-async function measure(path: string): Promise<Pick<DirectoryView, 'device' | 'sizeBytes'>> {
-  return { device: (await stat(path)).dev, sizeBytes: (await diskOf(path)).sizeBytes };
+async function measure(
+  path: string,
+  config: Essentials | undefined,
+): Promise<Pick<DirectoryView, 'device' | 'sizeBytes' | 'hasBasePath'>> {
+  const { dev: device } = await stat(path);
+  const isOnDisk = async (other: string): Promise<boolean> =>
+    (await unlessMissing(stat(other)))?.dev === device;
+  // The disk with the config is the machine's own, which no figure counts.
+  const hasBasePath =
+    dirname(resolve(path)) === config?.base_path &&
+    (await isOnDisk(config.base_path)) &&
+    !(await isOnDisk(config.file));
+  return { device, sizeBytes: (await diskOf(path)).sizeBytes, hasBasePath: hasBasePath || undefined };
 }
 
 export async function readDirectories(state: GlobalState): Promise<ValueOf<typeof directoryRows>[]> {

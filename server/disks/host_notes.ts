@@ -22,7 +22,7 @@ export async function hostNotes(
   return async () => [...(await hidden()), ...baseDiskNotes(context)];
 }
 
-/** A store that began in one folder has its secrets on its first disk, which the figures of what may fail don't show. */
+/** A store that began in one folder has its secrets on its first disk. */
 function baseDiskNotes({ config, roles }: ProcessContext): Suggestion[] {
   const first = roles.nodes.find(({ id }) => id === filesNode);
   if (first === undefined || config.nodes.length < 2 || dirname(resolve(first.path)) !== config.base_path)
