@@ -22,7 +22,7 @@ export interface ClusterView {
   repair(): Promise<RepairView>;
   /** Reasons why requests can't be served now, one line each. Empty if they can. */
   obstacles(): Promise<readonly string[]>;
-  /** Those of the obstacles that say that the clocks of the hosts differ. */
+  /** The obstacles that say that the clocks of the hosts differ. */
   clockObstacles?(): readonly string[];
   /** Further reasons why new objects can't be stored now, one line each. Everybody may read them. */
   writeObstacles(): Promise<readonly Problem[]>;

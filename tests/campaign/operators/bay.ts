@@ -2,7 +2,7 @@ import { mkdir } from 'node:fs/promises';
 import type { Disk } from '../../harness/disks.ts';
 import { run } from '../network/ip.ts';
 
-/** What the operator knows of a disk. `suspect`: it works, but something happened to its content. `blank`: it is new. */
+/** The state of a disk, as the operator knows it. `suspect`: it works, but something happened to its content. `blank`: it is new. */
 type Condition = 'sound' | 'suspect' | 'dead' | 'blank';
 
 /** A mount point of a machine, with the disk that belongs there. The disk's own `path` shows its files at all times. */

@@ -1,4 +1,4 @@
-/** What must hold after each event. */
+/** The checks that follow each event. */
 
 import { askHealth, type Report } from './health.ts';
 import { chooseBays, insist, namesOf, readEverything, writeSome, type Scene } from './scene.ts';

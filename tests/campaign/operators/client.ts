@@ -44,7 +44,7 @@ export class Client implements AsyncDisposable {
   readonly #callers = new Map<Machine, S3Caller>();
   readonly #busy = new Set<string>();
   readonly #objections: string[] = [];
-  /** What the last read of each key found. */
+  /** The result of the last read of each key. */
   readonly #found = new Map<string, string>();
   #sequence = 0;
   #reading: Stop | undefined;

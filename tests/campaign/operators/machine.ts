@@ -10,7 +10,7 @@ import { Bay } from './bay.ts';
 
 export const rootKey = { accessKeyId: 'operator', secretAccessKey: 'the password of the campaign' };
 
-/** What all machines share. */
+/** The files and settings that all machines share. */
 export interface Room {
   /** Folder in which each machine sees its own mount points. */
   readonly view: string;

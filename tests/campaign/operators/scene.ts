@@ -1,4 +1,4 @@
-/** What events work with, and the steps that many of them share. */
+/** The scene in which events happen, and the steps that many of them share. */
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -22,7 +22,7 @@ export interface Scene {
   readonly random: Random;
   readonly patienceMs: number;
   readonly log: (line: string) => void;
-  /** What `health` claimed before the event, and must claim again after it. */
+  /** The claim of `health` before the event, which it must make again afterwards. */
   claim: Claim;
 }
 

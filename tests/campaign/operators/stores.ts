@@ -5,7 +5,7 @@ import { run } from '../network/ip.ts';
 import { rootKey, type Machine } from './machine.ts';
 import type { Site } from './site.ts';
 
-/** What an event must know of a store to tell whether it can happen. */
+/** The facts about a store that decide whether an event can happen to it. */
 export interface Shape {
   readonly command: 'server' | 'init';
   readonly hosts: number;
