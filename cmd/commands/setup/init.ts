@@ -6,7 +6,7 @@ import { parseHosts } from '../../../provision/plan/cluster_choice.ts';
 import type { LocalDisk } from '../../../provision/plan/survey.ts';
 import { configFlag, inText, s3dCommand, s3dCommandAnywhere } from '../../../server/config/command_line.ts';
 import { readEnvironment } from '../../../server/config/environment.ts';
-import { parseFlags, type Flags } from '../../../server/config/flags.ts';
+import type { Flags } from '../../../server/config/flags.ts';
 import { loadConfig } from '../../../server/config/load.ts';
 import type { Call } from '../../cli/call.ts';
 import { serverFlagsOf } from '../server_flags.ts';
@@ -95,16 +95,11 @@ async function askDisks(call: Call, { flags, questions }: Given): Promise<LocalD
 }
 
 /**
- * Writes a config for a store in one folder. The default is the filesystem backend. On a single disk, the distributed
- * backend protects the data no better, but needs two thirds more space and two more ports.
+ * Writes a config for a store in one folder. Nobody is asked for a backend: the filesystem backend can grow, and on a
+ * single disk the distributed one protects the data no better, but needs two thirds more space and two more ports.
  */
 async function initSingleHost(call: Call, { flags, questions }: Given): Promise<void> {
-  const backend = await questions.ask({
-    given: flags.backend,
-    text: 'Backend: filesystem keeps each object as a file, distributed cuts it into shards',
-    default: 'filesystem',
-    parse: (text) => parseFlags([`--backend=${text}`], {}).backend ?? 'filesystem',
-  });
+  const { backend = 'filesystem' } = flags;
   const isDistributed = backend === 'distributed';
   const file = newConfigFile(call, { flags, isDistributed });
   const host = await askAddress(questions, flags);

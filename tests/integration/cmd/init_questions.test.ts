@@ -56,7 +56,6 @@ test('without hosts, it asks for the settings of one machine', async () => {
   const { code } = await initOnTerminal('', [
     ['only this machine): ', '\n'],
     ['in one folder): ', '\n'],
-    ['[filesystem]: ', '\n'],
     ['[127.0.0.1]: ', '0.0.0.0\n'],
     ['[8443]: ', 'https\n'],
     ['[8443]: ', '9000\n'],
