@@ -26,7 +26,7 @@ import { makeRecipients, recipientsFile, recipientsText } from '../../server/rec
 import { hasArgon2 } from '../../server/recovery_file/slots.ts';
 import { isExampleKey } from '../../auth/example_keys.ts';
 import type { Roles } from '../../server/config/roles.ts';
-import { mountPointOf } from '../../server/disks/directories.ts';
+import { isNodeOf } from '../../server/disks/directories.ts';
 import { hasCode } from '../../base/system_errors.ts';
 
 /** Length of the secrets that `s3d init` makes. A shorter one may be guessed, so it doesn't open the recovery files. */
@@ -188,6 +188,6 @@ async function checkOrder(basePath: string, order: GrowthOrder): Promise<string[
 /** Removes the order once the process runs all its disks. From then on, `s3d disk add` needs no restart. */
 export async function endOrder(basePath: string, { nodes }: Pick<Roles, 'nodes'>): Promise<void> {
   const order = await readGrowthOrder(basePath);
-  const hasJoined = (path: string): boolean => nodes.some((node) => mountPointOf(node.path) === path);
+  const hasJoined = (path: string): boolean => nodes.some((node) => isNodeOf(path, node.path));
   if (order.length > 0 && order.every(({ path }) => hasJoined(path))) await rm(orderFilePath(basePath));
 }

@@ -45,6 +45,11 @@ export function mountPointOf(folder: string): string {
   return folder.replace(/\/\.s3d\.sys(?:\/shards)?$/, '');
 }
 
+/** Returns whether a node's directory is the disk itself, or the folder that s3d makes on it. */
+export function isNodeOf(disk: string, directory: string): boolean {
+  return [disk, join(disk, 'shards')].includes(resolve(directory)) || mountPointOf(directory) === disk;
+}
+
 /** Returns a name for messages, such as `shard node 3`. */
 export function nameOf({ role, id }: Pick<DataDirectory, 'role' | 'id'>): string {
   return `${role === 'node' ? 'shard node' : 'database'} ${id}`;

@@ -2,6 +2,8 @@
 import { dirname, resolve } from 'node:path';
 import type { Suggestion } from '../../admin/cluster/api.ts';
 import { filesNode } from '../../backend/files_node.ts';
+import { isThere } from '../../base/files/is_there.ts';
+import { orderFilePath } from '../config/converted.ts';
 import type { ProcessContext } from '../process/context.ts';
 import { isSame, mountPointOf } from './directories.ts';
 import { noteHiddenStores } from './mounts/hidden_stores.ts';
@@ -19,7 +21,12 @@ export async function hostNotes(
     paths.map((path) => mountPointOf(resolve(path))),
     { clusterId: identity.clusterId, logger },
   );
-  return async () => [...(await hidden()), ...baseDiskNotes(context)];
+  return async () => [...(await hidden()), ...baseDiskNotes(context), ...(await orderNotes(context))];
+}
+
+async function orderNotes({ config }: ProcessContext): Promise<Suggestion[]> {
+  if (config.backend !== 'filesystem' || !(await isThere(orderFilePath(config.base_path)))) return [];
+  return [{ problem: 'the new disks or hosts have not joined yet', remedy: 'restart s3d' }];
 }
 
 /** A store that began in one folder has its secrets on its first disk. */

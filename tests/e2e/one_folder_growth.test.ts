@@ -174,6 +174,7 @@ test('a store of plain init grows by one command, unless it serves a directory',
       'typo is no folder',
     );
     await succeed(server, 'disk', 'add', 'b', 'c', 'd', '-system-disk');
+    expect((await server.run(['admin', 'health'])).stdout).toContain('have not joined yet');
 
     await rm(server.path('d'), { recursive: true });
     expect(await restart()).toContain("the disks of 's3d disk add' are not added");
@@ -187,6 +188,7 @@ test('a store of plain init grows by one command, unless it serves a directory',
     await expect.poll(() => succeed(server, 'admin', 'code', 'status'), patience).toMatch(/2\+2.*done/s);
     await expect.poll(() => contentFiles(server.path('data')), patience).toEqual([]);
     expect(await readFile(file, 'utf8')).toBe(config);
+    expect(await readdir(server.path('data'))).not.toContain('new-disks.json');
     expect((await server.run(['admin', 'health'])).stdout).toContain("has this host's secrets");
 
     await writeFile(server.path('secret'), secretAccessKey, { mode: 0o600 });

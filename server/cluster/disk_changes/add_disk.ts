@@ -1,4 +1,4 @@
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import type { DiskChange } from '../../../admin/cluster/api.ts';
 import type { DiskToAdd } from '../../../admin/cluster/cluster_control.ts';
 import { ControlRefusedError } from '../../../control/refused_error.ts';
@@ -21,7 +21,7 @@ import { UsageError } from '../../errors.ts';
 import type { ProcessContext } from '../../process/context.ts';
 import { isTaken } from '../../process/listener_failure.ts';
 import type { NearbyNode } from '../../shard_host/own_node.ts';
-import { isSame, directoriesOf, folderOn, mountPointOf, nameOf } from '../../disks/directories.ts';
+import { isSame, directoriesOf, folderOn, isNodeOf, nameOf } from '../../disks/directories.ts';
 import { DiskCalls } from '../../disks/disk_calls.ts';
 import { hangMs } from '../../disks/disk_watch.ts';
 import type { Nearby } from '../../disks/in_service.ts';
@@ -215,11 +215,6 @@ export class DiskAdder {
       await sleep(pollMs);
     }
   }
-}
-
-/** Returns whether a node's directory is the disk itself, or the folder that s3d makes on it. */
-export function isNodeOf(disk: string, directory: string): boolean {
-  return [disk, join(disk, 'shards')].includes(resolve(directory)) || mountPointOf(directory) === disk;
 }
 
 function setWarnings(members: MemberSet, id: number): string[] {

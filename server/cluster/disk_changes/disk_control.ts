@@ -11,7 +11,8 @@ import { DiskOrders, type ChangeOrder } from '../../disks/disk_orders.ts';
 import type { OwnDisks } from '../../disks/own_disks.ts';
 import { ownDiskReplacer, refusalOf } from '../../disks/replace_own_disk.ts';
 import type { StoreCode } from '../store_code.ts';
-import { DiskAdder, isNodeOf, type AdderParts } from './add_disk.ts';
+import { isNodeOf } from '../../disks/directories.ts';
+import { DiskAdder, type AdderParts } from './add_disk.ts';
 import { growByLine, type LineGrowth } from './line_growth.ts';
 import { DiskRemover, removalRows, type RemoverParts } from './remove_disk.ts';
 

@@ -5,7 +5,7 @@ import { withTimeout } from '../../../base/async/waiting.ts';
 import { WorkLoop } from '../../../base/async/work_loop.ts';
 import { messageOf } from '../../../base/text/error_causes.ts';
 import { shellQuote } from '../../../base/text/shell_quote.ts';
-import { mountPointOf } from '../../disks/directories.ts';
+import { isNodeOf, mountPointOf } from '../../disks/directories.ts';
 import type { ProcessContext } from '../../process/context.ts';
 
 interface GrowthParts {
@@ -43,7 +43,7 @@ export function growByLine(context: ProcessContext, { registry, addAll }: Growth
             one.id === id && beside !== undefined && one.state === 'removed' && one.certifiedAs === undefined,
         ),
       );
-      fresh = fresh.filter(({ path }) => !roles.nodes.some((node) => mountPointOf(node.path) === path));
+      fresh = fresh.filter(({ path }) => !roles.nodes.some((node) => isNodeOf(path, node.path)));
       const disks = [
         ...reserved.map(({ path }) => ({ path: mountPointOf(path), system_disk: false })),
         ...fresh,
