@@ -1,6 +1,7 @@
 import { rename, rm } from 'node:fs/promises';
 import { expect, test } from 'vitest';
 import { oneDisk, patience } from '../harness/one_disk.ts';
+import { runS3d } from '../harness/run_s3d.ts';
 
 test('one disk becomes four and six, and survives what health says', async () => {
   const { store, host, s3d, health, code, readAll, newDisks, underLoad } = await oneDisk();
@@ -13,7 +14,9 @@ test('one disk becomes four and six, and survives what health says', async () =>
   const { protection } = await health();
   expect(protection?.may_fail.nodes).toBe(0);
   expect(protection?.weaker_code?.objects).toBeGreaterThanOrEqual(8);
-  expect(await s3d('admin', 'health')).toMatch(/objects \(.+\) still have the code 1\+0/);
+  const report = await runS3d(['admin', 'health'], { cwd: host.folder });
+  expect(report.stdout).toMatch(/objects \(.+\) still have the code 1\+0/);
+  expect([report.code, report.stdout]).toEqual([1, expect.stringContaining('may still have no parity')]);
 
   await s3d('admin', 'jobs', 'resume', 'recode');
   await underLoad(async () => {
