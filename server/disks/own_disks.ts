@@ -175,7 +175,9 @@ export class OwnDisks {
             const stranger = await this.#swappedOf(context).stranger(one, context.roles);
             if (stranger?.isForeign === true) await endIfCovered(resolvePath(one.path), before);
           }
-          return found;
+          // The disk may have been mounted between the check and the probe.
+          const isNew = checksDisk && now !== undefined && now !== before;
+          return (isNew ? await this.#wrongDisk(context, one) : undefined) ?? found;
         },
       });
       this.#supervisors.set(directory, supervisor);
