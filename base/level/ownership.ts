@@ -11,6 +11,7 @@ import { OwnerFile, readOwnerOf } from './owner_file.ts';
 
 /** Interval at which the owner reads its file. */
 const pollMs = 400;
+const maxChecks = 3;
 
 /** The system's lock on a directory. Both functions throw DirectoryLockedError if they meet another process's lock. */
 interface SystemLock<Locked> {
@@ -74,9 +75,10 @@ export class Ownership {
     return !this.#isReleased && this.#leaseAgeMs !== undefined && this.#leaseAgeMs() >= leaseMs;
   }
 
-  /** Resolves when the clocks show that no other process can have taken the directory over. */
+  /** Resolves when the clocks or new readings show that no other process has taken the directory over. */
   async confirm(): Promise<void> {
-    while (this.isLeaseOver) await this.#check();
+    // A pause can fall into a check. If every check outlasts the lease, the disk is slow, and each has found the record intact.
+    for (let checks = 0; checks < maxChecks && this.isLeaseOver; checks++) await this.#check();
   }
 
   /**
