@@ -213,7 +213,7 @@ describe.skipIf(!canMountDisks)('one machine with four real disks (needs root)',
       name: 's3d',
       args: ['-config', file],
       logFile: join(folder, 'log'),
-      readyLine: /(waits for one that still belongs to its cluster)|^s3d ready/,
+      readyLine: /(waits to be filled by one that belongs to its cluster)|^s3d ready/,
     });
     server = await starting;
     expect(server.stdout.join()).not.toContain('s3d ready');
