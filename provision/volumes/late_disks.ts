@@ -1,4 +1,4 @@
-import { follow } from '../../server/disks/links.ts';
+import { realPathOf } from '../../server/disks/links.ts';
 import { awaitMounts, type Unmounted } from '../../server/disks/mounts/await_mounts.ts';
 import { isBelow, mountOf, readMounts } from '../../server/disks/mounts/mount_table.ts';
 import { UsageError } from '../../server/errors.ts';
@@ -33,7 +33,7 @@ export async function awaitDisks(paths: readonly string[], patience: Patience): 
 async function refuseBareFolders(paths: readonly string[]): Promise<void> {
   const mounts = (await readMounts()) ?? [];
   const points = await Promise.all(
-    paths.map(async (path) => mountOf((await follow(path)).names.at(-1) ?? path, mounts)?.point ?? '/'),
+    paths.map(async (path) => mountOf(await realPathOf(path), mounts)?.point ?? '/'),
   );
   const isOuter = (point: string): boolean => points.some((one) => one !== point && isBelow(one, point));
   const bare = paths.filter((_, at) => isOuter(points[at] ?? '/'));

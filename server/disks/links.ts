@@ -14,6 +14,11 @@ interface Followed {
   readonly isComplete: boolean;
 }
 
+/** Returns where a path leads, as far as its links can be followed. */
+export async function realPathOf(path: string): Promise<string> {
+  return (await follow(path)).names.at(-1) ?? path;
+}
+
 /** Follows links one by one, because `realpath` tells nothing about a path that ends on a dead or unmounted disk. */
 export async function follow(path: string): Promise<Followed> {
   const names = [path];

@@ -6,7 +6,7 @@ import { messageOf } from '../../../base/text/error_causes.ts';
 import { sleep } from '../../../base/time/clock.ts';
 import type { Environment } from '../../config/environment.ts';
 import { exitCodes, UsageError } from '../../errors.ts';
-import { follow } from '../links.ts';
+import { realPathOf } from '../links.ts';
 import { HostMemory } from './host_memory.ts';
 import { isBelow, mountOf, readMounts, readNamedMounts, type Mount, type NamedMount } from './mount_table.ts';
 
@@ -149,13 +149,13 @@ async function inspect(
   const absent: NamedMount[] = [];
   const all = (await readMounts({ withSelfBound: true })) ?? [];
   for (const { point, file, mayBeSelfBound } of named.filter((one) => !isMounted(one.point))) {
-    const real = (await follow(point)).names.at(-1) ?? point;
+    const real = await realPathOf(point);
     const isBound = mayBeSelfBound === true && all.some((mount) => mount.point === real);
     if (!isMounted(real) && !isBound) absent.push({ point: real, file });
   }
   return Promise.all(
     paths.map(async (path, at) => {
-      const real = (await follow(path)).names.at(-1) ?? path;
+      const real = await realPathOf(path);
       const [mount, before] = [mountOf(real, mounts), seen[at]];
       const entry = absent.find(({ point }) => isBelow(real, point));
       if (entry !== undefined) return { path, mount, reason: `${entry.file} names ${entry.point}` };

@@ -6,7 +6,7 @@ import { messageOf } from '../../../base/text/error_causes.ts';
 import { shellQuote } from '../../../base/text/shell_quote.ts';
 import type { Logger } from '../../../base/logger.ts';
 import type { Environment } from '../../config/environment.ts';
-import { follow } from '../links.ts';
+import { realPathOf } from '../links.ts';
 import { HostMemory } from './host_memory.ts';
 import { isBelow, mountOf, readMounts, type Mount } from './mount_table.ts';
 
@@ -35,7 +35,7 @@ export async function noteHiddenStores(
     const mounts = (await readMounts()) ?? [];
     const records = new Map<string, Place & { readonly hidden?: Place | undefined }>();
     for (const path of paths) {
-      const mount = mountOf(await realOf(path), mounts);
+      const mount = mountOf(await realPathOf(path), mounts);
       if (mount === undefined) continue;
       const [before] = await recordsOf(memory, path);
       const isHidden = before !== undefined && before.clusterId !== clusterId && covers(mount, before);
@@ -67,7 +67,7 @@ async function describe(memory: HostMemory, paths: readonly string[]): Promise<S
   for (const path of paths) {
     for (const { hidden, file } of await recordsOf(memory, path)) {
       if (hidden !== undefined)
-        found.push({ file, folder: join(hidden.root, relative(hidden.point, await realOf(path))) });
+        found.push({ file, folder: join(hidden.root, relative(hidden.point, await realPathOf(path))) });
     }
   }
   if (found.length === 0) return [];
@@ -88,8 +88,4 @@ async function recordsOf(
     const { data } = recordSchema.safeParse(fields);
     return data === undefined ? [] : { ...data, file };
   });
-}
-
-async function realOf(path: string): Promise<string> {
-  return (await follow(path)).names.at(-1) ?? path;
 }

@@ -8,7 +8,7 @@ import { messageOf } from '../../../base/text/error_causes.ts';
 import { patientForegroundClock } from '../../../base/time/patient_clock.ts';
 import type { Environment } from '../../config/environment.ts';
 import { readCheckedFile, writeCheckedFile } from '../checked_file.ts';
-import { follow } from '../links.ts';
+import { follow, realPathOf } from '../links.ts';
 import { isBelow, mountOf, readMounts } from './mount_table.ts';
 
 const mostRecords = 1000;
@@ -81,7 +81,7 @@ export class HostMemory {
   }
 
   async #filesOf(path: string): Promise<string[]> {
-    const real = (await follow(path)).names.at(-1) ?? path;
+    const real = await realPathOf(path);
     const { point = '/' } = mountOf(real, (await readMounts()) ?? []) ?? {};
     const folders = [...this.#folders];
     for (let above = dirname(real); point !== '/' && isBelow(above, point); above = dirname(above))
