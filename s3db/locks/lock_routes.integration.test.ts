@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { haltedAsOutdated } from '../backup/restore.ts';
 import { TestCluster, testCredentials, testRegion } from '../testing/test_cluster.ts';
 import { RestLocks } from './rest_locks.ts';
 
@@ -42,6 +43,22 @@ it('takes a waiter out of the queue when its connection ends', async () => {
   stop.abort();
   await expect(waiting).rejects.toThrow('aborted');
   await expect.poll(async () => (await locks.get('busy')).waiters, { timeout: 40_000 }).toEqual([]);
+});
+
+it('neither grants nor shows a lock while the metadata is known to be outdated', async () => {
+  const database = cluster.servers.get(1)!.database();
+  const halt = haltedAsOutdated('a disk has a newer state');
+  await database.batch({ conditions: [], operations: [halt] });
+  try {
+    const calls = [locks.acquire('old', { ttlMs }), locks.get('old'), locks.list({})];
+    await Promise.all(calls.map((call) => expect(call).rejects.toThrow('a disk has a newer state')));
+  } finally {
+    await database.batch({
+      conditions: [],
+      operations: [{ type: 'delete', table: halt.table, key: halt.key }],
+    });
+  }
+  await locks.acquire('old', { ttlMs });
 });
 
 it('lists by prefix, in pages', async () => {

@@ -21,6 +21,7 @@ import { patienceMs } from '../driver/driver.ts';
 import type { ReplicaFailedError } from '../driver/driver_errors.ts';
 import { UnavailableError } from '../errors.ts';
 import { LockService } from '../locks/lock_service.ts';
+import { unlessOutdated } from '../locks/unless_outdated.ts';
 import { LocalDatabase } from './local_database.ts';
 import { clusterLaneHandlers, laneHandlers } from './lane_handlers.ts';
 import { ListPublisher } from '../cluster/list_publisher.ts';
@@ -313,7 +314,7 @@ export class S3dbServer {
     else if (this.#contacts.peers.bySlot.size > 0 || reasonToWait !== undefined)
       this.#entering = this.#return(start);
     else await this.#run(this.#identity, start);
-    const locks = new LockService({ database: this.database(), logger });
+    const locks = new LockService({ database: unlessOutdated(this.database()), logger });
     this.#closing.signal.addEventListener('abort', () => locks.close());
     this.#rest = await listenRest({
       host,
