@@ -1,5 +1,5 @@
 import { stat } from 'node:fs/promises';
-import { dirname, resolve } from 'node:path';
+import { resolve } from 'node:path';
 import type { DirectoryView } from '../../admin/cluster/cluster_view.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
 import { scanPages } from '../../backend/state/state_rows.ts';
@@ -152,9 +152,7 @@ async function measure(
     (await unlessMissing(stat(other)))?.dev === device;
   // The disk with the config is the machine's own, which no figure counts.
   const hasBasePath =
-    dirname(resolve(path)) === config?.base_path &&
-    (await isOnDisk(config.base_path)) &&
-    !(await isOnDisk(config.file));
+    config !== undefined && (await isOnDisk(config.base_path)) && !(await isOnDisk(config.file));
   return { device, sizeBytes: (await diskOf(path)).sizeBytes, hasBasePath: hasBasePath || undefined };
 }
 
