@@ -141,6 +141,23 @@ test.skipIf(!canMountDisks)(
   400_000,
 );
 
+test('one folder does not grow while its backups or audit entries would end up in a temporary folder', async () => {
+  await using server = await FolderServer.create();
+  const extra =
+    '[backup]\npath = "backups"\n[[audit_webhooks]]\nname = "a"\nurl = "http://127.0.0.1:1"\nqueue_dir = "queue"\n';
+  await writeFile(server.path('extra.toml'), extra);
+  server.env = { ...server.env, S3D_EXTRA_CONFIG: server.path('extra.toml') };
+  await server.start(['d1']);
+  await mkdir(server.path('d2'));
+  await succeed(server, 'disk', 'add', 'd2', '-system-disk');
+  await server.stop();
+  const { stderr } = await server.refused(['d1']);
+  expect(stderr).toMatch(
+    /extra.toml: backup.path: .* write the path in full.*\n.*extra.toml: audit_webhooks.queue_dir/,
+  );
+  expect(await readdir(server.path('d2'), { recursive: true })).not.toContain('.s3d.sys/shards');
+});
+
 test('a store of plain init grows by one command, unless it serves a directory', async () => {
   await using server = await FolderServer.create();
   await succeed(server, 'init', '-port', String(server.port), '-yes');

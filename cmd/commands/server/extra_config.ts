@@ -1,7 +1,10 @@
 /** The file of `S3D_EXTRA_CONFIG`, which has the keys of the config that no flag or variable sets. */
+import { isAbsolute } from 'node:path';
 import { isTable } from '../../../base/text/declaration_problems.ts';
 import type { Tables } from '../../../provision/plan/config_tables.ts';
 import { readText, type Given } from '../../../provision/volumes/given.ts';
+import { isUrl } from '../../../server/config/archive.ts';
+import type { Config } from '../../../server/config/config.ts';
 import { parseToml } from '../../../server/config/load.ts';
 import { UsageError } from '../../../server/errors.ts';
 
@@ -25,4 +28,24 @@ export function readExtraConfig(given: Given | undefined): Tables {
   throw new UsageError(
     `${given.name}: ${given.value} must not set ${reserved.join(', ')}, which 's3d server' decides`,
   );
+}
+
+/**
+ * Returns the config of a start. On several disks, relative paths begin at the run folder, which ends with the process.
+ * @throws UsageError if the store would keep something there
+ */
+export function withLastingPaths(config: Config): Config {
+  const { file, disks, backup, archive, audit_webhooks: webhooks } = config;
+  const paths = [
+    ['backup.path', backup?.path],
+    ['archive.target', archive.target],
+    ...webhooks.map(({ queue_dir: path }) => ['audit_webhooks.queue_dir', path] as const),
+  ] as const;
+  const problems = paths.flatMap(([key, path]) =>
+    !disks.copy_state || path === undefined || isAbsolute(path) || isUrl(path)
+      ? []
+      : `${file}: ${key}: on several disks, '${path}' would be in a temporary folder; write the path in full. A store in one folder had it below .s3d.sys`,
+  );
+  if (problems.length > 0) throw new UsageError(problems.join('\n'));
+  return config;
 }

@@ -22,6 +22,7 @@ import { describeFailure, exitCodeOfServer } from '../../../server/process/start
 import type { Call } from '../../cli/call.ts';
 import { isNamedMinio } from '../../cli/minio_name.ts';
 import { serve } from '../serve.ts';
+import { withLastingPaths } from './extra_config.ts';
 import { announceAsMinio } from './minio_lines.ts';
 import { readSettings, type ServerSettings } from './settings.ts';
 import { openLogger } from '../../../server/process/logger.ts';
@@ -94,7 +95,7 @@ async function run(
     throw blamingExtraFile(error, settings, configFile);
   };
   // A mistake in the settings shows here, before the disks are changed.
-  const config = await loadConfig(configFile, flags).catch(blame);
+  const config = await loadConfig(configFile, flags).then(withLastingPaths).catch(blame);
   for (const problem of await writeDisks(store, { config, say, logger: openLogger(flags.logLevel) }))
     say(`warning: ${problem}`);
   await confineTempFolder(store);
