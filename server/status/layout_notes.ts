@@ -26,7 +26,7 @@ function capacityNote({ members, rs }: LayoutSources, nodes: readonly NodeView[]
       ? ''
       : ` (${readableBytes(usableBytes)}, for ${readableBytes(Math.floor((usableBytes * rs.data) / (rs.data + rs.parity)))} of objects)`;
   const first = `${fullFirst.length === 1 ? 'node' : 'nodes'} ${fullFirst.join(', ')}`;
-  return `the weights can't be met, so the disks fill unevenly: the usable capacity is ${Math.round(share * 100)}%${room}, limited by ${first}; ${remedy}`;
+  return `some disks will be full long before the others: the usable capacity is ${Math.round(share * 100)}%${room}, limited by ${first}; ${remedy}`;
 }
 
 /** Returns a note if failures that the content survives can stop the database, or take all its replicas. */

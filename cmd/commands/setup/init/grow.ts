@@ -7,7 +7,7 @@ import { parseDisks, parseHosts } from '../../../../provision/plan/cluster_choic
 import { certificateDirectory } from '../../../../server/certificates/cluster_identity.ts';
 import { newStoreCode } from '../../../../server/cluster/code_rules.ts';
 import type { Config } from '../../../../server/config/config.ts';
-import { adminAddress } from '../../../../server/config/roles.ts';
+import { adminAddress, isLoopback } from '../../../../server/config/roles.ts';
 import type { Call } from '../../../cli/call.ts';
 import { keyLines } from '../../recovery_key/key_lines.ts';
 import { hostCommands } from './cluster.ts';
@@ -59,6 +59,11 @@ function report(call: Call, { config, hosts, formerFile, recoveryKey }: AddedHos
     `back up ${certificateDirectory(config)}: it has the CA's key, of which the disks of a cluster keep no copy`,
     `made ${out}: a folder for each new host; remove it once they are copied`,
     ...(recoveryKey === undefined ? [] : keyLines(recoveryKey)),
+    ...(isLoopback(config.host)
+      ? [
+          `This machine still serves clients only on ${config.host}. For other machines, set host = "${own}" in ${file}.`,
+        ]
+      : []),
     ...(missing.length === 0
       ? []
       : [`The config also names ${missing.join(', ')}: provide that on each new host too.`]),
