@@ -1,5 +1,6 @@
 /** The checks that follow each event. */
 
+import type { Bay } from './bay.ts';
 import { askHealth, type Report } from './health.ts';
 import { chooseBays, insist, namesOf, readEverything, writeSome, type Scene } from './scene.ts';
 
@@ -16,7 +17,11 @@ export async function checkAfterEvent(scene: Scene): Promise<void> {
     'health passes',
     (report) => report.passes || (isEarly && report.claim.withoutStop > 0),
   );
-  if (claim.withoutStop > 0) await takeAway(scene, claim.withoutStop);
+  if (claim.withoutStop > 0) {
+    const mounted = (await chooseBays(scene, Infinity)).filter(({ isMounted }) => isMounted);
+    scene.log(`health says that ${claim.withoutStop} may fail`);
+    await takeAway(scene, mounted.slice(0, claim.withoutStop));
+  }
   await becomeWhole(scene);
   await readEverything(scene, 'while health passes');
   await insist(scene, 'the bucket can be listed', () => client.compareListing());
@@ -61,11 +66,10 @@ export async function uploadLostObjects(
   }
 }
 
-async function takeAway(scene: Scene, count: number): Promise<void> {
-  const all = await chooseBays(scene, Infinity);
-  const bays = all.filter(({ isMounted }) => isMounted).slice(0, count);
-  scene.log(`health says that ${count} may fail: taking away ${namesOf(bays)}`);
+/** Pulls disks out of the running machines, reads everything, and mounts them again. */
+export async function takeAway(scene: Scene, bays: readonly Bay[]): Promise<void> {
+  scene.log(`taking away ${namesOf(bays)}`);
   await Promise.all(bays.map((bay) => bay.pull()));
-  await readEverything(scene, `without ${namesOf(bays)}, although health said that ${count} may fail`);
+  await readEverything(scene, `without ${namesOf(bays)}, which may fail`);
   for (const bay of bays) await bay.mount();
 }

@@ -32,6 +32,8 @@ export interface Store {
   };
   /** File with the recovery key, away from the machines. */
   readonly keyFile?: string;
+  /** Whether `base_path` is on the first data disk, so that a start needs that disk. */
+  readonly hasSecretsOnDataDisk?: boolean;
 }
 
 interface Recipe {
@@ -97,7 +99,12 @@ async function init(site: Site, settings: string): Promise<Store> {
     for (const name of ['cluster.toml', 'data']) await rm(join(home, name), { recursive: true });
     await installHosts(machines, home);
   }
-  return { command: 'init', access: { port: 8443, ca, accessKeyId, secretAccessKey }, keyFile };
+  return {
+    command: 'init',
+    access: { port: 8443, ca, accessKeyId, secretAccessKey },
+    keyFile,
+    hasSecretsOnDataDisk: paths.length === 1,
+  };
 }
 
 /** Copies each host's folder from where `s3d init` ran. */

@@ -1,6 +1,6 @@
 /** Stores that get more disks or hosts, or give a disk up. */
 import { join } from 'node:path';
-import { becomeWhole } from '../checks.ts';
+import { becomeWhole, takeAway } from '../checks.ts';
 import { probe, type OperatorEvent, type Scene } from '../scene.ts';
 import { installHosts, setServerLine, volumesOf, type Shape } from '../stores.ts';
 import { Violation } from '../violation.ts';
@@ -60,10 +60,10 @@ async function restartWith(scene: Scene, volumes: readonly string[]): Promise<vo
 }
 
 /** Waits under load until the step has brought its protection, with no further command than those advised. */
-async function becomeProtected(scene: Scene): Promise<void> {
+async function becomeProtected(scene: Scene, { startsWithoutAny = true } = {}): Promise<void> {
   const { withoutStop, withoutLoss } = scene.claim;
   scene.claim = {
-    withoutStop: Math.max(withoutStop, 1),
+    withoutStop: Math.max(withoutStop, startsWithoutAny ? 1 : 0),
     withoutLoss: Math.max(withoutLoss, 1),
     hosts: scene.site.machines.length > 1 ? 1 : 0,
   };
@@ -84,7 +84,9 @@ async function diskAdd(scene: Scene): Promise<void> {
     throw new Violation('s3d disk add is refused');
   if (store.command === 'server') setServerLine(site, volumesOf(site));
   await operator.restartIfTold();
-  await becomeProtected(scene);
+  await becomeProtected(scene, { startsWithoutAny: !store.hasSecretsOnDataDisk });
+  // `health` can't promise a start without that disk, but the manual promises that the running store goes on.
+  if (store.hasSecretsOnDataDisk) await takeAway(scene, site.first.bays.slice(0, 1));
 }
 
 async function moreHosts(scene: Scene): Promise<void> {
