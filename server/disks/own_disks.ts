@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { dirname, resolve as resolvePath } from 'node:path';
+import { dirname } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { FailedDiskView } from '../../admin/cluster/cluster_view.ts';
 import { isolateDisks } from '../../base/level/threads/disk_threads.ts';
@@ -10,10 +10,10 @@ import { hasSeeds } from '../config/discovery.ts';
 import { chooseRoles, type DbConfig, type NodeConfig, type Roles } from '../config/roles.ts';
 import { UsageError } from '../errors.ts';
 import type { ProcessContext } from '../process/context.ts';
-import { directoriesOf, diskFolder, nameOf, type DataDirectory, type DiskProblem } from './directories.ts';
+import { directoriesOf, diskFolder, nameOf, type DataDirectory } from './directories.ts';
 import { hangMs, tickMs } from './disk_watch.ts';
 import { InService } from './in_service.ts';
-import { endIfCovered } from './mounts/covered_folders.ts';
+import { ownProbe } from './own_probe.ts';
 import { noMark, probe } from './probe.ts';
 import { Supervisor, type Session } from './supervisor.ts';
 import { patientForegroundClock } from '../../base/time/patient_clock.ts';
@@ -152,7 +152,6 @@ export class OwnDisks {
       const wasAlone = !isLate && isAlone();
       // Disks and replicas that are added later make this one dispensable.
       const isEssential = (): boolean => wasAlone && isAlone();
-      let volume: string | undefined;
       const supervisor: Supervisor<Part> = new Supervisor({
         directory,
         isEssential,
@@ -165,20 +164,10 @@ export class OwnDisks {
         onChange: () => this.#changed(fatal),
         fatal: (error) => fatal(error),
         logger: context.logger,
-        probe: async (one, how) => {
-          const checksDisk = how.write && one.requiresMark && !isEssential();
-          const found =
-            (checksDisk ? await this.#wrongDisk(context, one) : undefined) ?? (await probe(one, how));
-          const [before, now] = [volume, 'volume' in found ? found.volume : undefined];
-          volume = now;
-          if (before !== undefined && now !== before) {
-            const stranger = await this.#swappedOf(context).stranger(one, context.roles);
-            if (stranger?.isForeign === true) await endIfCovered(resolvePath(one.path), before);
-          }
-          // The disk may have been mounted between the check and the probe.
-          const isNew = checksDisk && now !== undefined && now !== before;
-          return (isNew ? await this.#wrongDisk(context, one) : undefined) ?? found;
-        },
+        probe: ownProbe({
+          stranger: () => this.#swappedOf(context).stranger(directory, context.roles),
+          isEssential,
+        }),
       });
       this.#supervisors.set(directory, supervisor);
       return { isEssential: wasAlone, started: supervisor.start() };
@@ -263,15 +252,6 @@ export class OwnDisks {
 
   #swappedOf({ config, identity }: ProcessContext): SwappedDisks {
     return (this.#swapped ??= new SwappedDisks(config, identity.clusterId));
-  }
-
-  /** Keeps a directory closed while another disk is in the place of its own. Not even the time of its mark may change. */
-  async #wrongDisk(context: ProcessContext, directory: DataDirectory): Promise<DiskProblem | undefined> {
-    const found = await this.#swappedOf(context).stranger(directory, context.roles);
-    if (found === undefined) return undefined;
-    return found.isForeign
-      ? { state: 'failing', reason: `${found.text}, and is left as it is; mount the right disk there` }
-      : { state: 'missing', reason: found.text };
   }
 
   #refresh(context: ProcessContext): Promise<void> {

@@ -25,6 +25,13 @@ interface Place {
   readonly users: readonly [User, ...User[]];
 }
 
+/** Another disk in the place of a directory's own. */
+export interface Stranger {
+  /** Whether it belongs to another store. */
+  readonly isForeign: boolean;
+  readonly text: string;
+}
+
 const answerMs = 3000;
 
 export class SwappedDisks {
@@ -78,10 +85,7 @@ export class SwappedDisks {
   }
 
   /** Says what is mounted in the place of a directory's disk, if that is another disk with a mark. */
-  async stranger(
-    directory: Name,
-    members: Members,
-  ): Promise<{ readonly isForeign: boolean; readonly text: string } | undefined> {
+  async stranger(directory: Name, members: Members): Promise<Stranger | undefined> {
     const place = placesOf(members).find(({ users }) => users.some((user) => isSame(user, directory)));
     const holder = place && (await this.#holderOf(place.folder));
     if (place === undefined || holder === undefined) return undefined;
