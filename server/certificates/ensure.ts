@@ -79,6 +79,9 @@ interface Authority {
   readonly keyFile: string;
 }
 
+const withoutAuthority =
+  'restore the right one. Without a copy, remove ca.key and ca.pem; all clients and hosts then need the new ca.pem';
+
 interface AuthorityOptions {
   readonly directory: string;
   readonly caFile: string;
@@ -97,7 +100,7 @@ async function ensureAuthority(options: AuthorityOptions): Promise<Authority> {
   }
   privateKeyPem ??= await createKey(keyFile, written);
   await requirePrivate(keyFile);
-  checkKey(keyFile, privateKeyPem);
+  checkKey(keyFile, privateKeyPem, withoutAuthority);
   let certificatePem = present;
   if (certificatePem === undefined) {
     const { certificatePem: text } = await createAuthority({ clusterId, nowMs, privateKeyPem });
@@ -107,11 +110,7 @@ async function ensureAuthority(options: AuthorityOptions): Promise<Authority> {
   }
   const certificate = parseCertificate(caFile, certificatePem);
   if (!certificate.checkPrivateKey(createPrivateKey(privateKeyPem))) {
-    throw new CertificateError(
-      'key-mismatch',
-      keyFile,
-      `isn't the key of ${caFile}; restore the one that is`,
-    );
+    throw new CertificateError('key-mismatch', keyFile, `isn't the key of ${caFile}; ${withoutAuthority}`);
   }
   return { certificate, pair: { certificatePem, privateKeyPem }, keyFile };
 }
@@ -229,10 +228,10 @@ function parseCertificate(file: string, pem: string): X509Certificate {
   }
 }
 
-function checkKey(file: string, pem: string): void {
+function checkKey(file: string, pem: string, remedy = 'remove it to have it made anew'): void {
   try {
     createPrivateKey(pem);
   } catch {
-    throw new CertificateError('malformed', file, 'holds no private key that can be read; restore it');
+    throw new CertificateError('malformed', file, `holds no private key that can be read; ${remedy}`);
   }
 }

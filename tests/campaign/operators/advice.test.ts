@@ -41,6 +41,13 @@ describe('advice', () => {
     expect(announcedLossMs(warning)).toBe(-Infinity);
   });
 
+  it('finds a file that is to be removed', () => {
+    expect(adviceIn('s3d: /a/b.pem: holds no certificate; remove it to have it made anew').remove).toBe(
+      '/a/b.pem',
+    );
+    expect(adviceIn('s3d: /a/ca.key: holds no key; restore it').remove).toBeUndefined();
+  });
+
   it('tells the advice to restart from a mention', () => {
     expect(adviceIn('repair those disks, and restart s3d').restart).toBe(true);
     expect(adviceIn('s3d uses the disk within seconds, without a restart').restart).toBe(false);

@@ -16,6 +16,8 @@ export interface Advice {
   readonly mount: boolean;
   readonly makeRoom: boolean;
   readonly restart: boolean;
+  /** Path of a file that is to be removed. */
+  readonly remove: string | undefined;
 }
 
 /** A command in quotes, after a colon, or on an indented line of its own. The program may have a path. */
@@ -45,6 +47,7 @@ export function adviceIn(message: string): Advice {
     commands,
     mount: /\bmount (?!point)|\bbring (?:them|.*disks?) back/i.test(message),
     makeRoom: /\b(?:add|free|give them) space|\benlarge\b|\bremove other files|\bmake room/i.test(message),
+    remove: /(\/\S+): [^;]+; remove it\b/.exec(message)?.[1],
     restart: /(?<!\b(?:a|no|next|its|the) )\brestart\b|\bstart (?:it|s3d) again/i.test(message),
   };
 }

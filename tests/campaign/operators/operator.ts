@@ -1,3 +1,5 @@
+import { rm } from 'node:fs/promises';
+import { join, relative } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Finished } from '../../harness/run_s3d.ts';
 import { adviceIn, type Command } from './advice.ts';
@@ -176,6 +178,12 @@ export class Operator {
       steps.push({ name: 'mount the disks', afterMs: 0, take: () => each(late, (bay) => bay.mount()) });
     if (full.length > 0 && advice.some(({ makeRoom }) => makeRoom))
       steps.push({ name: 'make room', afterMs: 0, take: () => each(full, makeRoom) });
+    for (const { machine, remove = '' } of advice) {
+      const bay = machine.bays.find(({ path }) => remove.startsWith(`${path}/`));
+      if (bay === undefined) continue;
+      const take = (): Promise<void> => rm(join(bay.outside, relative(bay.path, remove)), { force: true });
+      steps.push({ name: `remove ${remove}`, afterMs: 0, take });
+    }
     const commands = advice.flatMap(({ machine, commands: all }) =>
       all.flatMap((command) => this.#commandStep(machine, command) ?? []),
     );
