@@ -108,6 +108,15 @@ it('advises one command for the node and the replica of one disk', () => {
   expect(paths).toEqual(['/mnt/b', '/mnt/c/db']);
 });
 
+it('advises room, and no new disk, for one that is too full to be opened', () => {
+  const answer: object = {
+    failed_disks: [{ ...failed, reason: 'IO error: MANIFEST: No space left on device' }],
+  };
+  const [finding] = findingsOf(answer as Health);
+  expect(finding?.remedy).toMatch(/^free space on that disk/);
+  expect(finding?.failed_disk).toBeUndefined();
+});
+
 it('warns until a replaced disk has its shards and its vote again', () => {
   const answer: object = {
     replication: [{ id: 2, role: 'learner', up: true, lag_entries: 0 }],

@@ -21,6 +21,8 @@ const deleteObjects = 'delete objects, in a versioned bucket with their versions
 const contentSpace = `add space, or ${deleteObjects}; their space comes back after [gc] delay, or within about a minute once too few disks have room`;
 const databaseSpace =
   'enlarge the disk, or remove other files from it; deleting objects still works, but frees much only if they are stored inline';
+const roomToOpen =
+  "free space on that disk or enlarge it, but delete none of s3d's files; it is then used again within five minutes";
 const tooSmall =
   'take a larger disk; this one is hardly used, but the reserve that s3d keeps leaves no room on it';
 
@@ -186,7 +188,10 @@ function failedDiskFinding(fault: DiskFault, health: Health): Finding {
     disk.role === 'node' && repair !== undefined && repair !== null && isShortOfOneDisk(health)
       ? `${shortageText(repair)}; a new disk gets ${readableBytes(repair.bytes)}, which takes about ${readableSeconds(repair.eta_s)}, and longer under load`
       : undefined;
-  return { severity: 'warning', problem: diskFaultText(fault), effect, remedy, commands, failed_disk: disk };
+  const found = { severity: 'warning', problem: diskFaultText(fault), effect, commands } as const;
+  // The content of a full disk is sound, so nobody is offered to replace it.
+  if (/no space left|quota exceeded/i.test(disk.reason)) return { ...found, remedy: roomToOpen };
+  return { ...found, remedy, failed_disk: disk };
 }
 
 /** Returns whether one failed disk is the only reason why objects lack shards. Its finding then counts them. */
