@@ -26,6 +26,7 @@ export function requireConfig(flags: Flags, argv: readonly string[], env: Enviro
       `there is no config in this folder yet (${flags.configFile})`,
       `to make one, with keys of your own: ${s3dCommand('init', ...backend)}`,
       other,
+      `if the config of a store is lost, its disks have a copy: ${s3dCommand('recover', '-disks')} DIR,...`,
     ].join('\n'),
   );
 }
