@@ -29,7 +29,8 @@ export async function runS3d(
         else if (typeof error.code === 'number') resolve({ code: error.code, stdout, stderr });
         else reject(new Error(`s3d ${args.join(' ')} did not end by itself`, { cause: error }));
       },
-    );
+      // A command that asks for something gets the end of its input, and doesn't wait for ever.
+    ).stdin?.end();
   });
 }
 
