@@ -2,10 +2,14 @@
  * `make bench-growth`: fills a store of one folder, adds three disks, and waits until its files have become shards. It prints the
  * server's largest memory in each step, for each number of objects. `--minutes` ends the last step early.
  */
+import { randomBytes } from 'node:crypto';
 import { mkdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { Readable } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
+import { quietLogger } from '../../base/testing/quiet_logger.ts';
+import { openFilesystemBackend } from '../../index.ts';
 import type { CodeStatus } from '../../sdk/typescript/src/index.ts';
 import { askAdmin } from '../harness/cluster_status.ts';
 import { s3dOutput } from '../harness/run_s3d.ts';
@@ -46,29 +50,18 @@ async function measure(objects: number): Promise<void> {
   const send = async (url: string, load: Pick<Load, 'method' | 'path' | 'maxRequests'>): Promise<void> => {
     const { failed } = await drive(
       { urls: [url], ca: await readFile(caFile) },
-      { ...load, ...(load.method === 'PUT' && { bodyBytes: 100 }), inFlight: 64, durationMs: Infinity },
+      { ...load, inFlight: 8, durationMs: Infinity },
     );
     if (failed > 0) throw new Error(`${failed} requests have failed`);
   };
 
   const folder = start();
-  const first = await urlOf(folder);
-  const target = { urls: [first], ca: await readFile(caFile) };
-  await drive(target, {
-    method: 'PUT',
-    path: () => '/bench',
-    inFlight: 1,
-    durationMs: Infinity,
-    maxRequests: 1,
-  });
-  await watch(folder, async () => {
-    await send(first, { method: 'PUT', path: (i) => `/bench/${i}`, maxRequests: objects });
-    return `${objects} objects, stored in one folder`;
-  });
+  await send(await urlOf(folder), { method: 'PUT', path: () => '/bench', maxRequests: 1 });
+  await folder.kill('SIGTERM');
+  await fill(config.basePath, objects);
   const disks = ['b', 'c', 'd'].map((name) => join(config.directory, name));
   for (const disk of disks) await mkdir(disk);
   await s3dOutput(['disk', 'add', ...disks, '-system-disk', '-config', config.file]);
-  await folder.kill('SIGTERM');
 
   const grown = start();
   await watch(grown, () =>
@@ -86,6 +79,27 @@ async function measure(objects: number): Promise<void> {
   });
   const path = (i: number): string => `/bench/${Math.floor((i * objects) / reads)}`;
   await send(url, { method: 'GET', path, maxRequests: reads });
+}
+
+/** Stores the objects through the library, which takes much less time than requests do. */
+async function fill(basePath: string, objects: number): Promise<void> {
+  const backend = await openFilesystemBackend({ basePath, region: 'eu-central-1', logger: quietLogger });
+  const content = randomBytes(100);
+  const owner = { id: '111111111111', displayName: 'main' };
+  let next = 0;
+  const store = async (): Promise<void> => {
+    while (next < objects)
+      await backend.putObject({
+        ...{ bucket: 'bench', key: String(next++), owner, authorize: () => undefined },
+        metadata: { system: {}, user: {} },
+        body: { stream: Readable.from([content]), sizeBytes: content.length },
+      });
+  };
+  try {
+    await Promise.all(Array.from({ length: 64 }, store));
+  } finally {
+    await backend.close();
+  }
 }
 
 async function urlOf(server: ServerProcess): Promise<string> {
