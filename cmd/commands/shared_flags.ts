@@ -7,6 +7,12 @@ export const configFlags: Flags = {
   'base-path': { value: 'DIR', help: 'root for relative paths, instead of base_path in the config' },
 };
 
+/** Flags of the commands that also find the config in the folder of a cluster's host. */
+export const hostConfigFlags: Flags = {
+  ...configFlags,
+  config: { value: 'FILE', help: 'config file (default config/server.toml, else cluster.toml)' },
+};
+
 /** Flags that say where a running store is, and which key to use. `readStoreAccess` reads them. */
 export const accessFlags: Flags = {
   ...configFlags,

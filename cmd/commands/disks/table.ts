@@ -1,5 +1,5 @@
 import type { Command } from '../../cli/command.ts';
-import { accessFlags, configFlags } from '../shared_flags.ts';
+import { accessFlags, hostConfigFlags } from '../shared_flags.ts';
 
 /** These commands need the host's own config, so a profile won't do. */
 const { profile: _, ...hostAccessFlags } = accessFlags;
@@ -48,7 +48,7 @@ export const diskCommands: readonly Command[] = [
         help: "use PATH although it is on the system disk and the host's other nodes are not",
       },
     },
-    shared: configFlags,
+    shared: hostConfigFlags,
     load: () => import('./disk_replace.ts').then(({ replaceDisk }) => replaceDisk),
   },
 ];

@@ -1,10 +1,8 @@
-import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { formatAddress, loopbackOf } from '../../../base/http/address.ts';
 import { authorityFileFor } from '../../../server/certificates/client_trust.ts';
 import { exportLine } from '../../../server/config/command_line.ts';
 import type { Config } from '../../../server/config/config.ts';
-import { readEnvironment } from '../../../server/config/environment.ts';
 import { loadConfig } from '../../../server/config/load.ts';
 import { adminAddress, adminUsesTls } from '../../../server/config/roles.ts';
 import { UsageError } from '../../../server/errors.ts';
@@ -17,9 +15,7 @@ import { runningFlagsOf } from '../server_flags.ts';
  */
 export async function env(call: Call): Promise<void> {
   const flags = runningFlagsOf(call);
-  const isNamed = call.has('config') || readEnvironment(call.env, 'CONFIG') !== undefined;
-  const usesCluster = !isNamed && !existsSync(flags.configFile) && existsSync('cluster.toml');
-  const config = await loadConfig(usesCluster ? 'cluster.toml' : flags.configFile, flags);
+  const config = await loadConfig(flags.configFile, flags);
   const scheme = config.tls ? 'https' : 'http';
   const url = `${scheme}://${formatAddress({ host: loopbackOf(config.host), port: config.port })}`;
   const groups = await clientVariables(config, url);

@@ -2,11 +2,11 @@ import { formatNode } from '../../../provision/plan/format_node.ts';
 import { loadConfig } from '../../../server/config/load.ts';
 import { UsageError } from '../../../server/errors.ts';
 import type { Call } from '../../cli/call.ts';
-import { serverFlagsOf } from '../server_flags.ts';
+import { hostFlagsOf } from '../server_flags.ts';
 
 /** Runs `s3d format -node N`. */
 export async function format(call: Call): Promise<void> {
-  const flags = serverFlagsOf(call);
+  const flags = hostFlagsOf(call);
   const config = await loadConfig(flags.configFile, flags);
   const node = config.nodes.find((entry) => entry.id === flags.node);
   if (node === undefined)
