@@ -21,7 +21,7 @@ import { patienceMs } from '../driver/driver.ts';
 import type { ReplicaFailedError } from '../driver/driver_errors.ts';
 import { UnavailableError } from '../errors.ts';
 import { LockService } from '../locks/lock_service.ts';
-import { unlessOutdated } from '../locks/unless_outdated.ts';
+import { unlessOutdated } from './unless_outdated.ts';
 import { LocalDatabase } from './local_database.ts';
 import { clusterLaneHandlers, laneHandlers } from './lane_handlers.ts';
 import { ListPublisher } from '../cluster/list_publisher.ts';

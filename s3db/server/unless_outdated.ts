@@ -1,7 +1,7 @@
 import { auditHalted, reasonOfOutdated } from '../backup/restore.ts';
 import type { ReadOptions } from '../database.ts';
 import { OldStateError } from '../errors.ts';
-import type { LockDatabase } from './lock_store.ts';
+import type { LockDatabase } from '../locks/lock_store.ts';
 
 /**
  * Returns a database whose reads fail while it is known to be an older copy, which may lack the holder of a lock.
