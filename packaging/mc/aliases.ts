@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { messageOf } from '../../base/text/error_causes.ts';
 import { readKey, say, type Call, type Command } from './command.ts';
-import { readAliases, requireAlias, writeAliases } from './config.ts';
+import { changeAliases, requireAlias } from './config.ts';
 import { connect, senderFor } from './connection.ts';
 
 export const aliasCommands: readonly Command[] = [
@@ -19,18 +19,17 @@ export const aliasCommands: readonly Command[] = [
       const alias = { url, ...(await readKey(rest.slice(0, 2))) };
       // MinIO's client asks the store only to learn its kind of signature. Loops that wait for the store rely on that.
       if (!call.has('api') && alias.accessKey !== '') await connect(call, alias);
-      await writeAliases(call, (await readAliases(call)).set(name, alias));
+      await changeAliases(call, (aliases) => aliases.set(name, alias));
       say(`The alias ${name} is set.`);
     },
   },
   {
     names: ['alias remove', 'alias rm', 'config host remove', 'config host rm'],
     usage: 'ALIAS',
-    run: async (call) => {
-      const aliases = await readAliases(call);
-      if (!aliases.delete(call.args[0] ?? '')) throw new Error('there is no such alias');
-      await writeAliases(call, aliases);
-    },
+    run: (call) =>
+      changeAliases(call, (aliases) => {
+        if (!aliases.delete(call.args[0] ?? '')) throw new Error('there is no such alias');
+      }),
   },
   {
     names: ['ready'],
