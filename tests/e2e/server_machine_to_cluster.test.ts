@@ -94,9 +94,12 @@ test('disks from before the growth are not served, whether the other hosts answe
   await rename(disks, `${disks}.new`);
   await rename(`${disks}.old`, disks);
   const env = { MINIO_ROOT_PASSWORD_OLD: 'the first password' };
-  expect((await hosts.run(1, ['server', ...line], env)).stderr).toContain(
-    'a copy from before the store grew',
-  );
+  const refusal = async () => (await hosts.run(1, ['server', ...line], env)).stderr;
+  const remembered = await refusal();
+  expect(remembered).toContain('are copies from before the store grew');
+  // A container that is made again has forgotten the growth, so only the other hosts know of it.
+  for (const file of /run: rm (.*)/.exec(remembered)![1]!.split(' ')) await rm(file);
+  expect(await refusal()).toContain('a copy from before the store grew to host');
   for (const host of [2, 3]) await hosts.kill(host);
   hosts.start(1, line);
   await client.printed([1], "host2: it doesn't answer");
