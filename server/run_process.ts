@@ -230,11 +230,15 @@ async function loadOnDisks(
   if (!hasFoundDisks) await awaitStoreMounts(withEmbeddedDatabase(flags, await load()));
   // The disks file may have come with a mount, so the config is loaded again.
   const loaded = withRoles(await (prepare?.(load) ?? load()));
+  if (hasFoundDisks) return { ...loaded, configText, moves: [] };
+  const mounted = async ({ config, roles }: typeof loaded): Promise<typeof loaded> => {
+    const guarded = await awaitUnmarkedMounts(config, roles);
+    return { config: guarded, roles: chooseRoles(flags, guarded) };
+  };
+  const found = await mounted(loaded);
   // The store may do without the swapped disks. The running process tries again, and logs what fails.
-  const moves = hasFoundDisks ? [] : await placeSwappedDisks(loaded.config, loaded.roles).catch(() => []);
-  const placed = moves.length === 0 ? loaded : withRoles(await load());
-  const config = hasFoundDisks ? placed.config : await awaitUnmarkedMounts(placed.config, placed.roles);
-  return { config, roles: chooseRoles(flags, config), configText, moves };
+  const moves = await placeSwappedDisks(found.config, found.roles).catch(() => []);
+  return { ...(moves.length === 0 ? found : await mounted(withRoles(await load()))), configText, moves };
 }
 
 /** Returns the directories in which this process stores data, without those that are out of service. */

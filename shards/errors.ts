@@ -49,7 +49,7 @@ export class StampMismatchError extends ShardStoreError {
       'stamp_mismatch',
       describe(found) === describe(expected)
         ? `${directory} is formatted for ${describeSetSize(found.setSize)}, but the config asks for ${describeSetSize(expected.setSize)}; correct [sets] in the config. Only a directory without shards can be formatted again`
-        : `${directory} belongs to ${describe(found)}; this is ${describe(expected)}`,
+        : `${directory} belongs to ${describe(found)}; this is ${describe(expected)}; mount the right disk there, or correct the path in the config`,
     );
     this.found = found;
     this.expected = expected;

@@ -22,7 +22,7 @@ import { checkConsistency } from '../config/consistency.ts';
 import { readDiskEntries, withDiskEntries, type DiskEntry } from '../config/disks_file.ts';
 import { layoutOf, useLayout } from '../process/layout.ts';
 import { saveDiskEntries } from './save_entries.ts';
-import { SwappedDisks } from './swapped_disks.ts';
+import { SwappedDisks, withOwnMounts } from './swapped_disks.ts';
 import { loadClusterSecret } from '../certificates/cluster_secret.ts';
 
 /** Context of a shard node or replica. Its `shutdown` and `fatal` concern only the node or replica. */
@@ -365,8 +365,12 @@ async function withoutImpliedMarks(
 /** Records where the disks are mounted, before any is opened. Returns the entries that this has changed. */
 export async function placeSwappedDisks(config: Config, roles: Roles): Promise<DiskEntry[]> {
   const { secret_file: secretFile } = config.cluster;
-  if (directoriesOf(roles).filter((one) => one.requiresMark).length < 2 || !existsSync(secretFile)) return [];
-  const moves = await new SwappedDisks(config, (await loadClusterSecret(secretFile)).clusterId).moves(roles);
+  const members = await withOwnMounts(config, roles);
+  if (directoriesOf(members).filter((one) => one.requiresMark).length < 2 || !existsSync(secretFile))
+    return [];
+  const moves = await new SwappedDisks(config, (await loadClusterSecret(secretFile)).clusterId).moves(
+    members,
+  );
   if (moves.length > 0) await saveDiskEntries(config, moves);
   return moves;
 }

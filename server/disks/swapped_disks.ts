@@ -14,6 +14,8 @@ import type { DbConfig, NodeConfig, Roles } from '../config/roles.ts';
 import { readCheckedFile } from './checked_file.ts';
 import { isSame, diskFolder, folderOn, mountPointOf, nameOf, type DataDirectory } from './directories.ts';
 import { DiskCalls } from './disk_calls.ts';
+import { realPathOf } from './links.ts';
+import { mountOf, readMounts } from './mounts/mount_table.ts';
 
 type Name = Pick<DataDirectory, 'role' | 'id'>;
 type Members = Pick<Roles, 'nodes' | 'dbs'>;
@@ -120,6 +122,34 @@ export async function readSlot(directory: string): Promise<number> {
   const { slot } = jsonFields(Buffer.from(line)) ?? {};
   if (typeof slot !== 'number') throw new Error(`${identityFile} is damaged`);
   return slot;
+}
+
+/**
+ * Returns the members with `require_mark` for each node that has a mount to itself, and for the replica beside it. Such a node
+ * is a disk, whatever its config says. A mount with other folders of s3d doesn't count, because those can't follow the disk.
+ */
+export async function withOwnMounts(config: Config, members: Members): Promise<Members> {
+  const { nodes, dbs } = members;
+  if (nodes.every((node) => node.require_mark === true)) return members;
+  const mounts = (await readMounts()) ?? [];
+  const isHere = ({ host }: User['member']): boolean => nodes.some((node) => node.host === host);
+  const ofNode = ({ path }: NodeConfig): string => diskFolder(resolve(path));
+  const ofReplica = ({ path }: DbConfig): string => dirname(resolve(path));
+  const ofNodes = config.nodes.filter(isHere).map(ofNode);
+  const others = config.db.filter(
+    (db) => isHere(db) && !(dbs.some(({ id }) => id === db.id) && ofNodes.includes(ofReplica(db))),
+  );
+  const folders = [...ofNodes, config.base_path, ...others.map(({ path }) => path)];
+  const points = await Promise.all(
+    folders.map(async (one) => mountOf(await realPathOf(one), mounts)?.point ?? '/'),
+  );
+  const own = ofNodes.filter(
+    (_, at) => points[at] !== '/' && points.filter((one) => one === points[at]).length === 1,
+  );
+  return {
+    nodes: nodes.map((node) => (own.includes(ofNode(node)) ? { ...node, require_mark: true } : node)),
+    dbs: dbs.map((db) => (own.includes(ofReplica(db)) ? { ...db, require_mark: true } : db)),
+  };
 }
 
 /** Without `require_mark`, a directory is no disk, and another's mark in it is a mistake in the config. */

@@ -210,4 +210,38 @@ describe("disks that come late, at each other's paths", () => {
       .toContain('no longer uses this directory');
     await expectHealth(server, '4 of 4 disks online. Reads and writes work');
   }, 240_000);
+
+  test.skipIf(!canMountDisks)(
+    'a config without marks uses them if each is a mount',
+    async () => {
+      await using server = await FolderServer.create();
+      await using stack = new AsyncDisposableStack();
+      const names = ['d1', 'd2', 'd3', 'd4'];
+      const bind = (from: string, to: string) =>
+        run('mount', ['--bind', server.path(`own-${from}`), server.path(to)]);
+      for (const name of names) {
+        await mount(stack, server.path(`own-${name}`));
+        await mkdir(server.path(name));
+        await bind(name, name);
+        stack.defer(async () => {
+          await run('umount', [server.path(name)]);
+        });
+      }
+      stack.defer(() => server.stop());
+      expect((await server.run(['init', '-disks', names.join(), '-port', String(server.port)])).code).toBe(0);
+      const file = server.path('config/server.toml');
+      await writeFile(file, (await readFile(file, 'utf8')).replaceAll(/^require_mark.*/gm, ''));
+      await server.startConfig();
+      await expectHealth(server, '4 of 4 disks online. Reads and writes work');
+      await server.stop();
+
+      // Only one of the two has a database.
+      await run('umount', [server.path('d1'), server.path('d4')]);
+      await Promise.all([bind('d1', 'd4'), bind('d4', 'd1')]);
+      await server.startConfig();
+      await expectHealth(server, '4 of 4 disks online. Reads and writes work');
+      expect(await readdir(server.path('d1'))).not.toContain('db');
+    },
+    240_000,
+  );
 });
