@@ -194,6 +194,18 @@ test('the only replica leaves when each host has had time to learn of the new on
   expect(done.at(-1)).toBe('/v1/leave 1');
 });
 
+test("the only replica of one machine waits too, because that machine's gateway must learn of the new one", async () => {
+  const { world, done, mover, turns } = machine();
+  world.slots = [1];
+  await mover.vacate(1);
+  await turns(0, 0);
+  Object.assign(world, { slots: [1, 4], leader: 4 });
+  await turns(0, 0, 9);
+  expect(done).toEqual(['start 4', '/v1/join 4']);
+  await turns(1);
+  expect(done.at(-1)).toBe('/v1/leave 1');
+});
+
 test.each([
   [[1], true],
   [[1, 2, 3], false],

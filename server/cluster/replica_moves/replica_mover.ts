@@ -35,7 +35,7 @@ export interface MoverOptions extends ObserverSources {
 const pauses = { idleMs: 5000, troubleMs: 1000, movingMs: 300 };
 /** Time for which a disk gets no replica after a move to it has stalled. */
 const avoidMs = 3_600_000;
-/** Time in which a running host learns of a new replica. It asks every two seconds. */
+/** Time in which a running gateway, also this process's, learns of a new replica. It asks every two seconds. */
 const learnMs = 10_000;
 const noTarget =
   'no other disk can take it; that needs a working disk with room and without a replica, in a host, rack and zone with no more replicas';
@@ -135,11 +135,10 @@ export class ReplicaMover {
     else if (heir !== undefined) await post(leader.id, '/v1/transfer', { id: heir.slot });
   }
 
-  /** Returns the other processes' hosts if this is, or was until its move, the only voter. They find no other without it. */
+  /** Returns the other processes' hosts if this is the sole voter. They find no other replica without it. */
   #dependentHosts(slot: number, view: Observation): { readonly name: string; readonly isUp: boolean }[] {
     const { host, nodesUp } = this.#options;
-    const isVoter = view.replicas.some((one) => one.slot === slot && one.isVoter);
-    if (!isVoter || !hasOneVoter(view)) return [];
+    if (!isSoleVoter(slot, view)) return [];
     const others = view.layout.nodes.filter(({ id }) => !host.hasNode(id));
     return [...Map.groupBy(others, (node) => node.host)].map(([name, nodes]) => ({
       name,
@@ -155,7 +154,7 @@ export class ReplicaMover {
       return false;
     }
     if (this.#handOver?.slot !== slot) this.#handOver = { slot, sinceMs: nowMs };
-    return hosts.length === 0 || nowMs - this.#handOver.sinceMs >= learnMs;
+    return !isSoleVoter(slot, view) || nowMs - this.#handOver.sinceMs >= learnMs;
   }
 
   async #begin(view: Observation): Promise<void> {
@@ -279,6 +278,11 @@ function isCrowded(view: Observation): boolean {
 
 function hasOneVoter(view: Observation): boolean {
   return stayingReplicas(view).filter(({ isVoter }) => isVoter).length === 1;
+}
+
+/** Returns whether this is, or was until its move, the only voter. */
+function isSoleVoter(slot: number, view: Observation): boolean {
+  return view.replicas.some((one) => one.slot === slot && one.isVoter) && hasOneVoter(view);
 }
 
 /** Once there are several voters, no other host's config is in the way: that host may be the one that has died. */
