@@ -234,8 +234,13 @@ test("the store's time ignores a jump of the server's clock, and old receipts ar
   await first.close();
   const dayMs = 86_400_000;
   await server.sql(`update s3d_store set wall_ms = wall_ms - ${dayMs}, time_ms = time_ms - ${dayMs}`, name);
-  expect(first.timeMs() - (await open(url)).timeMs()).toBeGreaterThan(dayMs - 10_000);
+  const second = await open(url);
+  expect(first.timeMs() - second.timeMs()).toBeGreaterThan(dayMs - 10_000);
   expect(await server.sql('select count(*) from s3d_rows', name)).toEqual([['2']]);
   await server.sql(`update s3d_store set time_ms = time_ms + ${2 * dayMs}, wall_ms = 0`, name);
+  await expect.poll(() => second.timeMs(), patience).toBeGreaterThan(first.timeMs());
+  // A process that has seen the time jump keeps the receipts, because its batches may be under way.
+  expect(await server.sql('select count(*) from s3d_rows', name)).toEqual([['2']]);
+  await open(url);
   await expect.poll(() => server.sql('select count(*) from s3d_rows', name), patience).toEqual([['1']]);
 });
