@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import { useState } from 'preact/hooks';
+import { useRef, useState } from 'preact/hooks';
 import type { Connection, ConnectionName } from '../../admin/connections/api.ts';
 import { ApiError } from '../api/http.ts';
 import type { Session } from '../api/session.ts';
@@ -23,8 +23,11 @@ export function ConnectionList(props: {
 }): VNode {
   const { session, title, variants } = props;
   const [dialog, setDialog] = useState<VNode>();
+  const onLoaded = useRef<(() => void) | undefined>(undefined);
   const loaded = useLoaded(async () => {
-    const { connections } = await session.json<{ connections: Connection[] }>('/connections');
+    const { connections } = await session
+      .json<{ connections: Connection[] }>('/connections')
+      .finally(onLoaded.current);
     return connections.filter(({ kind }) => variants.some((variant) => variant.kind === kind));
   }, []);
   const close = (): void => setDialog(undefined);
@@ -32,7 +35,11 @@ export function ConnectionList(props: {
     const request =
       table === undefined ? { method: 'DELETE' } : { method: 'PUT', body: JSON.stringify(table) };
     await session.send(`/connections/${kind}/${encodeURIComponent(name)}${query}`, request);
-    loaded.reload();
+    // Until the list is current, "Change" would open the former settings, and save them again.
+    await new Promise<void>((resolve) => {
+      onLoaded.current = resolve;
+      loaded.reload();
+    });
     close();
   };
   const edit = (variant: Variant, existing?: Connection): void => {
