@@ -20,13 +20,12 @@ export function requireConfig(flags: Flags, argv: readonly string[], env: Enviro
   // `s3d init -backend distributed` writes this file.
   const other = existsSync('cluster.toml')
     ? `to use cluster.toml: ${s3dCommand('-config', 'cluster.toml')}`
-    : 'to use a config that you have: -config FILE';
+    : `to use a config that you have: -config FILE; if it is lost, the store's disks have a copy: ${s3dCommand('recover', '-disks')} DIR,...`;
   throw new UsageError(
     [
       `there is no config in this folder yet (${flags.configFile})`,
       `to make one, with keys of your own: ${s3dCommand('init', ...backend)}`,
       other,
-      `if the config of a store is lost, its disks have a copy: ${s3dCommand('recover', '-disks')} DIR,...`,
     ].join('\n'),
   );
 }

@@ -54,6 +54,7 @@ describe('a first start in an empty folder', { timeout: 400_000 }, () => {
     expect(code).toBe(78);
     expect(stderr.trim().split('\n').length).toBeLessThanOrEqual(3);
     expect(stderr).toMatch(/s3d'? init$/m);
+    expect(stderr).toMatch(/s3d'? recover -disks DIR/);
     expect(await readdir(folder)).toEqual([]);
   });
 
