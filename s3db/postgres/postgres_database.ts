@@ -25,7 +25,7 @@ import { maxStoredKeyBytes, selectRows, valuesByKey } from './rows.ts';
 import { scanRows } from './scan.ts';
 import { Servers, type Connection, type ServersOptions } from './servers.ts';
 import type { Session } from './session.ts';
-import { confirmedTimeIn } from '../time/confirmed_time.ts';
+import { confirmedTimeIn, confirmedTimeRow, decodeConfirmedTime } from '../time/confirmed_time.ts';
 import { SharedClock, tickMs } from './shared_clock.ts';
 import { Writer } from './writer.ts';
 
@@ -207,11 +207,16 @@ export class PostgresDatabase implements Database {
   }
 
   async #forgetReceipts(session: Session): Promise<void> {
-    // After a jump, the receipts of batches that are under way would look old.
-    if (this.#clock.steadyForMs < receiptKeptMs) return;
+    const nowMs = this.timeMs();
+    const key = encodeKey(confirmedTimeRow.table, confirmedTimeRow.key);
+    const [rows = []] = await session.run([selectRows([key])]);
+    const stored = valuesByKey(rows).get(byteString(key));
+    const sinceConfirmedMs = nowMs - decodeConfirmedTime(stored && openValue(key, stored));
+    // After the jump to a confirmed time, the receipts of batches that are under way would look old.
+    if (sinceConfirmedMs >= 0 && sinceConfirmedMs < receiptKeptMs) return;
     const range = [
       tablePrefix(receiptsTable),
-      encodeKey(receiptsTable, mintRequestId(this.timeMs() - receiptKeptMs)),
+      encodeKey(receiptsTable, mintRequestId(nowMs - receiptKeptMs)),
     ];
     const text = `delete from s3d_rows where key = any(array(
       select key from s3d_rows where key >= $1 and key < $2 order by key limit 10000 for update skip locked))`;

@@ -7,8 +7,6 @@ export const tickMs = 2000;
 const longestStepMs = 2.5 * tickMs;
 /** A process that is further ahead of the stored time, as after an outage of the server, stores its own at once. */
 const toleranceMs = 100;
-/** Only a confirmed time moves the clock by more than this at once. */
-const jumpMs = 60_000;
 
 /**
  * The store's own time. The database has a recent time, and what the server's wall clock showed then. That clock measures
@@ -16,23 +14,16 @@ const jumpMs = 60_000;
  */
 export class SharedClock {
   readonly #clock = new SteadyClock({ startMs: 0, monotonic: () => performance.now() });
-  #isRead = false;
-  #jumpedAtMs = -Infinity;
 
   /** Returns milliseconds since 1970. It is valid after the first `read`. */
   nowMs(): number {
     return this.#clock.nowMs();
   }
 
-  /** Real time since the clock has last jumped. */
-  get steadyForMs(): number {
-    return performance.now() - this.#jumpedAtMs;
-  }
-
   /** Moves the time forward. The next `tick` stores it for the other processes. */
   reach(timeMs: number): void {
     // Read the clock before moving it forward: the given time already includes the time since the last reading.
-    if (timeMs - this.nowMs() > jumpMs && this.#isRead) this.#jumpedAtMs = performance.now();
+    this.nowMs();
     this.#clock.reach(timeMs);
   }
 
@@ -47,7 +38,6 @@ export class SharedClock {
     const behindMs = Math.max(wallMs - storedMs - stepMs, 0);
     const timeMs = Math.floor(storedMs + stepMs + Math.min(behindMs, stepMs * loneClockPace));
     this.reach(timeMs);
-    this.#isRead = true;
     return { storedAtMs, wallMs, timeMs };
   }
 

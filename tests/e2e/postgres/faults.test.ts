@@ -10,7 +10,9 @@ import type { Database } from '../../../s3db/database.ts';
 import { StorageFullError, UnavailableError, UnknownOutcomeError } from '../../../s3db/errors.ts';
 import type { PostgresOptions } from '../../../s3db/postgres/postgres_database.ts';
 import { Servers } from '../../../s3db/postgres/servers.ts';
+import { tickMs } from '../../../s3db/postgres/shared_clock.ts';
 import { parsePostgresUrl } from '../../../s3db/postgres/url.ts';
+import { confirmTime } from '../../../s3db/time/confirmed_time.ts';
 import { PostgresServer } from '../../harness/postgres_server.ts';
 import { creation, isolations, openDatabase, patience } from './support.ts';
 
@@ -238,9 +240,20 @@ test("the store's time ignores a jump of the server's clock, and old receipts ar
   expect(first.timeMs() - second.timeMs()).toBeGreaterThan(dayMs - 10_000);
   expect(await server.sql('select count(*) from s3d_rows', name)).toEqual([['2']]);
   await server.sql(`update s3d_store set time_ms = time_ms + ${2 * dayMs}, wall_ms = 0`, name);
-  await expect.poll(() => second.timeMs(), patience).toBeGreaterThan(first.timeMs());
-  // A process that has seen the time jump keeps the receipts, because its batches may be under way.
-  expect(await server.sql('select count(*) from s3d_rows', name)).toEqual([['2']]);
-  await open(url);
   await expect.poll(() => server.sql('select count(*) from s3d_rows', name), patience).toEqual([['1']]);
+});
+
+test('a process that starts just after the time was confirmed keeps the receipts of batches under way', async () => {
+  const { url, name } = await server.createDatabase();
+  const storedMs = async () => Number((await server.sql('select time_ms from s3d_store', name))[0]?.[0]);
+  const first = await openDatabase(url);
+  const timeMs = first.timeMs() + 86_400_000;
+  await first.batch({ conditions: [], operations: [confirmTime(timeMs)] });
+  await expect.poll(storedMs, patience).toBeGreaterThanOrEqual(timeMs);
+  await first.close();
+  await open(url);
+  // Each round of the upkeep stores the time, and then deletes receipts.
+  const beganMs = await storedMs();
+  await expect.poll(storedMs, patience).toBeGreaterThan(beganMs + 2 * tickMs);
+  expect(await server.sql('select count(*) from s3d_rows', name)).toEqual([['2']]);
 });
