@@ -77,6 +77,21 @@ test('no write is acknowledged after a takeover, even if the clocks have stood s
   await expect(store.batch(put)).rejects.toThrow('the process has ended');
 });
 
+test('no write is acknowledged once another disk with such a folder covers the directory', async () => {
+  vi.mocked(isOnLocalFileSystem).mockResolvedValue(true);
+  // A link stands for the mount point, and /proc for the other disk.
+  const point = join(directory, 'point');
+  const mount = (target: string): Promise<void> =>
+    rm(point, { force: true }).then(() => symlink(target, point));
+  await mkdir(join(directory, 'bare'));
+  await mount('bare');
+  const store = await LevelStore.open(join(point, 'sys'), { hasOwnerFile: true });
+  onTestFinished(() => store.close());
+  await store.batch(put);
+  await mount('/proc');
+  await expect(store.batch(put)).rejects.toThrow('the process has ended');
+});
+
 test('no read is answered after a pause and a takeover', async () => {
   const store = await ownAndWrite();
   await writeStranger();

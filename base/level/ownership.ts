@@ -1,10 +1,10 @@
 /** Keeps a directory to one process also where the system's locks don't reach each other. README.md has the protocol. */
-import { writeSync } from 'node:fs';
+import { stat } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { isMainThread } from 'node:worker_threads';
-import { exitNow } from '../files/exit_now.ts';
+import { deviceOf, endIfCovered } from '../files/covered_folder.ts';
+import { endProcess } from '../files/end_process.ts';
 import { isOnLocalFileSystem } from '../files/local_file_system.ts';
-import { isNoSpace } from '../system_errors.ts';
+import { isNoSpace, unlessMissing } from '../system_errors.ts';
 import { DirectoryLockedError } from './lock_holder.ts';
 import { claim, isLocalOrNobody, isNobody, leaseMs, stopwatch } from './owner_claim.ts';
 import { OwnerFile, readOwnerOf } from './owner_file.ts';
@@ -24,6 +24,7 @@ interface SystemLock<Locked> {
 /** This process's exclusive use of a directory. If another process takes the directory over, this one ends at once. */
 export class Ownership {
   readonly #directory: string;
+  readonly #device: number;
   #file: OwnerFile | undefined;
   /** Returns the age of the last reading that showed the own record. Undefined while a full disk takes no record. */
   #leaseAgeMs: (() => number) | undefined;
@@ -32,8 +33,9 @@ export class Ownership {
   #isReleased = false;
   #wasSeized = false;
 
-  private constructor(directory: string) {
+  private constructor(directory: string, device: number) {
     this.#directory = directory;
+    this.#device = device;
   }
 
   /**
@@ -44,7 +46,7 @@ export class Ownership {
     directory: string,
     { lock, requireUnlocked }: SystemLock<Locked>,
   ): Promise<{ readonly ownership: Ownership; readonly locked: Locked }> {
-    const ownership = new Ownership(directory);
+    const ownership = new Ownership(directory, await deviceOf(directory));
     let locked: Locked | undefined;
     try {
       const found = await readOwnerOf(directory);
@@ -87,6 +89,7 @@ export class Ownership {
    */
   async guard<T>(write: () => Promise<T>, { isDurable = false } = {}): Promise<T> {
     if (this.isLeaseOver) await this.confirm();
+    if (isDurable) await this.#requireUncovered();
     const result = await write();
     // All clocks of a virtual machine can stand still while it is paused, so only a new reading is proof. Nobody
     // reaches the local file system of such a machine meanwhile.
@@ -104,6 +107,12 @@ export class Ownership {
     // On a local file system, the next process writes its record as soon as it has the lock.
     if (this.#file?.isLocal === true) await this.#free();
     await unlock().finally(() => this.#free());
+  }
+
+  /** The write may refer to files that were made by their paths, and LevelDB may make and delete others after it. */
+  async #requireUncovered(): Promise<void> {
+    const found = await unlessMissing(stat(this.#directory), 'ENOTDIR');
+    if (found !== undefined && found.dev !== this.#device) await endIfCovered(this.#directory, this.#device);
   }
 
   async #free(): Promise<void> {
@@ -146,7 +155,7 @@ export class Ownership {
     const [file, leaseAgeMs] = [this.#file, this.#leaseAgeMs];
     if (file === undefined || leaseAgeMs === undefined) {
       return this.#claim({ hasLock: file?.isLocal === true }).catch((error: unknown) => {
-        throw error instanceof DirectoryLockedError ? endProcess(error.message) : error;
+        throw error instanceof DirectoryLockedError ? giveWay(error.message) : error;
       });
     }
     let ageMs = stopwatch();
@@ -167,17 +176,10 @@ export class Ownership {
       await file.write('holds');
       if (isInTime()) return;
     }
-    endProcess(`${this.#directory} was taken over by ${file.nameOf(found)}`);
+    giveWay(`${this.#directory} was taken over by ${file.nameOf(found)}`);
   }
 }
 
-/** An orderly stop would write to the directory, and so do LevelDB's own threads. */
-function endProcess(reason: string): never {
-  try {
-    writeSync(2, `s3d: ${reason}, so this process ends now; run only one server on a volume\n`);
-  } finally {
-    // Another thread can't end the process with an exit code.
-    if (!isMainThread) process.kill(process.pid, 'SIGKILL');
-    exitNow(1);
-  }
+function giveWay(reason: string): never {
+  endProcess(`${reason}, so this process ends now; run only one server on a volume`, 1);
 }

@@ -1,13 +1,14 @@
 import { beforeEach, expect, test, vi } from 'vitest';
+import { endIfCovered } from '../../base/files/covered_folder.ts';
 import type { DataDirectory } from './directories.ts';
-import { endIfCovered } from './mounts/covered_folders.ts';
 import { ownProbe } from './own_probe.ts';
 import { probe } from './probe.ts';
 
 vi.mock('./probe.ts');
-vi.mock('./mounts/covered_folders.ts');
+vi.mock('../../base/files/covered_folder.ts');
 beforeEach(() => void vi.resetAllMocks());
 
+const volumes = { own: '7:2', foreign: '8:2' };
 const directory: DataDirectory = { role: 'node', id: 0, host: 'a', path: '/mnt/a', requiresMark: true };
 
 /** Returns a function that probes the directory while this volume is at its path. */
@@ -19,7 +20,7 @@ function probing() {
   });
   return (volume: 'own' | 'foreign', write: boolean) => {
     isForeign = volume === 'foreign';
-    vi.mocked(probe).mockResolvedValue({ volume });
+    vi.mocked(probe).mockResolvedValue({ volume: volumes[volume] });
     return look(directory, { write });
   };
 }
@@ -30,8 +31,8 @@ test('a store that a pulled disk uncovers is never taken for the one that the pr
   await look('foreign', false);
   expect(await look('foreign', true)).toMatchObject({ state: 'failing' });
   await look('foreign', false);
-  expect(await look('own', true)).toEqual({ volume: 'own' });
-  expect(vi.mocked(endIfCovered).mock.calls).toEqual([['/mnt/a', 'own']]);
+  expect(await look('own', true)).toEqual({ volume: volumes.own });
+  expect(vi.mocked(endIfCovered).mock.calls).toEqual([['/mnt/a', 7]]);
 });
 
 test("another store's mark is not written to", async () => {

@@ -1,6 +1,5 @@
-import { resolve } from 'node:path';
+import { endIfCovered } from '../../base/files/covered_folder.ts';
 import type { DataDirectory, DiskProblem } from './directories.ts';
-import { endIfCovered } from './mounts/covered_folders.ts';
 import { probe, type Probed } from './probe.ts';
 import type { Stranger } from './swapped_disks.ts';
 
@@ -25,7 +24,7 @@ export function ownProbe({ stranger, isEssential }: Surroundings): typeof probe 
     if (now !== before) other ??= await stranger();
     own = other === undefined ? now : undefined;
     if (before !== undefined && other?.isForeign === true)
-      await endIfCovered(resolve(directory.path), before);
+      await endIfCovered(directory.path, deviceOfVolume(before));
     return checksDisk && other !== undefined ? problemOf(other) : found;
   };
 }
@@ -34,4 +33,8 @@ function problemOf({ isForeign, text }: Stranger): DiskProblem {
   return isForeign
     ? { state: 'failing', reason: `${text}, and is left as it is; mount the right disk there` }
     : { state: 'missing', reason: text };
+}
+
+function deviceOfVolume(volume: string): number {
+  return Number.parseInt(volume, 10);
 }

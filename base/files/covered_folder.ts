@@ -1,0 +1,32 @@
+/** Ends a process whose folder a mount has covered. Files are reached by their paths, so it would write into the store on that disk. */
+import { stat } from 'node:fs/promises';
+import { dirname, resolve } from 'node:path';
+import { unlessMissing } from '../system_errors.ts';
+import { endProcess } from './end_process.ts';
+
+/** EX_TEMPFAIL, after which a service manager starts the process again. */
+const exitCode = 75;
+
+/**
+ * Call it when another store has appeared at the path of a folder. If the folder's own disk has only gone away, the process
+ * goes on with its other disks.
+ * @param device the one that the folder was on
+ */
+export async function endIfCovered(path: string, device: number): Promise<void> {
+  for (let above = resolve(path); above !== '/';) {
+    above = dirname(above);
+    if ((await deviceOf(above)) === device) endForMount(path);
+  }
+}
+
+/** Returns the device of a path, or of the folder in which it would be made. */
+export async function deviceOf(path: string): Promise<number> {
+  return (await unlessMissing(stat(path)))?.dev ?? deviceOf(dirname(path));
+}
+
+export function endForMount(path: string): never {
+  endProcess(
+    `a disk was mounted or unmounted at ${path}, so this process ends now; start it again`,
+    exitCode,
+  );
+}
