@@ -5,6 +5,7 @@ import { exitNow } from '../base/files/exit_now.ts';
 import { formatAddress } from '../base/http/address.ts';
 import { outwaitOwners } from '../base/level/outwait.ts';
 import type { Logger } from '../base/logger.ts';
+import { messageOf } from '../base/text/error_causes.ts';
 import { RowChanges } from '../s3db/tables/row_changes.ts';
 import { SharedThread } from '../shards/store/disk_pace.ts';
 import { ownServers } from '../transport/drivers/in_process.ts';
@@ -236,8 +237,11 @@ async function loadOnDisks(
     return { config: guarded, roles: chooseRoles(flags, guarded) };
   };
   const found = await mounted(loaded);
-  // The store may do without the swapped disks. The running process tries again, and logs what fails.
-  const moves = await placeSwappedDisks(found.config, found.roles).catch(() => []);
+  const moves = await placeSwappedDisks(found.config, found.roles).catch((error: unknown) => {
+    // Each directory still checks its mark, and the store may do without the swapped disks.
+    process.stderr.write(`s3d: warning: can't look for disks at each other's paths: ${messageOf(error)}\n`);
+    return [];
+  });
   return { ...(moves.length === 0 ? found : await mounted(withRoles(await load()))), configText, moves };
 }
 

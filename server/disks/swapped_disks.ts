@@ -133,11 +133,9 @@ export async function withOwnMounts(config: Config, members: Members): Promise<M
   if (nodes.every((node) => node.require_mark === true)) return members;
   const mounts = (await readMounts()) ?? [];
   const isHere = ({ host }: User['member']): boolean => nodes.some((node) => node.host === host);
-  const ofNode = ({ path }: NodeConfig): string => diskFolder(resolve(path));
-  const ofReplica = ({ path }: DbConfig): string => dirname(resolve(path));
-  const ofNodes = config.nodes.filter(isHere).map(ofNode);
+  const ofNodes = config.nodes.filter(isHere).map(folderOfNode);
   const others = config.db.filter(
-    (db) => isHere(db) && !(dbs.some(({ id }) => id === db.id) && ofNodes.includes(ofReplica(db))),
+    (db) => isHere(db) && !(dbs.some(({ id }) => id === db.id) && ofNodes.includes(folderOfReplica(db))),
   );
   const folders = [...ofNodes, config.base_path, ...others.map(({ path }) => path)];
   const points = await Promise.all(
@@ -147,8 +145,8 @@ export async function withOwnMounts(config: Config, members: Members): Promise<M
     (_, at) => points[at] !== '/' && points.filter((one) => one === points[at]).length === 1,
   );
   return {
-    nodes: nodes.map((node) => (own.includes(ofNode(node)) ? { ...node, require_mark: true } : node)),
-    dbs: dbs.map((db) => (own.includes(ofReplica(db)) ? { ...db, require_mark: true } : db)),
+    nodes: nodes.map((node) => (own.includes(folderOfNode(node)) ? { ...node, require_mark: true } : node)),
+    dbs: dbs.map((db) => (own.includes(folderOfReplica(db)) ? { ...db, require_mark: true } : db)),
   };
 }
 
@@ -156,18 +154,28 @@ export async function withOwnMounts(config: Config, members: Members): Promise<M
 function placesOf({ nodes, dbs }: Members): Place[] {
   const user = (role: Name['role'], member: User['member']): User => ({ role, id: member.id, member });
   const replicas = dbs.filter((db) => db.require_mark === true).map((db) => user('db', db));
-  const folderOf = ({ member }: User): string => dirname(resolve(member.path));
   const ofNodes = nodes
     .filter((node) => node.require_mark === true)
     .map((node): Place => {
-      const folder = diskFolder(resolve(node.path));
-      return { folder, users: [user('node', node), ...replicas.filter((db) => folderOf(db) === folder)] };
+      const folder = folderOfNode(node);
+      return {
+        folder,
+        users: [user('node', node), ...replicas.filter((db) => folderOfReplica(db.member) === folder)],
+      };
     });
   // A replica that has moved needs a mark also if the node on its disk needs none.
   const alone = replicas.filter(
     (db) =>
       basename(db.member.path) === 'db' &&
-      !nodes.some(({ path }) => diskFolder(resolve(path)) === folderOf(db)),
+      !nodes.some((node) => folderOfNode(node) === folderOfReplica(db.member)),
   );
-  return [...ofNodes, ...alone.map((db): Place => ({ folder: folderOf(db), users: [db] }))];
+  return [...ofNodes, ...alone.map((db): Place => ({ folder: folderOfReplica(db.member), users: [db] }))];
+}
+
+function folderOfNode({ path }: User['member']): string {
+  return diskFolder(resolve(path));
+}
+
+function folderOfReplica({ path }: User['member']): string {
+  return dirname(resolve(path));
 }
