@@ -21,6 +21,7 @@ import { nodeEndpoint } from '../process/dial.ts';
 import type { LiveNodes } from './live_nodes.ts';
 import type { Config } from '../config/config.ts';
 import { hasSeeds, isFirstHost } from '../config/discovery.ts';
+import { refuseFormerConfig } from '../config/former_config.ts';
 import { hostOf, type NodeConfig } from '../config/roles.ts';
 import { watchCapacities } from './node_capacities.ts';
 import { requireRecordedPlacement } from './recorded_placement.ts';
@@ -111,7 +112,8 @@ async function settleLater(
 
 async function settle(context: ProcessContext, registry: MemberRegistry): Promise<void> {
   requireRecordedPlacement(context, registry.current);
-  requireNoOtherHosts(context, registry.current);
+  const present = registry.current.members.filter(({ state }) => state !== 'removed');
+  refuseFormerConfig(context, { own: context.roles.nodes, recorded: present });
   await leaveLoopback(context, registry);
   for (const node of context.roles.nodes) {
     const member =
@@ -136,20 +138,6 @@ async function settle(context: ProcessContext, registry: MemberRegistry): Promis
     warnAboutWeight(context, { node, member });
     warnAboutPlace(context, { node, set: registry.current });
   }
-}
-
-/** Refuses the config that a machine had before it became a host of a cluster. Its nodes would serve no other host. */
-function requireNoOtherHosts({ config, roles }: ProcessContext, { members }: MemberSet): void {
-  const present = members.filter(({ state }) => state !== 'removed');
-  const isOwn = (member: Member): boolean => roles.nodes.some(({ id }) => id === member.id);
-  const renamed = present.find((member) =>
-    roles.nodes.some(({ id, host }) => id === member.id && host !== member.host),
-  );
-  const other = present.find((member) => !isOwn(member) && member.host !== renamed?.host);
-  if (!roles.isWholeStore || renamed === undefined || other === undefined) return;
-  throw new UsageError(
-    `this machine is the host ${renamed.host} of a cluster with ${other.host}, but ${config.file} is for a store on one machine; start it with the config of the cluster`,
-  );
 }
 
 /**

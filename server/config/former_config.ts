@@ -1,0 +1,22 @@
+import { UsageError } from '../errors.ts';
+import type { Config } from './config.ts';
+import type { Roles } from './roles.ts';
+
+type Placed = readonly { readonly id: number; readonly host: string }[];
+
+/**
+ * Refuses the config that a machine had before it became a host of a cluster. It would serve no other host.
+ * @param parts the shard nodes or the replicas: those of this process, and all that the store has recorded
+ * @throws UsageError
+ */
+export function refuseFormerConfig(
+  { config, roles }: { readonly config: Config; readonly roles: Roles },
+  { own, recorded }: { readonly own: Placed; readonly recorded: Placed },
+): void {
+  const renamed = recorded.find((one) => own.some(({ id, host }) => id === one.id && host !== one.host));
+  const other = recorded.find((one) => !own.some(({ id }) => id === one.id) && one.host !== renamed?.host);
+  if (!roles.isWholeStore || renamed === undefined || other === undefined) return;
+  throw new UsageError(
+    `this machine is the host ${renamed.host} of a cluster with ${other.host}, but ${config.file} is for a store on one machine; start it with the config of the cluster`,
+  );
+}
