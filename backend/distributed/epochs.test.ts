@@ -182,6 +182,23 @@ describe('Epochs', () => {
     await epochs.close();
   });
 
+  it('begins one although many disks join one after the other', async () => {
+    const state = new MemoryState();
+    await setMembers(state, 2);
+    let membersVersion = 1;
+    const { epochs } = open({
+      state,
+      membersVersion: () => membersVersion,
+      refreshMembers: async () => {
+        membersVersion += 1;
+        if (membersVersion < 50) changeAfterNextRead(state, membersVersion + 1);
+      },
+    });
+    const use = await epochs.acquire();
+    expect(decodeEpochRow((await state.get('state', epochKey(use.epoch)))!).membersVersion).toBe(50);
+    await epochs.close();
+  });
+
   it('begins none while the members can not be read', async () => {
     const state = new MemoryState();
     const { epochs } = open({ state, membersVersion: () => 1, refreshMembers: async () => undefined });

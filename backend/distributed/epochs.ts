@@ -6,13 +6,12 @@ import { essential, type Condition } from '../../s3db/database.ts';
 import { ConditionFailedError, UnavailableError } from '../../s3db/errors.ts';
 import type { Clock } from '../../base/time/clock.ts';
 import type { GlobalState } from '../state/global_state.ts';
-import { decodeMembers, membersKey } from './members/members.ts';
+import { decodeMembers, maxMembersAttempts, membersKey } from './members/members.ts';
 import { uint64Bytes } from '../state/fields.ts';
 import { stateKey } from '../state/keys.ts';
 import { putRow, scanPages, tryBatch, unchanged } from '../state/state_rows.ts';
 
 const version = 2;
-const maxMintAttempts = 8;
 const defaultLeaseMs = 30 * 60_000;
 /**
  * Minimum time between two checks that the current epoch's row still exists. Each removal of content requests such a
@@ -233,7 +232,7 @@ export class Epochs {
   }
 
   async #start(): Promise<Epoch> {
-    for (let attempt = 0; attempt < maxMintAttempts; attempt += 1) {
+    for (let attempt = 0; attempt < maxMembersAttempts; attempt += 1) {
       // Read the clock before writing the row, so that the lease never ends later here than for other processes.
       const sinceMs = this.#options.clock.monotonicMs();
       const startedMs = this.#options.clock.nowMs();
@@ -266,7 +265,7 @@ export class Epochs {
       return epoch;
     }
     throw new UnavailableError(
-      `could not start an epoch in ${maxMintAttempts} attempts: each time its number was taken or the members changed`,
+      `could not start an epoch in ${maxMembersAttempts} attempts: each time its number was taken or the members changed`,
     );
   }
 

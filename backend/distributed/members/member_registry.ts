@@ -2,7 +2,7 @@ import type { Logger } from '../../../base/logger.ts';
 import { ConditionFailedError, UnavailableError } from '../../../s3db/errors.ts';
 import type { Clock } from '../../../base/time/clock.ts';
 import type { GlobalState } from '../../state/global_state.ts';
-import { decodeMembers, encodeMembers, membersKey, type MemberSet } from './members.ts';
+import { decodeMembers, encodeMembers, maxMembersAttempts, membersKey, type MemberSet } from './members.ts';
 import { putRow, tryBatch, unchanged } from '../../state/state_rows.ts';
 import { essential } from '../../../s3db/database.ts';
 
@@ -22,7 +22,6 @@ interface MemberRegistryOptions {
 
 const defaultPollMs = 2000;
 const readMs = 5000;
-const maxAttempts = 8;
 
 /**
  * Current cluster members as this process knows them, read regularly from a row that all processes share. They can be
@@ -81,7 +80,7 @@ export class MemberRegistry {
    */
   async change(change: (set: MemberSet) => MemberSet): Promise<MemberSet> {
     const { state } = this.#options;
-    for (let attempt = 0; attempt < maxAttempts; attempt += 1) {
+    for (let attempt = 0; attempt < maxMembersAttempts; attempt += 1) {
       const before = await state.get('state', membersKey);
       const current = before === undefined ? await this.#seed() : decodeMembers(before);
       const next = change(current);
@@ -98,7 +97,7 @@ export class MemberRegistry {
       this.#take(next);
       return next;
     }
-    throw new Error(`other processes changed the members ${maxAttempts} times in a row; try again`);
+    throw new Error(`other processes changed the members ${maxMembersAttempts} times in a row; try again`);
   }
 
   async close(): Promise<void> {

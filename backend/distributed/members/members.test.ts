@@ -123,6 +123,15 @@ describe('MemberRegistry', () => {
     await Promise.all(registries.map((registry) => registry.close()));
   });
 
+  it('lets the disks of many hosts join at once', async () => {
+    const state = new MemoryState();
+    const registry = await open(state);
+    const disks = Array.from({ length: 48 }, (_, at) => ({ id: 100 + at, host: `new-${at}`, port: 9990 }));
+    await Promise.all(disks.map((disk) => registry.change((set) => addMember(set, disk))));
+    expect(registry.current.members).toHaveLength(seeds.members.length + disks.length);
+    await registry.close();
+  });
+
   it('does not undo a change that another process made since it looked for the row', async () => {
     const state = new MemoryState();
     const read = state.get.bind(state);

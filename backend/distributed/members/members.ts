@@ -88,6 +88,9 @@ export interface StoreCodes {
 /** Key of the members row in table `state`. backend/distributed/FORMAT.md describes its value. */
 export const membersKey: Uint8Array = stateKey('members');
 
+/** Attempts at a batch that requires the members row to be unchanged. Hosts that join change it for each of their disks. */
+export const maxMembersAttempts = 500;
+
 const ringRowVersion = 1;
 /**
  * Erasure sets have a row version of their own. Programs that don't know sets refuse it, whereas they would ignore
