@@ -82,8 +82,11 @@ export class StateGate {
    * learn of a decision. Only the keys of the config can make one, because any other may have been revoked.
    */
   guarding(database: Database): Database {
-    const read = <T>(table: string, options: ReadOptions | undefined, run: () => Promise<T>): Promise<T> =>
-      table === 'state' ? run() : (this.admit('read', options)?.then(run) ?? run());
+    const read = <T>(table: string, options: ReadOptions | undefined, run: () => Promise<T>): Promise<T> => {
+      // The check needs a quorum. Without one, the console's status pages rely on stale reads.
+      const passes = table === 'state' || (options?.consistency === 'stale' && this.passage === 'unchecked');
+      return passes ? run() : (this.admit('read', options)?.then(run) ?? run());
+    };
     return {
       get: (table, key, options) => read(table, options, () => database.get(table, key, options)),
       scan: (request, options) => read(request.table, options, () => database.scan(request, options)),

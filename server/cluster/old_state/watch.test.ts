@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { MemoryState } from '../../../backend/testing/memory_state.ts';
+import type { ReadOptions } from '../../../s3db/database.ts';
 import type { ProcessContext } from '../../process/context.ts';
 import { StateGate } from '../../process/state_gate.ts';
 import { OldStateWatch } from './watch.ts';
@@ -43,6 +44,17 @@ test('the first request waits for a disk that is up, but has not answered', asyn
   mark.mockResolvedValue(undefined);
   await expect.poll(() => gate.passage, { timeout: 15_000 }).toBe('open');
   expect(watch.warnings()).toEqual([]);
+});
+
+test('a read that may be stale is not held up by the check, but is refused by a verdict', async () => {
+  mark.mockRejectedValue(new Error('no answer'));
+  await start();
+  const read = (options: ReadOptions) =>
+    gate.guarding(state as never).get('users', Uint8Array.of(1), options);
+  await expect(read({ deadlineMs: 1 })).rejects.toThrow('could not be compared');
+  await expect(read({ deadlineMs: 1, consistency: 'stale' })).resolves.toBeUndefined();
+  gate.set('closed', 'outdated');
+  await expect(read({ consistency: 'stale' })).rejects.toThrow('outdated');
 });
 
 test("health isn't good while the archive can't be compared", async () => {
