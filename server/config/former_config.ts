@@ -1,7 +1,9 @@
+import type { ListedReplica } from '../../s3db/cluster/replica_list.ts';
 import { UsageError } from '../errors.ts';
 import type { Config } from './config.ts';
 import type { Roles } from './roles.ts';
 
+type Start = { readonly config: Config; readonly roles: Roles };
 type Placed = readonly { readonly id: number; readonly host: string }[];
 
 /**
@@ -10,7 +12,7 @@ type Placed = readonly { readonly id: number; readonly host: string }[];
  * @throws UsageError
  */
 export function refuseFormerConfig(
-  { config, roles }: { readonly config: Config; readonly roles: Roles },
+  { config, roles }: Start,
   { own, recorded }: { readonly own: Placed; readonly recorded: Placed },
 ): void {
   const renamed = recorded.find((one) => own.some(({ id, host }) => id === one.id && host !== one.host));
@@ -19,4 +21,18 @@ export function refuseFormerConfig(
   throw new UsageError(
     `this machine is the host ${renamed.host} of a cluster with ${other.host}, but ${config.file} is for a store on one machine; start it with the config of the cluster`,
   );
+}
+
+/**
+ * Like `refuseFormerConfig`, for replicas that would wait in vain for a quorum, and so for the member set.
+ * @param remembered the replica list on this host's disk
+ * @throws UsageError
+ */
+export function refuseFormerReplicas(start: Start, remembered: readonly ListedReplica[]): void {
+  const own = start.config.db;
+  const voters = remembered.filter(({ voter }) => voter);
+  const hasQuorum =
+    2 * voters.filter((voter) => own.some(({ id }) => id === voter.id)).length > voters.length;
+  if (!hasQuorum && own.every(({ host }) => host === '127.0.0.1'))
+    refuseFormerConfig(start, { own, recorded: voters });
 }

@@ -19,7 +19,7 @@ import type { InService, Nearby } from '../disks/in_service.ts';
 import type { OwnDisks } from '../disks/own_disks.ts';
 import { DatabaseStatus } from './database_status.ts';
 import { dial } from '../process/dial.ts';
-import { refuseFormerConfig } from '../config/former_config.ts';
+import { refuseFormerReplicas } from '../config/former_config.ts';
 import { hostOf } from '../config/roles.ts';
 import { endpointOptions } from './discovery.ts';
 import { recoveredCluster } from './recovered_cluster.ts';
@@ -63,9 +63,7 @@ export async function startDatabases(
   const first = new Map(
     await Promise.all(roles.dbs.map(async (db) => [db, await discoverFor(context, db)] as const)),
   );
-  // Replicas on the loopback address would wait in vain for those of other hosts, and so for the member set.
-  const own = roles.dbs.filter(({ host }) => host === '127.0.0.1');
-  for (const { list } of first.values()) refuseFormerConfig(context, { own, recorded: list?.replicas ?? [] });
+  for (const { list } of first.values()) refuseFormerReplicas(context, list?.replicas ?? []);
   const leftOut = await Promise.all(
     [...first].map(([db, discovery]) => isLeftOut(context, { db, discovery })),
   );
