@@ -1,5 +1,5 @@
 /** Ends a process whose folder a mount has covered. Files are reached by their paths, so it would write into the store on that disk. */
-import { stat } from 'node:fs/promises';
+import { realpath, stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { unlessMissing } from '../system_errors.ts';
 import { endProcess } from './end_process.ts';
@@ -13,10 +13,12 @@ const exitCode = 75;
  * @param device the one that the folder was on
  */
 export async function endIfCovered(path: string, device: number): Promise<void> {
-  for (let above = resolve(path); above !== '/';) {
-    above = dirname(above);
-    if ((await deviceOf(above)) === device) endForMount(path);
-  }
+  // The path may be a link to the mount point, from another file system.
+  for (const folder of new Set([resolve(path), (await unlessMissing(realpath(path))) ?? '/']))
+    for (let above = folder; above !== '/';) {
+      above = dirname(above);
+      if ((await deviceOf(above)) === device) endForMount(path);
+    }
 }
 
 /** Returns the device of a path, or of the folder in which it would be made. */
