@@ -213,7 +213,7 @@ export class PostgresDatabase implements Database {
     const stored = valuesByKey(rows).get(byteString(key));
     const sinceConfirmedMs = nowMs - decodeConfirmedTime(stored && openValue(key, stored));
     // After the jump to a confirmed time, the receipts of batches that are under way would look old.
-    if (sinceConfirmedMs >= 0 && sinceConfirmedMs < receiptKeptMs) return;
+    if (Math.abs(sinceConfirmedMs) < receiptKeptMs) return;
     const range = [
       tablePrefix(receiptsTable),
       encodeKey(receiptsTable, mintRequestId(nowMs - receiptKeptMs)),
