@@ -25,7 +25,7 @@ import {
   ring,
 } from '../../backend/engine/testing/encrypted_objects.ts';
 import { putContent, readContent } from '../../backend/engine/tiers/piece_copy.ts';
-import { Staging } from '../../backend/engine/tiers/staging.ts';
+import { stagedIds, Staging } from '../../backend/engine/tiers/staging.ts';
 import { recordBackup } from '../../backend/state/backup_rows.ts';
 import { MemoryState } from '../../backend/testing/memory_state.ts';
 import { ManualClock } from '../../base/testing/manual_clock.ts';
@@ -392,6 +392,27 @@ describe('recoding', () => {
     await store.set('4+2');
     await store.recode();
     expect(await store.codes('small')).toBe('4+2');
+  });
+
+  it.each([
+    { size: 'small', sizeBytes: 1000, objects: 80, atOnce: 64 },
+    { size: 'large', sizeBytes: 200_000, objects: 12, atOnce: 8 },
+  ])('copies $atOnce $size objects at once', async ({ sizeBytes, objects, atOnce }) => {
+    const store = await open();
+    for (let key = 0; key < objects; key++) await put(store.engine, String(key), randomBytes(sizeBytes));
+    await store.set('4+2');
+    const { data } = store.context;
+    const write = data.write.bind(data);
+    const held = Promise.withResolvers<undefined>();
+    const writes = vi
+      .spyOn(data, 'write')
+      .mockImplementation((...args) => held.promise.then(() => write(...args)));
+    const recoding = store.recode();
+    await vi.waitUntil(() => writes.mock.calls.length >= atOnce, { timeout: 10_000 });
+    const staged = await Array.fromAsync(stagedIds(store.context));
+    held.resolve(undefined);
+    expect(await recoding).toMatchObject({ state: 'done', versions: objects });
+    expect(staged).toHaveLength(atOnce);
   });
 
   it('lets an overwrite win', async () => {

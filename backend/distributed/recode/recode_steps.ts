@@ -44,6 +44,8 @@ type TurnOptions = StepOptions & {
   readonly run: LeasedRun & { readonly job: Job };
 };
 
+const smallBytes = 128 * 1024;
+
 const refuseMigrating: Authorize = ({ settings }) => {
   if (settings.has('migration')) throw new Error('its bucket is being migrated; finish the migration');
 };
@@ -164,6 +166,16 @@ export class RecodeSteps {
     if (tier !== undefined) return false;
     for (const part of parts) if (await this.#hasLocator(part.contentId, matches)) return true;
     return locator !== undefined && matches(locator);
+  }
+}
+
+/** Returns whether a version is known to be so small that many can be copied at once. */
+export function isSmallVersion({ value }: Row): boolean {
+  try {
+    return decodeVersion(value).sizeBytes <= smallBytes;
+  } catch {
+    // `handle` reports the error with the object's name.
+    return false;
   }
 }
 

@@ -13,12 +13,14 @@ import { finishRecoding } from '../members/code_changes.ts';
 import type { MemberRegistry } from '../members/member_registry.ts';
 import type { StoreCodes } from '../members/members.ts';
 import { recodeRow, type RecodePass, type RecodeRow } from './recode_row.ts';
-import { RecodeSteps, type Outcome, type StepOptions } from './recode_steps.ts';
+import { isSmallVersion, RecodeSteps, type Outcome, type StepOptions } from './recode_steps.ts';
 import { formerFilesRow, isMigrating, recodedFilesRow } from '../former_files.ts';
 
 /** These two don't shrink beside clients, or a pass would never catch up with one that appends keys. */
 const rowsPerPage = 256;
 const readsAtOnce = 32;
+/** The move of a small version mostly waits for syncs, which concurrent moves share. Others are limited to `movesAtOnce`. */
+const smallMovesAtOnce = 64;
 /** No row of a page begins after this time, so that the progress is stored often enough. */
 const pageMs = 5000;
 /** After a page, the job pauses for as long as the page took, up to this time. */
@@ -143,13 +145,17 @@ export class Recoder extends EngineJob {
       if (monotonicMs() <= endMs && (await steps.isFine(item))) fine.add(item);
     });
     endMs = monotonicMs() + pageMs;
+    let largeMoves = 0;
     const outcomes: Outcome[] = await mapConcurrently(
       items,
-      () => this.job.atOnce(movesAtOnce),
+      () => (largeMoves < this.job.atOnce(movesAtOnce) ? this.job.atOnce(smallMovesAtOnce) : 0),
       async (item) => {
         if (fine.has(item)) return { is: 'fine' } as const;
         if (monotonicMs() > endMs) return { is: 'later' } as const;
+        const large = table === 'versions' && isSmallVersion(item) ? 0 : 1;
+        largeMoves += large;
         const outcome = await steps.handle(table, item);
+        largeMoves -= large;
         if (outcome.is === 'later') endMs = -Infinity;
         if (outcome.is === 'recoded') this.job.did(1);
         return outcome;
