@@ -23,3 +23,26 @@ test('late reads reach the other replicas together, not as a call each', async (
   expect(await values).toEqual(keys);
   expect(readMany).toHaveBeenCalledOnce();
 });
+
+test('the only voter is still asked after it was late, because no other replica can answer without it', async () => {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+  onTestFinished(() => void vi.useRealTimers());
+  const silence = () => new Promise(() => undefined);
+  const key = Uint8Array.of(1);
+  const get = vi.fn().mockImplementationOnce(silence).mockResolvedValue(key);
+  const batch = vi.fn().mockResolvedValue({ index: 7 });
+  const ofLearner = vi.fn(silence);
+  const near = { get, batch, newRequestId: async () => 'id' } as unknown as NearReplica;
+  const database = new NearDatabase({
+    near: () => near,
+    others: { get: ofLearner, batch: ofLearner } as unknown as Database,
+    hasOtherVoters: () => false,
+  });
+  void database.get('state', key);
+  await vi.advanceTimersByTimeAsync(400);
+  // The learner may have become its successor.
+  expect(ofLearner).toHaveBeenCalledOnce();
+  const later = [database.get('state', key), database.batch({ conditions: [], operations: [] })];
+  expect(ofLearner).toHaveBeenCalledOnce();
+  expect(await Promise.all(later)).toEqual([key, { index: 7 }]);
+});

@@ -22,6 +22,8 @@ interface NearDatabaseOptions {
   readonly others: Database;
   /** Whether there are such replicas at present. Default: there are. */
   readonly hasOthers?: () => boolean;
+  /** Whether one of them is a voter. Default: yes. */
+  readonly hasOtherVoters?: () => boolean;
 }
 
 const defaultDeadlineMs = 5000;
@@ -86,13 +88,14 @@ export class NearDatabase implements Database {
     call: (database: Database, options: Options) => Promise<T>,
     { isWrite } = { isWrite: false },
   ): Promise<T> {
-    const { others, hasOthers } = this.#options;
+    const { others, hasOthers, hasOtherVoters } = this.#options;
     const near = this.#options.near();
     if (near === undefined) return call(others, options);
     if (near !== this.#last && (this.#last === undefined || near.timeMs() !== undefined)) this.#last = near;
     if (hasOthers?.() === false) return call(near, options);
     const startMs = performance.now();
-    if (startMs < this.#avoidUntilMs) return call(others, options);
+    // Other replicas depend on the only voter, and one that is being filled holds each call until its deadline.
+    if (startMs < this.#avoidUntilMs && hasOtherVoters?.() !== false) return call(others, options);
     const endMs = startMs + (options.deadlineMs ?? defaultDeadlineMs);
     const attempt = call(near, options);
     let mayBeApplied = isWrite;

@@ -27,6 +27,7 @@ export class ReplicaFollower {
   readonly client = DatabaseClient.unconnected();
   readonly #options: FollowerOptions;
   #links = new Map<string, ReplicaLink>();
+  #hasLinkToVoter = false;
   #loop: WorkLoop | undefined;
   #lastProblems: string | undefined;
 
@@ -36,6 +37,10 @@ export class ReplicaFollower {
 
   get hasLinks(): boolean {
     return this.#links.size > 0;
+  }
+
+  get hasLinkToVoter(): boolean {
+    return this.#hasLinkToVoter;
   }
 
   /** Connects to the known replicas, and begins to poll `database` for changes. */
@@ -95,6 +100,7 @@ export class ReplicaFollower {
       uses.set(link, this.#useOf(replica));
     }
     this.#links = links;
+    this.#hasLinkToVoter = [...uses.values()].includes('all');
     this.client.setLinks(uses);
     const dropped = [...before.values()].filter((link) => !uses.has(link));
     if (dropped.length > 0 || links.size !== before.size) {

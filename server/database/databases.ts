@@ -192,6 +192,7 @@ export async function connectDatabase(
           },
           others: follower.client,
           hasOthers: () => follower.hasLinks,
+          hasOtherVoters: () => follower.hasLinkToVoter,
         });
   shutdown.add('discovery of databases', () => follower.close());
   await follower.start(database);
