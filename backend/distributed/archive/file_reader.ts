@@ -1,4 +1,3 @@
-import { buffer } from 'node:stream/consumers';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { hasCode } from '../../../base/system_errors.ts';
 import { ArchiveDamagedError, ArchiveUnavailableError } from '../../../s3db/backup/archive/archive_store.ts';
@@ -105,7 +104,9 @@ export class FileReader {
     const { node, index, blockSizeBytes } = shard;
     const read = async (): Promise<Buffer> => {
       const lengthBytes = Math.min(mostBytes, shardLength({ ...factsOf(contentId), blockSizeBytes }));
-      return buffer((await node.storage.get({ contentId, index }, { offset: 0, lengthBytes })).body);
+      const { body } = await node.storage.get({ contentId, index }, { offset: 0, lengthBytes });
+      // `buffer` of node:stream/consumers makes another copy in a Blob, whose memory the garbage collector doesn't count.
+      return Buffer.concat(await Array.fromAsync(body));
     };
     try {
       return { ...shard, bytes: await withDeadline(read(), this.#options.deadline) };
