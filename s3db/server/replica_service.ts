@@ -126,6 +126,7 @@ export class ReplicaService implements DatabaseService, LaneService {
 
   async time(timeoutMs: number): Promise<number> {
     const { member, leftMs } = await this.#member(timeoutMs);
+    this.#assertFilled(member, { stale: false });
     // Wait, because a replica that is behind would return an old time.
     await member.replica.readBarrier(leftMs);
     return member.replica.timeMs();
@@ -297,6 +298,16 @@ export class ReplicaService implements DatabaseService, LaneService {
     }
   }
 
+  /**
+   * Refuses a read at once, so that the client asks another replica. A linearizable read would wait for a whole snapshot,
+   * and a stale one would find no row at all in a new replica.
+   */
+  #assertFilled({ state, driver }: ClusterReplica, { stale }: Pick<ReadRequest, 'stale'>): void {
+    const isUnfilled = stale ? state.applied.index === 0 : state.isStaging;
+    if (isUnfilled && driver.status().role !== 'leader')
+      throw new UnavailableError(`db ${this.#options.self.id} is still receiving the metadata`);
+  }
+
   #isVoter(slot: number, member: ClusterReplica): boolean {
     return member.driver
       .status()
@@ -316,6 +327,7 @@ export class ReplicaService implements DatabaseService, LaneService {
     const consistency = read.stale ? 'stale' : 'linearizable';
     try {
       const { member, leftMs } = await this.#member(read.timeoutMs);
+      this.#assertFilled(member, read);
       if (!read.stale) await member.replica.readBarrier(leftMs);
       if (member.state.cluster.restore !== undefined) throw new UnavailableError(restoring);
       const answer = await run(member.state);

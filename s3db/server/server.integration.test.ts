@@ -8,6 +8,7 @@ import { DatabaseClient } from '../client/client.ts';
 import type { Batch, Database } from '../database.ts';
 import { ConditionFailedError, UnavailableError, UnknownOutcomeError } from '../errors.ts';
 import { RaftCore } from '../raft/core.ts';
+import { StateMachine } from '../state/state_machine.ts';
 import { encodeKey, openBytesLevel } from '../tables/level_tables.ts';
 import { until } from '../testing/driver_cluster.ts';
 import { putRow } from '../testing/level_rows.ts';
@@ -169,6 +170,45 @@ describe('first boot', () => {
 });
 
 describe('a replica that lost its directory', () => {
+  it('refuses reads at once while it receives its snapshot', async () => {
+    const retention = { entries: 10, bytes: 16 * 1024 };
+    cluster = await TestCluster.start({ size: 3, retention, logSegmentBytes: 16 * 1024 });
+    const client = await cluster.client();
+    onTestFinished(() => client.close());
+    for (let i = 0; i < 60; i++) await client.batch(put('k', 'v'.repeat(2000)));
+    const lost = (await leaderOf()) === 3 ? 2 : 3;
+    await cluster.stopServer(lost);
+    await rm(cluster.directoryOf(lost), { recursive: true });
+    const held = Promise.withResolvers<undefined>();
+    const staging = vi.spyOn(StateMachine.prototype, 'stage').mockImplementation(function (
+      this: StateMachine,
+      pieces,
+    ) {
+      staging.mockRestore();
+      return this.stage(
+        (async function* () {
+          isStaging = true;
+          await held.promise;
+          yield* pieces;
+        })(),
+      );
+    });
+    let isStaging = false;
+    const own = (await cluster.startServer(lost)).database();
+    try {
+      await until('the snapshot arrives', () => isStaging, 20_000);
+      for (const call of [
+        () => own.get('t', bytes('k'), { deadlineMs: 2000 }),
+        () => own.get('t', bytes('k'), { consistency: 'stale' }),
+        () => own.newRequestId(2000),
+      ])
+        await expect(call()).rejects.toThrow('is still receiving the metadata');
+    } finally {
+      held.resolve(undefined);
+    }
+    await vi.waitFor(async () => expect(await read(own, 'k')).toHaveLength(2000), 20_000);
+  });
+
   it('comes back as another, votes for nobody it may not, and catches up', async () => {
     cluster = await TestCluster.start({ size: 3, retention: { entries: 10, bytes: 1024 * 1024 } });
     const client = await cluster.client();

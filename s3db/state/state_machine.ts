@@ -171,6 +171,10 @@ export class StateMachine implements AppliedState {
     return this.#applied;
   }
 
+  get isStaging(): boolean {
+    return this.#staging;
+  }
+
   /** Approximate number of remembered request IDs. A leader refuses writes when there are too many. */
   get rememberedRequests(): number {
     return this.#rememberedRequests;
