@@ -46,3 +46,27 @@ test('the only voter is still asked after it was late, because no other replica 
   expect(ofLearner).toHaveBeenCalledOnce();
   expect(await Promise.all(later)).toEqual([key, { index: 7 }]);
 });
+
+test('a write reaches the only voter although its request ID came late', async () => {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+  onTestFinished(() => void vi.useRealTimers());
+  const minting = Promise.withResolvers<string>();
+  const batch = vi.fn().mockResolvedValue({ index: 7 });
+  const ofLearner = vi.fn(() => new Promise(() => undefined));
+  const near = { batch, newRequestId: () => minting.promise } as unknown as NearReplica;
+  const database = new NearDatabase({
+    near: () => near,
+    others: { batch: ofLearner } as unknown as Database,
+    hasOtherVoters: () => false,
+  });
+  const write = database.batch({ conditions: [], operations: [] });
+  await vi.advanceTimersByTimeAsync(400);
+  minting.resolve('id');
+  await vi.advanceTimersByTimeAsync(0);
+  for (const sent of [batch, ofLearner])
+    expect(sent).toHaveBeenCalledExactlyOnceWith(
+      expect.anything(),
+      expect.objectContaining({ requestId: 'id' }),
+    );
+  expect(await write).toEqual({ index: 7 });
+});

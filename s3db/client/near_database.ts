@@ -60,14 +60,19 @@ export class NearDatabase implements Database {
     // A write may only be sent twice under one request ID.
     let { requestId } = options;
     let isSent = false;
+    let minting: Promise<string> | undefined;
     const write = async (
       database: Database | NearReplica,
       left: WriteOptions,
     ): Promise<{ readonly index: number }> => {
       if (requestId === undefined && 'newRequestId' in database && this.#options.hasOthers?.() !== false) {
-        const minted = await database.newRequestId(left.deadlineMs);
+        minting = database.newRequestId(left.deadlineMs);
+        const minted = await minting;
         if (isSent) throw new UnavailableError('another replica was asked meanwhile');
         requestId = minted;
+      } else if (minting !== undefined && this.#options.hasOtherVoters?.() === false) {
+        // Without its ID, the write would never reach the only voter. That attempt reports the error.
+        await minting.catch(() => undefined);
       }
       isSent = true;
       return database.batch(batch, { ...left, ...given({ requestId }) });
