@@ -456,6 +456,18 @@ describe('recoding', () => {
     expect(status?.problem).toContain(problem);
   });
 
+  it('recodes small objects beside one for which the disks have no room', async () => {
+    const store = await open();
+    await put(store.engine, 'large', randomBytes(1024 ** 2));
+    await put(store.engine, 'small', content);
+    await store.set('4+2');
+    const freeBytes = 15e10 + 100_000;
+    const usage = { ...(await store.nodes[0]!.usage()), usedBytes: 1e12 - freeBytes, freeBytes };
+    store.nodes[0]!.usage = async () => usage;
+    expect(await store.recode()).toMatchObject({ versions: 1, left: 1 });
+    expect([await store.codes('large'), await store.codes('small')]).toEqual(['2+2', '4+2']);
+  });
+
   it('names an object that cannot be read, recodes the others, and is not done', async () => {
     const store = await open();
     await put(store.engine, 'lost', content);

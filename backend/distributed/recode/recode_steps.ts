@@ -120,11 +120,13 @@ export class RecodeSteps {
     const { versionId, contentId, storageClass, sizeBytes } = row;
     if (!(await this.#isOld(row))) return { is: 'fine' };
     this.#copyingBytes += sizeBytes;
+    // The sum may include a large version that is about to be refused. All small ones together fit into the disks' margin.
+    const neededBytes = (): number => (sizeBytes <= smallBytes ? sizeBytes : this.#copyingBytes);
     try {
-      const why = await obstacle(this.#copyingBytes);
+      const why = await obstacle(neededBytes());
       // A store often grows because its first disk is full, and only the recoding of files gives that disk room.
       const relieves = why !== undefined && (await this.#hasLocator(contentId, isFileLocator));
-      const still = relieves ? await obstacle(this.#copyingBytes, filesNode) : why;
+      const still = relieves ? await obstacle(neededBytes(), filesNode) : why;
       if (still !== undefined) {
         // Smaller objects may still fit, and so may the files behind this object.
         const mayGoOn = (await obstacle(0, hasFiles ? filesNode : undefined)) === undefined;
