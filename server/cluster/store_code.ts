@@ -241,7 +241,7 @@ export class StoreCode implements CodeControl {
     const old =
       weaker === undefined || weaker.objects === 0
         ? `old objects may still have the code ${former.map(codeText).join(' or ')} instead of ${codeText(current)}`
-        : `${weaker.isEstimated ? 'about ' : ''}${counted(weaker.objects, 'object')} (${readableBytes(weaker.bytes)}) still ${weaker.objects === 1 ? 'has' : 'have'} the code ${weaker.codes.map(codeText).join(' or ')}, which protects less than ${codeText(current)}`;
+        : `${weaker.isEstimated ? 'about ' : ''}${counted(weaker.objects, 'object or part', 'objects or parts')} (${readableBytes(weaker.bytes)}) still ${weaker.objects === 1 ? 'has' : 'have'} the code ${weaker.codes.map(codeText).join(' or ')}, which protects less than ${codeText(current)}`;
     suggestions.push(
       recode === null
         ? { problem: old, remedy: "run 's3d admin code recode'" }

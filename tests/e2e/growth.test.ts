@@ -15,7 +15,7 @@ test('one disk becomes four and six, and survives what health says', async () =>
   expect(protection?.may_fail.nodes).toBe(0);
   expect(protection?.weaker_code?.objects).toBeGreaterThanOrEqual(8);
   const report = await runS3d(['admin', 'health'], { cwd: host.folder });
-  expect(report.stdout).toMatch(/objects \(.+\) still have the code 1\+0/);
+  expect(report.stdout).toMatch(/objects or parts \(.+\) still have the code 1\+0/);
   expect([report.code, report.stdout]).toEqual([1, expect.stringContaining('may still have no parity')]);
 
   await s3d('admin', 'jobs', 'resume', 'recode');
