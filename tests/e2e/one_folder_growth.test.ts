@@ -92,6 +92,8 @@ test.skipIf(!canMountDisks)(
     const check = await fill(server.client());
     await succeed(server, 'admin', 'user', 'add', 'bob', '-account', '123456789012');
     await succeed(server, 'admin', 'jobs', 'pause', 'gc');
+    const usage = await succeed(server, 'admin', 'bucket', 'list');
+    expect(usage).toMatch(/ 9 +[\d.]+ MiB/);
 
     expect(await server.start(['d{1...4}'])).toContain('converting the metadata');
     await check(server.client());
@@ -113,6 +115,7 @@ test.skipIf(!canMountDisks)(
     await server.start(['d{1...4}']);
     await check(server.client());
     expect(await succeed(server, 'admin', 'user', 'list')).toContain('bob');
+    expect(await succeed(server, 'admin', 'bucket', 'list')).toBe(usage);
   },
   400_000,
 );
