@@ -3,6 +3,7 @@ import { realpath, stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { unlessMissing } from '../system_errors.ts';
 import { endProcess } from './end_process.ts';
+import { isBelow, readPointsOf } from './mount_table.ts';
 
 /** EX_TEMPFAIL, after which a service manager starts the process again. */
 const exitCode = 75;
@@ -13,12 +14,17 @@ const exitCode = 75;
  * @param device the one that the folder was on
  */
 export async function endIfCovered(path: string, device: number): Promise<void> {
+  // A disk that is put in for a pulled one can get the same device number.
+  const points = (await deviceOf(path)) === device ? [] : await readPointsOf(device);
   // The path may be a link to the mount point, from another file system.
-  for (const folder of new Set([resolve(path), (await unlessMissing(realpath(path))) ?? '/']))
+  for (const folder of new Set([resolve(path), (await unlessMissing(realpath(path))) ?? resolve(path)])) {
+    // If one mount lies on another, no path leads to the lower disk.
+    if (points.some((point) => isBelow(folder, point))) endForMount(path);
     for (let above = folder; above !== '/';) {
       above = dirname(above);
       if ((await deviceOf(above)) === device) endForMount(path);
     }
+  }
 }
 
 /** Returns the device of a path, or of the folder in which it would be made. */

@@ -1,4 +1,5 @@
 /** The other process is played by records in the owner file. tests/e2e/shared_volumes.test.ts has real ones. */
+import { execFileSync } from 'node:child_process';
 import { mkdir, mkdtemp, open, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -89,6 +90,22 @@ test('no write is acknowledged once another disk with such a folder covers the d
   onTestFinished(() => store.close());
   await store.batch(put);
   await mount('/proc');
+  await expect(store.batch(put)).rejects.toThrow('the process has ended');
+});
+
+test.skipIf(process.getuid?.() !== 0)('nor once such a disk is mounted on top of its own', async () => {
+  vi.mocked(isOnLocalFileSystem).mockResolvedValue(true);
+  const mount = async (mounts: DisposableStack): Promise<void> => {
+    execFileSync('mount', ['-t', 'tmpfs', 'disk', directory]);
+    mounts.defer(() => void execFileSync('umount', ['--lazy', directory]));
+    await mkdir(join(directory, 'level'));
+  };
+  using mounts = new DisposableStack();
+  await mount(mounts);
+  const store = await LevelStore.open(join(directory, 'level'), { hasOwnerFile: true });
+  onTestFinished(() => store.close());
+  await store.batch(put);
+  await mount(mounts);
   await expect(store.batch(put)).rejects.toThrow('the process has ended');
 });
 

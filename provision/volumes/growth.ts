@@ -1,6 +1,7 @@
 /** Decides whether new folders on the line join the store. A mistyped line must not change it. Nothing here writes. */
 import { access, constants, readdir, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { readMounts } from '../../base/files/mount_table.ts';
 import { hasCode, unlessMissing } from '../../base/system_errors.ts';
 import { shellQuote } from '../../base/text/shell_quote.ts';
 import { inTime } from '../../server/disks/state_copies.ts';
@@ -9,7 +10,6 @@ import { STAMP_FILES } from '../../shards/store/stamp.ts';
 import { foldersOnDisk, ownFolder } from '../plan/store_plan.ts';
 import type { Roster } from './roster.ts';
 import { notWritable, type Disk } from './survey.ts';
-import { readMounts } from '../../server/disks/mounts/mount_table.ts';
 
 export interface Growth {
   /** The folders that the process adds once it has started. `isShared`: it may be on the file system of another one. */

@@ -1,6 +1,6 @@
 import { realPathOf } from '../../server/disks/links.ts';
 import { awaitMounts, type Unmounted } from '../../server/disks/mounts/await_mounts.ts';
-import { isBelow, mountOf, readMounts } from '../../server/disks/mounts/mount_table.ts';
+import { isBelow, mountOf, readMounts } from '../../base/files/mount_table.ts';
 import { UsageError } from '../../server/errors.ts';
 import type { Reporter } from '../reporter.ts';
 import { surveyDisks } from './survey.ts';

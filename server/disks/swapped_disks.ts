@@ -1,6 +1,7 @@
 /** Tells by their marks where the disks of a host are mounted now. Nothing here writes. */
 import { readFile } from 'node:fs/promises';
 import { basename, dirname, join, relative, resolve } from 'node:path';
+import { mountOf, readMounts } from '../../base/files/mount_table.ts';
 import { NodeFileSystem } from '../../base/files/node_file_system.ts';
 import { ownText } from '../../base/files/text_file.ts';
 import { unlessMissing } from '../../base/system_errors.ts';
@@ -15,7 +16,6 @@ import { readCheckedFile } from './checked_file.ts';
 import { isSame, diskFolder, folderOn, mountPointOf, nameOf, type DataDirectory } from './directories.ts';
 import { DiskCalls } from './disk_calls.ts';
 import { realPathOf } from './links.ts';
-import { mountOf, readMounts } from './mounts/mount_table.ts';
 
 type Name = Pick<DataDirectory, 'role' | 'id'>;
 type Members = Pick<Roles, 'nodes' | 'dbs'>;

@@ -1,6 +1,14 @@
 /** Holds a start until its disks are mounted. Otherwise it would make a second store in their mount points, or serve one. */
 import { readdir } from 'node:fs/promises';
 import { z } from 'zod';
+import {
+  isBelow,
+  mountOf,
+  readMounts,
+  readNamedMounts,
+  type Mount,
+  type NamedMount,
+} from '../../../base/files/mount_table.ts';
 import { unlessMissing } from '../../../base/system_errors.ts';
 import { messageOf } from '../../../base/text/error_causes.ts';
 import { sleep } from '../../../base/time/clock.ts';
@@ -8,7 +16,6 @@ import type { Environment } from '../../config/environment.ts';
 import { exitCodes, UsageError } from '../../errors.ts';
 import { realPathOf } from '../links.ts';
 import { HostMemory } from './host_memory.ts';
-import { isBelow, mountOf, readMounts, readNamedMounts, type Mount, type NamedMount } from './mount_table.ts';
 
 /** The folders whose disks aren't mounted, each with the reason why one is expected. */
 export type Unmounted = ReadonlyMap<string, string>;

@@ -2,13 +2,13 @@
 import { join, relative } from 'node:path';
 import { z } from 'zod';
 import type { Suggestion } from '../../../admin/cluster/api.ts';
+import { isBelow, mountOf, readMounts, type Mount } from '../../../base/files/mount_table.ts';
 import { messageOf } from '../../../base/text/error_causes.ts';
 import { shellQuote } from '../../../base/text/shell_quote.ts';
 import type { Logger } from '../../../base/logger.ts';
 import type { Environment } from '../../config/environment.ts';
 import { realPathOf } from '../links.ts';
 import { HostMemory } from './host_memory.ts';
-import { isBelow, mountOf, readMounts, type Mount } from './mount_table.ts';
 
 const placeSchema = z.object({ clusterId: z.string(), point: z.string(), root: z.string() });
 const recordSchema = placeSchema.extend({ version: z.literal(1), hidden: placeSchema.optional() });

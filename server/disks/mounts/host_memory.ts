@@ -2,6 +2,7 @@
 import { createHash } from 'node:crypto';
 import { lstat, mkdir, readdir, rm, stat, utimes } from 'node:fs/promises';
 import { dirname, isAbsolute, join } from 'node:path';
+import { isBelow, mountOf, readMounts } from '../../../base/files/mount_table.ts';
 import { withTimeout } from '../../../base/async/waiting.ts';
 import { unlessMissing } from '../../../base/system_errors.ts';
 import { messageOf } from '../../../base/text/error_causes.ts';
@@ -9,7 +10,6 @@ import { patientForegroundClock } from '../../../base/time/patient_clock.ts';
 import type { Environment } from '../../config/environment.ts';
 import { readCheckedFile, writeCheckedFile } from '../checked_file.ts';
 import { follow, realPathOf } from '../links.ts';
-import { isBelow, mountOf, readMounts } from './mount_table.ts';
 
 const mostRecords = 1000;
 /** The last two come from a disk that has failed, which has no record. */

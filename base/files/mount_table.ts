@@ -1,8 +1,8 @@
 /** Reads what is mounted, and what the system is configured to mount. Nothing here touches a mounted file system. */
 import { readdir, readFile } from 'node:fs/promises';
 import { isAbsolute, join, relative, resolve } from 'node:path';
-import { ownText } from '../../../base/files/text_file.ts';
-import { unlessMissing } from '../../../base/system_errors.ts';
+import { ownText } from './text_file.ts';
+import { unlessMissing } from '../system_errors.ts';
 
 export interface Mount {
   readonly point: string;
@@ -18,6 +18,7 @@ export interface NamedMount {
   readonly mayBeSelfBound?: boolean;
 }
 
+const mountInfo = '/proc/self/mountinfo';
 const fstab = '/etc/fstab';
 const unitFolders = ['/etc/systemd/system', '/run/systemd/system', '/run/systemd/generator'];
 const selfBinding = /\b(?:r?bind|btrfs|subvol)\b/;
@@ -29,8 +30,18 @@ export function isBelow(path: string, point: string): boolean {
 
 /** Returns the mounts of this process, or undefined if the system doesn't tell. */
 export async function readMounts({ withSelfBound = false } = {}): Promise<Mount[] | undefined> {
-  const text = await readText('/proc/self/mountinfo');
+  const text = await readText(mountInfo);
   return text === '' ? undefined : parseMounts(text, { withSelfBound });
+}
+
+/** Returns where a device, as `stat` names it, is mounted. That includes points that a later mount has covered. */
+export async function readPointsOf(device: number): Promise<string[]> {
+  // This is the encoding of makedev(3).
+  const bits = BigInt(device);
+  const name = `${(bits >> 8n) & 0xfffn}:${(bits & 0xffn) | ((bits >> 12n) & 0xffffff00n)}`;
+  return fieldsOf(await readText(mountInfo)).flatMap(([, , one, , point = '']) =>
+    one === name ? point : [],
+  );
 }
 
 /** Parses the lines of proc_pid_mountinfo(5). A folder that is bound to itself, as systemd's sandbox does, is no mount. */
