@@ -71,7 +71,8 @@ export class NearDatabase implements Database {
         if (isSent) throw new UnavailableError('another replica was asked meanwhile');
         requestId = minted;
       } else if (minting !== undefined && this.#options.hasOtherVoters?.() === false) {
-        // Without its ID, the write would never reach the only voter. That attempt reports the error.
+        // Without its ID, the write would never reach the only voter. If no ID comes, the near attempt has sent nothing, so
+        // this one goes without it, and the caller gets its outcome.
         await minting.catch(() => undefined);
       }
       isSent = true;

@@ -1,4 +1,5 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { readWhole } from '../../../base/bytes/read_whole.ts';
 import { hasCode } from '../../../base/system_errors.ts';
 import { ArchiveDamagedError, ArchiveUnavailableError } from '../../../s3db/backup/archive/archive_store.ts';
 import type { ContentId } from '../../data_store.ts';
@@ -105,8 +106,8 @@ export class FileReader {
     const read = async (): Promise<Buffer> => {
       const lengthBytes = Math.min(mostBytes, shardLength({ ...factsOf(contentId), blockSizeBytes }));
       const { body } = await node.storage.get({ contentId, index }, { offset: 0, lengthBytes });
-      // `buffer` of node:stream/consumers makes another copy in a Blob, whose memory the garbage collector doesn't count.
-      return Buffer.concat(await Array.fromAsync(body));
+      const error = (): Error => new Error(`node ${node.id} sent more than ${lengthBytes} bytes`);
+      return readWhole(body, { bytes: lengthBytes, error });
     };
     try {
       return { ...shard, bytes: await withDeadline(read(), this.#options.deadline) };
