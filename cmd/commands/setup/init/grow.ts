@@ -59,7 +59,7 @@ function report(call: Call, { config, hosts, formerFile, recoveryKey }: AddedHos
     `back up ${certificateDirectory(config)}: it has the CA's key, of which the disks of a cluster keep no copy`,
     `made ${out}: a folder for each new host; remove it once they are copied`,
     ...(recoveryKey === undefined ? [] : keyLines(recoveryKey)),
-    ...(isLoopback(config.host)
+    ...(isLoopback(config.host) && !isLoopback(own ?? '')
       ? [
           `This machine still serves clients only on ${config.host}. For other machines, set host = "${own}" in ${file}.`,
         ]
