@@ -33,6 +33,8 @@ export interface ClusterView {
   failedDisks?(): Promise<readonly FailedDiskView[] | undefined>;
   /** Problems that don't stop requests but need the operator, one line each. */
   warnings?(): Promise<readonly Problem[]>;
+  /** Warnings about changes that still have to give the store its protection. They are costly, so only administrators see them. */
+  changes?(): Promise<readonly string[]>;
   /** Weaknesses of the layout that the operator may have chosen, one line each. Only for administrators. */
   notes?(): Promise<readonly string[]>;
   /** What would make the store safer, although nothing is wrong. Only for administrators. */

@@ -56,6 +56,7 @@ export async function examine(view: ClusterView): Promise<Examination> {
     recoveryFiles,
     suggestions = [],
     archives,
+    changes = [],
   ] = await Promise.all([
     read('the readiness for requests', view.obstacles()),
     read('the readiness for uploads', view.writeObstacles()),
@@ -72,12 +73,13 @@ export async function examine(view: ClusterView): Promise<Examination> {
     read('the state of the recovery files', view.recoveryFiles?.()),
     read('the suggestions', view.suggestions?.()),
     read('the state of the archive', view.archives?.()),
+    read('the changes under way', view.changes?.()),
   ]);
   for (const one of [...(ofWrites ?? []), ...problems]) if (typeof one !== 'string') unknown.add(one.unknown);
   const isReady = obstacles?.length === 0;
   const isFailing = obstacles !== undefined && !isReady;
   // Clients before 0.9.0 ignore `unknown`, and would say that nothing is wrong.
-  const warnings = isFailing ? [] : [...known(problems), ...policies.warnings, ...unknown];
+  const warnings = isFailing ? [] : [...known(problems), ...changes, ...policies.warnings, ...unknown];
   const sizes = new Map(directories.map((one) => [diskNameOf(one), one.sizeBytes]));
   const found: Health = {
     status: isReady ? 'ok' : 'unavailable',

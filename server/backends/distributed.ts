@@ -47,7 +47,7 @@ import type { ThreadFeatures } from '../features/thread_features.ts';
 import { openGatewayEngine } from '../gateway/engine.ts';
 import { startGateway } from '../gateway/gateway.ts';
 import { clusterMetrics } from '../gateway/metrics.ts';
-import { growthLoop } from '../cluster/growth.ts';
+import { absentHosts, changesUnderWay, growthLoop } from '../cluster/growth.ts';
 import { outlivePredecessors } from '../cluster/predecessors.ts';
 import { StoreCode } from '../cluster/store_code.ts';
 import { startRepair } from '../cluster/repair.ts';
@@ -362,10 +362,10 @@ export async function startDistributed(
     removeNode: (id) => control.remove(id),
     vacate: async (id, options) => mover?.vacate(id, options),
   });
-  suggesters.push(line.suggestions);
+  suggesters.push(line.suggestions, async () => absentHosts(config, members.current));
   const { url, lines } = await startGateway(context, {
     ...parts,
-    view,
+    view: { ...view, changes: () => changesUnderWay({ code, mover }) },
     registry,
     control: { ...control, ...diskControl, code },
     recoveryKey,

@@ -1,10 +1,13 @@
+import type { Suggestion } from '../../admin/cluster/api.ts';
 import type { MemberRegistry } from '../../backend/distributed/members/member_registry.ts';
-import { advanceGrowth } from '../../backend/distributed/members/members.ts';
+import { advanceGrowth, type MemberSet } from '../../backend/distributed/members/members.ts';
 import { abortable } from '../../base/async/waiting.ts';
 import { WorkLoop } from '../../base/async/work_loop.ts';
 import type { Logger } from '../../base/logger.ts';
 import { systemClock, type Clock } from '../../base/time/clock.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
+import type { Config } from '../config/config.ts';
+import type { Moves } from './replica_moves/start_moves.ts';
 import type { StoreCode } from './store_code.ts';
 
 interface GrowthParts {
@@ -48,4 +51,28 @@ export function growthLoop({ registry, code, logger, clock = systemClock }: Grow
       return 2 * turnMs;
     },
   });
+}
+
+/** People take a disk out once `health` passes, so it must not before the store has the protection that it is about to get. */
+export async function changesUnderWay(parts: {
+  readonly code: Pick<StoreCode, 'isAboutToChange'>;
+  readonly mover: Pick<Moves, 'isUnderWay'> | undefined;
+}): Promise<string[]> {
+  const [ofCode, ofReplicas] = await Promise.all([parts.code.isAboutToChange(), parts.mover?.isUnderWay()]);
+  return [
+    ...(ofCode ? ['the store is about to get the code for its new disks'] : []),
+    ...(ofReplicas === true ? ['database replicas are being added or moved'] : []),
+  ].map((problem) => `${problem}; wait, and take no disk out until then`);
+}
+
+/** Names the hosts of the config that have never joined, as after `s3d init -grow`. */
+export function absentHosts({ nodes }: Pick<Config, 'nodes'>, { version, members }: MemberSet): Suggestion[] {
+  // Until the members have been read, all hosts would seem absent.
+  if (version === 0) return [];
+  return [...Map.groupBy(nodes, ({ host }) => host)]
+    .filter(([, own]) => !own.some(({ id }) => members.some((member) => member.id === id)))
+    .map(([host]) => ({
+      problem: `${host} is in the config, but has not joined the store`,
+      remedy: `start s3d on ${host}`,
+    }));
 }

@@ -171,6 +171,16 @@ describe('growth', () => {
     expect(await strong.followed()).toBe('4+2 2+2');
   });
 
+  it('says that the code is about to change from the first new disk on', async () => {
+    const { add, code } = await growing('1+0', 1);
+    const said = [await code().isAboutToChange()];
+    for (const step of [() => add(2, { isEnd: false }), () => add(1), () => code().followGrowth()]) {
+      await step();
+      said.push(await code().isAboutToChange());
+    }
+    expect(said).toEqual([false, true, true, false]);
+  });
+
   it('gives new objects the parity of EC:N, or says why not', async () => {
     const { add, followed, otherGateway } = await growing('1+0', 1);
     const said = async (parity: number) => JSON.stringify(await (await otherGateway(parity)).suggestions());

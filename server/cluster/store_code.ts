@@ -182,6 +182,17 @@ export class StoreCode implements CodeControl {
     return members.growth?.stage !== 'due';
   }
 
+  /** Returns whether a step of growth is about to give the store another code. */
+  async isAboutToChange(): Promise<boolean> {
+    const { current: members } = this.#parts.registry;
+    const stage = members.growth?.stage ?? 'done';
+    if (stage === 'done' || !this.#isAutomatic(members)) return false;
+    if (stage === 'open') return true;
+    const store = { ...this.#store(members), usable: await this.#roomyDisks() };
+    const code = this.#grownCode(store);
+    return !isSameCode(code, store.current) && misfitOf(code, store) === undefined;
+  }
+
   /** Takes back an automatic widening, as far as the store needs to go on without a member. */
   withoutNeedFor(set: MemberSet, id: number): MemberSet {
     const { codes } = set;

@@ -18,6 +18,8 @@ function machine(change: Partial<MoverOptions> = {}) {
     others: [] as object[],
     lag: 0,
     left: [] as number[],
+    learners: [] as number[],
+    room: [4],
   };
   const done: string[] = [];
   const note = async (line: string): Promise<void> => void done.push(line);
@@ -30,7 +32,12 @@ function machine(change: Partial<MoverOptions> = {}) {
     },
     replica_list: {
       ...{ cluster: 'ours', left: world.left },
-      replicas: world.slots.map((id) => ({ id, host: 'a', voter: true, incarnation: `${id}` })),
+      replicas: world.slots.map((id) => ({
+        id,
+        host: 'a',
+        voter: !world.learners.includes(id),
+        incarnation: `${id}`,
+      })),
     },
     peers: world.slots.map((id) => ({
       ...{ id, last_contact_ms: 0, progress: 'replicate', lag_entries: id === 4 ? world.lag : 0 },
@@ -59,7 +66,7 @@ function machine(change: Partial<MoverOptions> = {}) {
       isPinned: (slot) => slot === 2,
       hasNode: (id) => id <= 4,
       runs: ({ slot }) => done.includes(`start ${slot}`),
-      nodesWithRoom: async () => [4],
+      nodesWithRoom: async () => world.room,
       plan: async (move) => ({ ...move, host: 'a', path: '/4/db', port: 1, raftPort: 2 }),
       start: ({ slot }) => note(`start ${slot}`),
       announcement: ({ slot }) => ({ id: slot }),
@@ -222,3 +229,62 @@ test.each([
     expect(mover.notes[0]?.remedy.includes('the config of b names only one replica')).toBe(refuses);
   },
 );
+
+/** A machine with one replica, whose store has just grown once `grow` is called. */
+function growingMachine(change: Partial<MoverOptions> = {}) {
+  let step: ReturnType<MoverOptions['growth']>;
+  const replicas = (): readonly number[] => grown.world.slots;
+  const grown = machine({
+    growth: () => step,
+    slots: () => ({ own: replicas(), configured: replicas() }),
+    ...change,
+  });
+  Object.assign(grown.world, { slots: [1], room: [2, 3, 4] });
+  return { ...grown, grow: (stage: 'open' | 'done' = 'done') => void (step = { sinceVersion: 7, stage }) };
+}
+
+test('the replicas are under way from the step of growth on, until the last one votes', async () => {
+  const { state, world, mover, turns, grow, restarted } = growingMachine();
+  await turns(0);
+  expect(await mover.isUnderWay()).toBe(false);
+  for (const stage of ['open', 'done'] as const) {
+    grow(stage);
+    expect([await mover.isUnderWay(), await restarted().isUnderWay()]).toEqual([true, true]);
+  }
+  await turns(0, 0);
+  world.slots = [1, 2];
+  await turns(0);
+  world.nowMs += 3000;
+  expect([(await moveRow.read(state))?.move, await mover.isUnderWay()]).toEqual([undefined, true]);
+  await turns(0, 0);
+  Object.assign(world, { slots: [1, 2, 3], learners: [3] });
+  await turns(0, 3);
+  expect(await mover.isUnderWay()).toBe(true);
+  world.learners = [];
+  expect(await mover.isUnderWay()).toBe(false);
+});
+
+test.each([
+  ['no disk has room', { room: [] }, {}],
+  [
+    'a process is too old',
+    {},
+    { requireFormat: () => Promise.reject(new BackendError('ServiceUnavailable', '')) },
+  ],
+])('no replica is expected if %s', async (_, facts, change) => {
+  const { world, mover, grow } = growingMachine(change);
+  Object.assign(world, facts);
+  grow();
+  expect(await mover.isUnderWay()).toBe(false);
+});
+
+test('a replica that another host never takes is expected for two minutes', async () => {
+  const nodes = [1, 5, 6].map((id) => ({ id, host: `host ${id}` }));
+  const { mover, turns, grow } = growingMachine({ nodes: () => nodes });
+  grow();
+  await turns(0, 119);
+  expect(await mover.isUnderWay()).toBe(true);
+  await turns(1);
+  expect(await mover.isUnderWay()).toBe(false);
+  expect(mover.notes[0]?.problem).toContain('is to get 3');
+});

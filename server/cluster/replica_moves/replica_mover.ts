@@ -32,11 +32,24 @@ export interface MoverOptions extends ObserverSources {
   readonly logger: Logger;
 }
 
+/** What the last turn has seen. */
+interface LastTurn {
+  readonly step: number | undefined;
+  /** Whether no move ran, and none was wanted. */
+  readonly isSettled: boolean;
+  /** Time since which a move has been wanted without being recorded. */
+  readonly sinceMs: number;
+}
+
 const pauses = { idleMs: 5000, troubleMs: 1000, movingMs: 300 };
 /** Time for which a disk gets no replica after a move to it has stalled. */
 const avoidMs = 3_600_000;
 /** Time in which a running gateway, also this process's, learns of a new replica. It asks every two seconds. */
 const learnMs = 10_000;
+/** Time after which a move that seems possible, but that no process begins, is no longer expected. */
+const expectMs = 120_000;
+/** Time after a move in which the gateways' lists of replicas, and so their figures of what may fail, can be outdated. */
+const outdatedMs = 3000;
 const noTarget =
   'no other disk can take it; that needs a working disk with room and without a replica, in a host, rack and zone with no more replicas';
 
@@ -49,6 +62,8 @@ export class ReplicaMover {
   #notes: readonly Suggestion[] = [];
   /** The replica that waits for its removal, and the time since which all hosts have been up meanwhile. */
   #handOver: { readonly slot: number; readonly sinceMs: number } | undefined;
+  #last: LastTurn | undefined;
+  #sawMoveMs = -Infinity;
 
   constructor(options: MoverOptions) {
     this.#options = options;
@@ -62,7 +77,9 @@ export class ReplicaMover {
 
   /** Does what is due, and returns the pause until the next turn. */
   async turn(): Promise<number> {
+    const step = this.#step();
     const view = await this.#look();
+    this.#remember(step, view);
     if (view === undefined) {
       this.#notes = [];
       return pauses.idleMs;
@@ -76,6 +93,22 @@ export class ReplicaMover {
       ({ slot, state, isVoter }) => isVoter && state === 'current' && !view.record.retired.includes(slot),
     );
     return isCalm && this.#notes.length === 0 ? pauses.idleMs : pauses.troubleMs;
+  }
+
+  /** Returns whether a replica is moving or being added, or is about to. Unlike `notes`, it doesn't wait for the next turn. */
+  async isUnderWay(): Promise<boolean> {
+    const last = this.#last?.step === this.#step() ? this.#last : undefined;
+    const nowMs = this.#options.monotonicMs();
+    if (this.#options.growth()?.stage === 'open' || nowMs - this.#sawMoveMs < outdatedMs) return true;
+    if (last?.isSettled === true) return false;
+    const view = await this.#look();
+    if (view === undefined) return false;
+    if (view.record.move !== undefined) return true;
+    if (last !== undefined && nowMs - last.sinceMs >= expectMs) return false;
+    if (isMoving(view)) return true;
+    if (!wantsMove(view) || (await this.#obstacle(view)) !== undefined) return false;
+    const targets = await this.#hopefulTargets(view);
+    return targetsForGrowth(view, targets).length + spreadingMoves(view, targets).length > 0;
   }
 
   /**
@@ -106,6 +139,20 @@ export class ReplicaMover {
     if (!dryRun && !leaving.includes(source.incarnation))
       await this.#write(view, { leaving: [...leaving, source.incarnation] });
     return undefined;
+  }
+
+  #remember(step: number | undefined, view: Observation | undefined): void {
+    const nowMs = this.#options.monotonicMs();
+    const isSettled = view === undefined || !(isMoving(view) || wantsMove(view));
+    const isWaiting = !isSettled && view.record.move === undefined && this.#last?.step === step;
+    this.#last = { step, isSettled, sinceMs: (isWaiting ? this.#last?.sinceMs : undefined) ?? nowMs };
+    if (view?.record.move !== undefined) this.#sawMoveMs = nowMs;
+  }
+
+  /** Names the last step of growth, once all its members have come. */
+  #step(): number | undefined {
+    const growth = this.#options.growth();
+    return growth?.stage === 'open' ? undefined : growth?.sinceVersion;
   }
 
   /** Returns undefined in a store in which nothing has ever moved or may move. */
@@ -159,11 +206,7 @@ export class ReplicaMover {
 
   async #begin(view: Observation): Promise<void> {
     const { host, logger } = this.#options;
-    if (
-      dueReplicas(view).length === 0 &&
-      stayingReplicas(view).length >= view.policy.replicas &&
-      !isCrowded(view)
-    ) {
+    if (dueReplicas(view).length === 0 && !wantsMove(view)) {
       this.#notes = [];
       // From now on, replicas that an operator takes away or places by hand stay so.
       if (view.growth !== undefined) await this.#write(view, { grownVersion: view.growth.sinceVersion });
@@ -244,6 +287,18 @@ export class ReplicaMover {
       .filter(({ place }) => place.disk !== undefined);
   }
 
+  /** Returns `#targets`, and the disks that may still come up or be reported. */
+  async #hopefulTargets(view: Observation): Promise<Target[]> {
+    const { host, nodesUp, monotonicMs } = this.#options;
+    const up = nodesUp();
+    const usable = (await this.#targets(view)).map(({ node }) => node);
+    return allTargets(view).filter(
+      ({ node }) =>
+        monotonicMs() >= (this.#avoidedUntilMs.get(node) ?? 0) &&
+        (usable.includes(node) || !(host.hasNode(node) && up.includes(node))),
+    );
+  }
+
   /** Returns what keeps all replicas from moving, with the next step. */
   async #obstacle(view: Observation): Promise<string | undefined> {
     // The format gate doesn't see processes that run only a database.
@@ -264,16 +319,34 @@ export class ReplicaMover {
   }
 }
 
+/** A move isn't over while its new replica has no vote, or its old one is still a member. */
+function isMoving({ record, replicas }: Observation): boolean {
+  return (
+    record.move !== undefined ||
+    replicas.some(
+      ({ slot, isVoter, state }) => record.retired.includes(slot) || (!isVoter && state !== 'down'),
+    )
+  );
+}
+
+/** Returns whether working replicas are too few, or share a host. */
+function wantsMove(view: Observation): boolean {
+  return stayingReplicas(view).length < view.policy.replicas || isCrowded(view);
+}
+
 /** Returns whether a replica should move to another host, once all disks work. */
 function isCrowded(view: Observation): boolean {
-  const targets = view.layout.nodes
+  return spreadingMoves(view, allTargets(view)).length > 0;
+}
+
+function allTargets(view: Observation): Target[] {
+  return view.layout.nodes
     .filter(({ emptying }) => emptying !== true)
     .map((node) => {
       const place = placeOf(view.layout, { ...node, role: 'node' });
       // A host that has just joined may not have reported its disks yet.
       return { node: node.id, place: { ...place, disk: place.disk ?? `node ${node.id}` }, isOffered: false };
     });
-  return spreadingMoves(view, targets).length > 0;
 }
 
 function hasOneVoter(view: Observation): boolean {

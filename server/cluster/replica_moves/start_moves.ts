@@ -21,7 +21,7 @@ interface MoveSources extends Pick<MoverOptions, 'state' | 'directories' | 'fail
   readonly mustWait: () => boolean;
 }
 
-export interface Moves extends Pick<ReplicaMover, 'vacate'> {
+export interface Moves extends Pick<ReplicaMover, 'vacate' | 'isUnderWay'> {
   readonly suggestions: () => Promise<readonly Suggestion[]>;
 }
 
@@ -70,6 +70,7 @@ export function startMoves(context: ProcessContext, sources: MoveSources): Moves
   loop.start();
   return {
     vacate: (slot, options) => mover.vacate(slot, options).finally(() => loop.wake()),
+    isUnderWay: async () => !sources.mustWait() && mover.isUnderWay(),
     suggestions: async () => {
       const voters = database.replicas().filter(({ readReplica }) => readReplica !== true).length;
       const couldMove = voters >= 3 && sources.nodes().length > voters;
