@@ -57,13 +57,13 @@ export class ChainWriter {
   async resume({ chain, lacking }: NonNullable<OpenedLevel['continues']>): Promise<void> {
     const { folder } = this.#options;
     [this.#chain, this.#journal] = [chain, new JournalWriter(folder.path, chain)];
-    await this.#orYield(async () => {
-      // These files have no entry that can be read, or the journal would go on after that.
+    await this.#orYield(async (journal) => {
       const end = this.#position.index - lacking.length;
-      const journals = (await folder.list()).journals.filter(
-        (one) => one.chain === chain && one.after >= end,
-      );
-      await folder.remove(namesOf({ journals }));
+      const files = (await folder.list()).journals.filter((one) => one.chain === chain);
+      // These files have no entry that can be read, or the journal would go on after that.
+      await folder.remove(namesOf({ journals: files.filter(({ after }) => after >= end) }));
+      const last = files.findLast(({ after }) => after < end);
+      if (last !== undefined) await journal.syncFormer(last);
     });
     for (const entry of lacking) await this.#append(entry);
     await this.#writeHead({ isClosed: false });

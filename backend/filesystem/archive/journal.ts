@@ -82,6 +82,13 @@ export class JournalWriter {
     return this.#synced;
   }
 
+  /** Syncs the last file of a process that may have been killed. Otherwise a power cut could leave a gap before our files. */
+  async syncFormer(former: JournalFile): Promise<void> {
+    await using file = await open(join(this.#directory, journalName(former)), 'r+');
+    await file.datasync();
+    await syncDirectory(this.#directory);
+  }
+
   /** Syncs and closes the current file. The next entry begins another. */
   async endFile(): Promise<void> {
     const [file, synced] = [this.#file, this.sync()];

@@ -1,9 +1,11 @@
 import { createHash } from 'node:crypto';
+import { readlinkSync } from 'node:fs';
 import {
   appendFile,
   cp,
   mkdir,
   mkdtemp,
+  open as openFile,
   readdir,
   readFile,
   rename,
@@ -11,6 +13,7 @@ import {
   stat,
   truncate,
   writeFile,
+  type FileHandle,
 } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -441,3 +444,20 @@ describe('while it runs', () => {
     for (let at = 0; at < before; at++) expect(await state.exists('parts', keyOf(at))).toBe(true);
   });
 });
+
+test.skipIf(process.platform !== 'linux')(
+  'a start syncs the journal of a killed process, so that a power cut leaves no gap',
+  async () => {
+    await crash();
+    const journal = await newestJournal();
+    await using sample = await openFile(journal);
+    const synced: string[] = [];
+    const spy = vi.spyOn(Object.getPrototypeOf(sample) as FileHandle, 'datasync');
+    onTestFinished(() => spy.mockRestore());
+    spy.mockImplementation(async function (this: FileHandle) {
+      synced.push(readlinkSync(`/proc/self/fd/${this.fd}`));
+    });
+    await open();
+    expect(synced.find((name) => name.endsWith('.journal'))).toBe(journal);
+  },
+);
