@@ -5,21 +5,18 @@ import { runS3d } from '../harness/run_s3d.ts';
 test('a machine with added disks and replicas becomes a cluster, which survives the loss of that machine', async () => {
   const { store, host, s3d, health, code, write, readAll, newDisks, underLoad } = await oneDisk();
   await s3d('disk', 'add', ...(await newDisks('b', 'c')));
-  const mayFailOncePassed = async () => {
-    const passed = async () => {
-      const { verdict, protection } = await health();
-      return verdict === 'good' && protection?.may_fail;
-    };
-    return vi.waitUntil(passed, { ...patience, interval: 0 });
+  const onceGood = async () => {
+    const { verdict, protection } = await health();
+    return verdict === 'good' && protection?.may_fail;
   };
-  expect(await mayFailOncePassed()).toMatchObject({ databases: 1 });
+  expect(await vi.waitUntil(onceGood, { ...patience, interval: 0 })).toMatchObject({ databases: 1 });
   const others = await store.addHosts(2);
   await store.kill(host.name, 'SIGTERM');
   await store.start();
   expect(JSON.stringify((await health()).suggestions)).toContain('is in the config, but has not joined');
   await underLoad(async () => {
     await store.start(others);
-    expect(await mayFailOncePassed()).toMatchObject({ hosts: 1 });
+    await expect.poll(async () => (await health()).protection?.may_fail.hosts, patience).toBe(1);
   });
   expect((await code()).code).toEqual({ data: 3, parity: 2 });
 

@@ -1,4 +1,4 @@
-import { mkdir } from 'node:fs/promises';
+import { mkdir, readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { beforeAll, expect, test } from 'vitest';
 import { ServerHosts } from '../harness/server_hosts.ts';
@@ -28,6 +28,12 @@ async function untilNodes(host: number, names: readonly string[]): Promise<void>
   await expect.poll(() => client.health(host), patience).toMatchObject({ nodes });
 }
 
+async function savedHostList(host: number): Promise<string> {
+  const names = await readdir(hosts.disksOf(host), { recursive: true });
+  const name = names.find((one) => one.endsWith('/hosts.json.copy'));
+  return name === undefined ? '' : readFile(join(hosts.disksOf(host), name), 'utf8');
+}
+
 test('a new host waits for a host with the longer line, and joins while the others have the old one', async () => {
   for (const host of [1, 2, 3]) hosts.start(host, first);
   await client.printed([1, 2, 3], 's3d ready');
@@ -43,6 +49,8 @@ test('a new host waits for a host with the longer line, and joins while the othe
 });
 
 test('a host starts again with the line that it had, and takes a further folder with the longer one', async () => {
+  // Only a host that has saved the longer list can name the new host at its start.
+  await expect.poll(() => savedHostList(3), patience).toContain('host4');
   await restart(3, first);
   expect(hosts.printed(3)).toContain('the store has grown by host4:9000');
   await mkdir(join(hosts.disksOf(3), 'data2'));
