@@ -1,8 +1,7 @@
 /** Removes MinIO's folders. This is the only code that changes them, and `free.ts` decides when. */
-import { lstat, mkdir, opendir, readdir, realpath, rename, rmdir, unlink } from 'node:fs/promises';
+import { lstat, mkdir, opendir, readdir, readFile, realpath, rename, rmdir, unlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { syncDirectory } from '../../../base/files/durable_files.ts';
-import { readMounts } from '../../../base/files/mount_table.ts';
 import { succeeds, unlessMissing } from '../../../base/system_errors.ts';
 import { bucketKey } from '../../engine/rows/row_keys.ts';
 import type { GlobalState } from '../../state/global_state.ts';
@@ -158,7 +157,13 @@ async function isOwnFolder(parent: string, name: string): Promise<boolean> {
 }
 
 async function mountPoints(): Promise<string[]> {
-  return ((await readMounts({ withSelfBound: true })) ?? []).map(({ point }) => point);
+  const table = (await unlessMissing(readFile('/proc/self/mountinfo', 'utf8'))) ?? '';
+  return table
+    .split('\n')
+    .flatMap((line) => line.split(' ')[4] ?? [])
+    .map((point) =>
+      point.replace(/\\([0-7]{3})/g, (_, code: string) => String.fromCharCode(parseInt(code, 8))),
+    );
 }
 
 function exists(path: string): Promise<boolean> {
