@@ -97,8 +97,8 @@ export class Replicator implements ReplicationControl {
   async runNow(): Promise<void> {
     await this.#eachSender((sender) => sender.settled());
     if (!this.job.isPaused) await this.#watch.runNow();
-    await this.#loop.runNow();
-    await this.#eachSender((sender) => sender.settled());
+    // A turn can fail after it has woken the senders.
+    await this.#loop.runNow().finally(() => this.#eachSender((sender) => sender.settled()));
     await this.#eachSender((sender) => sender.report());
   }
 

@@ -54,6 +54,23 @@ it("doesn't take a client's write at the destination for the lost copy of a dele
     { west: 'minio' },
   ));
 
+it('sends nothing after the end of a run that has failed', async () => {
+  for (let after = 0; after < 4; after++) {
+    await keepsAllPromises([
+      put,
+      { ...addRule, deletes: true },
+      inWest({ ...addRule, deletes: true }),
+      inWest(remove),
+      { at: 'east', do: 'delete version', key: 'k', index: 0 },
+      send,
+      { at: 'east', do: 'wait', hours: 2 },
+      inWest({ ...send, fault: { kind: 'lost request', after } } as Step),
+      send,
+      put,
+    ]);
+  }
+});
+
 it.each([
   ['an older replica below a version that was migrated', 'east', 1, inWest(addRule)],
   ["a migrated version's replica above an older version", 'west', 0, addRule],
