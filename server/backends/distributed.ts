@@ -365,7 +365,7 @@ export async function startDistributed(
   suggesters.push(line.suggestions, async () => absentHosts(config, members.current));
   const { url, lines } = await startGateway(context, {
     ...parts,
-    view: { ...view, changes: () => changesUnderWay({ code, mover }) },
+    view: { ...view, changes: () => changesUnderWay({ registry: members, code, mover }) },
     registry,
     control: { ...control, ...diskControl, code },
     recoveryKey,

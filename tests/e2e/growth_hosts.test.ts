@@ -16,7 +16,7 @@ test('a machine with added disks and replicas becomes a cluster, which survives 
   expect(JSON.stringify((await health()).suggestions)).toContain('is in the config, but has not joined');
   await underLoad(async () => {
     await store.start(others);
-    await expect.poll(async () => (await health()).protection?.may_fail.hosts, patience).toBe(1);
+    expect(await vi.waitUntil(onceGood, { ...patience, interval: 0 })).toMatchObject({ hosts: 1 });
   });
   expect((await code()).code).toEqual({ data: 3, parity: 2 });
 
