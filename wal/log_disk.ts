@@ -34,9 +34,9 @@ export class LogDisk {
       open: (path, mode) => this.#openFile(path, mode),
       makeDirectory: (path) => this.#run(() => inner.makeDirectory(path)),
       readDirectory: (path) => this.#run(() => inner.readDirectory(path)),
-      syncDirectory: (path) => this.#run(() => inner.syncDirectory(path)),
-      rename: (from, to) => this.#run(() => inner.rename(from, to)),
-      unlink: (path) => this.#run(() => inner.unlink(path)),
+      syncDirectory: (path) => this.#run(() => inner.syncDirectory(this.#pinned(path))),
+      rename: (from, to) => this.#run(() => inner.rename(this.#pinned(from), this.#pinned(to))),
+      unlink: (path) => this.#run(() => inner.unlink(this.#pinned(path))),
       freeBytes: (path) => this.#run(() => inner.freeBytes(path)),
       lock: (directory) => inner.lock(directory),
     };
@@ -62,8 +62,18 @@ export class LogDisk {
 
   #run<T>(action: () => Promise<T>, { isDurable = false } = {}): Promise<T> {
     if (this.#isReleased) return this.#refuse();
-    const { guard } = this.#lock;
-    return this.calls.runEssential(guard === undefined ? action : () => guard(action, { isDurable }));
+    const { guard, pinned } = this.#lock;
+    const explained = (error: unknown): never => {
+      pinned?.explain(error);
+      throw error;
+    };
+    const call = pinned === undefined ? action : () => action().catch(explained);
+    return this.calls.runEssential(guard === undefined ? call : () => guard(call, { isDurable }));
+  }
+
+  /** The log on a disk that is mounted over this one has files with the same names. */
+  #pinned(path: string): string {
+    return this.#lock.pinned?.pathOf(path) ?? path;
   }
 
   #refuse(): Promise<never> {
@@ -72,7 +82,7 @@ export class LogDisk {
 
   #openFile(path: string, mode: 'read' | 'write' | 'create'): Promise<File> {
     return this.#run(async () => {
-      const file = await this.#options.fileSystem.open(path, mode).catch((error: unknown) => {
+      const file = await this.#options.fileSystem.open(this.#pinned(path), mode).catch((error: unknown) => {
         throw this.#readFailed(path, error);
       });
       this.#open.add(file);

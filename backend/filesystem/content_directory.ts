@@ -1,11 +1,14 @@
-import { mkdir, readdir, readFile } from 'node:fs/promises';
+import { statSync } from 'node:fs';
+import { mkdir, readdir, readFile, stat } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
+import { isOther, knownFolder, type KnownFolder } from '../../base/files/covered_folder.ts';
 import { makeEmptyDirectory } from '../../base/files/durable_directories.ts';
 import { replaceFile, syncDirectory, writeSynced } from '../../base/files/durable_files.ts';
 import { isThere } from '../../base/files/is_there.ts';
 import { isOnLocalFileSystem } from '../../base/files/local_file_system.ts';
 import { makePrivateDirectory } from '../../base/files/private_directory.ts';
 import { unlessMissing } from '../../base/system_errors.ts';
+import { UnavailableError } from '../../s3db/errors.ts';
 import { toHex } from '../../s3db/key_bytes.ts';
 import type { FileFormat } from './block_file.ts';
 
@@ -19,8 +22,7 @@ export interface StoredContent {
 }
 
 /** The directory with the content files, ready for use. It can be sent to other threads. */
-export interface ContentDirectory {
-  readonly path: string;
+export interface ContentDirectory extends KnownFolder {
   /** Number of this start, counted from 1. */
   readonly run: number;
   /** Newest format that every release can read to which the store may be rolled back. */
@@ -41,7 +43,7 @@ export async function prepareDirectory(directory: string): Promise<ContentDirect
   if (previous === 0) for await (const { run } of storedContents(path)) previous = Math.max(previous, run);
   if (previous === 0 && !(await isThere(join(path, 'run')))) await writeSynced(formatMark, '');
   return {
-    path,
+    ...(await knownFolder(path)),
     run: await countStart(path, previous),
     format: (await isThere(formatMark)) ? 2 : 1,
     isLocal: await isOnLocalFileSystem(path),
@@ -51,6 +53,19 @@ export async function prepareDirectory(directory: string): Promise<ContentDirect
 /** Returns whether the path no longer leads to the directory that this start has prepared. */
 export async function isReplaced({ path, run }: ContentDirectory): Promise<boolean> {
   return (await unlessMissing(readFile(join(path, 'run'), 'utf8'), 'ENOTDIR')) !== `${run}\n`;
+}
+
+/**
+ * Makes sure that the path doesn't lead to the files of another store, as after a late mount.
+ * @throws UnavailableError
+ */
+export async function requireOwn(directory: ContentDirectory): Promise<void> {
+  const { path, isLocal } = directory;
+  const found = isLocal
+    ? statSync(path, { throwIfNoEntry: false })
+    : await unlessMissing(stat(path), 'ENOTDIR');
+  if (isOther(directory, found))
+    throw new UnavailableError(`another folder has taken the place of ${path}; restart s3d`);
 }
 
 /** Creates all 256 content directories at once, so that no write has to wait until a new directory is durable. */

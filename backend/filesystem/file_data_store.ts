@@ -35,6 +35,7 @@ import {
 import {
   contentName,
   prepareDirectory,
+  requireOwn,
   storedContents,
   type ContentDirectory,
   type StoredContent,
@@ -128,6 +129,7 @@ export class ContentFiles implements DataStore {
     const file = new NewFile({ final: pathOf(directory, shape), temporary }, this.#newFiles);
     try {
       const sizeBytes = await writeBlocks(file, body, { ...options, ...shape, runBytes: this.#runBytes });
+      await requireOwn(directory);
       this.status.count('writes');
       return { locator: encodePlace({ ...shape, sizeBytes }), sizeBytes, conditions: [], operations: [] };
     } catch (error) {
@@ -188,7 +190,7 @@ export class ContentFiles implements DataStore {
   }
 
   async remove(locator: Locator): Promise<readonly Operation[]> {
-    if (!this.isInline(locator)) await removeIfThere(pathOf(this.directory, decodePlace(locator)));
+    if (!this.isInline(locator)) await removeIfThere(this.directory, decodePlace(locator));
     return [];
   }
 
@@ -250,6 +252,7 @@ export class FileDataStore extends ContentFiles {
    * equals `change.from`.
    */
   async mark(change?: MarkChange): Promise<LineageMark | undefined> {
+    await requireOwn(this.directory);
     return this.#lineage.mark(change);
   }
 
@@ -267,7 +270,7 @@ export class FileDataStore extends ContentFiles {
 
   /** Removes content that no locator references. */
   async removeStored(stored: StoredContent): Promise<void> {
-    await removeIfThere(pathOf(this.directory, stored));
+    await removeIfThere(this.directory, stored);
   }
 }
 
@@ -275,8 +278,9 @@ function pathOf(directory: ContentDirectory, stored: StoredContent): string {
   return `${directory.path}/${contentName(stored)}`;
 }
 
-async function removeIfThere(path: string): Promise<void> {
-  await unlessMissing(unlink(path), 'ENOTDIR');
+async function removeIfThere(directory: ContentDirectory, stored: StoredContent): Promise<void> {
+  await requireOwn(directory);
+  await unlessMissing(unlink(pathOf(directory, stored)), 'ENOTDIR');
 }
 
 function encodePlace({ format, ...fields }: Place): Locator {

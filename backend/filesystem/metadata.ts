@@ -47,7 +47,7 @@ export async function placeOf(name: keyof LocalDatabases, store: MetadataPlace):
   const { basePath, metadataPath = basePath, logger, recoverCommand } = store;
   return {
     directory: join(metadataPath, name),
-    folder: new ArchiveFolder(join(basePath, archiveName, name)),
+    folder: new ArchiveFolder(join(basePath, archiveName, name), basePath),
     run: await readRun(join(basePath, 'fs')),
     logger,
     recoverCommand,

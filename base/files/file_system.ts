@@ -1,4 +1,6 @@
 import { unlessMissing } from '../system_errors.ts';
+import type { PinnedFolder } from './pinned_folder.ts';
+
 /**
  * All file access of `wal/` uses this interface, so that tests can replace the disk by a simulated one that loses,
  * tears and refuses data like a real one. Paths are created with `node:path`. Errors are system errors with their
@@ -50,6 +52,8 @@ export interface DirectoryLock {
    * afterwards needs `isDurable`.
    */
   readonly guard?: <T>(write: () => Promise<T>, options: { readonly isDurable: boolean }) => Promise<T>;
+  /** Leads to the locked directory, whatever is mounted at its path later. Absent if nothing can be. */
+  readonly pinned?: Pick<PinnedFolder, 'pathOf' | 'explain'>;
   readonly release: () => Promise<void>;
 }
 

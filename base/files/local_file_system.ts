@@ -10,7 +10,16 @@ const localTypes = {
   overlay: 0x794c7630,
 };
 
+const zfsType = 0x2fc12fc1;
+
 /** Returns whether a file whose path is cached can be opened and closed without a wait. NFS and FUSE ask their server. */
 export async function isOnLocalFileSystem(path: string): Promise<boolean> {
   return process.platform === 'linux' && Object.values(localTypes).includes((await statfs(path)).type);
+}
+
+/** Returns whether a folder keeps its inode number while the kernel doesn't cache it. */
+export async function hasLastingInodes(path: string): Promise<boolean> {
+  if (process.platform !== 'linux') return false;
+  const { type } = await statfs(path);
+  return type !== localTypes.overlay && [...Object.values(localTypes), zfsType].includes(type);
 }

@@ -9,6 +9,7 @@ import type { DirectoryLock, File, FileSystem } from './file_system.ts';
 import { createDirectories } from './create_directories.ts';
 import { AlignedMemory, directAlignBytes, minDirectBytes } from './direct_io.ts';
 import { syncDirectory } from './durable_files.ts';
+import { PinnedFolder } from './pinned_folder.ts';
 
 /**
  * The real disk, through `node:fs`. Uses file descriptors and callbacks, because FileHandle does a third fewer small
@@ -59,7 +60,12 @@ export class NodeFileSystem implements FileSystem {
   async lock(directory: string): Promise<DirectoryLock> {
     const name = lockFolderOf(directory);
     try {
-      return await holdLevelLock(name);
+      const lock = await holdLevelLock(name);
+      const pinned = await PinnedFolder.open(directory).catch(async (error: unknown) => {
+        await lock.release();
+        throw error;
+      });
+      return { ...lock, pinned, release: () => pinned.close().then(lock.release) };
     } catch (error) {
       // The error names the directory, because operators don't know the lock.
       if (error instanceof DirectoryLockedError) throw new DirectoryLockedError(directory, error.holder);

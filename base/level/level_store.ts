@@ -26,6 +26,7 @@ import { openOnDiskThread } from './threads/disk_threads.ts';
 import { createDirectories } from '../files/create_directories.ts';
 import { DiskCalls } from '../files/disk_calls.ts';
 import type { DirectoryLock } from '../files/file_system.ts';
+import { PinnedFolder } from '../files/pinned_folder.ts';
 import { makePrivateDirectory } from '../files/private_directory.ts';
 import { hasCode, isNoSpace } from '../system_errors.ts';
 
@@ -307,17 +308,30 @@ export class LevelStore {
   }
 }
 
+/** LevelDB knows the open databases of its own process only by their paths, and a pinned folder has a new one each time. */
+const openHere = new Set<string>();
+
 /** Opens a database for LevelStore, whose rules it doesn't enforce by itself. */
 export async function openOnThisThread(directory: string, options: DatabaseOptions): Promise<LevelDatabase> {
-  const level = new Level<Uint8Array, Uint8Array>(directory, {
+  if (openHere.has(directory)) {
+    const cause = Object.assign(new Error(`${directory} is open already`), { code: 'LEVEL_LOCKED' });
+    throw new Error('Database failed to open', { cause });
+  }
+  await using undo = new AsyncDisposableStack();
+  undo.adopt(openHere.add(directory), (all) => void all.delete(directory));
+  // After a compaction, LevelDB deletes all tables that it doesn't know from whatever is at its path by then.
+  const pinned = undo.adopt(await PinnedFolder.open(directory), (folder) => folder.close());
+  const level = new Level<Uint8Array, Uint8Array>(pinned.pathOf(directory), {
     keyEncoding: 'view',
     valueEncoding: 'view',
     ...options,
   });
   await level.open().catch(named);
+  const held = undo.move();
 
   /** Adds the directory to an error. A process has many databases, and LevelDB often doesn't say which one has failed. */
   function named(error: unknown): never {
+    pinned.explain(error);
     const root = causesOf(error).at(-1);
     if (root !== undefined && !root.message.includes(directory))
       root.message = `${directory}: ${root.message}`;
@@ -356,7 +370,7 @@ export async function openOnThisThread(directory: string, options: DatabaseOptio
     // On Node.js, `Level` is the class of classic-level, which has this method too.
     compactRange: (first, last) =>
       (level as unknown as Pick<LevelDatabase, 'compactRange'>).compactRange(first, last).catch(named),
-    close: () => level.close().catch(named),
+    close: () => level.close().then(() => held.disposeAsync(), named),
   };
 }
 
@@ -505,6 +519,8 @@ export function hasLevel(directory: string): Promise<boolean> {
 
 /** Deletes the files of a Level database, which must be closed. */
 export async function destroyLevel(directory: string): Promise<void> {
+  if (openHere.has(directory) || (await lockHolder(join(directory, 'LOCK'))) === process.pid)
+    throw new DirectoryLockedError(directory, process.pid);
   for (const name of [markName, ownerFileName]) await rm(join(directory, name), { force: true });
   await forgetCheck(directory);
   // On Node.js, `Level` is the class of classic-level. The types of `level` only contain what browsers support too.

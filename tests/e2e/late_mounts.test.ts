@@ -116,6 +116,21 @@ describe.skipIf(!canMountDisks)('a boot before the disks are mounted', () => {
     180_000,
   );
 
+  test('a store ends also if a folder of its own disk is bound over it', async () => {
+    await using server = await FolderServer.create();
+    await using stack = new AsyncDisposableStack();
+    await server.start(['real']);
+    await fill(server);
+    await server.stop();
+    const before = await listing(server.path('real'));
+    const second = server.spawn(['data']);
+    await expect.poll(() => second.stdout.join('\n'), patience).toContain('s3d ready');
+    await run('mount', ['--bind', server.path('real'), server.path('data')]);
+    stack.defer(async () => void (await run('umount', ['--lazy', server.path('data')])));
+    await expect.poll(() => second.running, { timeout: 20_000 }).toBe(false);
+    expect(await listing(server.path('real'))).toBe(before);
+  }, 180_000);
+
   test('a host without a memory makes no store on some of its disks, nor in a volume whose disk it has seen', async () => {
     await using server = await FolderServer.create();
     await using stack = new AsyncDisposableStack();

@@ -1,6 +1,7 @@
 import { stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { ByteReader, ByteWriter } from '../../../base/bytes/byte_codec.ts';
+import { placeCheck } from '../../../base/files/covered_folder.ts';
 import { syncDirectory } from '../../../base/files/durable_files.ts';
 import { makePrivateDirectory } from '../../../base/files/private_directory.ts';
 import { hasCode, unlessMissing } from '../../../base/system_errors.ts';
@@ -47,15 +48,20 @@ const owner = 'filesystem';
 /** The files of one database's archive; see README.md. */
 export class ArchiveFolder {
   readonly path: string;
+  /** Call it before each change. The archive of a store that is mounted over this one has files with the same names. */
+  readonly confirmPlace: () => Promise<void>;
   #files: ArchiveFiles;
 
-  constructor(path: string) {
+  /** @param basePath the folder of the store, which outlasts that of the archive */
+  constructor(path: string, basePath: string) {
     this.path = path;
+    this.confirmPlace = placeCheck(basePath);
     this.#files = filesIn(path);
   }
 
   /** Creates the folder if it is missing. */
   async prepare(): Promise<void> {
+    await this.confirmPlace();
     await makePrivateDirectory(dirname(this.path));
     await makePrivateDirectory(this.path);
     this.#files = filesIn(this.path);
@@ -75,6 +81,7 @@ export class ArchiveFolder {
   async writeHead(head: Head): Promise<void> {
     const out = new ByteWriter();
     writeJson(out, head);
+    await this.confirmPlace();
     await this.#files.write(headName, out.finish());
   }
 
@@ -86,7 +93,10 @@ export class ArchiveFolder {
   }
 
   async remove(names: readonly string[]): Promise<void> {
-    for (const name of names) await this.#files.store.delete(name);
+    for (const name of names) {
+      await this.confirmPlace();
+      await this.#files.store.delete(name);
+    }
   }
 
   async bytesOf(names: readonly string[]): Promise<number> {
@@ -109,7 +119,11 @@ export class ArchiveFolder {
     const meta = { index, term, configuration: { voters: [], learners: [], removed: [] } };
     const snapshot = { pieces: () => encodeSnapshot({ meta, logTimeMs: position.timeMs }, rows) };
     const pieces = basePieces({ database: owner, index, term, timeMs }, snapshot);
-    return writeBase(this.#files, { chain, pieces, admit });
+    return writeBase(this.#files, {
+      chain,
+      pieces,
+      admit: (part) => this.confirmPlace().then(() => admit?.(part)),
+    });
   }
 
   /** Reads all parts of a base. */

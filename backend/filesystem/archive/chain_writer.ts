@@ -56,7 +56,7 @@ export class ChainWriter {
   /** Goes on with a chain, and gives it the entries that it lacks. No write may have begun. */
   async resume({ chain, lacking }: NonNullable<OpenedLevel['continues']>): Promise<void> {
     const { folder } = this.#options;
-    [this.#chain, this.#journal] = [chain, new JournalWriter(folder.path, chain)];
+    [this.#chain, this.#journal] = [chain, new JournalWriter(folder, chain)];
     await this.#orYield(async (journal) => {
       const end = this.#position.index - lacking.length;
       const files = (await folder.list()).journals.filter((one) => one.chain === chain);
@@ -73,7 +73,7 @@ export class ChainWriter {
   begin(newest: number): Promise<void> {
     return this.#inTurn(async () => {
       this.#chain = 1 + Math.max(this.#chain, newest);
-      this.#journal = new JournalWriter(this.#options.folder.path, this.#chain);
+      this.#journal = new JournalWriter(this.#options.folder, this.#chain);
       // Without a write of its own, a copy from before an older release's writes would have the position of the base.
       await this.#write([]);
       await this.#writeHead({ isClosed: false });

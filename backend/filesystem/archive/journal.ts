@@ -12,6 +12,11 @@ export interface JournalFile {
   readonly after: number;
 }
 
+interface JournalFolder {
+  readonly path: string;
+  confirmPlace(): Promise<void>;
+}
+
 const headBytes = 8;
 /** A file is read as a whole. */
 const fileBytes = 4 * 1024 * 1024;
@@ -48,7 +53,7 @@ export function entriesOfJournal(file: Uint8Array): Entry[] {
  * was appended before the listing. Only one `append` or `endFile` may run at a time; `sync` may run beside them.
  */
 export class JournalWriter {
-  readonly #directory: string;
+  readonly #folder: JournalFolder;
   readonly #chain: number;
   #file: FileHandle | undefined;
   #sizeBytes = 0;
@@ -58,8 +63,8 @@ export class JournalWriter {
   /** Stays rejected after a failure, because a later sync could succeed without the lost pages. */
   #synced = Promise.resolve();
 
-  constructor(directory: string, chain: number) {
-    this.#directory = directory;
+  constructor(folder: JournalFolder, chain: number) {
+    this.#folder = folder;
     this.#chain = chain;
   }
 
@@ -77,16 +82,16 @@ export class JournalWriter {
   sync(): Promise<void> {
     const file = this.#file;
     if (this.#isDirty && file !== undefined) this.#synced = this.#synced.then(() => file.datasync());
-    if (!this.#isListed) this.#synced = this.#synced.then(() => syncDirectory(this.#directory));
+    if (!this.#isListed) this.#synced = this.#synced.then(() => syncDirectory(this.#folder.path));
     [this.#isDirty, this.#isListed] = [false, true];
     return this.#synced;
   }
 
   /** Syncs the last file of a process that may have been killed. Otherwise a power cut could leave a gap before our files. */
   async syncFormer(former: JournalFile): Promise<void> {
-    await using file = await open(join(this.#directory, journalName(former)), 'r+');
+    await using file = await open(join(this.#folder.path, journalName(former)), 'r+');
     await file.datasync();
-    await syncDirectory(this.#directory);
+    await syncDirectory(this.#folder.path);
   }
 
   /** Syncs and closes the current file. The next entry begins another. */
@@ -97,8 +102,9 @@ export class JournalWriter {
   }
 
   async #beginFile(after: number): Promise<FileHandle> {
+    await this.#folder.confirmPlace();
     // If the file exists, it is that of another process which has taken the store over.
-    this.#file = await open(join(this.#directory, journalName({ chain: this.#chain, after })), 'wx', 0o600);
+    this.#file = await open(join(this.#folder.path, journalName({ chain: this.#chain, after })), 'wx', 0o600);
     this.#isListed = false;
     return this.#file;
   }

@@ -1,0 +1,35 @@
+import { execFileSync } from 'node:child_process';
+import { mkdtemp, rename, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { Log } from './log.ts';
+
+const listing = (folder: string) => String(execFileSync('find', [folder, '-printf', '%P %s %T@\n']));
+const record = (text: string) => [{ type: 1, key: Buffer.from(text), payload: Buffer.alloc(500) }];
+
+it.skipIf(process.platform !== 'linux')('changes no file of a log that has taken its place', async () => {
+  const root = await mkdtemp(join(tmpdir(), 's3d-covered-'));
+  onTestFinished(() => rm(root, { recursive: true }));
+  const [own, other, covered] = [join(root, 'own'), join(root, 'other'), join(root, 'covered')];
+  const stranger = await Log.open({ directory: other });
+  await stranger.append(record('theirs'));
+  await stranger.close();
+  const before = listing(other);
+
+  let log = await Log.open({ directory: own });
+  const [first] = await log.append(record('dropped'));
+  await rename(own, covered);
+  await rename(other, own);
+  await log.roll();
+  await log.append(record('kept'));
+  await log.dropSegment(first!.segment);
+  await log.close();
+  expect(listing(own)).toBe(before);
+
+  log = await Log.open({ directory: covered });
+  const items = await Array.fromAsync(log.scan()).finally(() => log.close());
+  expect(items.map((item) => item.kind === 'record' && Buffer.from(item.record.key).toString())).toEqual([
+    'kept',
+  ]);
+});
