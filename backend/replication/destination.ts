@@ -74,13 +74,27 @@ export async function openDestination(
       if (!(error instanceof RemoteError) || !isPaired(source)) throw error;
       throw new RemoteError(error.message, { code: error.code, status: error.status, isTransient: true });
     });
-  const name = `bucket '${route.destination}' of remote '${route.remote}'`;
-  if (!text.includes('<Status>Enabled</Status>')) throw unfit(`${name} needs versioning; enable it there`);
-  if (headers[PROBE_HEADER] === probeAnswer(source)) throw unfit(`${name} is the source bucket itself`);
+  requireEnabled(route, text);
+  if (headers[PROBE_HEADER] === probeAnswer(source))
+    throw unfit(`${nameOf(route)} is the source bucket itself`);
   const bucketId = headers[PROBE_HEADER];
   const isS3d = bucketId !== undefined;
   const takesDeletions = isS3d && headers[DELETIONS_HEADER] !== undefined;
   return { remote, isS3d, takesDeletions, bucketId, product: productOf(headers) };
+}
+
+/** Asks again whether the destination has versioning. Without it, a write would replace a key's `null` version. */
+export async function confirmVersioning({ route, remote, signal }: Subject): Promise<void> {
+  requireEnabled(route, (await remote.send({ method: 'GET', query: { versioning: '' }, signal })).text);
+}
+
+function requireEnabled(route: Route, versioning: string): void {
+  if (!versioning.includes('<Status>Enabled</Status>'))
+    throw unfit(`${nameOf(route)} needs versioning; enable it there`);
+}
+
+function nameOf(route: Route): string {
+  return `bucket '${route.destination}' of remote '${route.remote}'`;
 }
 
 /** Returns the route's destination without a request to it. */

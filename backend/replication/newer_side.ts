@@ -56,9 +56,11 @@ export async function topOf(subject: Subject, entry?: QueueEntry): Promise<Top> 
   // A deletion from here would have followed the subject's copy. This marker lies right on the version before it.
   const isExpiry =
     top.deleteMarker && !entry?.isRepeat && entry?.mayCover?.includes(history[1]?.versionId ?? '') === true;
+  // Mending has no entry, and sends old versions. It must not guess the order within one second.
+  const isLater = top.mtimeMs > row.mtimeMs || (entry === undefined && top.mtimeMs === sinceMs);
   return {
     topId: top.versionId,
-    isNewerThere: unknown.length > 0 && (isAboveSubject || (top.mtimeMs > row.mtimeMs && !isExpiry)),
+    isNewerThere: unknown.length > 0 && (isAboveSubject || (isLater && !isExpiry)),
     candidates: candidates.toReversed(),
   };
 }

@@ -7,6 +7,7 @@ import { copyOn } from '../engine/versions/replication_queue.ts';
 import { NULL_VERSION } from '../engine/versions/versioning.ts';
 import { ruleFor } from '../replication_configuration.ts';
 import {
+  confirmVersioning,
   ConflictError,
   differingAttributes,
   findCopy,
@@ -69,6 +70,7 @@ function newerThere({ route }: Transfer, topId: string): ConflictError {
 }
 
 async function writeAbove(transfer: Transfer, topId: string): Promise<string> {
+  if (topId !== '') await confirmVersioning(transfer);
   await requeueNewest(transfer, topId);
   await transfer.remember({ sentAbove: topId });
   const copyId = (await createCopy(transfer)) ?? ((await topOf(transfer)).topId || NULL_VERSION);

@@ -185,6 +185,7 @@ export class BucketModel {
 
     for (const change of changes) {
       this.arrived.add(change);
+      this.now.expired.delete(change);
       if (changes.length === 1) this.now.known.add(change);
       if (cause.by === 'client') this.now.owed?.add(change);
     }

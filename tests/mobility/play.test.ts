@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { play } from './play.ts';
 import { Scene } from './scene.ts';
-import { drawScript, type Setup, type Step } from './script.ts';
+import { drawScript, sides, type Setup, type Step } from './script.ts';
 import { take } from './steps.ts';
 
 const setup: Setup = {
@@ -69,6 +69,53 @@ it('sends nothing after the end of a run that has failed', async () => {
       put,
     ]);
   }
+});
+
+it("mends nothing over another store's marker of the same second", () =>
+  keepsAllPromises(
+    [
+      put,
+      { ...addRule, existing: false },
+      { at: 'east', do: 'backup' },
+      remove,
+      send,
+      { at: 'east', do: 'restore' },
+      { at: 'east', do: 'compare', mend: true },
+    ],
+    { west: 'seaweedfs', stepMs: 20 },
+  ));
+
+it('replaces no null version in another store whose versioning was just suspended', () =>
+  keepsAllPromises(
+    [
+      inWest(put),
+      ...sides.map((at): Step => ({ at, do: 'versioning', status: 'Enabled' })),
+      addRule,
+      put,
+      send,
+      put,
+      { at: 'west', do: 'versioning', status: 'Suspended' },
+      send,
+    ],
+    { west: 'minio', versioning: 'Never', stepMs: 20 },
+  ));
+
+it('calls paired sites equal once a restored one has sent an expired version again', () => {
+  const expiry = [twoDays, inWest(lifecycle)];
+  return keepsAllPromises(
+    [
+      { at: 'east', do: 'pair', deletes: true },
+      put,
+      { at: 'east', do: 'backup' },
+      { at: 'west', do: 'lifecycle', rule: { expireDays: 1, noncurrentDays: 1, removesMarkers: true } },
+      send,
+      ...expiry,
+      ...expiry,
+      { at: 'east', do: 'restore' },
+      ...expiry,
+    ],
+    { isPaired: true },
+  );
 });
 
 it.each([
