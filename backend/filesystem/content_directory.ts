@@ -22,7 +22,10 @@ export interface StoredContent {
 }
 
 /** The directory with the content files, ready for use. It can be sent to other threads. */
-export interface ContentDirectory extends KnownFolder {
+export interface ContentDirectory {
+  readonly path: string;
+  /** The folder that this start has prepared. Absent if the process writes no files there. */
+  readonly prepared?: KnownFolder;
   /** Number of this start, counted from 1. */
   readonly run: number;
   /** Newest format that every release can read to which the store may be rolled back. */
@@ -43,7 +46,8 @@ export async function prepareDirectory(directory: string): Promise<ContentDirect
   if (previous === 0) for await (const { run } of storedContents(path)) previous = Math.max(previous, run);
   if (previous === 0 && !(await isThere(join(path, 'run')))) await writeSynced(formatMark, '');
   return {
-    ...(await knownFolder(path)),
+    path,
+    prepared: await knownFolder(path),
     run: await countStart(path, previous),
     format: (await isThere(formatMark)) ? 2 : 1,
     isLocal: await isOnLocalFileSystem(path),
@@ -59,12 +63,12 @@ export async function isReplaced({ path, run }: ContentDirectory): Promise<boole
  * Makes sure that the path doesn't lead to the files of another store, as after a late mount.
  * @throws UnavailableError
  */
-export async function requireOwn(directory: ContentDirectory): Promise<void> {
-  const { path, isLocal } = directory;
+export async function requireOwn({ path, prepared, isLocal }: ContentDirectory): Promise<void> {
+  if (prepared === undefined) return;
   const found = isLocal
     ? statSync(path, { throwIfNoEntry: false })
     : await unlessMissing(stat(path), 'ENOTDIR');
-  if (isOther(directory, found))
+  if (isOther(prepared, found))
     throw new UnavailableError(`another folder has taken the place of ${path}; restart s3d`);
 }
 

@@ -12,7 +12,6 @@ const exitCode = 75;
 
 /** A folder as it was first found. It can be sent to other threads. */
 export interface KnownFolder {
-  readonly path: string;
   readonly device: number;
   /** Tells the folder from one of the same disk that a bind mount or `mv` has put there. Undefined if it may change. */
   readonly inode: number | undefined;
@@ -20,7 +19,7 @@ export interface KnownFolder {
 
 export async function knownFolder(path: string): Promise<KnownFolder> {
   const { dev, ino } = await stat(path);
-  return { path, device: dev, inode: (await hasLastingInodes(path)) ? ino : undefined };
+  return { device: dev, inode: (await hasLastingInodes(path)) ? ino : undefined };
 }
 
 /** Returns whether what was found at a folder's path is another one. */

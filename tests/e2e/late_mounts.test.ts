@@ -126,7 +126,9 @@ describe.skipIf(!canMountDisks)('a boot before the disks are mounted', () => {
     const second = server.spawn(['data']);
     await expect.poll(() => second.stdout.join('\n'), patience).toContain('s3d ready');
     await run('mount', ['--bind', server.path('real'), server.path('data')]);
-    stack.defer(async () => void (await run('umount', ['--lazy', server.path('data')])));
+    stack.defer(async () => {
+      await run('umount', ['--lazy', server.path('data')]);
+    });
     await expect.poll(() => second.running, { timeout: 20_000 }).toBe(false);
     expect(await listing(server.path('real'))).toBe(before);
   }, 180_000);

@@ -64,7 +64,7 @@ it('sends nothing after the end of a run that has failed', async () => {
       { at: 'east', do: 'delete version', key: 'k', index: 0 },
       send,
       { at: 'east', do: 'wait', hours: 2 },
-      inWest({ ...send, fault: { kind: 'lost request', after } } as Step),
+      inWest({ ...send, fault: { kind: 'lost request', after } }),
       send,
       put,
     ]);
