@@ -86,6 +86,7 @@ ${tables}`,
 function topKeys({ backend, host, port, basePath, dialect }: Top, aboutBasePath: string): string {
   return `version = "1.0"
 # "filesystem": each object is a file. "distributed": objects are cut into shards for several disks or hosts.
+# Don't change this line to grow: 's3d disk add' and 's3d init -grow' work with both.
 ${line('backend', backend)}
 # Clients must sign their requests for this region.
 region = "us-east-1"

@@ -21,6 +21,7 @@ import { inText, s3dCommand } from '../config/command_line.ts';
 import type { Config } from '../config/config.ts';
 import { metadataMemory } from '../config/metadata.ts';
 import { readGcDelayMs } from '../config/stored_values.ts';
+import { pendingGrowth } from '../disks/host_notes.ts';
 import type { ProcessContext } from '../process/context.ts';
 import type { FilesystemAccess } from '../process/threads/offers.ts';
 import type { AuditControl } from '../../admin/cluster/cluster_control.ts';
@@ -103,6 +104,7 @@ export async function startFilesystem(
       (
         await Promise.all([fileScrub.warnings(), warnings(), readWarnings(metadata, { hasNodes: false })])
       ).flat(),
+    changes: () => pendingGrowth(context),
   };
   return startGateway(context, {
     backend: opened.engine,

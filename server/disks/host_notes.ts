@@ -1,4 +1,4 @@
-/** The notes that `health` has about the folders of this host. */
+/** The remarks that `health` has about the folders of this host. */
 import { dirname, resolve } from 'node:path';
 import type { Suggestion } from '../../admin/cluster/api.ts';
 import { filesNode } from '../../backend/files_node.ts';
@@ -21,12 +21,13 @@ export async function hostNotes(
     paths.map((path) => mountPointOf(resolve(path))),
     { clusterId: identity.clusterId, logger },
   );
-  return async () => [...(await hidden()), ...baseDiskNotes(context), ...(await orderNotes(context))];
+  return async () => [...(await hidden()), ...baseDiskNotes(context)];
 }
 
-async function orderNotes({ config }: ProcessContext): Promise<Suggestion[]> {
-  if (config.backend !== 'filesystem' || !(await isThere(orderFilePath(config.base_path)))) return [];
-  return [{ problem: 'the new disks or hosts have not joined yet', remedy: 'restart s3d' }];
+/** Returns the warning for a store in one folder that was told to grow. Whoever waits for `health` must not take that as done. */
+export async function pendingGrowth({ config }: ProcessContext): Promise<string[]> {
+  const file = orderFilePath(config.base_path);
+  return (await isThere(file)) ? [`the new disks or hosts have not joined yet; restart s3d, or remove ${file}`] : [];
 }
 
 /** A store that began in one folder has its secrets on its first disk. */

@@ -24,7 +24,7 @@ function capacityNote({ members, rs }: LayoutSources, nodes: readonly NodeView[]
   const room =
     usableBytes === undefined
       ? ''
-      : ` (${readableBytes(usableBytes)}, for ${readableBytes(Math.floor((usableBytes * rs.data) / (rs.data + rs.parity)))} of objects)`;
+      : ` (${readableBytes(usableBytes)}, room for ${readableBytes(Math.floor((usableBytes * rs.data) / (rs.data + rs.parity)))} of objects)`;
   const first = `${fullFirst.length === 1 ? 'node' : 'nodes'} ${fullFirst.join(', ')}`;
   return `some disks will be full long before the others: the usable capacity is ${Math.round(share * 100)}%${room}, limited by ${first}; ${remedy}`;
 }

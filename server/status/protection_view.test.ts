@@ -201,7 +201,7 @@ test.each<[Layout, string | undefined]>([
 
 test('the status gives the usable capacity where the weights cannot be met', async () => {
   expect(await clusterOf({ hosts: 'aaaaaabbbbbbcc', rs: [4, 2] }).status()).toContain(
-    'the usable capacity is 43% (6.00 TiB, for 4.00 TiB of objects), limited by nodes 12, 13;',
+    'the usable capacity is 43% (6.00 TiB, room for 4.00 TiB of objects), limited by nodes 12, 13;',
   );
   expect(await clusterOf(threeByThree).status()).not.toContain('usable capacity');
 });
