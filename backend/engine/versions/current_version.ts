@@ -7,6 +7,7 @@ import type { Growth } from '../../object_changes.ts';
 import { versionKey } from '../rows/row_keys.ts';
 import { encodeContent, type ContentRow } from '../rows/content_row.ts';
 import { encodeVersion, type VersionRow } from '../rows/version_row.ts';
+import { awaitsNewerDeletion } from './deleted_versions.ts';
 import { currentOf } from './find_version.ts';
 import { headAbove, putHead, withHead } from './heads.ts';
 import { insertVersion } from './insert_version.ts';
@@ -107,6 +108,8 @@ export async function keepDeleted(context: EngineContext, target: Target, change
     versioningOfKey(target.bucket.row, target.key) !== 'Enabled'
   )
     return change;
+  // The replica is about to become current at its sender too.
+  if (await awaitsNewerDeletion(context, target, change.row)) return change;
   // A gateway of an earlier release would leave a newer replica below the marker.
   await context.requireFormat(5);
   const { head, operations } = await markDeleted(context, withHead(target, change.head));

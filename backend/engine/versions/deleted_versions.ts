@@ -8,13 +8,20 @@ import type { Bucket, DeletedVersion, ForeignVersion } from '../../backend.ts';
 import { deletesVersion, routesOf, rulesOf, type Route } from '../../replication_configuration.ts';
 import { refuse, type EngineContext } from '../context.ts';
 import { timeOfVersionId } from '../ids.ts';
-import { deletionRow, tombstoneRow, type Tombstone } from '../rows/replication_rows.ts';
+import {
+  deletionRow,
+  deletionsOfKey,
+  queueEntries,
+  tombstoneRow,
+  type Tombstone,
+} from '../rows/replication_rows.ts';
 import type { VersionRow } from '../rows/version_row.ts';
 import { copyOn, isWaiting } from './replication_queue.ts';
 import type { Target } from './targets.ts';
 
 /** Time for which a tombstone refuses copies. A sender checks that it still has a version far more often. */
 const tombstoneMs = 3_600_000;
+const maxDeletions = 32;
 
 /** Returns the routes on which a rule passes on deletions. */
 export function deletingRoutes(bucket: Pick<Bucket, 'name' | 'settings'>): Route[] {
@@ -41,6 +48,24 @@ export function queueDeletion(context: EngineContext, { bucket, key }: Target, r
         deletion: { bucketId, mtimeMs, etag, ...given({ isImported, releasedMs }) },
       });
     });
+}
+
+/** Returns whether a client has deleted a newer version or marker of the key, and another site has yet to learn of that. */
+export async function awaitsNewerDeletion(
+  { state }: EngineContext,
+  { bucket, key }: Target,
+  row: VersionRow,
+): Promise<boolean> {
+  for (const route of deletingRoutes(bucket.row)) {
+    const { items } = await state.scan({
+      table: 'state',
+      prefix: deletionsOfKey(route, key),
+      limit: maxDeletions,
+    });
+    if (items.some(({ value }) => (queueEntries.decode(value).deletion?.mtimeMs ?? 0) > row.mtimeMs))
+      return true;
+  }
+  return false;
 }
 
 /** Returns whether a stored version with the same ID is the one that another site has deleted. */

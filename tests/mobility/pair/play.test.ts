@@ -41,6 +41,22 @@ it.each([
   ),
 );
 
+it('hides no late version whose marker a client has removed meanwhile', async () => {
+  const bucket = 'one';
+  const steps: Step[] = [
+    { at, do: 'make bucket', bucket, account: '1' },
+    ...pair,
+    { at: 'west', do: 'put', bucket },
+    { at, do: 'delete', bucket },
+    { at, do: 'replicate' },
+    { at, do: 'delete bucket', bucket },
+    { at: 'west', do: 'replicate' },
+  ];
+  expect(
+    (await play({ setup: { seed: 1, sites: 'paired', deletions: true }, steps }))?.message,
+  ).toBeUndefined();
+});
+
 it("gives nobody the other site's policy of the same name", () =>
   keepsAllPromises(
     ...user,
