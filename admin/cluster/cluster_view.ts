@@ -35,6 +35,8 @@ export interface ClusterView {
   warnings?(): Promise<readonly Problem[]>;
   /** Warnings about changes that still have to give the store its protection. They are costly, so only administrators see them. */
   changes?(): Promise<readonly string[]>;
+  /** Reads the members, which the other sources know only from a poll. Resolves with whether they have changed since the call. */
+  wasOutdated?(): Promise<boolean>;
   /** Weaknesses of the layout that the operator may have chosen, one line each. Only for administrators. */
   notes?(): Promise<readonly string[]>;
   /** What would make the store safer, although nothing is wrong. Only for administrators. */

@@ -24,6 +24,15 @@ export interface Examination {
 
 /** Reads all sources of the verdict. Each one that fails or is late is named in `unknown`, so the verdict isn't good then. */
 export async function examine(view: ClusterView): Promise<Examination> {
+  // Reading the members first would double the wait for a database that is away.
+  const first = await examineOnce(view, view.wasOutdated?.());
+  return first.wasOutdated ? examineOnce(view) : first;
+}
+
+async function examineOnce(
+  view: ClusterView,
+  outdated?: Promise<boolean>,
+): Promise<Examination & { readonly wasOutdated: boolean }> {
   const unknown = new Set<string>();
   const read = async <T>(
     what: string,
@@ -57,6 +66,7 @@ export async function examine(view: ClusterView): Promise<Examination> {
     suggestions = [],
     archives,
     changes = [],
+    wasOutdated = false,
   ] = await Promise.all([
     read('the readiness for requests', view.obstacles()),
     read('the readiness for uploads', view.writeObstacles()),
@@ -74,6 +84,7 @@ export async function examine(view: ClusterView): Promise<Examination> {
     read('the suggestions', view.suggestions?.()),
     read('the state of the archive', view.archives?.()),
     read('the changes under way', view.changes?.()),
+    read('the members', outdated),
   ]);
   for (const one of [...(ofWrites ?? []), ...problems]) if (typeof one !== 'string') unknown.add(one.unknown);
   const isReady = obstacles?.length === 0;
@@ -106,7 +117,7 @@ export async function examine(view: ClusterView): Promise<Examination> {
     summary: summaryOf(found, directories),
     disks_may_fail: disksMayFail(found, directories),
   };
-  return { health, directories };
+  return { health, directories, wasOutdated };
 }
 
 /** Returns the answer to `GET /findings`. */

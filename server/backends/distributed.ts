@@ -365,7 +365,11 @@ export async function startDistributed(
   suggesters.push(line.suggestions, async () => absentHosts(config, members.current));
   const { url, lines } = await startGateway(context, {
     ...parts,
-    view: { ...view, changes: () => changesUnderWay({ registry: members, code, mover }) },
+    view: {
+      ...view,
+      changes: () => changesUnderWay({ code, mover }),
+      wasOutdated: async () => members.current.version !== (await members.refresh()).version,
+    },
     registry,
     control: { ...control, ...diskControl, code },
     recoveryKey,

@@ -55,12 +55,9 @@ export function growthLoop({ registry, code, logger, clock = systemClock }: Grow
 
 /** People take a disk out once `health` passes, so it must not before the store has the protection that it is about to get. */
 export async function changesUnderWay(parts: {
-  readonly registry: Pick<MemberRegistry, 'refresh'>;
   readonly code: Pick<StoreCode, 'isAboutToChange'>;
   readonly mover: Pick<Moves, 'isUnderWay'> | undefined;
 }): Promise<string[]> {
-  // Other hosts may have joined since the last poll.
-  await parts.registry.refresh();
   const [ofCode, ofReplicas] = await Promise.all([parts.code.isAboutToChange(), parts.mover?.isUnderWay()]);
   return [
     ...(ofCode ? ['the store is about to get the code for its new disks'] : []),

@@ -181,6 +181,14 @@ describe('growth', () => {
     expect(said).toEqual([false, true, true, false]);
   });
 
+  it("says so also while the new disks don't answer this process yet", async () => {
+    const { add, code, nodes } = await growing('1+0', 1);
+    await add(3);
+    for (const node of nodes.slice(1))
+      vi.spyOn(node.storage, 'usage').mockRejectedValue(new Error('no link'));
+    expect(await code().isAboutToChange()).toBe(true);
+  });
+
   it('gives new objects the parity of EC:N, or says why not', async () => {
     const { add, followed, otherGateway } = await growing('1+0', 1);
     const said = async (parity: number) => JSON.stringify(await (await otherGateway(parity)).suggestions());

@@ -101,7 +101,7 @@ export class StoreCode implements CodeControl {
     const { config, engine, registry } = this.#parts;
     await engine.requireFormat(7);
     await registry.refresh();
-    const usable = await this.#roomyDisks();
+    const { roomy: usable } = await this.#disksByRoom();
     let losses: string[] = [];
     await registry.change((set) => {
       const store = { ...this.#store(set), usable };
@@ -150,7 +150,7 @@ export class StoreCode implements CodeControl {
     }
     if (registry.current.growth?.stage === 'due') {
       await engine.requireFormat(7);
-      const usable = await this.#roomyDisks();
+      const { roomy: usable } = await this.#disksByRoom();
       await registry.change((set) => {
         if (set.growth?.stage !== 'due') return set;
         const store = { ...this.#store(set), usable };
@@ -188,7 +188,10 @@ export class StoreCode implements CodeControl {
     const stage = members.growth?.stage ?? 'done';
     if (stage === 'done' || !this.#isAutomatic(members)) return false;
     if (stage === 'open') return true;
-    const store = { ...this.#store(members), usable: await this.#roomyDisks() };
+    // A disk that has just joined may not answer this process yet.
+    const { cramped } = await this.#disksByRoom();
+    const usable = members.members.map(({ id }) => id).filter((id) => !cramped.includes(id));
+    const store = { ...this.#store(members), usable };
     const code = this.#grownCode(store);
     return !isSameCode(code, store.current) && misfitOf(code, store) === undefined;
   }
@@ -311,11 +314,15 @@ export class StoreCode implements CodeControl {
     return isAddedAtOnce || this.#hasFiles();
   }
 
-  async #roomyDisks(): Promise<number[]> {
+  /** Returns the IDs of the disks that answer. */
+  async #disksByRoom(): Promise<{ readonly roomy: number[]; readonly cramped: number[] }> {
     const disks = await writableDisks(this.#parts.nodes());
     // The disk with the files gets its room from their recoding, which needs the new code first.
     const relieved = (await this.#hasFiles()) ? filesNode : undefined;
-    return disks.flatMap(({ id, freeBytes }) => (freeBytes >= RESERVE_BYTES || id === relieved ? [id] : []));
+    const roomy = disks.flatMap(({ id, freeBytes }) =>
+      freeBytes >= RESERVE_BYTES || id === relieved ? [id] : [],
+    );
+    return { roomy, cramped: disks.map(({ id }) => id).filter((id) => !roomy.includes(id)) };
   }
 
   async #hasFiles(): Promise<boolean> {
