@@ -33,7 +33,7 @@ export class LogDisk {
     this.fileSystem = {
       open: (path, mode) => this.#openFile(path, mode),
       makeDirectory: (path) => this.#run(() => inner.makeDirectory(path)),
-      readDirectory: (path) => this.#run(() => inner.readDirectory(path)),
+      readDirectory: (path) => this.#run(() => inner.readDirectory(this.#pinned(path))),
       syncDirectory: (path) => this.#run(() => inner.syncDirectory(this.#pinned(path))),
       rename: (from, to) => this.#run(() => inner.rename(this.#pinned(from), this.#pinned(to))),
       unlink: (path) => this.#run(() => inner.unlink(this.#pinned(path))),

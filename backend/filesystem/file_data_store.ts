@@ -122,6 +122,7 @@ export class ContentFiles implements DataStore {
     options: WriteContentOptions,
   ): Promise<WrittenContent> {
     const { directory } = this;
+    await requireOwn(directory);
     // A release that can't read format 2 can't read inline content either.
     const format = this.#inlineBytes > 0 ? 2 : directory.format;
     const shape = { format, contentId, run: directory.run, blockBytes: this.#blockBytes };

@@ -52,7 +52,7 @@ export interface DirectoryLock {
    * afterwards needs `isDurable`.
    */
   readonly guard?: <T>(write: () => Promise<T>, options: { readonly isDurable: boolean }) => Promise<T>;
-  /** Leads to the locked directory, whatever is mounted at its path later. Absent if nothing can be. */
+  /** Leads to the locked directory and the files beside it, whatever is mounted there later. Absent if nothing can be. */
   readonly pinned?: Pick<PinnedFolder, 'pathOf' | 'explain'>;
   readonly release: () => Promise<void>;
 }

@@ -60,12 +60,16 @@ export class NodeFileSystem implements FileSystem {
   async lock(directory: string): Promise<DirectoryLock> {
     const name = lockFolderOf(directory);
     try {
-      const lock = await holdLevelLock(name);
-      const pinned = await PinnedFolder.open(directory).catch(async (error: unknown) => {
-        await lock.release();
-        throw error;
-      });
-      return { ...lock, pinned, release: () => pinned.close().then(lock.release) };
+      await using undo = new AsyncDisposableStack();
+      const lock = undo.adopt(await holdLevelLock(name), (held) => held.release());
+      const own = undo.use(await PinnedFolder.open(directory));
+      const parent = undo.use(await PinnedFolder.open(path.dirname(directory)));
+      const held = undo.move();
+      const pinned: DirectoryLock['pinned'] = {
+        pathOf: (file) => parent.pathOf(own.pathOf(file)),
+        explain: (error) => [own, parent].forEach((folder) => folder.explain(error)),
+      };
+      return { ...lock, pinned, release: () => held.disposeAsync() };
     } catch (error) {
       // The error names the directory, because operators don't know the lock.
       if (error instanceof DirectoryLockedError) throw new DirectoryLockedError(directory, error.holder);

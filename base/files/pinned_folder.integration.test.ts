@@ -1,9 +1,11 @@
 /** What a process does between a mount over its folder and its end must not reach the store that was mounted. */
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
 import { mkdir, mkdtemp, readdir, rename, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { Worker } from 'node:worker_threads';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { LevelStore } from '../level/level_store.ts';
 import { DirectoryLockedError } from '../level/lock_holder.ts';
@@ -46,14 +48,13 @@ describe.skipIf(process.platform !== 'linux')('a pinned folder', () => {
   });
 
   test.skipIf(process.getuid?.() !== 0)('gets its files also below a mount', async () => {
-    const pinned = await PinnedFolder.open(root);
+    await using pinned = await PinnedFolder.open(root);
     execFileSync('mount', ['-t', 'tmpfs', 'disk', root]);
     try {
       await writeFile(pinned.pathOf(join(root, 'file')), '');
       expect(await readdir(root)).toEqual([]);
     } finally {
       execFileSync('umount', [root]);
-      await pinned.close();
     }
     expect(await readdir(root)).toEqual(['file']);
   });
@@ -64,6 +65,22 @@ describe.skipIf(process.platform !== 'linux')('a pinned folder', () => {
     const error = (await LevelStore.open(join(root, 'level')).catch((thrown: unknown) => thrown)) as Error;
     expect(String(error.cause)).toContain(join(root, 'level', 'MANIFEST-000007'));
     expect((error.cause as Error).stack).not.toContain('/proc');
+  });
+
+  test('is one database for all threads', async () => {
+    const program = `
+      const { parentPort, workerData } = require('node:worker_threads');
+      import(workerData.url)
+        .then((module) => module.openOnThisThread(workerData.root, {}))
+        .then(() => 'open', (error) => error.cause.code)
+        .then((result) => parentPort.postMessage(result));
+      parentPort.on('message', () => undefined);`;
+    const workerData = { root, url: new URL('../level/level_store.ts', import.meta.url).href };
+    const workers = [0, 1].map(() => new Worker(program, { eval: true, workerData, execArgv: [] }));
+    const results = await Promise.all(workers.map((worker) => once(worker, 'message')));
+    for (const worker of workers) await worker.terminate();
+    expect(results.flat().map(String).sort()).toEqual(['LEVEL_LOCKED', 'open']);
+    await (await LevelStore.open(root)).close();
   });
 
   test('is one database, also for two that open it at once', async () => {

@@ -8,6 +8,7 @@ import { BackgroundCheck, forgetCheck, type CheckOptions } from './background_ch
 import { checkedCursor } from './checked_cursor.ts';
 import { skipFileNumbers } from './file_numbers.ts';
 import { isLacking, probeFileSystem } from './file_system_probe.ts';
+import { holdDirectory } from './held_directory.ts';
 import { createIfNew, markName } from './level_creation.ts';
 import type {
   DatabaseOptions,
@@ -26,7 +27,6 @@ import { openOnDiskThread } from './threads/disk_threads.ts';
 import { createDirectories } from '../files/create_directories.ts';
 import { DiskCalls } from '../files/disk_calls.ts';
 import type { DirectoryLock } from '../files/file_system.ts';
-import { PinnedFolder } from '../files/pinned_folder.ts';
 import { makePrivateDirectory } from '../files/private_directory.ts';
 import { hasCode, isNoSpace } from '../system_errors.ts';
 
@@ -308,20 +308,11 @@ export class LevelStore {
   }
 }
 
-/** LevelDB knows the open databases of its own process only by their paths, and a pinned folder has a new one each time. */
-const openHere = new Set<string>();
-
 /** Opens a database for LevelStore, whose rules it doesn't enforce by itself. */
 export async function openOnThisThread(directory: string, options: DatabaseOptions): Promise<LevelDatabase> {
-  if (openHere.has(directory)) {
-    const cause = Object.assign(new Error(`${directory} is open already`), { code: 'LEVEL_LOCKED' });
-    throw new Error('Database failed to open', { cause });
-  }
   await using undo = new AsyncDisposableStack();
-  undo.adopt(openHere.add(directory), (all) => void all.delete(directory));
-  // After a compaction, LevelDB deletes all tables that it doesn't know from whatever is at its path by then.
-  const pinned = undo.adopt(await PinnedFolder.open(directory), (folder) => folder.close());
-  const level = new Level<Uint8Array, Uint8Array>(pinned.pathOf(directory), {
+  const { path, explain } = undo.use(await holdDirectory(directory));
+  const level = new Level<Uint8Array, Uint8Array>(path, {
     keyEncoding: 'view',
     valueEncoding: 'view',
     ...options,
@@ -331,7 +322,7 @@ export async function openOnThisThread(directory: string, options: DatabaseOptio
 
   /** Adds the directory to an error. A process has many databases, and LevelDB often doesn't say which one has failed. */
   function named(error: unknown): never {
-    pinned.explain(error);
+    explain(error);
     const root = causesOf(error).at(-1);
     if (root !== undefined && !root.message.includes(directory))
       root.message = `${directory}: ${root.message}`;
@@ -519,8 +510,7 @@ export function hasLevel(directory: string): Promise<boolean> {
 
 /** Deletes the files of a Level database, which must be closed. */
 export async function destroyLevel(directory: string): Promise<void> {
-  if (openHere.has(directory) || (await lockHolder(join(directory, 'LOCK'))) === process.pid)
-    throw new DirectoryLockedError(directory, process.pid);
+  await using _ = await holdDirectory(directory);
   for (const name of [markName, ownerFileName]) await rm(join(directory, name), { force: true });
   await forgetCheck(directory);
   // On Node.js, `Level` is the class of classic-level. The types of `level` only contain what browsers support too.

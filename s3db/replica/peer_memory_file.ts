@@ -1,6 +1,8 @@
 import { readFile, stat } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
+import { isOther, knownFolder } from '../../base/files/covered_folder.ts';
 import { replaceFile } from '../../base/files/durable_files.ts';
+import { PinnedFolder } from '../../base/files/pinned_folder.ts';
 import type { Logger } from '../../base/logger.ts';
 import { PeerMemory, type KnownPosition } from '../raft/peer_memory.ts';
 import type { RetainedLog } from '../raft/reconcile.ts';
@@ -72,11 +74,11 @@ export class PeerMemoryFile {
       }
     }
     const file = new PeerMemoryFile(path, contents, logger);
-    const device = (await unlessMissing(stat(directory)))?.dev;
+    const known = await unlessMissing(knownFolder(directory));
     file.#beforeSave = async () => {
       await beforeSave?.();
       // The replica on that disk must keep its own file.
-      if (device !== undefined && (await stat(directory)).dev !== device)
+      if (known !== undefined && isOther(known, await stat(directory)))
         throw new Error(`another disk was mounted at ${directory}`);
     };
     return file;
@@ -117,14 +119,17 @@ export class PeerMemoryFile {
     this.#changed = false;
     try {
       const content = serialize({ positions: this.memory.entries(), terms: this.terms.runs });
+      // What is mounted after the check must not get the file either.
+      await using pinned = await PinnedFolder.open(dirname(this.#path));
       await this.#beforeSave?.();
-      await replaceFile(this.#path, { temporary: `${this.#path}.tmp`, content });
+      const path = pinned.pathOf(this.#path);
+      await replaceFile(path, { temporary: `${path}.tmp`, content });
       this.#isFailing = false;
     } catch (error) {
       this.#changed = true;
       if (!this.#isFailing) {
         this.#logger.warn(
-          { error: String(error) },
+          { path: this.#path, error: String(error) },
           'cannot save the record of what the other replicas promised',
         );
       }
