@@ -27,7 +27,9 @@ export async function hostNotes(
 /** Returns the warning for a store in one folder that was told to grow. Whoever waits for `health` must not take that as done. */
 export async function pendingGrowth({ config }: ProcessContext): Promise<string[]> {
   const file = orderFilePath(config.base_path);
-  return (await isThere(file)) ? [`the new disks or hosts have not joined yet; restart s3d, or remove ${file}`] : [];
+  return (await isThere(file))
+    ? [`the new disks or hosts have not joined yet; restart s3d, or remove ${file}`]
+    : [];
 }
 
 /** A store that began in one folder has its secrets on its first disk. */

@@ -194,7 +194,10 @@ test('a store of plain init grows by one command, unless it serves a directory',
       'typo is no folder',
     );
     await succeed(server, 'disk', 'add', 'b', 'c', 'd', '-system-disk');
-    expect(await server.run(['admin', 'health'])).toMatchObject({ code: 1, stdout: expect.stringContaining('have not joined yet') as string });
+    expect(await server.run(['admin', 'health'])).toMatchObject({
+      code: 1,
+      stdout: expect.stringContaining('have not joined yet') as string,
+    });
 
     await rm(server.path('d'), { recursive: true });
     expect(await restart()).toContain("the disks of 's3d disk add' are not added");

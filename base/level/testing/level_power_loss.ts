@@ -1,4 +1,4 @@
-import { readdirSync, statSync } from 'node:fs';
+import { readdirSync, realpathSync, statSync } from 'node:fs';
 import { cp, readdir, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Level } from 'level';
@@ -22,8 +22,10 @@ export class LevelPowerLoss {
     prototype.batch = async function (operations, options) {
       await write.call(this, operations, options);
       if ((options as { sync?: boolean } | undefined)?.sync !== true) return;
-      for (const name of readdirSync(this.location)) {
-        const path = join(this.location, name);
+      // The location leads through a descriptor.
+      const directory = realpathSync.native(this.location);
+      for (const name of readdirSync(directory)) {
+        const path = join(directory, name);
         if (isLog(name)) synced.set(path, statSync(path).size);
       }
     };
@@ -33,8 +35,9 @@ export class LevelPowerLoss {
   /** Copies a directory with Level databases as a power loss at this moment would leave it. */
   async copy(from: string, to: string): Promise<void> {
     await cp(from, to, { recursive: true });
+    const source = realpathSync.native(from);
     for (const path of await readdir(to, { recursive: true })) {
-      if (isLog(path)) await truncate(join(to, path), this.#synced.get(join(from, path)) ?? 0);
+      if (isLog(path)) await truncate(join(to, path), this.#synced.get(join(source, path)) ?? 0);
     }
   }
 
