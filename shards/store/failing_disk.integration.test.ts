@@ -169,6 +169,13 @@ describe.skipIf(process.platform !== 'linux')('a store whose disk fails (needs L
   });
 });
 
+it('writes no mark into a directory that was emptied', async () => {
+  await using store = await open();
+  for (const name of await readdir(directory)) if (name.startsWith('stamp')) await rm(join(directory, name));
+  const to = { lineage: 'a'.repeat(32), point: 1n };
+  await expect(store.mark({ from: undefined, to })).rejects.toMatchObject({ code: 'stamp_missing' });
+});
+
 it.skipIf(!canMountDisks)('writes nothing below a mount point whose disk is gone (needs root)', async () => {
   const disk = await Disk.mount(join(directory, 'disk'));
   try {
@@ -177,7 +184,10 @@ it.skipIf(!canMountDisks)('writes nothing below a mount point whose disk is gone
     await put(store, 0);
     await disk.vanish();
     const to = { lineage: 'a'.repeat(32), point: 1n };
-    await expect(store.mark({ from: undefined, to })).rejects.toMatchObject({ code: 'stamp_missing' });
+    await expect(store.mark({ from: undefined, to })).rejects.toMatchObject({
+      code: 'EIO',
+      path: join(disk.path, 'lineage.json.tmp'),
+    });
     await expect(index.clear()).rejects.toMatchObject({ code: 'ENOENT' });
     await expect(put(store, 1)).rejects.toMatchObject({ code: 'log_failed' });
     await store.close();
