@@ -49,8 +49,8 @@ test('a new host waits for a host with the longer line, and joins while the othe
 });
 
 test('a host starts again with the line that it had, and takes a further folder with the longer one', async () => {
-  // Only a host that has saved the longer list can name the new host at its start.
-  await expect.poll(() => savedHostList(3), patience).toContain('host4');
+  // Only a host that has saved the new one as a member can name it at its start. It is first saved as reserved.
+  await expect.poll(() => savedHostList(3), patience).toMatch(/^(?!.*reserved).*host4/);
   await restart(3, first);
   expect(hosts.printed(3)).toContain('the store has grown by host4:9000');
   await mkdir(join(hosts.disksOf(3), 'data2'));
