@@ -79,7 +79,9 @@ function nameOfItem(list: string, item: unknown): string {
 }
 
 /** Lets the revocation win. Where neither change is one, the later one wins. */
-export function resolveIdentity({ fact, earlier, later }: Conflict): unknown {
+export function resolveIdentity({ fact, earlier, later }: Conflict, living?: Values): unknown {
+  // Both sites have deleted the entity. A Deny that won again and again would keep them exchanging for ever.
+  if (living !== undefined && living['id'] === undefined) return undefined;
   const [field = ''] = fact.split('/', 1);
   // These restrict, so their removal is no revocation.
   if (field === 'disabled') return earlier === true || later;

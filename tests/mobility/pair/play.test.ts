@@ -41,6 +41,16 @@ it.each([
   ),
 );
 
+it("comes to rest after a group's deletion has met a Deny in it", () =>
+  keepsAllPromises(
+    { at, do: 'create', name: 'g1', says: { allow: ['versioning'] } },
+    ...pair,
+    { at, do: 'remove', name: 'g1' },
+    { at: 'west', do: 'say', name: 'g1', says: { ...allows, ...denies } },
+    { at: 'west', do: 'exchange' },
+    { at: 'west', do: 'say', name: 'g1', says: allows },
+  ));
+
 it('hides no late version whose marker a client has removed meanwhile', async () => {
   const bucket = 'one';
   const steps: Step[] = [
