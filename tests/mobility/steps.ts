@@ -348,6 +348,8 @@ async function restore(scene: Scene, party: Party<Site>): Promise<void> {
         for (const change of changes) release(scene, change);
       }
       await remove(scene, party, version);
+      // By the manual, the other site keeps its copy of a version that can't be read here.
+      if (model.now.deleted.has(version)) model.now.deleted.set(version, 'allowed');
     }
     await checkReads(party, 'the newest backup restores what nobody deleted');
   });
