@@ -2,10 +2,13 @@ import fs from 'node:fs';
 import { opendir } from 'node:fs/promises';
 import { promisify } from 'node:util';
 import { DiskCalls } from '../../base/files/disk_calls.ts';
-import { hasCode, isNoDescriptor } from '../../base/system_errors.ts';
+import { withTimeout } from '../../base/async/waiting.ts';
+import { hasCode, isNoDescriptor, unlessMissing } from '../../base/system_errors.ts';
 import { messageOf } from '../../base/text/error_causes.ts';
 import { RemoteError } from '../remotes/remote.ts';
 import { damaged, outage } from './errors.ts';
+import type { Peek } from './peek_thread.ts';
+import type { Peekers } from './peekers.ts';
 import type { Extent } from './xl_meta.ts';
 
 // These cost half as much as those of node:fs/promises.
@@ -17,33 +20,76 @@ const readFlags = fs.constants.O_RDONLY | fs.constants.O_NOFOLLOW | fs.constants
 const namesPerCall = 1024;
 
 export const formatFile = '.minio.sys/format.json';
+/** MinIO changes this folder at its start, and about once a minute. */
+export const tmpFolder = '.minio.sys/tmp';
+/** s3d's marks: a file for each bucket that is freed key by key. */
+export const freedKeysFolder = '.minio.sys/s3d-freed-keys';
+
+export interface FileStats {
+  readonly isFile: boolean;
+  readonly isDirectory: boolean;
+  readonly inode: number;
+  /** Changes with the content, or with the names in a folder. */
+  readonly stamp: string;
+}
 
 /**
  * The files of one disk, for reading. Paths are relative to its root, and have no `.` or `..`. No symbolic link is followed.
  * Methods return nothing for a path that doesn't exist, and throw `UnreadableError` if the disk can't tell.
  */
-export class Disk {
-  /** Absolute path without symbolic links. */
+export interface Disk {
+  /** Its name in messages. */
   readonly root: string;
   /** Whether MinIO was still filling this disk. Then it means nothing that a file is absent. */
+  isHealing: boolean;
+  /** Whether the last `check` has failed. */
+  readonly isGone: boolean;
+  /** Finds out whether the disk is still there. An unmounted disk would otherwise look like an empty one. */
+  check(): Promise<void>;
+  /** Returns bytes of a file, fewer at its end. They fill their memory, so they can be kept. */
+  read(path: string, extent: Extent): Promise<Buffer | undefined>;
+  stat(path: string): Promise<FileStats | undefined>;
+  /** Yields the names of the folders and links in a folder of any size, in batches and in no order. */
+  folders(path: string): AsyncGenerator<string[]>;
+  /** Returns what a small folder has, if that can be told quickly. */
+  peek(folder: string): Promise<Peek | undefined>;
+}
+
+export interface LocalDiskOptions {
+  /** Time after which a disk that doesn't answer counts as missing. */
+  readonly timeoutMs: number;
+  readonly peekers?: Peekers;
+}
+
+/** A disk of this host. */
+export class LocalDisk implements Disk {
+  /** Absolute path without symbolic links. */
+  readonly root: string;
   isHealing = false;
   readonly #timeoutMs: number;
+  readonly #peekers: Peekers | undefined;
   #calls: DiskCalls;
   #isRecovering = false;
   #isGone = false;
 
-  constructor(root: string, timeoutMs: number) {
+  private constructor(root: string, { timeoutMs, peekers }: LocalDiskOptions) {
     this.root = root;
     this.#timeoutMs = timeoutMs;
+    this.#peekers = peekers;
     this.#calls = this.#newCalls();
   }
 
-  /** Whether the last `check` has failed. */
+  /** Returns undefined if the folder does not exist or hangs. */
+  static async open(path: string, options: LocalDiskOptions): Promise<LocalDisk | undefined> {
+    const late = (): undefined => undefined;
+    const root = await withTimeout(unlessMissing(realpath(path)), { ms: options.timeoutMs, late });
+    return root === undefined ? undefined : new LocalDisk(root, options);
+  }
+
   get isGone(): boolean {
     return this.#isGone;
   }
 
-  /** Finds out whether the disk is still there. An unmounted disk would otherwise look like an empty one. */
   async check(): Promise<void> {
     try {
       await this.#calls.run(() => stat(`${this.root}/${formatFile}`));
@@ -55,7 +101,6 @@ export class Disk {
     }
   }
 
-  /** Returns bytes of a file, fewer at its end. They fill their memory, so they can be kept. */
   read(path: string, { offset, lengthBytes }: Extent): Promise<Buffer | undefined> {
     return this.#call(path, async (full) => {
       const fd = await open(full, readFlags);
@@ -74,11 +119,18 @@ export class Disk {
     });
   }
 
-  stat(path: string): Promise<fs.Stats | undefined> {
-    return this.#call(path, (full) => stat(full));
+  stat(path: string): Promise<FileStats | undefined> {
+    return this.#call(path, async (full) => {
+      const stats = await stat(full);
+      const stamp = `${stats.ino} ${stats.ctimeMs} ${stats.nlink} ${stats.size}`;
+      return { isFile: stats.isFile(), isDirectory: stats.isDirectory(), inode: stats.ino, stamp };
+    });
   }
 
-  /** Yields the names of the folders and links in a folder of any size, in batches and in no order. */
+  async peek(folder: string): Promise<Peek | undefined> {
+    return this.#peekers?.peek(this, folder);
+  }
+
   async *folders(path: string): AsyncGenerator<string[]> {
     const folder = await this.#call(path, async (full) => {
       refuseLink(full, await realpath(full));
@@ -148,5 +200,6 @@ export class Disk {
 }
 
 function refuseLink(path: string, real: string): void {
-  if (real !== path) throw damaged(`${path} leads through a symbolic link`);
+  // A key may be freed while it is read.
+  if (real !== path && real !== `${path} (deleted)`) throw damaged(`${path} leads through a symbolic link`);
 }

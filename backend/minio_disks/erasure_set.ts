@@ -1,31 +1,33 @@
-import type { Disk } from './disk.ts';
+import type { StoredShards } from '../remotes/remote.ts';
+import { freedKeysFolder, tmpFolder, type Disk } from './disk.ts';
 import { asUnreadable, damaged, outage, UnreadableError } from './errors.ts';
 import type { Hashes } from './hashes.ts';
 import { KeyFile, type ReadOptions } from './key_file.ts';
 import type { Peek } from './peek_thread.ts';
-import type { Peekers } from './peekers.ts';
-import { decide, isSameWrite, majorityOf, type Decided, type Vote } from './quorum.ts';
+import { decide, isSameWrite, majorityOf, readQuorum, type Decided, type Vote } from './quorum.ts';
 import type { DiskVersion, SeenEntries } from './xl_meta.ts';
 
 /** What the disks of a set have in a folder, by their position, as far as it is known. */
 export type Peeks = readonly (Peek | undefined)[];
 
+export interface Asking {
+  /** Whether every disk is read, and not only enough of them. Default: false. */
+  readonly asksAll?: boolean | undefined;
+}
+
 /** The disks over which MinIO has spread the shards of some keys. */
 export class ErasureSet {
+  readonly id: string;
   /** In MinIO's order. Missing ones are undefined. */
   readonly disks: readonly (Disk | undefined)[];
   readonly #hashes: Hashes;
-  readonly #peekers: Peekers;
   /** Number of disks that the last key has needed. The next one likely needs as many. */
   #needed: number;
   readonly #missing = damaged('a disk is missing');
 
-  constructor(
-    disks: readonly (Disk | undefined)[],
-    { hashes, peekers }: { hashes: Hashes; peekers: Peekers },
-  ) {
+  constructor({ id, disks }: Pick<ErasureSet, 'id' | 'disks'>, hashes: Hashes) {
+    this.id = id;
     this.disks = disks;
-    this.#peekers = peekers;
     this.#needed = majorityOf(disks.length);
     this.#hashes = hashes;
   }
@@ -45,11 +47,11 @@ export class ErasureSet {
   }
 
   /** Reads a folder on as many disks as a key usually needs, unless it is known already. */
-  peek(folder: string, known: Peeks): Promise<Peeks> {
-    let wanted = this.#needed;
+  peek(folder: string, { known, asksAll = false }: { readonly known: Peeks } & Asking): Promise<Peeks> {
+    let wanted = asksAll ? Infinity : this.#needed;
     return Promise.all(
       this.disks.map(async (disk, at) =>
-        disk === undefined || wanted-- <= 0 ? undefined : (known[at] ?? this.#peekers.peek(disk, folder)),
+        disk?.isGone !== false || wanted-- <= 0 ? undefined : (known[at] ?? disk.peek(folder)),
       ),
     );
   }
@@ -64,7 +66,10 @@ export class ErasureSet {
   }
 
   /** Reads the metadata of the key that a folder may be. */
-  async read(folder: string, peeks: Peeks): Promise<KeyInSet> {
+  async read(
+    folder: string,
+    { peeks, asksAll = false }: { readonly peeks: Peeks } & Asking,
+  ): Promise<KeyInSet> {
     const seen: SeenEntries = new Map();
     const key = new KeyInSet(this, folder);
     const votes: Vote[] = this.disks.map(() => this.#missing);
@@ -78,11 +83,11 @@ export class ErasureSet {
     };
     // The disks that weren't asked count as failed. If the others agree, their answers would change nothing.
     const majority = majorityOf(this.disks.length);
-    await ask(majority);
+    await ask(asksAll ? waiting.length : majority);
     const answers = answersIn(votes);
     const needed = answers.flat().reduce((most, { content }) => Math.max(most, content?.data ?? 0), majority);
     if (needed > majority) this.#needed = needed;
-    await ask(needed - answers.length);
+    await ask(Math.max(0, needed - answers.length));
     key.versions = decide(votes);
     if (waiting.length > 0 && !isUnanimous(votes, key.versions)) {
       await ask(waiting.length);
@@ -114,15 +119,20 @@ export class ErasureSet {
     if (2 * complete < this.disks.length) throw failure;
   }
 
-  /** Returns a text that changes whenever `folders` would yield something else. */
+  /**
+   * Returns a text that changes whenever `folders` would yield something else. While s3d frees a bucket's keys, its folders change
+   * all the time, but only MinIO adds names. The text then has the word `shrinking`, and ignores the names that go.
+   */
   async stamp(folder: string): Promise<string> {
-    const stamps = this.#present().map(async (disk) => {
-      const stats = await disk.stat(folder).catch(asUnreadable);
-      return stats instanceof UnreadableError
-        ? 'failed'
-        : `${stats?.ino} ${stats?.ctimeMs} ${stats?.nlink} ${stats?.size}`;
-    });
-    return (await Promise.all(stamps)).join();
+    const mark = `${freedKeysFolder}/${folder.split('/')[0]}`;
+    const stampOn = async (disk: Disk): Promise<string> => {
+      const [stats, marked] = await Promise.all([disk.stat(folder), disk.stat(mark)]);
+      if (stats === undefined) return '';
+      if (marked?.isFile !== true) return stats.stamp;
+      return `shrinking ${stats.inode} ${(await disk.stat(tmpFolder))?.stamp}`;
+    };
+    const stamps = await Promise.all(this.#present().map((disk) => stampOn(disk).catch(asUnreadable)));
+    return stamps.map((stamp) => (stamp instanceof UnreadableError ? 'failed' : stamp)).join();
   }
 
   #present(): Disk[] {
@@ -165,6 +175,22 @@ export class KeyInSet {
     const file = this.files.get(at) ?? (await this.set.readFile(at, { ...known, folder: this.folder }));
     if (file !== undefined) this.files.set(at, file);
     return file;
+  }
+
+  /** Returns how well a version is protected. All disks must have been asked. */
+  shardsOf(version: DiskVersion): Omit<StoredShards, 'stamps' | 'isReadable'> {
+    const { id, disks } = this.set;
+    const needed = readQuorum(version, disks.length);
+    const holders = [...this.files.values()].filter(({ versions }) =>
+      versions.some((other) => isSameWrite(version, other)),
+    );
+    return {
+      set: id,
+      disks: disks.length,
+      absent: [...disks.keys()].filter((at) => disks[at]?.isGone !== false && !this.files.has(at)),
+      parity: disks.length - needed,
+      spare: holders.length - needed,
+    };
   }
 
   async vote(at: number, known: Known): Promise<Vote> {

@@ -1,3 +1,5 @@
+import { errorOf, type ErrorFields } from '../../base/threads/errors.ts';
+import { BackendError } from '../errors.ts';
 import { RemoteError, type RemoteHeaders } from '../remotes/remote.ts';
 
 /** The folders can't be opened as MinIO's disks. The message says what the operator can do. */
@@ -41,6 +43,13 @@ export function damaged(message: string): UnreadableError {
 export function asUnreadable(error: unknown): UnreadableError {
   if (error instanceof UnreadableError) return error;
   throw error;
+}
+
+/** Makes an error again that another thread or host has sent. Only its fields with primitive values have come along. */
+export function rebuiltError(fields: ErrorFields): Error {
+  const error = errorOf(fields, [UnreadableError, RemoteError, MinioDisksError, BackendError]);
+  if (error instanceof RemoteError) return Object.assign(error, { headers: {} });
+  return error instanceof BackendError ? Object.assign(error, { details: {} }) : error;
 }
 
 /** Returns the error for a failure that says nothing about the object, so that the call is tried again later. */

@@ -1,3 +1,4 @@
+import { crc32 } from 'node:zlib';
 import type { Disk } from './disk.ts';
 import { asUnreadable, damaged, UnreadableError } from './errors.ts';
 import type { Hashes } from './hashes.ts';
@@ -14,6 +15,11 @@ import {
 
 /** Most files are shorter, with their inline shards. */
 export const firstReadBytes = 8192;
+
+/** Returns a checksum of the beginning of an `xl.meta`, which has the length of its metadata and its newest versions. */
+export function stampOf(start: Uint8Array): number {
+  return crc32(start.subarray(0, firstReadBytes));
+}
 
 export interface ReadOptions {
   readonly folder: string;
@@ -51,7 +57,7 @@ export class KeyFile {
         ? await disk.read(path, { offset: 0, lengthBytes: firstReadBytes })
         : Buffer.from(peek.file.buffer, peek.file.byteOffset, peek.file.length);
     if (start === undefined) {
-      const isLegacy = (await disk.stat(`${folder}/xl.json`))?.isFile() === true;
+      const isLegacy = (await disk.stat(`${folder}/xl.json`))?.isFile === true;
       return isLegacy
         ? new KeyFile(disk, { path, start: Buffer.alloc(0), versions: [legacyVersion()] })
         : undefined;
@@ -65,6 +71,10 @@ export class KeyFile {
       const { reason, message } = asUnreadable(error);
       throw new UnreadableError(reason, `${disk.root}/${path}: ${message}`);
     }
+  }
+
+  get stamp(): number {
+    return stampOf(this.#start);
   }
 
   /** Approximate memory that this takes. */

@@ -1,10 +1,9 @@
 import { crc32 } from 'node:zlib';
 import { LRUCache } from 'lru-cache';
-import { ErasureSet, type KeyInSet, type Peeks } from './erasure_set.ts';
+import { ErasureSet, type Asking, type KeyInSet, type Peeks } from './erasure_set.ts';
 import { asUnreadable, UnreadableError } from './errors.ts';
 import type { Hashes } from './hashes.ts';
 import type { Layout } from './layout.ts';
-import type { Peekers } from './peekers.ts';
 import { isLeftover, newestFirst, type Decided } from './quorum.ts';
 import { SortedNames, type SortOptions } from './sorted_names.ts';
 
@@ -40,6 +39,13 @@ export interface Name {
   readonly name: string;
   /** The sets that have it. */
   readonly sets: ErasureSet[];
+  /** Tells that it has no key, and none below it. A folder that only shrinks then leaves it out. */
+  forget(): void;
+}
+
+interface Sorted {
+  readonly stamp: string;
+  readonly names: SortedNames;
 }
 
 /** The keys and folders of all pools together. */
@@ -54,23 +60,20 @@ export class KeySpace {
     maxSize: keyCacheBytes,
     ttl: keyCacheMs,
   });
-  readonly #folders = new LRUCache<string, { stamp: string; names: SortedNames }>({
+  readonly #folders = new LRUCache<string, Sorted>({
     maxSize: folderCacheBytes,
     ttl: folderCacheMs,
     updateAgeOnGet: true,
   });
   /** Frees the memory of the keys when no more come. */
   #purge: NodeJS.Timeout | undefined;
-  readonly #reading = new Map<string, Promise<SortedNames>>();
+  readonly #reading = new Map<string, Promise<Sorted>>();
 
-  constructor(
-    layout: Layout,
-    { hashes, peekers, ...sorting }: SortOptions & { readonly hashes: Hashes; readonly peekers: Peekers },
-  ) {
+  constructor(layout: Layout, { hashes, ...sorting }: SortOptions & { readonly hashes: Hashes }) {
     const key = Buffer.from(layout.deploymentId.replaceAll('-', ''), 'hex');
     const pools = layout.pools.map((pool) => ({
       ...pool,
-      sets: pool.sets.map((disks) => new ErasureSet(disks, { hashes, peekers })),
+      sets: pool.sets.map((set) => new ErasureSet(set, hashes)),
     }));
     this.sets = pools.flatMap(({ sets }) => sets);
     this.everywhere = new Map(this.sets.map((set) => [set, []]));
@@ -83,7 +86,11 @@ export class KeySpace {
 
   /** See `ErasureSet.confirm`. */
   async confirm(): Promise<void> {
-    await Promise.all(this.sets.map((set) => set.confirm()));
+    await Promise.all(this.sets.map((set) => set.confirm())).catch((error: unknown) => {
+      // Names may have been forgotten because their disks were away.
+      this.#folders.clear();
+      throw error;
+    });
   }
 
   /** Returns whether a folder at the top is a bucket, and not what an absent disk has kept of a deleted one. */
@@ -93,7 +100,7 @@ export class KeySpace {
         disks.map(async (disk) => {
           const stats = await disk?.stat(bucket).catch(asUnreadable);
           if (stats instanceof UnreadableError) return 'unknown';
-          return stats?.isDirectory() ?? (disk?.isHealing === false ? false : 'unknown');
+          return stats?.isDirectory ?? (disk?.isHealing === false ? false : 'unknown');
         }),
       );
       const count = (wanted: true | 'unknown'): number => votes.filter((vote) => vote === wanted).length;
@@ -126,11 +133,17 @@ export class KeySpace {
   }
 
   /** Reads the versions of a key from the disks. */
-  async read(bucket: string, key: string, among = this.everywhere): Promise<FoundKey> {
+  async read(
+    bucket: string,
+    key: string,
+    { among = this.everywhere, asksAll }: { readonly among?: Among } & Asking = {},
+  ): Promise<FoundKey> {
     const name = folderOf(key);
     if (!isPath(name) || key.endsWith(slashSuffix)) return { key, versions: [], places: [] };
     const sets = this.#pools.flatMap((setOf) => setOf(name) ?? []).filter((set) => among.has(set));
-    const places = await Promise.all(sets.map((set) => set.read(`${bucket}/${name}`, among.get(set) ?? [])));
+    const places = await Promise.all(
+      sets.map((set) => set.read(`${bucket}/${name}`, { peeks: among.get(set) ?? [], asksAll })),
+    );
     const all = places.flatMap((place) => place.versions.map((decided) => ({ ...decided, place })));
     all.sort((a, b) => newestFirst(a.version, b.version));
     // A pool whose disks say nothing about the key may have its newest version.
@@ -152,36 +165,41 @@ export class KeySpace {
     folder: string,
     { first, among }: { readonly first: string; readonly among: Among },
   ): AsyncGenerator<Name> {
+    const { names, stamp } = await this.#sorted(folder, among);
+    const shrinks = stamp.includes('shrinking');
     let entry: Name | undefined;
-    for await (const text of (await this.#sorted(folder, among)).from(first)) {
+    let places: number[] = [];
+    for await (const { text, place } of names.from(first)) {
       const [name = '', set] = text.split('\0');
       // `first` may end in a zero byte too.
       if (name < first) continue;
       if (entry?.name !== name) {
         if (entry !== undefined) yield entry;
-        entry = { name, sets: [] };
+        const own: number[] = (places = []);
+        entry = { name, sets: [], forget: () => names.remove(shrinks ? own : []) };
       }
+      places.push(place);
       entry.sets.push(...this.sets.slice(Number(set), Number(set) + 1));
     }
     if (entry !== undefined) yield entry;
   }
 
   /** Listings that need the same folder at once share one read of it. */
-  #sorted(folder: string, among: Among): Promise<SortedNames> {
+  async #sorted(folder: string, among: Among): Promise<Sorted> {
     if ([...among].every(([set, peeks]) => set.foldersIn(peeks) !== undefined))
-      return SortedNames.of(this.#unsorted(folder, among), this.#sorting);
+      return { stamp: '', names: await SortedNames.of(this.#unsorted(folder, among), this.#sorting) };
     const reading =
       this.#reading.get(folder) ?? this.#sort(folder, among).finally(() => this.#reading.delete(folder));
     this.#reading.set(folder, reading);
     return reading;
   }
 
-  async #sort(folder: string, among: Among): Promise<SortedNames> {
+  async #sort(folder: string, among: Among): Promise<Sorted> {
     const stamps = await Promise.all([...among.keys()].map((set) => set.stamp(folder)));
     // The other sets don't have the folder, and a later caller may ask them too.
     const stamp = stamps.filter((one) => /\d|failed/.test(one)).join();
     const cached = this.#folders.get(folder);
-    if (cached?.stamp === stamp) return cached.names;
+    if (cached?.stamp === stamp) return cached;
     const names = await SortedNames.of(this.#unsorted(folder, among), this.#sorting);
     if (!names.isSmall)
       this.#folders.set(
@@ -189,7 +207,7 @@ export class KeySpace {
         { stamp, names },
         { size: Math.min(names.memoryBytes, folderCacheBytes / 2) },
       );
-    return names;
+    return { stamp, names };
   }
 
   /** Yields each name with a zero byte and the number of its set, which keeps the order of the names. */

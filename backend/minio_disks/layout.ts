@@ -1,12 +1,11 @@
 /** Finds out how folders form MinIO's pools and erasure sets. */
-import { realpath } from 'node:fs/promises';
 import { z } from 'zod';
-import { withTimeout } from '../../base/async/waiting.ts';
-import { unlessMissing } from '../../base/system_errors.ts';
 import { messageOf } from '../../base/text/error_causes.ts';
 import { RemoteError } from '../remotes/remote.ts';
-import { Disk, formatFile } from './disk.ts';
+import { formatFile, LocalDisk, type Disk, type LocalDiskOptions } from './disk.ts';
 import { MinioDisksError } from './errors.ts';
+import { diskText, type DiskName, type SendToHost } from './host_calls.ts';
+import { HostDisk } from './host_disk.ts';
 import { maxSetDisks } from './xl_meta.ts';
 
 const maxFormatBytes = 1024 ** 2;
@@ -28,22 +27,34 @@ interface Formatted {
   readonly format: z.infer<typeof formatSchema>;
 }
 
+interface LayoutOptions extends LocalDiskOptions {
+  /** Required for the disks of other hosts. */
+  readonly send?: SendToHost | undefined;
+}
+
+/** A disk's place among MinIO's. */
+export interface DiskPlace {
+  /** Names its erasure set: the ID of the set's first disk. */
+  readonly set: string;
+  readonly position: number;
+}
+
 export interface Layout {
   readonly deploymentId: string;
   readonly pools: readonly {
     readonly usesCrc: boolean;
-    readonly sets: readonly (readonly (Disk | undefined)[])[];
+    readonly sets: readonly { readonly id: string; readonly disks: readonly (Disk | undefined)[] }[];
   }[];
   /** Why each of the folders that aren't used is not. */
   readonly unused: readonly string[];
 }
 
 export const severalHostsAdvice =
-  "If MinIO ran on several hosts, mount all of their disks here, or keep it running and move in with 's3d admin migrate'";
+  "If MinIO ran on several hosts, start 's3d server' with the same URLs on each of them";
 
 /** @throws MinioDisksError */
-export async function readLayout(paths: readonly string[], timeoutMs: number): Promise<Layout> {
-  const found = await Promise.all(paths.map((path) => readFormat(path, timeoutMs)));
+export async function readLayout(names: readonly DiskName[], options: LayoutOptions): Promise<Layout> {
+  const found = await Promise.all(names.map((name) => readFormat(name, options)));
   const unused = found.filter((one) => typeof one === 'string');
   const formatted = found.filter((one) => typeof one !== 'string');
   const [first] = formatted;
@@ -64,9 +75,9 @@ export async function readLayout(paths: readonly string[], timeoutMs: number): P
   if (new Set(ids).size < ids.length) throw mixed('the disks disagree about their erasure sets');
   const pools = [...formats.values()].map(({ sets, distributionAlgo }) => ({
     usesCrc: distributionAlgo === 'CRCMOD',
-    sets: sets.map((set) => set.map((id) => byId.get(id))),
+    sets: sets.map((set) => ({ id: set[0] ?? '', disks: set.map((id) => byId.get(id)) })),
   }));
-  for (const set of pools.flatMap(({ sets }) => sets)) {
+  for (const { disks: set } of pools.flatMap(({ sets }) => sets)) {
     const count = set.filter((disk) => disk?.isHealing === false).length;
     if (2 * count >= set.length) continue;
     const problem = `only ${count} of the ${set.length} disks of one of MinIO's erasure sets are here and complete`;
@@ -75,14 +86,31 @@ export async function readLayout(paths: readonly string[], timeoutMs: number): P
   return { deploymentId: first.format.id, pools, unused };
 }
 
+/** Returns the place of a disk of this host, or undefined if it counts as missing. */
+export async function placeOf(path: string, options: LocalDiskOptions): Promise<DiskPlace | undefined> {
+  const found = await readFormat(path, options);
+  if (typeof found === 'string') return undefined;
+  const { this: id, sets } = found.format.xl;
+  const set = sets.find((ids) => ids.includes(id));
+  return set && { set: set[0] ?? '', position: set.indexOf(id) };
+}
+
+async function openDisk(name: DiskName, options: LayoutOptions): Promise<Disk | undefined> {
+  if (typeof name === 'string') return LocalDisk.open(name, options);
+  const disk = options.send && new HostDisk(name, options.send);
+  await disk?.check();
+  return disk;
+}
+
 /** Returns a text if the folder counts as a missing disk. */
-async function readFormat(path: string, timeoutMs: number): Promise<Formatted | string> {
-  let disk: Disk;
+async function readFormat(name: DiskName, options: LayoutOptions): Promise<Formatted | string> {
+  const path = diskText(name);
+  let disk: Disk | undefined;
   let json: unknown;
   try {
-    const root = await withTimeout(unlessMissing(realpath(path)), { ms: timeoutMs, late: () => undefined });
-    if (root === undefined) return `${path} does not exist or hangs`;
-    disk = new Disk(root, timeoutMs);
+    disk = await openDisk(name, options);
+    if (disk === undefined) return `${path} does not exist or hangs`;
+    if (disk.isGone) return `${path} has no ${formatFile}, or its host does not answer`;
     const bytes = await disk.read(formatFile, { offset: 0, lengthBytes: maxFormatBytes });
     if (bytes === undefined) return `${path} has no ${formatFile}`;
     json = JSON.parse(bytes.toString());

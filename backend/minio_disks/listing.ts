@@ -1,5 +1,5 @@
-import type { RemoteListing, RemotePage, RemoteVersion } from '../remotes/remote.ts';
-import { fromBytes, toBytes, type KeySpace } from './key_space.ts';
+import type { RemoteListing, RemotePage, RemoteVersion, StoredShards } from '../remotes/remote.ts';
+import { fromBytes, toBytes, type FoundVersion, type KeySpace } from './key_space.ts';
 import { StoredObject, type ObjectTools } from './stored_object.ts';
 import { afterAll, walkKeys, type Walk } from './walk.ts';
 
@@ -31,6 +31,7 @@ export async function listPage(
     bucket,
     prefix,
     signal,
+    asksAll: request.withShards,
     first: marker === '' || versionIdMarker !== '' ? marker : `${marker}\0`,
   };
   const listedPrefix = commonPrefixOf(marker);
@@ -43,11 +44,14 @@ export async function listPage(
   for await (const history of walkKeys(space, walk)) {
     const { key, versions: found } = isOnlyCurrent ? history : space.remember(bucket, history);
     const common = commonPrefixOf(toBytes(key));
+    const files =
+      request.withShards === true ? history.places.flatMap((place) => [...place.files.values()]) : [];
+    const stamps = files.map(({ stamp }) => stamp);
     // If the marker's version is gone, repeating the others is better than skipping them.
     const start =
       key === keyMarker ? found.findIndex(({ version }) => version.id === versionIdMarker) + 1 : 0;
     for (const one of found.slice(start, isOnlyCurrent ? 1 : undefined)) {
-      const { listed } = new StoredObject(one, { bucket, key, tools });
+      const { listed, problem } = new StoredObject(one, { bucket, key, tools });
       if (isOnlyCurrent && listed.deleteMarker) break;
       if (isFull()) return { versions, prefixes, next };
       if (common !== undefined) {
@@ -62,8 +66,16 @@ export async function listPage(
         ...listed,
         isLatest: one === found[0],
         ...(isOnlyCurrent ? { versionId: 'null' } : {}),
+        ...(request.withShards === true && {
+          shards: { ...shardsOf(one), stamps, isReadable: problem === undefined },
+        }),
       });
     }
   }
   return { versions, prefixes };
+}
+
+function shardsOf({ place, version, doubt }: FoundVersion): Omit<StoredShards, 'stamps' | 'isReadable'> {
+  const shards = place?.shardsOf(version) ?? { set: '', disks: 0, absent: [], parity: 0, spare: -1 };
+  return doubt === undefined ? shards : { ...shards, spare: -1 };
 }

@@ -8,6 +8,7 @@ import { DiskBucket, type ReadHead } from './disk_bucket.ts';
 import { StaticKey } from './encryption.ts';
 import { asUnreadable, damaged, MinioDisksError, refusal, UnreadableError } from './errors.ts';
 import { Hashes } from './hashes.ts';
+import type { DiskName, SendToHost } from './host_calls.ts';
 import { fromBytes, isBucketName, KeySpace, toBytes } from './key_space.ts';
 import { readLayout, severalHostsAdvice, type Layout } from './layout.ts';
 import { bytesOf, fieldsOf, listOf } from './message_pack.ts';
@@ -30,6 +31,8 @@ export interface MinioDisksOptions {
   readonly threadAfter?: number;
   /** Time after which a disk that doesn't answer counts as missing. Default: 30 seconds. */
   readonly timeoutMs?: number;
+  /** Reaches the disks of other hosts. */
+  readonly send?: SendToHost | undefined;
 }
 
 /**
@@ -38,7 +41,7 @@ export interface MinioDisksOptions {
  */
 export class MinioDisks {
   readonly deploymentId: string;
-  /** Real paths of the disks that are used. */
+  /** Real paths of the disks that are used, after their host if that is another one. */
   readonly paths: readonly string[];
   /** Number of MinIO's disks that aren't among them. */
   readonly missingDisks: number;
@@ -48,7 +51,7 @@ export class MinioDisks {
   readonly #tools: ObjectTools;
 
   private constructor(layout: Layout, { space, tools }: { space: KeySpace; tools: ObjectTools }) {
-    const disks = layout.pools.flatMap(({ sets }) => sets.flat());
+    const disks = layout.pools.flatMap(({ sets }) => sets.flatMap((set) => set.disks));
     this.deploymentId = layout.deploymentId;
     this.paths = disks.flatMap((disk) => disk?.root ?? []);
     this.missingDisks = disks.length - this.paths.length;
@@ -61,7 +64,7 @@ export class MinioDisks {
    * @param paths the folders that MinIO was given, in any order. Absent and blank ones count as missing disks.
    * @throws MinioDisksError
    */
-  static async open(paths: readonly string[], options: MinioDisksOptions = {}): Promise<MinioDisks> {
+  static async open(paths: readonly DiskName[], options: MinioDisksOptions = {}): Promise<MinioDisks> {
     const {
       kmsKey,
       scratch = tempFolder(),
@@ -70,14 +73,10 @@ export class MinioDisks {
       threadAfter = 128,
     } = options;
     const staticKey = new StaticKey(kmsKey);
-    const layout = await readLayout(paths, timeoutMs);
+    const peekers = new Peekers({ timeoutMs: timeoutMs / 3, threadAfter });
+    const layout = await readLayout(paths, { timeoutMs, peekers, send: options.send });
     const [hashes, codecs] = await Promise.all([Hashes.load(), CodecFactory.open()]);
-    const space = new KeySpace(layout, {
-      hashes,
-      peekers: new Peekers({ timeoutMs: timeoutMs / 3, threadAfter }),
-      scratch,
-      namesInMemory,
-    });
+    const space = new KeySpace(layout, { hashes, scratch, namesInMemory });
     const disks = new MinioDisks(layout, { space, tools: { hashes, codecs, staticKey } });
     await disks.#checkPools({ pools: layout.pools.length, folders: paths.length });
     return disks;

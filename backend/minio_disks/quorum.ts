@@ -77,7 +77,8 @@ function decideVersion(
   return { version };
 }
 
-function readQuorum({ content, metadata }: DiskVersion, disks: number): number {
+/** Returns the number of disks without which a version can't be read. */
+export function readQuorum({ content, metadata }: DiskVersion, disks: number): number {
   const hasShards = content !== undefined && content.storedBytes > 0 && !isTiered(metadata);
   return hasShards ? content.data : Math.ceil(disks / 2);
 }

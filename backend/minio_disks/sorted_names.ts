@@ -29,6 +29,8 @@ export interface SortOptions {
 export class SortedNames {
   readonly #scratch: string;
   #blocks: Block[] = [];
+  /** A byte for each name, by its block, which is 1 if it was removed. */
+  readonly #removed = new Map<number, Uint8Array>();
   #fd: number | undefined;
   #fileBytes = 0;
 
@@ -65,10 +67,22 @@ export class SortedNames {
     return this.#blocks.reduce((sum, block) => sum + bytesOf(block), this.#fd === undefined ? 1 : 1024 ** 2);
   }
 
-  /** Yields the names that are not less than `first`. */
-  async *from(first: string): AsyncGenerator<string> {
-    for (const block of this.#blocks) {
-      if (block.last >= first) yield* (await this.#read(block)).filter((name) => name >= first);
+  /** Yields the names that are not less than `first`, each with its place for `remove`. */
+  async *from(first: string): AsyncGenerator<{ readonly text: string; readonly place: number }> {
+    for (const [index, block] of this.#blocks.entries()) {
+      const removed = this.#removed.get(index);
+      if (block.last < first || removed?.includes(0) === false) continue;
+      for (const [at, text] of (await this.#read(block)).entries())
+        if (text >= first && removed?.[at] !== 1) yield { text, place: index * namesPerBlock + at };
+    }
+  }
+
+  remove(places: readonly number[]): void {
+    for (const place of places) {
+      const index = Math.floor(place / namesPerBlock);
+      const removed = this.#removed.get(index) ?? new Uint8Array(namesPerBlock);
+      removed[place % namesPerBlock] = 1;
+      this.#removed.set(index, removed);
     }
   }
 

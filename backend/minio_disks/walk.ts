@@ -1,5 +1,5 @@
 /** Walks the folders of a bucket in the order of their keys. Positions have one character for each byte. */
-import { peeksInside } from './erasure_set.ts';
+import { peeksInside, type Asking } from './erasure_set.ts';
 import { asUnreadable, damaged } from './errors.ts';
 import {
   folderOf,
@@ -18,7 +18,7 @@ const maxBatchKeys = 64;
 /** Sorts after all keys that begin with what it is appended to. */
 export const afterAll = '\xff';
 
-export interface Walk {
+export interface Walk extends Asking {
   readonly bucket: string;
   readonly prefix: string;
   /** Least position that is wanted. The caller may raise it between two keys. */
@@ -42,7 +42,7 @@ export async function* walkKeys(space: KeySpace, walk: Walk): AsyncGenerator<Fou
   if (path !== '' && !isPath(fromBytes(path.slice(0, -1)))) return;
   // This key lies beside the folder, and not in it.
   if (path !== '' && walk.first === path) {
-    const found = await space.read(walk.bucket, fromBytes(path));
+    const found = await space.read(walk.bucket, fromBytes(path), { asksAll: walk.asksAll });
     if (found.versions.length > 0) yield found;
   }
   yield* walkFolder(space, walk, { path, among: space.everywhere });
@@ -105,18 +105,21 @@ export const unknownKeys = '(unreadable folder)';
 async function visit(
   space: KeySpace,
   { walk, path, among }: Folder & { readonly walk: Walk },
-  { name, sets }: Name,
+  entry: Name,
 ): Promise<{ position: string; found: FoundKey; below: Among }> {
+  const { name, sets } = entry;
+  const { asksAll } = walk;
   const position = path + name;
   const key = fromBytes(position);
   const peeked = await Promise.all(
     sets.map(async (set) => {
       const known = peeksInside(among.get(set) ?? [], folderOf(fromBytes(name)));
-      return [set, await set.peek(`${walk.bucket}/${folderOf(key)}`, known)] as const;
+      return [set, await set.peek(`${walk.bucket}/${folderOf(key)}`, { known, asksAll })] as const;
     }),
   );
-  const found = await space.read(walk.bucket, key, new Map(peeked));
+  const found = await space.read(walk.bucket, key, { among: new Map(peeked), asksAll });
   const below = peeked.filter(([set, peeks]) => !name.endsWith('/') && set.foldersIn(peeks)?.length !== 0);
+  if (found.versions.length === 0 && below.length === 0) entry.forget();
   return { position, found, below: new Map(below) };
 }
 

@@ -117,6 +117,23 @@ export interface RemoteListing extends CallOptions {
   /** Key after which the page starts. */
   readonly keyMarker?: string;
   readonly maxKeys: number;
+  /** Whether the versions get `shards`. Only `disksRemote` can tell them, by reading every disk. */
+  readonly withShards?: boolean;
+}
+
+/** How a version lies on MinIO's disks. */
+export interface StoredShards {
+  /** ID of its erasure set, the number of the set's disks, and the positions of those that are missing. */
+  readonly set: string;
+  readonly disks: number;
+  readonly absent: readonly number[];
+  /** Numbers of disks that it can lose: if it were on all of them, and now. */
+  readonly parity: number;
+  readonly spare: number;
+  /** Checksums of its key's metadata on all disks, which show a later change. */
+  readonly stamps: readonly number[];
+  /** Whether its metadata shows no reason why it can't be read. */
+  readonly isReadable: boolean;
 }
 
 export interface RemoteVersion {
@@ -131,6 +148,7 @@ export interface RemoteVersion {
   readonly etag: string;
   readonly sizeBytes: number;
   readonly storageClass: string;
+  readonly shards?: StoredShards;
 }
 
 export interface RemotePage {

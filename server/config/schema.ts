@@ -223,6 +223,13 @@ export const configSchema = z.strictObject({
         .default(false)
         .describe('Set by `S3D_ALLOW_WELL_KNOWN_PASSWORD`: such secrets work from all addresses'),
       disks: z.array(name).max(1024).default([]).describe('Disks of a stopped MinIO to move in from'),
+      host_disks: z
+        .array(z.strictObject({ host: name, path: name.startsWith('/') }))
+        .max(1024)
+        .default([])
+        .describe(
+          'The same for a MinIO on several hosts, in place of `disks`. Each `host` is one of `[[nodes]]`',
+        ),
       key_file: z
         .string()
         .default('')
