@@ -61,7 +61,15 @@ export const slices: Readonly<Record<string, readonly string[]>> = {
     'shared_volumes',
     'server_growth',
   ],
-  minio: ['migrate', 'migrate_with_mc', 'minio_api/', 'minio_disk_reader', 'minio_move_in', 'minio_watch/'],
+  minio: [
+    'migrate',
+    'migrate_with_mc',
+    'minio_api/',
+    'minio_disk_reader',
+    'minio_inline_shards',
+    'minio_move_in',
+    'minio_watch/',
+  ],
   network: [
     'bind',
     'datagrams',
