@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { dialects } from '../../base/dialect/dialect.ts';
+import { hiddenKeysNote, withUncheckedFolder } from './notes.ts';
 import { bucket, openStores } from './testing/stores.ts';
 
 test('the status has the notes that are true in the present dialect', async () => {
@@ -17,4 +18,11 @@ test('the status has the notes that are true in the present dialect', async () =
   expect((await worker.control.pause(bucket)).notes).toEqual([always, inMinio]);
   dialect = dialects.aws;
   expect((await worker.control.status(bucket))?.notes).toEqual([always, ...inAws]);
+});
+
+test('the notes name each unchecked folder once, and at most 20', () => {
+  const parents = Array.from({ length: 100 }, (_, at) => `folder${at >> 1}`);
+  const notes = parents.reduce(withUncheckedFolder, [hiddenKeysNote]);
+  expect(notes).toHaveLength(22);
+  expect(notes.slice(-2)).toEqual([expect.stringContaining('"folder19/"'), expect.stringContaining('more')]);
 });

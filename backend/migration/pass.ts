@@ -12,7 +12,9 @@ import { crossCheckFolder, crossCheckKey, doubtfulFolders } from './cross_check.
 import { disksRemote } from '../remotes/remote.ts';
 import { emptyDigest, withHistories } from './disks/digest.ts';
 import type { Room } from './disks/room.ts';
+import { findHiddenKeys } from './hidden_keys.ts';
 import { dropLink } from './links.ts';
+import { isFromRunningMinio, withUncheckedFolder } from './notes.ts';
 import { hasBegun, isCounted, nothing, paceAfter, plus } from './progress.ts';
 import {
   migrationRows,
@@ -173,12 +175,22 @@ export class Pass {
       });
       const hidden = await this.#map(doubtfulFolders(page), (key) => crossCheckFolder(transfer, key));
       await this.#report(hidden.flat());
+      if (isFromRunningMinio(this.#row.notes)) await this.#copyHidden(transfer, page.next?.keyMarker);
       await this.#checkpoint(outcomes.flat(), { cursor: page.next?.keyMarker ?? this.#row.cursor });
       if (page.next === undefined) break;
       yield;
     }
     // From here on, a new link might be behind the position of `#fillLinks`. It writes this row again, which stops `finish`.
     await this.#save({ step: 'links', cursor: '' }, [ROWS.newLinks(this.#row).delete()]);
+  }
+
+  async #copyHidden(transfer: Transfer, upTo: string | undefined): Promise<void> {
+    for await (const { parent, histories } of findHiddenKeys(transfer, { after: this.#row.cursor, upTo })) {
+      const outcomes = await this.#map(histories, (history) => this.#copy(transfer, history));
+      // A key can be found twice, so only its copies count.
+      const counted = outcomes.map((outcome) => ({ ...outcome, settled: outcome.copied }));
+      await this.#checkpoint(counted, { notes: withUncheckedFolder(this.#row.notes, parent) });
+    }
   }
 
   /** Deals with the links that neither listing has led to. */

@@ -75,13 +75,18 @@ export async function readHistory(source: Source, key: string): Promise<History>
       if (histories.length + prefixes.length > 0) break;
     }
   } catch (error) {
-    const isImpossible =
-      error instanceof RemoteError &&
-      /^(?:XMinioInvalid(?:Object|Resource)Name|KeyTooLongError)$/.test(error.code);
-    if (!isImpossible) throw error;
+    if (!isImpossibleName(error)) throw error;
     return { key, versions: [] };
   }
   return historyOf(key, await readUnlisted(source, key));
+}
+
+/** Returns whether the source has refused a key or prefix that it could not have stored. */
+export function isImpossibleName(error: unknown): boolean {
+  return (
+    error instanceof RemoteError &&
+    /^(?:XMinioInvalid(?:Object|Resource)Name|KeyTooLongError)$/.test(error.code)
+  );
 }
 
 /** Listings of versions can omit a key: `dir/` in SeaweedFS, and `a/b` in MinIO if there is an object `a`. */
@@ -106,8 +111,9 @@ async function readUnlisted({ bucket, signal }: Source, key: string): Promise<Re
   if (hasRealFolders && isFolder && sizeBytes > 0) return [];
   const listed = versions.find((version) => version.key === key);
   if (listed !== undefined) return [{ ...listed, versionId }];
-  // Some stores answer for a directory as for an empty object.
-  if (sizeBytes === 0 || key.endsWith('/')) return [];
+  // Some stores answer for a directory as for an empty object. MinIO does not.
+  const isMinio = head.headers['server']?.startsWith('MinIO') === true;
+  if ((sizeBytes === 0 && !isMinio) || key.endsWith('/')) return [];
   const mtimeMs = Date.parse(head.headers['last-modified'] ?? '');
   return [
     {

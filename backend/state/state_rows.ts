@@ -25,7 +25,7 @@ export interface Row {
  */
 export async function* scanPages(
   state: Pick<GlobalState, 'scan'>,
-  request: Pick<ScanRequest, 'prefix' | 'limit'> & { readonly table: Table },
+  request: Pick<ScanRequest, 'prefix' | 'limit' | 'startAfter'> & { readonly table: Table },
   options: ReadOptions = {},
 ): AsyncGenerator<ScanPage> {
   let startAfter: Uint8Array | undefined;

@@ -7,6 +7,7 @@ import type { MigrationPorts } from './ports.ts';
 import { carrySettings, isRefusal } from './settings.ts';
 import { SourceBucket } from './source_bucket.ts';
 import { diskStore } from '../../backend/migration/disks/rows.ts';
+import { hiddenKeysNote, isFromRunningMinio } from '../../backend/migration/notes.ts';
 import { migrationRows } from '../../backend/migration/rows.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
 
@@ -21,10 +22,6 @@ interface StartOptions extends MigrationPorts {
 
 const finishedNote =
   'its migration is finished, so nothing is copied; empty the bucket, or start with -continue';
-// No listing reveals such keys, so the note can't name them.
-const hiddenKeysNote =
-  "keys: MinIO doesn't list a/b while a has a version, so such keys are neither copied nor verified. " +
-  'If you have any, read each of them here before you verify';
 const pairedNote =
   'versioning: the excluded prefixes and folders get versions here, as all keys of a pair do; let a lifecycle rule delete old ones';
 const continuedNote =
@@ -73,7 +70,6 @@ export async function startBucket(bucket: string, options: StartOptions): Promis
 export async function cameFromMinio(state: GlobalState): Promise<boolean> {
   if (await state.exists('state', diskStore.key)) return true;
   // Only `hiddenKeysNote` records the source's product.
-  for await (const { row } of migrationRows.scan(state))
-    if (row.notes.some((note) => note.startsWith('keys: MinIO '))) return true;
+  for await (const { row } of migrationRows.scan(state)) if (isFromRunningMinio(row.notes)) return true;
   return false;
 }

@@ -66,6 +66,7 @@ export const slices: Readonly<Record<string, readonly string[]>> = {
     'migrate_with_mc',
     'minio_api/',
     'minio_disk_reader',
+    'minio_hidden_keys',
     'minio_inline_shards',
     'minio_move_in',
     'minio_watch/',

@@ -7,14 +7,15 @@ const none = { count: 0, bytes: 0, examples: [] };
 const nothingDue = { deleted: none, hidden: none, markers: none, uploads: none, locked: none };
 
 /** Opens a verified migration with held rules, behind a stand-in for the admin API. */
-async function open() {
+async function open(notes: string[] = []) {
   const { here, worker, start, run, verify } = await openStores();
-  await start({ lifecycle: '[]' });
+  await start({ lifecycle: '[]', notes });
   await run();
   await verify();
   const call = async (route: string): Promise<unknown> => {
     if (route.endsWith('/lifecycle-preview')) return nothingDue;
     if (route.endsWith('/finish')) return worker.control.finish(bucket);
+    if (route.endsWith('/verify')) return verify();
     const status = await worker.control.status(bucket);
     return { migrations: [{ ...status, error: null, has_lifecycle: status?.lifecycle !== undefined }] };
   };
@@ -37,4 +38,14 @@ test('in a pair, the finish asks even if nothing is due', async () => {
   expect(code).toBe(1);
   expect(stderr).toContain('deleting them there');
   expect(await migrate('finish', '-lifecycle', 'start')).toMatchObject({ code: 0 });
+});
+
+test('verify and finish name the keys that are unchecked, also after a start by an earlier release', async () => {
+  const { migrate } = await open(["keys: MinIO doesn't list a/b while a has a version", 'quota: none']);
+  for (const verb of ['verify', 'finish']) {
+    const { code, stderr } = await migrate(verb);
+    expect(code).toBe(0);
+    expect(stderr).toMatch(/photos: keys: MinIO .* are unchecked .* move from MinIO's disks/);
+    expect(stderr).not.toContain('quota');
+  }
 });

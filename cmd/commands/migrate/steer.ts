@@ -2,6 +2,7 @@ import { exitCodes } from '../../../server/errors.ts';
 import type { Call } from '../../cli/call.ts';
 import { Selection } from './selection.ts';
 import { printStatus, waitFor } from './status.ts';
+import { warnOfUncheckedKeys } from './unchecked.ts';
 
 /** `s3d admin migrate pause` and `resume`. */
 export async function steer(call: Call): Promise<void> {
@@ -27,6 +28,7 @@ export async function verify(call: Call): Promise<number> {
   if (interrupted !== undefined) return interrupted;
   const migrations = await selection.read();
   printStatus(call, migrations);
+  warnOfUncheckedKeys(call, migrations);
   return !isSkipped && migrations.every(({ state }) => state === 'verified' || state === 'finished')
     ? exitCodes.ok
     : exitCodes.failure;

@@ -77,7 +77,7 @@ export const migrateCommands: readonly Command[] = [
       lifecycle: { value: 'CHOICE', choices: ['start', 'drop'], help: 'what becomes of the lifecycle rules' },
       'accept-losses': { help: 'do without the versions in the report; needs -bucket' },
     },
-    load: () => import('./finish.ts').then(({ finish }) => finish),
+    load: () => import('./unchecked.ts').then(({ finishAndWarn }) => finishAndWarn),
   },
   {
     name: 'admin migrate free',

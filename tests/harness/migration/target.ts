@@ -46,6 +46,10 @@ export class Target implements AsyncDisposable {
     return target;
   }
 
+  get configFile(): string {
+    return this.#config.file;
+  }
+
   get isUp(): boolean {
     return this.#isUp;
   }
