@@ -22,7 +22,15 @@ const migration = named('Migration', {
   seconds_left: z
     .int()
     .nullable()
-    .describe('Estimate for the copying of this bucket alone. Buckets take turns. Null if it is not known.'),
+    .describe(
+      'Estimate for the copying of this bucket alone. Buckets take turns, so their times add up. Null if it is not known.',
+    ),
+  bytes_per_second: z
+    .int()
+    .nullable()
+    .describe(
+      "Recent rate of the copying during this bucket's turns, so rates don't add up. Null if it is not known.",
+    ),
   checked: z.int().describe('Versions that the last verification has compared.'),
   problems: z.int().describe('Number of entries in the report.'),
   error: text.nullable().describe('Why it does not advance. It keeps trying.'),

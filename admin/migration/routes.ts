@@ -126,6 +126,7 @@ function describe(status: MigrationStatus): Migration {
     total_versions: status.total?.versions ?? null,
     total_bytes: status.total?.bytes ?? null,
     seconds_left: status.leftMs === undefined ? null : Math.ceil(status.leftMs / 1000),
+    bytes_per_second: status.bytesPerSecond === undefined ? null : Math.round(status.bytesPerSecond),
     paused: status.isPaused,
     started: new Date(status.startedMs).toISOString(),
     error: status.error ?? null,

@@ -19,7 +19,7 @@ import { comparePage, type ComparedPage } from './cross_check.ts';
 import { disksRemote } from '../remotes/remote.ts';
 import { diskBuckets } from './disks/rows.ts';
 import { notesInForce } from './notes.ts';
-import { progressOf, type Progress } from './progress.ts';
+import { pacesOfRemotes, progressOf, type Progress } from './progress.ts';
 import { migrationRows, ROWS, settingOf, storeMigration, type MigrationRow, type Problem } from './rows.ts';
 import { isSameBucket } from './source.ts';
 import {
@@ -170,9 +170,12 @@ export class MigrationControl {
 
   async list(): Promise<MigrationStatus[]> {
     const statuses: MigrationStatus[] = [];
-    for (const row of await readAll(this.#context.state)) {
+    const rows = await readAll(this.#context.state);
+    const paces = pacesOfRemotes(rows);
+    for (const row of rows) {
       const bucket = await findBucket(this.#context, row.bucket);
-      if (bucket !== undefined && belongsTo(row, bucket.row)) statuses.push(this.#statusOf(row, bucket.row));
+      if (bucket !== undefined && belongsTo(row, bucket.row))
+        statuses.push({ ...this.#statusOf(row, bucket.row), ...progressOf(row, paces.get(row.remote)) });
     }
     return statuses;
   }

@@ -1,5 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { createHarness } from '../../s3/testing/harness.ts';
+import { pacesOfRemotes, progressOf } from './progress.ts';
+import type { MigrationRow } from './rows.ts';
 import { bucket, openStores, put } from './testing/stores.ts';
 
 test('shows the total, what has arrived and the time left before a page is complete', async () => {
@@ -18,12 +20,27 @@ test('shows the total, what has arrived and the time left before a page is compl
   const total = { versions: 3, bytes: 3 };
   await expect
     .poll(() => worker.control.status(bucket), { timeout: 10_000 })
-    .toMatchObject({ versions: 1, total, leftMs: 6000 });
-  expect(await worker.control.pause(bucket)).toMatchObject({ leftMs: undefined });
+    .toMatchObject({ versions: 1, total, leftMs: 6000, bytesPerSecond: expect.closeTo(1 / 3) as unknown });
+  expect(await worker.control.pause(bucket)).toMatchObject({ leftMs: undefined, bytesPerSecond: undefined });
   gate.resolve(undefined);
   await running;
   await worker.control.resume(bucket);
   expect(await run()).toMatchObject({ ...total, total, leftMs: undefined });
+});
+
+test('estimates a bucket that waits for its turn with the pace of its remote', () => {
+  const row = (more: Partial<MigrationRow>) =>
+    ({ remote: 'old', phase: 'copy', step: 'versions', versions: 0, bytes: 0, ...more }) as MigrationRow;
+  const waiting = row({ listed: { versions: 0, bytes: 5000 }, pace: { work: 0, ms: 20 } });
+  const verified = row({ phase: 'verify', pace: { work: 1000, ms: 4000 } });
+  const others = [waiting, verified, row({ remote: 'other', pace: { work: 1, ms: 1 } })];
+  const among = (rows: MigrationRow[]) => progressOf(waiting, pacesOfRemotes(rows).get('old'));
+  expect(among([...others, row({ pace: { work: 1000, ms: 2000 } })])).toMatchObject({
+    leftMs: 10_000,
+    bytesPerSecond: undefined,
+  });
+  expect(among(others).leftMs).toBe(20_000);
+  expect(among([waiting]).leftMs).toBeUndefined();
 });
 
 test('continues an interrupted count, and shows no part of it as the total', async () => {

@@ -886,8 +886,10 @@ Migration = TypedDict("Migration", {
     # Null, like total_bytes, until the source has been counted.
     "total_versions": int | None,
     "total_bytes": int | None,
-    # Estimate for the copying of this bucket alone. Buckets take turns. Null if it is not known.
+    # Estimate for the copying of this bucket alone. Buckets take turns, so their times add up. Null if it is not known.
     "seconds_left": int | None,
+    # Recent rate of the copying during this bucket's turns, so rates don't add up. Null if it is not known.
+    "bytes_per_second": int | None,
     # Versions that the last verification has compared.
     "checked": int,
     # Number of entries in the report.

@@ -899,8 +899,10 @@ export interface Migration {
   /** Null, like total_bytes, until the source has been counted. */
   total_versions: number | null;
   total_bytes: number | null;
-  /** Estimate for the copying of this bucket alone. Buckets take turns. Null if it is not known. */
+  /** Estimate for the copying of this bucket alone. Buckets take turns, so their times add up. Null if it is not known. */
   seconds_left: number | null;
+  /** Recent rate of the copying during this bucket's turns, so rates don't add up. Null if it is not known. */
+  bytes_per_second: number | null;
   /** Versions that the last verification has compared. */
   checked: number;
   /** Number of entries in the report. */
