@@ -9,6 +9,8 @@ export interface WorkState {
   readonly text: string;
   /** From 0 to 1; undefined while the total isn't known. */
   readonly share?: number | undefined;
+  /** Makes the lines in a log rare; see `Output.progress`. */
+  readonly phase?: string;
 }
 
 const pollMs = 1000;
@@ -20,12 +22,18 @@ const interrupted = 130;
 /**
  * Shows the progress of work that runs in the store until it is done. Ctrl-C ends only the waiting.
  * @param work.again the command that shows the work again, such as `s3d admin heal status -wait`
+ * @param work.read gets a signal that Ctrl-C aborts
+ * @param work.silenceMs how long the state may be unknown; default: a minute
  * @returns undefined when the work is done, or the exit code after Ctrl-C
- * @throws UsageError if the state has been unknown for a minute
+ * @throws UsageError if the state has been unknown for too long
  */
 export async function follow(
   output: Output,
-  work: { readonly read: () => Promise<WorkState>; readonly again: string },
+  work: {
+    readonly read: (signal: AbortSignal) => Promise<WorkState>;
+    readonly again: string;
+    readonly silenceMs?: number;
+  },
 ): Promise<number | undefined> {
   const left = new AbortController();
   const leave = (): void => left.abort();
@@ -33,16 +41,16 @@ export async function follow(
   try {
     for (let heardMs = performance.now(); !left.signal.aborted;) {
       try {
-        const { stage, text, share } = await work.read();
+        const { stage, text, share, phase } = await work.read(left.signal);
         if (stage === 'done') return undefined;
         if (stage === 'unknown')
           throw new UsageError(`can't tell whether the work is done: ${text}`, { kind: 'unavailable' });
         heardMs = performance.now();
-        output.progress(text, share);
+        output.progress(text, share, { phase });
       } catch (error) {
         const isTemporary =
           error instanceof UsageError && ['unreachable', 'unavailable'].includes(error.kind);
-        if (!isTemporary || performance.now() - heardMs > maxSilenceMs) throw error;
+        if (!isTemporary || performance.now() - heardMs > (work.silenceMs ?? maxSilenceMs)) throw error;
         output.progress(error.message);
       }
       await delay(pollMs);

@@ -1,3 +1,4 @@
+import { readableShare } from '../../base/text/share.ts';
 import { visibleLine, visibleText } from '../../base/text/visible_text.ts';
 import type { Reporter } from '../../provision/reporter.ts';
 import type { FailureKind } from '../../server/errors.ts';
@@ -19,7 +20,11 @@ interface OutputOptions {
   readonly argv: readonly string[];
 }
 
-const barWidth = 24;
+const barWidths = { min: 8, max: 24 };
+/** Columns that the brackets and the percentage take. */
+const barFrame = '[] 100%  '.length;
+/** The time between two lines of one phase in a log doubles from the first value to the last. */
+const logIntervalsMs = { first: 5000, last: 60_000 };
 const clearLine = '\r\u001b[K';
 
 /**
@@ -30,6 +35,9 @@ export class Output implements Reporter {
   readonly isJson: boolean;
   readonly #options: OutputOptions;
   #lastProgress: string | undefined;
+  /** It only shrinks while a bar is shown, so that the text doesn't jump back and forth. */
+  #barWidth = barWidths.max;
+  #logged: { readonly phase: string; readonly atMs: number; readonly intervalMs: number } | undefined;
 
   constructor(options: OutputOptions) {
     this.#options = options;
@@ -93,15 +101,24 @@ export class Output implements Reporter {
   /**
    * Shows how far long work has come, on standard error: as a bar on a terminal, and otherwise as a line for each change.
    * @param share from 0 to 1; undefined while the total isn't known
+   * @param options.phase for a text that changes all the time. Without a terminal, a line with the phase and the share is
+   * then printed when the phase changes, and otherwise at growing intervals of up to a minute.
    */
-  progress(text: string, share?: number): void {
+  progress(text: string, share?: number, { phase }: { readonly phase?: string | undefined } = {}): void {
     const { stderr } = this.#options;
     const line = visibleText(text).replaceAll('\n', ' ');
     if (stderr.isTTY === true) {
       // A line that wraps can't be redrawn.
       const width = Math.max((stderr.columns ?? 80) - 1, 40);
-      stderr.write(clearLine + `${share === undefined ? '' : bar(share)}${line}`.slice(0, width));
-    } else if (line !== this.#lastProgress) stderr.write(`${line}\n`);
+      if (share !== undefined) this.#barWidth = Math.min(this.#barWidth, width - barFrame - line.length);
+      stderr.write(
+        clearLine + `${share === undefined ? '' : bar(share, this.#barWidth)}${line}`.slice(0, width),
+      );
+    } else if (phase === undefined) {
+      if (line !== this.#lastProgress) stderr.write(`${line}\n`);
+      this.#logged = undefined;
+    } else if (this.#takesLogTurn(phase))
+      stderr.write(`${phase}: ${share === undefined ? '' : `${readableShare(share)}, `}${line}\n`);
     this.#lastProgress = line;
   }
 
@@ -110,6 +127,17 @@ export class Output implements Reporter {
     const { stderr } = this.#options;
     if (this.#lastProgress !== undefined && stderr.isTTY === true) stderr.write(clearLine);
     this.#lastProgress = undefined;
+    this.#barWidth = barWidths.max;
+  }
+
+  #takesLogTurn(phase: string): boolean {
+    const atMs = performance.now();
+    const last = this.#logged?.phase === phase ? this.#logged : undefined;
+    if (last !== undefined && atMs - last.atMs < last.intervalMs) return false;
+    const intervalMs =
+      last === undefined ? logIntervalsMs.first : Math.min(2 * last.intervalMs, logIntervalsMs.last);
+    this.#logged = { phase, atMs, intervalMs };
+    return true;
   }
 
   #write(stream: Stream, text: string): void {
@@ -118,10 +146,12 @@ export class Output implements Reporter {
   }
 }
 
-function bar(share: number): string {
-  const done = Math.min(Math.max(share, 0), 1);
-  const filled = '#'.repeat(Math.floor(done * barWidth)).padEnd(barWidth, '.');
-  return `[${filled}] ${String(Math.floor(done * 100)).padStart(3)}%  `;
+/** Returns only the percentage if there is no room for a bar. */
+function bar(share: number, width: number): string {
+  const percentage = `${readableShare(share).padStart(4)}  `;
+  if (width < barWidths.min) return percentage;
+  const filled = Math.floor(Math.min(Math.max(share, 0), 1) * width);
+  return `[${'#'.repeat(filled).padEnd(width, '.')}] ${percentage}`;
 }
 
 /** A replacer for `JSON.stringify` that writes bytes as hexadecimal digits and big integers as text. */

@@ -1,11 +1,13 @@
 import type { Migration, MinioDisksView } from '../../../admin/migration/api.ts';
 import { readableBytes } from '../../../base/text/byte_sizes.ts';
 import { counted } from '../../../base/text/counted.ts';
-import { readableSeconds } from '../../../base/text/durations.ts';
+import { moveProgress } from '../../../base/text/move_progress.ts';
+import { readableShare } from '../../../base/text/share.ts';
 import { UsageError } from '../../../server/errors.ts';
 import type { Call } from '../../cli/call.ts';
 import { columns } from '../../cli/columns.ts';
-import { follow, type WorkState } from '../../cli/follow.ts';
+import { follow } from '../../cli/follow.ts';
+import { ProgressLine } from './progress_line.ts';
 import { Selection } from './selection.ts';
 
 const again = 's3d admin migrate status -wait';
@@ -29,41 +31,24 @@ export async function status(call: Call): Promise<number | undefined> {
 
 /** Waits until no bucket is being copied or verified. Returns the exit code after Ctrl-C. */
 export function waitFor(call: Call, selection: Selection): Promise<number | undefined> {
-  return follow(call.output, { again, read: async () => progressOf(await selection.read()) });
+  const line = new ProgressLine(call.output);
+  return follow(call.output, {
+    again,
+    read: async () => {
+      const migrations = await selection.read();
+      const busy = migrations.filter(({ state }) => state === 'copying' || state === 'verifying');
+      if (busy.length > 0 && busy.every(({ paused }) => paused))
+        throw new UsageError(`the migration is paused; ${nextSteps.paused}`, { kind: 'refused' });
+      return line.of(migrations);
+    },
+  });
 }
 
-function progressOf(migrations: readonly Migration[]): WorkState {
-  const busy = migrations.filter(({ state }) => state === 'copying' || state === 'verifying');
-  if (busy.length > 0 && busy.every(({ paused }) => paused))
-    throw new UsageError(`the migration is paused; ${nextSteps.paused}`, { kind: 'refused' });
-  const done = busy.some(({ state }) => state === 'copying')
-    ? copiedText(migrations)
-    : `${counted(sum(migrations, 'checked') ?? 0, 'version')} compared`;
-  const parts = [`${done}, ${counted(busy.length, 'bucket')} left`, ...errorLines(busy).slice(0, 1)];
-  return { stage: busy.length === 0 ? 'done' : 'running', text: parts.join('; ') };
-}
-
-type Count = 'versions' | 'bytes' | 'checked' | 'total_versions' | 'total_bytes' | 'seconds_left';
-
-/** Returns undefined if a number is unknown. A gateway of an earlier release leaves some out. */
-function sum(migrations: readonly Migration[], field: Count): number | undefined {
-  const numbers = migrations.map((one) => one[field]);
-  return numbers.every((one) => typeof one === 'number') ? numbers.reduce((a, b) => a + b, 0) : undefined;
-}
-
-function copiedText(migrations: readonly Migration[]): string {
-  const open = migrations.filter(({ state }) => state !== 'finished');
-  const [versions = 0, bytes = 0, totalVersions, totalBytes = 0] = (
-    ['versions', 'bytes', 'total_versions', 'total_bytes'] as const
-  ).map((field) => sum(open, field));
-  if (totalVersions === undefined)
-    return `${counted(versions, 'version')} copied (${readableBytes(bytes)}) of an unknown total`;
-  const seconds = sum(
-    open.filter(({ state }) => state === 'copying'),
-    'seconds_left',
-  );
-  const left = seconds === undefined ? '' : `, about ${readableSeconds(seconds)} to go`;
-  return `${versions} of ${counted(totalVersions, 'version')} copied (${readableBytes(bytes)} of ${readableBytes(totalBytes)})${left}`;
+function progressLines(migrations: readonly Migration[]): string[] {
+  const progress = moveProgress(migrations);
+  if (progress === undefined) return [];
+  const { share, text } = progress;
+  return [`progress: ${share === undefined ? '' : `${readableShare(share)}, `}${text}`];
 }
 
 function errorLines(migrations: readonly Migration[]): string[] {
@@ -96,9 +81,7 @@ export function printStatus(
   ]);
   output.listing(answer, [
     ...columns([['BUCKET', 'REMOTE', 'STATE', 'VERSIONS', 'SIZE', 'IN REPORT'], ...rows]),
-    ...migrations
-      .filter(({ state }) => state === 'copying')
-      .map((one) => `${one.bucket}: ${copiedText([one])}`),
+    ...progressLines(migrations),
     ...errorLines(migrations),
     ...migrations
       .filter((one) => one.has_lifecycle)
