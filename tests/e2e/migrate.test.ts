@@ -100,7 +100,7 @@ describe('s3d admin migrate', () => {
     expect(await status('')).toBe(404);
     expect(await migrate('start', 'old', '-wait')).toMatch(/photos +old +copied +2 /);
     expect(JSON.parse(await migrate('status', '-json'))).toMatchObject({
-      migrations: [{ total_versions: 2, total_bytes: 11, seconds_left: null }],
+      migrations: [{ total_versions: 2, total_bytes: 11, seconds_left: null, bytes_per_second: null }],
     });
     expect(await migrate('start', 'old')).toContain('was started before');
     await expect(migrate('finish')).rejects.toThrow('until a verification is clean');
@@ -121,6 +121,16 @@ describe('s3d admin migrate', () => {
     expect(await migrate('report')).toContain('late/straggler');
     await expect(migrate('finish')).rejects.toThrow('until a verification is clean');
     await migrate('finish', '-accept-losses');
+    expect(await status('straggler')).toBe(200);
+  });
+
+  it('finishes in one command, which fails on a difference', async () => {
+    const { migrate, status } = await makeBucket('waited');
+    await migrate('start', 'old', '-wait');
+    await old.ok('PUT', { bucket: 'waited', key: 'straggler', body: 'x' });
+    await expect(migrate('finish', '-wait')).rejects.toThrow('migrate report -bucket waited');
+    expect(await migrate('status', '-wait')).toMatch(/waited +old +different/);
+    expect(await migrate('finish', '-wait')).toMatch(/waited +old +finished/);
     expect(await status('straggler')).toBe(200);
   });
 

@@ -1,93 +1,21 @@
-import type { Migration } from '../../../admin/migration/api.ts';
-import { idleRuleNote, pairedRulesNote } from '../../../backend/lifecycle/rules.ts';
-import { readableBytes } from '../../../base/text/byte_sizes.ts';
 import { exitCodes } from '../../../server/errors.ts';
 import type { Call } from '../../cli/call.ts';
-import type { AdminClient } from '../client/admin_client.ts';
+import { finishBucket } from './finish_bucket.ts';
+import { finishWhenVerified } from './finish_wait.ts';
 import { Selection } from './selection.ts';
 import { printStatus } from './status.ts';
-
-const effects = [
-  ['deleted', 'versions that are deleted permanently'],
-  ['hidden', 'objects that get a delete marker'],
-  ['markers', 'delete markers that are removed'],
-  ['uploads', 'unfinished uploads that are aborted'],
-  ['locked', 'versions that are deleted when their lock ends'],
-] as const;
 
 /** `s3d admin migrate finish`. */
 export async function finish(call: Call): Promise<number> {
   if (call.has('accept-losses') && call.list('bucket').length === 0)
     throw call.mistake('-accept-losses needs -bucket');
+  if (call.has('accept-losses') && call.has('wait'))
+    throw call.mistake('-accept-losses is for a report that you have read, so it excludes -wait');
   const selection = await Selection.of(call);
+  if (call.has('wait')) return finishWhenVerified(call, selection);
   for (const migration of await selection.required())
     await finishBucket(call, { ...migration, client: selection.client });
   const migrations = await selection.read();
   printStatus(call, migrations, selection.disks);
   return migrations.every(({ state }) => state === 'finished') ? exitCodes.ok : exitCodes.failure;
-}
-
-type Subject = Migration & { readonly client: AdminClient };
-
-async function finishBucket(call: Call, subject: Subject): Promise<void> {
-  const { client, bucket, state } = subject;
-  if (state === 'finished') {
-    call.output.warn(`${bucket} was finished before, and nothing has been copied since`);
-    return;
-  }
-  const acceptsLosses = state === 'different' && call.has('accept-losses');
-  if (state !== 'verified' && !acceptsLosses) {
-    call.output.warn(`${bucket} stays unfinished until a verification is clean`);
-    return;
-  }
-  const choice = call.text('lifecycle') as 'start' | 'drop' | undefined;
-  if (
-    subject.has_lifecycle &&
-    choice !== 'drop' &&
-    (await showLifecycle(call, subject)) &&
-    choice === undefined
-  ) {
-    call.output.warn(`${bucket} stays unfinished; repeat this with -lifecycle start or -lifecycle drop`);
-    return;
-  }
-  await client.call('POST /migrations/{bucket}/finish', {
-    path: { bucket },
-    body: { lifecycle: choice ?? 'start', accept_losses: acceptsLosses },
-  });
-}
-
-/** Prints what the held lifecycle rules would do now, and returns whether that is anything, or a note puts them in doubt. */
-async function showLifecycle({ output }: Call, { client, bucket, notes }: Subject): Promise<boolean> {
-  const totals = effects.map(([effect, meaning]) => ({
-    effect,
-    meaning,
-    count: 0,
-    bytes: 0,
-    examples: [] as string[],
-  }));
-  let marker: string | undefined;
-  do {
-    const step = await client.call('GET /migrations/{bucket}/lifecycle-preview', {
-      path: { bucket },
-      query: { marker },
-    });
-    for (const total of totals) {
-      const { count, bytes, examples } = step[total.effect];
-      total.count += count;
-      total.bytes += bytes;
-      total.examples = [...total.examples, ...examples].slice(0, 3);
-    }
-    marker = step.next_marker ?? undefined;
-  } while (marker !== undefined);
-  const due = totals.filter(({ count }) => count > 0);
-  output.listing({ bucket, lifecycle: due }, [
-    `${bucket}: its lifecycle rules ${due.length === 0 ? 'find nothing to delete yet' : 'take effect at once'}`,
-    ...due.map(
-      ({ meaning, count, bytes, examples }) =>
-        `  ${meaning}: ${count} (${readableBytes(bytes)}), such as ${examples.join(', ')}`,
-    ),
-  ]);
-  const doubts = notes.filter((note) => note.endsWith(idleRuleNote) || note === pairedRulesNote);
-  for (const note of doubts) output.warn(`${bucket}: ${note}`);
-  return due.length + doubts.length > 0;
 }

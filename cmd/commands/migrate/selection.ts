@@ -1,4 +1,5 @@
 import type { Migration, MinioDisksView } from '../../../admin/migration/api.ts';
+import { disksRemote } from '../../../backend/remotes/remote.ts';
 import { UsageError } from '../../../server/errors.ts';
 import type { Call } from '../../cli/call.ts';
 import { AdminClient } from '../client/admin_client.ts';
@@ -10,7 +11,7 @@ export class Selection {
   readonly #buckets: readonly string[];
   /** What the last `read` has found about a move from MinIO's disks. */
   disks: MinioDisksView | undefined;
-  /** Buckets of the last `read`. */
+  /** Unfinished buckets of the last `read`. */
   #seen: readonly string[] = [];
 
   constructor(
@@ -29,6 +30,14 @@ export class Selection {
     });
   }
 
+  /** Selected buckets on MinIO's disks that could not move in, as of the last `read`. They have no migration. */
+  get waiting(): string[] {
+    if ((this.#remote ?? disksRemote) !== disksRemote) return [];
+    return (this.disks?.buckets ?? [])
+      .filter(({ bucket, stage }) => stage === 'waiting' && this.#includes(bucket))
+      .map(({ bucket }) => bucket);
+  }
+
   /** @throws UsageError if a named remote or bucket has no migration, or if one has vanished since the last call */
   async read(): Promise<Migration[]> {
     const { migrations, minio_disks: disks } = await this.client.call('GET /migrations');
@@ -37,17 +46,17 @@ export class Selection {
     if (this.#remote !== undefined && found.length === 0)
       throw notFound(`there is no migration from the remote '${this.#remote}'; name a bucket with -bucket`);
     const missing = this.#buckets.find((name) => !found.some(({ bucket }) => bucket === name));
+    if (missing !== undefined && this.waiting.includes(missing))
+      throw notFound(`the bucket '${missing}' could not move in; 's3d admin migrate status' says why`);
     if (missing !== undefined) throw notFound(`the bucket '${missing}' has no such migration`);
-    const selected = found.filter(
-      ({ bucket }) => this.#buckets.length === 0 || this.#buckets.includes(bucket),
-    );
+    const selected = found.filter(({ bucket }) => this.#includes(bucket));
     const buckets = new Set(selected.map(({ bucket }) => bucket));
     const gone = this.#seen.find((name) => !buckets.has(name));
     if (gone !== undefined)
       throw notFound(
         `the migration of the bucket '${gone}' was cancelled meanwhile, or the bucket was deleted`,
       );
-    this.#seen = [...buckets];
+    this.#seen = selected.filter(({ state }) => state !== 'finished').map(({ bucket }) => bucket);
     return selected;
   }
 
@@ -60,6 +69,10 @@ export class Selection {
 
   async unfinished(): Promise<Migration[]> {
     return (await this.required()).filter(({ state }) => state !== 'finished');
+  }
+
+  #includes(bucket: string): boolean {
+    return this.#buckets.length === 0 || this.#buckets.includes(bucket);
   }
 }
 

@@ -71,11 +71,12 @@ export const migrateCommands: readonly Command[] = [
     summary: 'stop using the source of verified buckets, and start their lifecycle rules',
     details:
       'If the rules would delete something at once, it says what, and leaves the bucket unfinished until you give -lifecycle. ' +
-      'The exit code is 1 if a bucket stays unfinished.',
+      'The exit code is 1 if a bucket stays unfinished, and with -wait also if a bucket on the disks of MinIO could not move in.',
     flags: {
       bucket,
       lifecycle: { value: 'CHOICE', choices: ['start', 'drop'], help: 'what becomes of the lifecycle rules' },
       'accept-losses': { help: 'do without the versions in the report; needs -bucket' },
+      wait: { help: 'wait for the copying, verify, and finish each bucket that has no difference' },
     },
     load: () => import('./unchecked.ts').then(({ finishAndWarn }) => finishAndWarn),
   },
