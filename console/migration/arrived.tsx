@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import type { Migration } from '../../admin/migration/api.ts';
+import type { Migration, MinioDisksView } from '../../admin/migration/api.ts';
 import { readableBytes } from '../../base/text/byte_sizes.ts';
 import { readableSeconds } from '../../base/text/durations.ts';
 import type { Session } from '../api/session.ts';
@@ -8,35 +8,14 @@ import { useJson } from '../ui/hooks.ts';
 
 export interface Migrations {
   readonly migrations: readonly Migration[];
+  readonly minio_disks?: MinioDisksView;
 }
 
-export function arrivedText({
-  versions,
-  bytes,
-  total_versions,
-  total_bytes,
-  seconds_left,
-}: Migration): string {
+export function arrivedText({ versions, bytes, total_versions, total_bytes }: Migration): string {
   if (typeof total_versions !== 'number')
     return `${counted(versions, 'version')} (${readableBytes(bytes)}) arrived`;
   const sizes = `${readableBytes(bytes)} of ${readableBytes(total_bytes ?? 0)}`;
-  const left = seconds_left === null ? '' : `, about ${readableSeconds(seconds_left)} to go`;
-  return `${versions.toLocaleString('en')} of ${counted(total_versions, 'version')} (${sizes}) arrived${left}`;
-}
-
-/** Returns the share of the copying or verifying that is done, if the total is known. */
-export function shareDone({
-  state,
-  checked,
-  versions,
-  bytes,
-  total_versions,
-  total_bytes,
-}: Migration): number | undefined {
-  if (typeof total_versions !== 'number' || total_versions === 0) return undefined;
-  return state === 'verifying'
-    ? checked / total_versions
-    : (bytes + versions) / ((total_bytes ?? 0) + total_versions);
+  return `${versions.toLocaleString('en')} of ${counted(total_versions, 'version')} (${sizes}) arrived`;
 }
 
 /** Shows an administrator how far the move of one bucket is. */
@@ -50,5 +29,15 @@ export function Arrived({
   const migration = useJson<Migrations>(session, '/migrations', 5000).value?.migrations.find(
     (one) => one.bucket === bucket,
   );
-  return migration === undefined ? null : <p class="quiet">{arrivedText(migration)}</p>;
+  if (migration === undefined) return null;
+  const { versions, seconds_left } = migration;
+  // The estimate for a bucket that has not begun leaves out the wait for its turn.
+  const left =
+    versions > 0 && typeof seconds_left === 'number' && `, about ${readableSeconds(seconds_left)} to go`;
+  return (
+    <p class="quiet">
+      {arrivedText(migration)}
+      {left}
+    </p>
+  );
 }

@@ -1,13 +1,16 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Migration } from '../../admin/migration/api.ts';
+import { moveProgress } from '../../base/text/move_progress.ts';
+import { readableShare } from '../../base/text/share.ts';
 import type { Session } from '../api/session.ts';
 import { counted, readableTime } from '../ui/format.ts';
 import { useAction, useJson } from '../ui/hooks.ts';
 import { usePaged } from '../ui/lists.tsx';
 import { When } from '../ui/loaded.tsx';
 import { Alert, Badge, Card, Sentence, type Tone } from '../ui/parts.tsx';
-import { arrivedText, shareDone, type Migrations } from './arrived.tsx';
+import { arrivedText, type Migrations } from './arrived.tsx';
+import { disksRemote, MinioDisks } from './disks.tsx';
 import { CancelDialog, FinishDialog } from './end_dialogs.tsx';
 import { Notes } from './notes.tsx';
 import { ReportDialog } from './report_dialog.tsx';
@@ -42,6 +45,7 @@ export function MigrationProgress({ session }: { readonly session: Session }): V
   const loaded = useJson<Migrations>(session, '/migrations', 2000);
   const [dialog, show] = useState<VNode>();
   const all = loaded.value?.migrations ?? [];
+  const disks = loaded.value?.minio_disks;
   const open = all.filter(({ state }) => state !== 'finished');
   const [shown, pager] = usePaged([...open, ...all.filter(({ state }) => state === 'finished')], {
     size: 20,
@@ -59,16 +63,13 @@ export function MigrationProgress({ session }: { readonly session: Session }): V
       <Card
         key={bucket}
         title={bucket}
-        hint={`From ${migration.remote}, started ${readableTime(migration.started)}`}
+        hint={`From ${migration.remote === disksRemote ? "MinIO's disks" : migration.remote}, started ${readableTime(migration.started)}`}
         actions={
           <span role="status">
             <Badge tone={tone}>{migration.paused ? 'Paused' : title}</Badge>
           </span>
         }
       >
-        {isRunning(migration) && error === null && (
-          <progress value={shareDone(migration)} aria-label={title} />
-        )}
         <p>
           {arrivedText(migration)}
           {migration.checked > 0 && `, ${migration.checked.toLocaleString('en')} compared with the source`}.
@@ -96,13 +97,22 @@ export function MigrationProgress({ session }: { readonly session: Session }): V
     );
   };
   const slowest = Object.values(states).find((one) => all.some(({ state }) => states[state] === one));
+  const hasOpenRemote = open.some(({ remote }) => remote !== disksRemote);
+  const isFromDisks =
+    !hasOpenRemote && (disks !== undefined || all.every(({ remote }) => remote === disksRemote));
+  const hasWaiting = disks?.buckets.some(({ stage }) => stage === 'waiting') === true;
+  const lastStep = disks === undefined ? undefined : 'Free';
   return (
     <>
       <When loaded={loaded}>
         {() => (
           <>
-            <Steps current={slowest === undefined ? 'Source' : slowest.step} />
-            {open.length > 0 && (
+            <Steps
+              isFromDisks={isFromDisks}
+              current={isFromDisks && hasWaiting ? 'Copy' : (slowest?.step ?? lastStep)}
+            />
+            <WholeMove migrations={all} />
+            {hasOpenRemote && (
               <p class="notice warn">
                 <strong>Switch your clients to this store now.</strong> They see every object here, also those
                 that haven't arrived. Nothing may change these buckets at the source any more, so turn off
@@ -110,6 +120,7 @@ export function MigrationProgress({ session }: { readonly session: Session }): V
               </p>
             )}
             {slowest === states.finished &&
+              !hasWaiting &&
               (all.some(({ problems }) => problems > 0) ? (
                 <p class="notice warn">
                   The move is finished, but some versions were left behind. Read the reports before you delete
@@ -118,6 +129,7 @@ export function MigrationProgress({ session }: { readonly session: Session }): V
               ) : (
                 <p class="notice good">The move is finished. These buckets no longer need their source.</p>
               ))}
+            {disks !== undefined && <MinioDisks view={disks} />}
             <div class="bar">
               {open.length > 1 && (
                 <Orders
@@ -138,6 +150,22 @@ export function MigrationProgress({ session }: { readonly session: Session }): V
       </When>
       {dialog}
     </>
+  );
+}
+
+/** Shows one bar for all buckets, while any is being copied or verified. */
+function WholeMove({ migrations }: { readonly migrations: readonly Migration[] }): VNode | null {
+  const progress = moveProgress(migrations);
+  if (progress === undefined) return null;
+  const { phase, share, text } = progress;
+  const title = migrations.some(isRunning) ? states[phase].title : 'Paused';
+  return (
+    <Card title="Progress">
+      <progress value={share} aria-label={title} />
+      <p>
+        <strong>{share === undefined ? title : `${title}, ${readableShare(share)}`}:</strong> {text}
+      </p>
+    </Card>
   );
 }
 

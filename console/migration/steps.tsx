@@ -4,8 +4,10 @@ import type { Session } from '../api/session.ts';
 import { Icon } from '../ui/icon.tsx';
 import { hrefOf } from '../ui/route.ts';
 
-const steps = ['Source', 'Users', 'Buckets', 'Copy', 'Verify', 'Finish'] as const;
-export type StepName = (typeof steps)[number];
+const stepsFromRemote = ['Source', 'Users', 'Buckets', 'Copy', 'Verify', 'Finish'] as const;
+/** A move from MinIO's disks begins by itself. */
+const stepsFromDisks = ['Copy', 'Verify', 'Finish', 'Free'] as const;
+export type StepName = (typeof stepsFromRemote | typeof stepsFromDisks)[number];
 
 export interface StepProps {
   readonly session: Session;
@@ -24,7 +26,14 @@ export function stepHref(step: 'source' | 'users' | 'buckets', remote?: string):
 }
 
 /** Shows how far the move is. Without `current`, all steps are done. */
-export function Steps({ current }: { readonly current: StepName | undefined }): VNode {
+export function Steps({
+  current,
+  isFromDisks = false,
+}: {
+  readonly current: StepName | undefined;
+  readonly isFromDisks?: boolean;
+}): VNode {
+  const steps: readonly StepName[] = isFromDisks ? stepsFromDisks : stepsFromRemote;
   const done = current === undefined ? steps.length : steps.indexOf(current);
   return (
     <ol class="wizard-steps" aria-label="Steps">

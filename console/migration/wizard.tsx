@@ -35,8 +35,12 @@ function Resumed({ session }: Pick<PageProps, 'session'>): VNode {
   const loaded = useJson<Migrations>(session, '/migrations');
   return (
     <When loaded={loaded}>
-      {({ migrations }) =>
-        migrations.length === 0 ? <SourceStep session={session} /> : <MigrationProgress session={session} />
+      {({ migrations, minio_disks }) =>
+        migrations.length === 0 && minio_disks === undefined ? (
+          <SourceStep session={session} />
+        ) : (
+          <MigrationProgress session={session} />
+        )
       }
     </When>
   );

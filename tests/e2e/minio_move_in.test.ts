@@ -9,7 +9,7 @@ import { mapConcurrently } from '../../base/async/concurrently.ts';
 import { compressingEnv, fillMinio, minioKmsKey, noise } from '../harness/migration/minio_contents.ts';
 import { MinioOnDisks } from '../harness/migration/minio_on_disks.ts';
 import { PlainClient } from '../harness/migration/plain_client.ts';
-import { ageDisks, ServerOnDisks } from '../harness/migration/server_on_disks.ts';
+import { ageDisks, foundPaused, ServerOnDisks } from '../harness/migration/server_on_disks.ts';
 
 const mebibyte = 1024 ** 2;
 const hidden = { bucket: 'plain', key: 'large/hidden' };
@@ -65,15 +65,6 @@ async function flipBit(path: string, at = 100): Promise<void> {
   const bytes = await readFile(path);
   bytes.writeUInt8(bytes.readUInt8(at) ^ 4, at);
   await writeFile(path, bytes);
-}
-
-/** Makes the store while it can't see MinIO, and pauses the job that would copy. */
-async function foundPaused(s3d: ServerOnDisks, paths: readonly string[]): Promise<void> {
-  for (const path of paths) await rename(join(path, '.minio.sys'), join(path, '.hidden'));
-  await s3d.start();
-  expect((await s3d.admin('jobs', 'pause', 'migration')).code).toBe(0);
-  await s3d.kill();
-  for (const path of paths) await rename(join(path, '.hidden'), join(path, '.minio.sys'));
 }
 
 test.each([1, 4, 12])('serves what MinIO served on %i disks, before and after the copy', async (disks) => {

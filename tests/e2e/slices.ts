@@ -43,6 +43,7 @@ export const slices: Readonly<Record<string, readonly string[]>> = {
     'console/cluster',
     'console/connections',
     'console/keys',
+    'console/minio_disks',
     'console/people',
     'console/rate_limits',
     'console/remotes',

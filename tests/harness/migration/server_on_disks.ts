@@ -1,6 +1,6 @@
 /** `s3d server` on the folders of a stopped MinIO, with MinIO's root key. */
 import { execFile } from 'node:child_process';
-import { mkdtemp, readFile, rm, utimes } from 'node:fs/promises';
+import { mkdtemp, readFile, rename, rm, utimes } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { unlessMissing } from '../../../base/system_errors.ts';
@@ -110,4 +110,14 @@ export class ServerOnDisks implements AsyncDisposable {
 export async function ageDisks(paths: readonly string[]): Promise<void> {
   const time = new Date(Date.now() - 3_600_000);
   for (const path of paths) await unlessMissing(utimes(join(path, '.minio.sys/tmp'), time, time));
+}
+
+/** Makes the store while it can't see MinIO, and pauses the job that would copy. */
+export async function foundPaused(s3d: ServerOnDisks, paths: readonly string[]): Promise<void> {
+  for (const path of paths) await rename(join(path, '.minio.sys'), join(path, '.hidden'));
+  await s3d.start();
+  const { code, text } = await s3d.admin('jobs', 'pause', 'migration');
+  if (code !== 0) throw new Error(`the job was not paused: ${text}`);
+  await s3d.kill();
+  for (const path of paths) await rename(join(path, '.hidden'), join(path, '.minio.sys'));
 }
