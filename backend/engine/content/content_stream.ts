@@ -26,7 +26,7 @@ interface PlacedContent extends StoredContent {
   readonly remote?: RemotePlace;
 }
 
-interface OpenContentOptions {
+export interface OpenContentOptions {
   /** Range to read. Undefined if it contains no bytes. */
   readonly range: ByteRange | undefined;
   /** The object, for the log and the list of damaged objects. */

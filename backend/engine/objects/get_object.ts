@@ -9,6 +9,7 @@ import type {
 } from '../../backend.ts';
 import { contentOf, type OpenedContent } from '../content/find_content.ts';
 import { mayHaveMoved, openContent } from '../content/content_stream.ts';
+import { isStaleLink, openLink } from '../content/linked_content.ts';
 import { rangeBytes, rangeOf } from '../content/ranges.ts';
 import type { EngineContext } from '../context.ts';
 import { expirationField } from '../versions/expiration.ts';
@@ -60,8 +61,11 @@ export async function openObject(
       continue;
     }
     const { bucket, key } = request;
+    const { version } = found;
+    const open = version.isAtSource === true ? openLink : openContent;
     try {
-      const body = await openContent(context, found.content, {
+      const body = await open(context, found.content, {
+        version,
         range: rangeBytes(range) === 0 ? undefined : range,
         object: { bucket, key, versionId: found.head.versionId, contentId: found.content.contentId },
         customerKey: request.customerKey,
@@ -69,8 +73,9 @@ export async function openObject(
       });
       return { found, body };
     } catch (error) {
-      if (!mayHaveMoved(error) || attempt >= maxOpenAttempts) throw error;
-      context.contents.forget(found.version.contentId);
+      if (attempt >= maxOpenAttempts) throw error;
+      if (!mayHaveMoved(error) && !(await isStaleLink(context, { bucket, key, version, error }))) throw error;
+      context.contents.forget(version.contentId);
       await context.sleep(attempt * 10, request.signal);
     }
   }

@@ -43,7 +43,7 @@ export interface Stores {
 /** Opens a source with an empty bucket, and a store whose worker runs only on request. Both end with the test. */
 export async function openStores(
   named: Partial<Record<BucketSetting, string>> = {},
-  ports: Pick<EngineOptions, 'monotonicClock' | 'dialect'> = {},
+  ports: Pick<EngineOptions, 'monotonicClock' | 'dialect' | 'compression'> = {},
 ): Promise<Stores> {
   const settings = new Map(Object.entries(named) as [BucketSetting, string][]);
   const options = {
