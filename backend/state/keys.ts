@@ -168,6 +168,7 @@ export const stateKeys = [
       'migration:disks:store': "The start has moved in from MinIO's disks.",
       'migration:disks:users': "The start has imported the users on MinIO's disks, and never does so again.",
       'migration:disks:bucket:{bucket}': "How far a bucket on MinIO's disks is. It outlasts the bucket here.",
+      'migration:disks:freed:{bucket}': "How many batches of keys were freed on MinIO's disks.",
       'migration:of:{ID}:arrived:{object key}': "The key's history is complete here.",
       'migration:of:{ID}:tombstone:{digest}': 'A client has deleted or replaced this version.',
       'migration:of:{ID}:link:{digest}': "The version's bytes are still at the source.",

@@ -4,7 +4,13 @@ import { link, open, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { Operation, ScanPage, ScanRequest } from '../../s3db/database.ts';
 import { backupRows, recordBackup } from '../../backend/state/backup_rows.ts';
-import { decodeBackup, putOf, type BackupEnd, type BackupHead } from '../../s3db/state/backup_file.ts';
+import {
+  decodeBackup,
+  putOf,
+  type BackupEnd,
+  type BackupHead,
+  type BackupRow,
+} from '../../s3db/state/backup_file.ts';
 import { encodeBatch } from '../../s3db/wire/command.ts';
 import { syncDirectory } from '../../base/files/durable_files.ts';
 import { restoreIdOf } from '../../s3db/backup/restore.ts';
@@ -149,7 +155,10 @@ export function rowProgress(total: number, reporter: Reporter): (more: number) =
  * Reads a whole backup file and checks it.
  * @throws BackupDamagedError, UsageError when the file doesn't exist
  */
-export async function readBackup(file: string): Promise<CheckedBackup> {
+export async function readBackup(
+  file: string,
+  onRows?: (rows: readonly BackupRow[]) => void,
+): Promise<CheckedBackup> {
   if (!(await isThere(file))) throw new UsageError(`there is no ${file}`);
   if ((await stat(file)).isDirectory()) {
     throw new UsageError(
@@ -158,7 +167,10 @@ export async function readBackup(file: string): Promise<CheckedBackup> {
   }
   const keys: UsedKey[] = [];
   const backup = await decodeBackup(createReadStream(file, { highWaterMark: 1024 * 1024 }), {
-    rows: async (rows) => void keys.push(...keysInUse(rows)),
+    rows: async (rows) => {
+      keys.push(...keysInUse(rows));
+      onRows?.(rows);
+    },
   });
   return { ...backup, keys };
 }

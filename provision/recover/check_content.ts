@@ -10,6 +10,7 @@ import { retiredKey } from '../../backend/distributed/transfer/retired_rows.ts';
 import { decodeContent, encodeContent, type ContentRow } from '../../backend/engine/rows/content_row.ts';
 import { keyOfOrdered } from '../../backend/engine/rows/row_keys.ts';
 import { decodeVersion, type VersionRow } from '../../backend/engine/rows/version_row.ts';
+import type { FreedSince } from '../../backend/migration/disks/before_freeing.ts';
 import { deleteRow } from '../../backend/state/state_rows.ts';
 import { ownText } from '../../base/files/text_file.ts';
 import { given } from '../../base/given.ts';
@@ -50,6 +51,7 @@ interface CheckOptions {
   /** Content that the store has kept from the filesystem backend. Undefined unless this host has its disk. */
   readonly files?: FormerFiles | undefined;
   readonly keyring: Pick<Keyring, 'has'>;
+  readonly freed: FreedSince;
   /** Whether all shards are read. Otherwise, a node's index is believed unless the shard waits for repair. */
   readonly readsShards: boolean;
   readonly onUnreadable: (versions: readonly Unreadable[]) => Promise<void>;
@@ -132,7 +134,7 @@ async function markLost(
     for (const [at, { key, value }] of items.entries()) {
       if (!isContentKey(key) || isArchiveId(key)) continue;
       const row = decodeContent(value);
-      const lack = lackOfKey(row, keyring);
+      const lack = lackOfKey(row, keyring) ?? (row.remote && options.freed.lackOf(row.remote));
       if (lack !== undefined) lose(key, lack);
       if (row.remote !== undefined) counts.remote++;
       const lostFile = row.locator && (await checkFile(row.locator, options));

@@ -9,6 +9,7 @@ import { Keyring } from '../../backend/content/encryption/keyring.ts';
 import { placeInVault } from '../../backend/content/encryption/vault_keys.ts';
 import { epochPrefix } from '../../backend/distributed/epochs.ts';
 import { decodeMembers, membersKey } from '../../backend/distributed/members/members.ts';
+import { findFreedSince, readMove, type Move } from '../../backend/migration/disks/before_freeing.ts';
 import { diskArchiveRow } from '../../backend/state/archive_rows.ts';
 import { leftBehindRow } from '../../backend/state/left_behind.ts';
 import { pointTimeMs } from '../../backend/state/lineage.ts';
@@ -45,6 +46,8 @@ export interface Draft {
   /** The result of the check, for the operator. The lines have names that clients have chosen. */
   readonly lines: readonly string[];
   readonly warnings: readonly string[];
+  /** `warnings` lacks those about freed files of MinIO, which `withFreedFiles` adds on each host. */
+  readonly move: Move;
   /** The operator's steps once s3d runs. */
   readonly steps: readonly string[];
   /** Writes all versions that can't be read to a file in `base_path`, and returns its path. Null if there are none. */
@@ -87,7 +90,13 @@ export async function buildDraft(options: RecoverOptions, inputs: DraftInputs): 
     const unreadable: Unreadable[] = [];
     let rows = 0;
     const withFiles = host.found.nodes.find(({ stamp }) => stamp.nodeId === filesNode);
+    const move = await readMove(state);
+    const freed = await findFreedSince(move, {
+      paths: host.config.minio.disks,
+      isCluster: host.name !== undefined,
+    });
     const counts = await checkContent(state, {
+      freed,
       nodes,
       files: withFiles && localFiles(withFiles),
       keyring,
@@ -110,7 +119,8 @@ export async function buildDraft(options: RecoverOptions, inputs: DraftInputs): 
     if (!isNew && counts.moved > 0)
       warnings.push('some objects can be read only when repair has found their shards on other disks');
     const followUp = isNew ? await followUpOf(state, released) : { warnings: [], steps: [] };
-    const hasUnchecked = counts.remote > 0 || (await isMigrating(state));
+    const lacksRows = await isMigrating(state, { move, freed });
+    const hasUnchecked = counts.remote > 0 || lacksRows;
     const saveUnreadable = async (): Promise<string | null> => {
       if (counts.unreadable === 0) return null;
       const file = join(host.config.base_path, `unreadable-${Date.now()}.jsonl`);
@@ -122,8 +132,17 @@ export async function buildDraft(options: RecoverOptions, inputs: DraftInputs): 
       counts,
       unreadable,
       content: counts.unreadable > 0 ? 'unreadable' : hasUnchecked ? 'unchecked' : 'whole',
-      lines: [...changes, ...describeCheck(counts, { shown: unreadable, hasUnchecked, parts: 'shards' })],
+      lines: [
+        ...changes,
+        ...describeCheck(counts, {
+          shown: unreadable,
+          hasUnchecked,
+          isMigrating: lacksRows,
+          parts: 'shards',
+        }),
+      ],
       warnings: [...warnings, ...followUp.warnings],
+      move,
       steps: followUp.steps,
       saveUnreadable,
       close,
@@ -132,6 +151,16 @@ export async function buildDraft(options: RecoverOptions, inputs: DraftInputs): 
     await close();
     throw error;
   }
+}
+
+/** Adds the warnings about files of MinIO that the draft needs. A host sees only its own disks, so each does this itself. */
+export async function withFreedFiles(checked: Checked, { config }: Host): Promise<Checked> {
+  const { warnings } = await findFreedSince(checked.move, { paths: config.minio.disks });
+  return {
+    ...checked,
+    content: checked.content === 'whole' && warnings.length > 0 ? 'unchecked' : checked.content,
+    warnings: [...checked.warnings, ...warnings],
+  };
 }
 
 /** Makes an empty folder on the disk with the most room. The temporary folder of a system is often small, or in memory. */
@@ -276,6 +305,7 @@ export function describeCheck(
   found: {
     readonly shown: readonly Unreadable[];
     readonly hasUnchecked: boolean;
+    readonly isMigrating: boolean;
     readonly parts: 'shards' | 'files';
   },
 ): string[] {
@@ -288,5 +318,10 @@ export function describeCheck(
     ),
     ...(unreadable > shown.length ? [`  and ${unreadable - shown.length} more`] : []),
     ...(hasUnchecked ? ['Content in tiers and at the sources of migrations was not checked.'] : []),
+    ...(found.isMigrating
+      ? [
+          'Objects that a migration had not reached are not counted, and are missing unless its source has them.',
+        ]
+      : []),
   ];
 }

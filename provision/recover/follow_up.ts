@@ -1,6 +1,7 @@
 import { decodeMembers, membersKey } from '../../backend/distributed/members/members.ts';
 import { routeOfKey, routeProgress } from '../../backend/engine/rows/replication_rows.ts';
 import { tierRows } from '../../backend/engine/rows/tier_rows.ts';
+import type { FreedSince, Move } from '../../backend/migration/disks/before_freeing.ts';
 import { migrationRows, type MigrationRow } from '../../backend/migration/rows.ts';
 import type { Rows } from './check_content.ts';
 
@@ -53,7 +54,11 @@ export async function followUpOf(state: Rows, released: readonly number[]): Prom
 }
 
 /** The objects that a migration has not reached yet have no rows, so no count includes them. */
-export async function isMigrating(state: Rows): Promise<boolean> {
+export async function isMigrating(
+  state: Rows,
+  { move, freed }: { readonly move: Move; readonly freed: FreedSince },
+): Promise<boolean> {
+  if (move.open.length > 0 || freed.warnings.length > 0) return true;
   for await (const { row } of migrationRows.scan(state)) if (isUnfinished(row)) return true;
   return false;
 }

@@ -1,4 +1,5 @@
 import { join } from 'node:path';
+import { findFreedSince, readMove } from '../../backend/migration/disks/before_freeing.ts';
 import { messageOf } from '../../base/text/error_causes.ts';
 import { identityFile } from '../../s3db/replica/replica_identity.ts';
 import {
@@ -6,6 +7,7 @@ import {
   mostAdvanced,
   recoverFrom,
   supersede,
+  withReplica,
   type Survivor,
 } from '../../s3db/backup/recover.ts';
 import type { Config } from '../../server/config/config.ts';
@@ -47,6 +49,10 @@ export async function recoverInPlace(config: Config, options: InPlaceOptions): P
     );
   }
   for (const line of consequences(chosen, survivors)) reporter.note(line);
+  // The applied state may be a little behind the log, which can only cause a warning too many.
+  const move = await withReplica(chosen.directory, chosen.slot, ({ state }) => readMove(state));
+  for (const warning of (await findFreedSince(move, { paths: config.minio.disks })).warnings)
+    reporter.note(`warning: ${warning}`);
   if (!(await options.confirm(`Give up the lost replicas and go on with db ${chosen.slot}?`)))
     return undefined;
   await recoverFrom(chosen, nowMs);

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { mayBeOtherHalf } from '../../server/cluster/old_state/halves.ts';
 import { UsageError } from '../../server/errors.ts';
 import { recordRestore } from '../database/replay.ts';
-import { buildDraft } from './draft.ts';
+import { buildDraft, withFreedFiles } from './draft.ts';
 import type { Host } from './host.ts';
 import { founderOf, install, installFiles } from './install.ts';
 import { planLayout } from './layout.ts';
@@ -52,7 +52,7 @@ export async function recoverMachine(options: Recovery, host: Host): Promise<boo
         : []),
       ...draft.warnings,
     ];
-    const checked = { ...draft, warnings, timeMs: choice.timeMs };
+    const checked = { ...(await withFreedFiles({ ...draft, warnings }, host)), timeMs: choice.timeMs };
     const planned = { host, layout, lines: choice.lines, checked };
     if (!(await options.confirm('Recover the store?', planned))) return false;
     options.reporter.progress('writing the database');

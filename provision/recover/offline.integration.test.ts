@@ -111,6 +111,7 @@ async function check(
   const get: ShardStorage['get'] = (shard) => Promise.reject(new ShardDamagedError(shard, 'wrong checksum'));
   const named: Unreadable[] = [];
   await checkContent(state, {
+    freed: { warnings: [], lackOf: () => undefined },
     nodes: [{ id: 3, storage: { scan, get } as ShardStorage }],
     keyring,
     readsShards: false,

@@ -93,6 +93,7 @@ export const slices: Readonly<Record<string, readonly string[]>> = {
     'recover',
     'recover_folder',
     'recover_hosts',
+    'restore_freed',
     'restore_moved',
     'recovery',
   ],

@@ -4,7 +4,8 @@ import { readBackup } from '../../../provision/database/backup.ts';
 import { describeKeys } from '../../../provision/database/backup_keys.ts';
 import { DatabaseRefusedError } from '../../../server/database/database_admin.ts';
 import { backupJson } from './backup_json.ts';
-import { withEngine } from './open.ts';
+import { confirmRestore } from './confirm_restore.ts';
+import { hasNoReplicas, withEngine } from './open.ts';
 
 export function backup(call: Call): Promise<number> {
   const file = call.arg(0);
@@ -31,7 +32,9 @@ export function backup(call: Call): Promise<number> {
 export async function restore(call: Call): Promise<void> {
   if (usesArchive(call)) return import('./archive/restore.ts').then(({ restoreTo }) => restoreTo(call));
   const file = fileOf(call);
-  const restored = await withEngine(call, async (engine) => {
+  const restored = await withEngine(call, async (engine, config) => {
+    // The filesystem backend refuses the command, so there is nothing to ask.
+    if (!hasNoReplicas(config)) await confirmRestore(call, { file, config });
     const loaded = await engine.restore(file, call.output);
     // A backup doesn't contain its own record, and may be needed once more.
     await engine.noteBackup(loaded).catch((error: unknown) => {

@@ -35,7 +35,7 @@ export async function s3dbConfig(call: Call): Promise<Config> {
 }
 
 /** A config with only `[[db]]` names no backend either, and is that of a database alone. */
-function hasNoReplicas(config: Config): boolean {
+export function hasNoReplicas(config: Config): boolean {
   return config.backend === 'filesystem' && config.db.length === 0 && !hasSeeds(config);
 }
 
@@ -64,13 +64,16 @@ export async function withReplicas<T>(
 }
 
 /** Connects to the metadata engine of the config for as long as `use` takes. */
-export async function withEngine<T>(call: Call, use: (engine: EngineAdmin) => Promise<T>): Promise<T> {
+export async function withEngine<T>(
+  call: Call,
+  use: (engine: EngineAdmin, config: Config) => Promise<T>,
+): Promise<T> {
   const config = await databaseConfig(call);
   if (hasNoReplicas(config)) {
     const admin = await import('./one_folder.ts').then(({ folderAdmin }) => folderAdmin(call, config));
-    return use({ ...admin, restore: () => Promise.reject(withoutReplicas(call)) });
+    return use({ ...admin, restore: () => Promise.reject(withoutReplicas(call)) }, config);
   }
   if (usesPostgres(config))
-    return use(await (await import('../../../provision/database/postgres.ts')).postgresAdmin(config));
-  return withReplicas({ call, config }, (database) => use(s3dbAdmin(database)));
+    return use(await (await import('../../../provision/database/postgres.ts')).postgresAdmin(config), config);
+  return withReplicas({ call, config }, (database) => use(s3dbAdmin(database), config));
 }

@@ -89,7 +89,11 @@ export const databaseCommands: readonly Command[] = [
     args: '[FILE|TARGET]',
     summary: 'load a backup or an archive into an empty database that nothing uses yet',
     details: sources,
-    flags: { ...pointInTime, again: { help: 'restore from an archive although that was done before' } },
+    flags: {
+      ...pointInTime,
+      again: { help: 'restore from an archive although that was done before' },
+      yes: { help: "don't ask if the metadata needs files of MinIO that were freed" },
+    },
     load: () => import('./backup_commands.ts').then(({ restore }) => restore),
   },
   {

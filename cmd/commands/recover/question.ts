@@ -14,7 +14,7 @@ export async function agreed(call: Call, question: string): Promise<boolean> {
   if (call.has('yes')) return true;
   if (!process.stdin.isTTY)
     throw new UsageError(
-      'recover: the metadata is unchanged, because nobody can be asked; to go on, add -yes',
+      `${call.verb}: the metadata is unchanged, because nobody can be asked; to go on, add -yes`,
       { kind: 'usage' },
     );
   call.output.endProgress();

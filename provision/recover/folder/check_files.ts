@@ -5,6 +5,11 @@ import { ContentMissingError } from '../../../backend/data_store.ts';
 import { decodeContent } from '../../../backend/engine/rows/content_row.ts';
 import { decodeVersion } from '../../../backend/engine/rows/version_row.ts';
 import { ContentFiles } from '../../../backend/filesystem/file_data_store.ts';
+import {
+  findFreedSince,
+  readMove,
+  type FreedSince,
+} from '../../../backend/migration/disks/before_freeing.ts';
 import { mapConcurrently } from '../../../base/async/concurrently.ts';
 import { messageOf } from '../../../base/text/error_causes.ts';
 import { loadClusterSecret } from '../../../server/certificates/cluster_secret.ts';
@@ -41,6 +46,7 @@ interface CheckOptions {
   /** The folder `fs/`. */
   readonly directory: string;
   readonly keyring: Pick<Keyring, 'has'>;
+  readonly freed: FreedSince;
   /** Whether all of each file is read. Otherwise only its beginning is. */
   readonly readsAll: boolean;
   readonly onUnreadable: (versions: readonly Unreadable[]) => Promise<void>;
@@ -64,7 +70,10 @@ export async function checkObjects(
   warnings.push(...(await warningsOfKeys(rows, keyring)));
   const unreadable: Unreadable[] = [];
   reporter.progress('checking the objects');
+  const move = await readMove(rows);
+  const freed = await findFreedSince(move, { paths: config.minio.disks });
   const counts = await checkFiles(rows, {
+    freed,
     directory: join(config.base_path, 'fs'),
     keyring,
     readsAll: readsShards,
@@ -79,13 +88,19 @@ export async function checkObjects(
       { kind: 'refused' },
     );
   }
-  const hasUnchecked = counts.remote > 0 || (await isMigrating(rows));
+  const lacksRows = await isMigrating(rows, { move, freed });
+  const hasUnchecked = counts.remote > 0 || lacksRows;
   return {
     counts,
     unreadable,
-    warnings,
+    warnings: [...warnings, ...freed.warnings],
     content: counts.unreadable > 0 ? 'unreadable' : hasUnchecked ? 'unchecked' : 'whole',
-    checked: describeCheck(counts, { shown: unreadable, hasUnchecked, parts: 'files' }),
+    checked: describeCheck(counts, {
+      shown: unreadable,
+      hasUnchecked,
+      isMigrating: lacksRows,
+      parts: 'files',
+    }),
   };
 }
 
@@ -101,7 +116,7 @@ async function checkFiles(state: Rows, options: CheckOptions): Promise<FileCount
     const value = await state.get('objects', contentId);
     if (value === undefined) return 'the metadata of its content is missing';
     const row = decodeContent(value);
-    let lack = lackOfKey(row, options.keyring);
+    let lack = lackOfKey(row, options.keyring) ?? (row.remote && options.freed.lackOf(row.remote));
     if (row.remote !== undefined) counts.remote++;
     for (const part of row.parts ?? []) lack ??= await lackOf(part.contentId);
     if (row.locator === undefined || files.isInline(row.locator)) return lack;

@@ -1,4 +1,4 @@
-import { readdir, rename, rm, writeFile } from 'node:fs/promises';
+import { appendFile, mkdir, readdir, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { encodeMembers, membersKey, seedMembers } from '../../../backend/distributed/members/members.ts';
@@ -117,6 +117,31 @@ test(
     expect(listed()?.map(({ announced }) => announced)).toEqual([false, false, true]);
   },
 );
+
+/** Gives a host a disk of MinIO on which a bucket was freed. The metadata is from before the move. */
+async function addFreedBucket(id: number): Promise<void> {
+  await mkdir(join(baseOf(id), 'minio/.minio.sys/s3d-freed/photos'), { recursive: true });
+  await appendFile(`${baseOf(id)}.toml`, '\n[minio]\ndisks = ["minio"]');
+}
+
+const freed = "from before MinIO's files of bucket photos were freed";
+
+test("a host warns of MinIO's freed files that the builder can't see", { timeout: 120_000 }, async () => {
+  for (const id of [1, 2]) await rm(replicaOf(id), { recursive: true });
+  await addFreedBucket(1);
+  const [result] = await recover(() => lost);
+  expect(result).toMatchObject({ built_on: hostOf(3), content: 'unchecked' });
+  expect(result?.['warnings']).toContainEqual(expect.stringContaining(freed));
+});
+
+test("'admin db recover' warns of MinIO's freed files before it asks", { timeout: 120_000 }, async () => {
+  await addFreedBucket(3);
+  let text = '';
+  const output = { write: (more: string) => (text += more) };
+  const args = ['admin', 'db', 'recover', '-config', `${baseOf(3)}.toml`];
+  await runCommand(args, { env: {}, stdout: output, stderr: output });
+  expect(text).toMatch(new RegExp(`${freed}.*-yes is needed`, 's'));
+});
 
 test('all hosts refuse alike, and change nothing', { timeout: 120_000 }, async () => {
   const refusal = async (flagsOf: (id: number) => readonly string[], text: string): Promise<void> => {

@@ -3,7 +3,7 @@ import { ReplicaListFile } from '../../../s3db/client/replica_list_file.ts';
 import { replicaListPath } from '../../../server/database/discovery.ts';
 import { UsageError } from '../../../server/errors.ts';
 import { recordRestore } from '../../database/replay.ts';
-import { buildDraft, type Draft, type Checked } from '../draft.ts';
+import { buildDraft, withFreedFiles, type Draft, type Checked } from '../draft.ts';
 import { install } from '../install.ts';
 import { planLayout } from '../layout.ts';
 import type { Recovery } from '../operator.ts';
@@ -29,8 +29,9 @@ export async function recoverTogether(
   const released = surveys.flatMap((survey) => survey.released);
   const draft = choice && (await buildDraft(options, { host, nodes, choice, released }));
   try {
-    const checked = await fromOne(
-      meeting.share(draft && (await check(draft, company)), 'to check the objects'),
+    const checked = await withFreedFiles(
+      await fromOne(meeting.share(draft && (await check(draft, company)), 'to check the objects')),
+      host,
     );
     const warnings = [...decision.warnings, ...checked.warnings];
     options.reporter.note(`This is ${host.name}. The hosts ${meeting.hosts.join(', ')} take part.`);
@@ -86,13 +87,13 @@ function choiceOf({ replica, ...decision }: Decision): Choice {
 
 /** @throws UsageError if the metadata has a host that nobody has waited for */
 async function check(draft: Draft, { host, surveys, nodes, without }: Company): Promise<Checked> {
-  const { state, counts, content, steps, unreadable, lines, warnings } = draft;
+  const { state, counts, content, steps, unreadable, lines, warnings, move } = draft;
   const row = await state.get('state', membersKey);
   const known = [...without, ...surveys.map(({ name }) => name)];
   const forgotten = (row === undefined ? [] : decodeMembers(row).members)
     .filter(({ id }) => ![...nodes, ...host.config.nodes].some((node) => node.id === id))
     .find((member) => member.state !== 'removed' && !known.includes(member.host));
-  if (forgotten === undefined) return { counts, content, steps, unreadable, lines, warnings };
+  if (forgotten === undefined) return { counts, content, steps, unreadable, lines, warnings, move };
   throw new UsageError(
     `${forgotten.host} belongs to the store too; run 's3d recover' on all hosts again, there first, or name it with -without if it is lost`,
     { kind: 'unavailable' },

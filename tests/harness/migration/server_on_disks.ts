@@ -22,6 +22,7 @@ export class ServerOnDisks implements AsyncDisposable {
   readonly client: PlainClient;
   /** For logs and other files of a test. */
   readonly directory: string;
+  readonly #paths: readonly string[];
   readonly #args: readonly string[];
   readonly #env: Variables;
   #server: ServerProcess | undefined;
@@ -33,6 +34,7 @@ export class ServerOnDisks implements AsyncDisposable {
     this.directory = directory;
     this.url = `http://127.0.0.1:${port}`;
     this.client = new PlainClient({ url: this.url, keys: sourceKeys });
+    this.#paths = paths;
     this.#args = ['server', '--address', `127.0.0.1:${port}`, ...paths];
     this.#env = {
       HOME: directory,
@@ -73,6 +75,11 @@ export class ServerOnDisks implements AsyncDisposable {
 
   admin(...args: string[]): Promise<Outcome> {
     return this.#run(['admin', ...args], {});
+  }
+
+  /** Runs `s3d recover` on the disks. The server must be stopped. */
+  recover(...args: string[]): Promise<Outcome> {
+    return this.#run(['recover', '-disks', this.#paths.join(','), ...args], {});
   }
 
   /** Runs `s3d admin migrate`, which must succeed. */

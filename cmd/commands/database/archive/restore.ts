@@ -5,6 +5,7 @@ import { recordRestore, replay } from '../../../../provision/database/replay.ts'
 import type { RestoreRequest } from '../../../../s3db/backup/archive/restore_plan.ts';
 import type { Call } from '../../../cli/call.ts';
 import { backupJson } from '../backup_json.ts';
+import { confirmRestore } from '../confirm_restore.ts';
 import { databaseConfig, s3dbConfig, withReplicas } from '../open.ts';
 import { openFiles } from '../../../../provision/database/archive_target.ts';
 
@@ -18,9 +19,10 @@ export async function restoreTo(call: Call): Promise<void> {
   const config = await s3dbConfig(call);
   await withReplicas({ call, config }, async (database) => {
     const files = await openFiles(config, call.args);
-    const backup = await replay({ config, files, request, reporter: output }, (file) =>
-      restore(database, file, output),
-    );
+    const backup = await replay({ config, files, request, reporter: output }, async (file) => {
+      await confirmRestore(call, { file, config });
+      return restore(database, file, output);
+    });
     output.result(backupJson(backup), describe(backup, 'are restored and checked'));
     await recordRestore(files, output);
     output.note("nothing is deleted as an orphan until 's3d admin audit resume'");
