@@ -34,6 +34,8 @@ export interface DataStore {
    * are written. `onRight` is called once no wrong bytes are left, and must not throw. Absent if the store has no redundancy.
    */
   heal?(id: ContentId, isRight: ContentCheck, onRight?: () => Promise<void>): void;
+  /** Returns whether the content has all its redundancy on disks that work now. Absent if the store has none. */
+  isWhole?(locator: Locator): Promise<boolean>;
   /** Returns whether the locator contains the content itself. Absent: never. */
   isInline?(locator: Locator): boolean;
   /** Returns whether a write in this class would store the content as it is stored now. Absent: always. */

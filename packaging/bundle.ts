@@ -18,6 +18,7 @@ const entryPoints = {
   index: 'index.ts',
   gateway_thread: 'server/gateway_thread.ts',
   storage_thread: 'server/storage_thread.ts',
+  minio_thread: 'server/minio_thread.ts',
   program: 'base/level/threads/program.ts',
   peek_thread: 'backend/minio_disks/peek_thread.ts',
 };

@@ -95,6 +95,19 @@ export const migrations = {
       progress: text.nullable().describe('What is being done.'),
     }),
   },
+  'POST /migrations/free-as-copied': {
+    id: 'freeMinioDisksAsCopied',
+    summary:
+      "Has MinIO's files of each key deleted once its copy is checked, and the rest after the finish. It can't be taken back.",
+    grants: ['s3:DeleteBucket'],
+    body: z.strictObject({
+      accept_losses: z
+        .boolean()
+        .optional()
+        .describe('After a restore of older metadata, does without the keys that were freed since.'),
+    }),
+    answer: outcome,
+  },
   'GET /migrations/{bucket}/report': {
     id: 'getMigrationReport',
     summary: 'Lists a page of the versions that could not be carried over, or that differ.',

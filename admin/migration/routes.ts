@@ -55,6 +55,12 @@ export function migrationRoutes(
     });
     return { done: progress === undefined, progress: progress ?? null };
   });
+  router.serve('POST /migrations/free-as-copied', async ({ body }, c) => {
+    c.set('subject', body);
+    if (ports.freeing === undefined) throw invalid('this gateway has no [minio] disks in its config');
+    await ports.freeing.order({ acceptsLosses: body.accept_losses });
+    return { status: 'ok' } as const;
+  });
   router.serve('GET /migrations/{bucket}/report', async ({ path, query }) => {
     const { problems, next } = await control.report(path.bucket, query.marker);
     return {
@@ -98,11 +104,12 @@ export function migrationRoutes(
     const startsLifecycle = body.lifecycle === 'start';
     const status = await control.status(bucket);
     // Its newer objects are served until now, and would vanish.
-    if (
-      status?.state !== 'finished' &&
-      (status?.proof?.sinceMs ?? Infinity) < ((await ports.minioUsedMs?.()) ?? 0)
-    )
-      refuseState(`MinIO has run on its disks since bucket ${bucket} was verified. Verify it again.`);
+    if (status?.proof !== undefined && status.state !== 'finished') {
+      const running = await ports.source?.runningMinio();
+      if (running !== undefined) refuseState(`MinIO is running on its disks, ${running}. Stop it first.`);
+      if (status.proof.sinceMs < ((await ports.source?.usedMs()) ?? 0))
+        refuseState(`MinIO has run on its disks since bucket ${bucket} was verified. Verify it again.`);
+    }
     if (status?.lifecycle !== undefined) {
       if (body.lifecycle === undefined)
         throw invalid("lifecycle: the source has rules, so choose 'start' or 'drop'");

@@ -22,7 +22,7 @@ import { ReadAheadMemory } from './read/read_ahead.ts';
 import { acquireForWrite, writeContent } from './write/write_content.ts';
 import { WriteMemory } from './write/write_memory.ts';
 import { Epochs } from './epochs.ts';
-import { checkShape, type Codec, type CodeShape } from './erasure/codec.ts';
+import { checkShape, shardCount, type Codec, type CodeShape } from './erasure/codec.ts';
 import { CodecFactory } from './erasure/codec_factory.ts';
 import { inlineId, rangeWithin, readInline, writeInline } from './inline_content.ts';
 import { decodeLocator, encodeLocator, type ContentLayout } from './locator.ts';
@@ -34,7 +34,7 @@ import { defaultTiming, type Membership, type ShardNode, type Timing } from './p
 import { HedgeDelay } from './read/hedge_delay.ts';
 import { RepairReporter } from './repair/repair_reporter.ts';
 import { removalOperation } from './audit/removal_queue.ts';
-import { crowdedOperation, repairOperation } from './transfer/repair_rows.ts';
+import { crowdedOperation, queueKeysOf, repairOperation } from './transfer/repair_rows.ts';
 import type { RepairerOptions } from './transfer/placing.ts';
 import { Repairer } from './repair/repairer.ts';
 import { ShardMover } from './transfer/shard_mover.ts';
@@ -264,6 +264,26 @@ export class DistributedDataStore implements DataStore {
 
   heal(id: ContentId, isRight: ContentCheck, onRight?: () => Promise<void>): void {
     this.#healer.add(id, isRight, onRight);
+  }
+
+  async isWhole(locator: Locator): Promise<boolean> {
+    const { state, nodes, clock, logger } = this.#options;
+    const content = decodeLocator(locator);
+    const { contentId, placement } = content;
+    // Content in the metadata is protected by the archive, which has the store's code.
+    if (placement.length === 0)
+      return nodes().filter((node) => node.state() === 'up').length >= shardCount(this.code);
+    // A shard whose write was not acknowledged may be there without being synced. The queue has its content then.
+    if ((await Promise.all(queueKeysOf(content).map((key) => state.exists('state', key)))).includes(true))
+      return false;
+    const found = this.#nodesOf(content).map(async (node, index) => {
+      if (node?.state() !== 'up') return undefined;
+      return withDeadline(node.storage.stat({ contentId, index }), { clock, ms: this.#timing.callMs }).catch(
+        (error: unknown) =>
+          logger.info({ err: error, node: node.id }, 'could not ask for a shard; it counts as missing'),
+      );
+    });
+    return !(await Promise.all(found)).includes(undefined);
   }
 
   isStoredAs(locator: Locator, storageClass: string): boolean {

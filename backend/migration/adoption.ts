@@ -60,7 +60,12 @@ export class Adoptions {
       signal: this.#closing.signal,
       isUrgent: true,
     });
-    await adoptHistory(transfer, await readHistory(transfer.source, key));
+    try {
+      await adoptHistory(transfer, await readHistory(transfer.source, key));
+    } catch (error) {
+      // The worker may have copied the key meanwhile, and freed its files.
+      if (!(await hasArrived(transfer, key))) throw error;
+    }
   }
 }
 

@@ -46,7 +46,17 @@ export interface MigrationStatus
     Progress,
     Omit<
       MigrationRow,
-      'id' | 'bucketId' | 'phase' | 'step' | 'cursor' | 'revision' | 'listed' | 'ahead' | 'pace'
+      | 'id'
+      | 'bucketId'
+      | 'phase'
+      | 'step'
+      | 'cursor'
+      | 'revision'
+      | 'listed'
+      | 'ahead'
+      | 'pace'
+      | 'sweep'
+      | 'swept'
     > {
   readonly state: 'copying' | 'copied' | 'verifying' | 'verified' | 'different' | 'finished';
   readonly owner: Owner;
@@ -126,6 +136,9 @@ export class MigrationControl {
         ahead: undefined,
         pace: undefined,
         proof: undefined,
+        left: undefined,
+        sweep: undefined,
+        swept: undefined,
       };
       const ofDisks = remote === disksRemote ? diskBuckets.at(name) : undefined;
       const marks = bucket === undefined ? await marksOfNewBucket(context, base, round) : undefined;
@@ -344,7 +357,7 @@ function belongsTo(row: MigrationRow, bucket: BucketRow): boolean {
   return row.phase !== 'cancelled' && bytesEqual(row.bucketId, bucket.id);
 }
 
-function enter(row: MigrationRow, phase: MigrationRow['phase']): MigrationRow {
+export function enter(row: MigrationRow, phase: MigrationRow['phase']): MigrationRow {
   const step = phase === 'verify' ? 'reset' : 'cleanup';
   return { ...row, phase, step, cursor: '', revision: row.revision + 1, isPaused: false, error: undefined };
 }
@@ -364,7 +377,7 @@ function storeBucket(bucket: BucketRow, changes: Parameters<typeof changeSetting
   return [...operations, { type: 'put', table: 'buckets', key: bucketKey(bucket.name), value }];
 }
 
-function stateOf({ phase, step, problems }: MigrationRow): MigrationStatus['state'] {
+export function stateOf({ phase, step, problems }: MigrationRow): MigrationStatus['state'] {
   if (phase === 'copy') return step === 'done' ? 'copied' : 'copying';
   if (phase !== 'verify') return 'finished';
   if (step !== 'done') return 'verifying';

@@ -2,41 +2,27 @@ import type { Job } from '../../base/async/job.ts';
 import { mapConcurrently } from '../../base/async/concurrently.ts';
 import type { Operation } from '../../s3db/database.ts';
 import { checkRouteToSource } from './route_to_source.ts';
-import { commit } from '../engine/commit.ts';
 import type { EngineContext } from '../engine/context.ts';
 import { readBucket } from '../engine/read_bucket.ts';
-import { deleteRow, scanPages, unchanged } from '../state/state_rows.ts';
+import { deleteRow, scanPages } from '../state/state_rows.ts';
+import { maxMessageLength, type Checkpoints, type Turn } from './checkpoints.ts';
 import { copyKey, type KeyOutcome } from './copy_key.ts';
 import { abortLeftUploads } from './copy_version.ts';
 import { crossCheckFolder, crossCheckKey, doubtfulFolders } from './cross_check.ts';
 import { disksRemote } from '../remotes/remote.ts';
-import { emptyDigest, withHistories } from './disks/digest.ts';
+import { emptyProof, withHistories } from './disks/digest.ts';
 import type { Room } from './disks/room.ts';
 import { findHiddenKeys } from './hidden_keys.ts';
 import { dropLink } from './links.ts';
 import { isFromRunningMinio, withUncheckedFolder } from './notes.ts';
-import { hasBegun, isCounted, nothing, paceAfter, plus } from './progress.ts';
-import {
-  migrationRows,
-  ROWS,
-  storeMigration,
-  type MigrationRow,
-  type Problem,
-  type VersionName,
-} from './rows.ts';
+import { isCounted, nothing, plus } from './progress.ts';
+import { ROWS, type MigrationRow, type Problem, type VersionName } from './rows.ts';
 import { listHistories, maxPageKeys, readHistory, type History } from './source.ts';
 import { hasArrived, openTransfer, type Transfer } from './transfer.ts';
 
 const keysAtOnce = 32;
 /** Below the number of rows at which PostgreSQL locks the table. */
 const rowsPerBatch = 200;
-const maxMessageLength = 2000;
-const progressIntervalMs = 2000;
-
-/** The migration was steered, or advanced by another worker, since this pass read it. */
-export class OvertakenError extends Error {
-  override readonly name = 'OvertakenError';
-}
 
 /** The work of one phase of a migration, from its last checkpoint. Copying and verifying take the same steps. */
 export class Pass {
@@ -44,24 +30,18 @@ export class Pass {
   readonly #job: Job;
   readonly #signal: AbortSignal;
   readonly #room: Room | undefined;
-  #row: MigrationRow;
-  #savedMs: number;
+  readonly #checkpoints: Checkpoints;
 
-  constructor(
-    context: EngineContext,
-    row: MigrationRow,
-    {
-      job,
-      signal,
-      room,
-    }: { readonly job: Job; readonly signal: AbortSignal; readonly room?: Room | undefined },
-  ) {
+  constructor(context: EngineContext, { checkpoints, job, signal }: Turn, room?: Room) {
     this.#context = context;
-    this.#row = row;
-    this.#savedMs = context.monotonicMs();
+    this.#checkpoints = checkpoints;
     this.#job = job;
     this.#signal = signal;
-    this.#room = row.remote === disksRemote ? room : undefined;
+    this.#room = checkpoints.row.remote === disksRemote ? room : undefined;
+  }
+
+  get #row(): MigrationRow {
+    return this.#checkpoints.row;
   }
 
   /** Yields after each checkpoint, where the caller may stop. */
@@ -71,18 +51,11 @@ export class Pass {
     if (this.#row.step === 'reset') {
       await this.#removeRows(ROWS.problem(this.#row.bucket).key);
       const isProven = this.#row.remote === disksRemote && this.#row.phase === 'verify';
-      const proof = { digest: emptyDigest(), sinceMs: Math.floor(this.#context.clock()) };
-      await this.#save({ step: 'versions', proof: isProven ? proof : undefined });
+      await this.#save({ step: 'versions', proof: isProven ? emptyProof(this.#context.clock()) : undefined });
     }
     if (this.#row.step === 'versions') yield* this.#walkVersions(await this.#open());
     if (this.#row.step === 'objects') yield* this.#walkObjects(await this.#open());
     if (this.#row.step === 'links') await this.#fillLinks(await this.#open());
-  }
-
-  /** Shows in the status why the pass has stopped. */
-  async recordError(error: unknown): Promise<void> {
-    const message = (error instanceof Error ? error.message : String(error)).slice(0, maxMessageLength);
-    if (message !== this.#row.error) await this.#save({ error: message });
   }
 
   async #open(): Promise<Transfer> {
@@ -115,18 +88,12 @@ export class Pass {
     }
   }
 
-  /** A page of large objects can take hours, so the progress is also stored before its checkpoint. */
   async #copyPage(transfer: Transfer, histories: readonly History[]): Promise<KeyOutcome[]> {
     let ahead = nothing;
-    let isSaving = false;
     return this.#map(histories, async (history) => {
       const outcome = await this.#copy(transfer, history);
       ahead = plus(ahead, outcome.settled);
-      const isDue = this.#context.monotonicMs() - this.#savedMs >= progressIntervalMs;
-      if (this.#row.phase === 'copy' && isDue && !isSaving) {
-        isSaving = true;
-        await this.#saveProgress({ ahead }).finally(() => (isSaving = false));
-      }
+      if (this.#row.phase === 'copy') await this.#checkpoints.saveProgressIfDue({ ahead });
       return outcome;
     });
   }
@@ -135,9 +102,6 @@ export class Pass {
     // An earlier release drops the count when it takes a turn. Counting again each time would hold up the copying.
     if (this.#row.phase === 'copy' && this.#row.cursor === '' && !isCounted(this.#row))
       yield* this.#count(transfer);
-    // A bucket that is copied in part frees nothing, and takes the room of one that would fit.
-    if (this.#row.phase === 'copy' && !hasBegun(this.#row))
-      await this.#room?.require(this.#row.listed ?? nothing);
     // A verification ends its pages at other keys than the copy, in case the source skips keys between two pages.
     const maxKeys = this.#row.phase === 'copy' ? 64 : 100;
     for await (const { histories } of listHistories(transfer.source, {
@@ -148,7 +112,7 @@ export class Pass {
       const { proof } = this.#row;
       await this.#checkpoint(outcomes, {
         cursor: histories.at(-1)?.key ?? this.#row.cursor,
-        proof: proof && { ...proof, digest: withHistories(proof.digest, histories) },
+        proof: proof && withHistories(proof, histories),
       });
       if (histories.length > 0) yield;
     }
@@ -209,10 +173,16 @@ export class Pass {
       });
       await this.#checkpoint(outcomes.flat(), { cursor: '' });
     }
+    const { remote, phase, problems, left } = this.#row;
+    // After problems, only another sweep can tell what is still in MinIO's files alone.
+    const ofDisks = {
+      sweep: undefined,
+      left: left && problems === 0 ? { ...left, groups: [], crampedBytes: undefined } : undefined,
+    };
     // Nobody has started a move from MinIO's disks by hand, so nobody may be there to ask for the verification.
-    if (this.#row.remote === disksRemote && this.#row.phase === 'copy')
-      await this.#save({ phase: 'verify', step: 'reset', problems: 0 });
-    else await this.#save({ step: 'done' });
+    if (remote === disksRemote && phase === 'copy')
+      await this.#save({ ...ofDisks, phase: 'verify', step: 'reset', problems: 0 });
+    else await this.#save({ ...ofDisks, step: 'done' });
   }
 
   async #cleanUp(): Promise<void> {
@@ -255,17 +225,12 @@ export class Pass {
       'The version was missing or different, and has now been copied. Make sure that nothing writes to the source, and verify again.';
     await this.#report(problems);
     if (isVerifying) await this.#report(arrived.map(({ key, versionId }) => ({ key, versionId, message })));
-    await this.#saveProgress({
+    await this.#checkpoints.saveProgress({
       ...position,
       ...plus(this.#row, arrived),
       ahead: undefined,
       checked: this.#row.checked + (isVerifying ? settled.length : 0),
     });
-  }
-
-  #saveProgress(changes: Partial<MigrationRow>): Promise<void> {
-    const ms = this.#context.monotonicMs() - this.#savedMs;
-    return this.#save({ ...changes, pace: paceAfter(this.#row, { ...this.#row, ...changes }, ms) });
   }
 
   async #report(problems: readonly Problem[]): Promise<void> {
@@ -300,22 +265,8 @@ export class Pass {
     }
   }
 
-  async #save(changes: Partial<MigrationRow>, operations: readonly Operation[] = []): Promise<void> {
-    this.#signal.throwIfAborted();
-    this.#savedMs = this.#context.monotonicMs();
-    const { id, bucket, revision } = this.#row;
-    this.#row = await commit(this.#context, async () => {
-      const stored = await migrationRows.at(bucket).find(this.#context.state);
-      if (stored?.row.id !== id || stored.row.revision !== revision || stored.row.isPaused)
-        throw new OvertakenError();
-      const row = { ...stored.row, error: undefined, ...changes, revision: revision + 1 };
-      return {
-        conditions: [unchanged(stored.key, stored.bytes)],
-        operations: [...storeMigration(row), ...operations],
-        freesSpace: operations.every(({ type }) => type === 'delete'),
-        result: row,
-      };
-    });
+  #save(changes: Partial<MigrationRow>, operations: readonly Operation[] = []): Promise<void> {
+    return this.#checkpoints.save(changes, { operations });
   }
 }
 

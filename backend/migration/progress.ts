@@ -89,8 +89,12 @@ export function paceAfter(before: MigrationRow, after: MigrationRow, ms: number)
   return { work: pace.work * weight + work, ms: pace.ms * weight + ms };
 }
 
-function arrivedOf({ versions, bytes, ahead = nothing }: MigrationRow): Amount {
-  return { versions: versions + ahead.versions, bytes: bytes + ahead.bytes };
+function arrivedOf({ versions, bytes, ahead = nothing, swept = nothing }: MigrationRow): Amount {
+  // A pass counts again what a sweep has copied, but it never sees what was freed.
+  return {
+    versions: Math.max(versions + ahead.versions, swept.versions),
+    bytes: Math.max(bytes + ahead.bytes, swept.bytes),
+  };
 }
 
 function workOf({ versions, bytes }: Amount): number {

@@ -14,6 +14,7 @@ import {
   text,
   withDefault,
 } from '../state/fields.ts';
+import { sweepField, tallyField } from './disks/tally.ts';
 import { defineRow, type StateRow, type ValueOf } from '../state/row.ts';
 
 /** What never changes about a migration. The bucket has the same name in the remote. */
@@ -35,6 +36,8 @@ export interface Amount {
 export interface Proof {
   /** `withHistories` of all that it has listed. */
   readonly digest: Uint8Array;
+  /** `toggled` with each of these keys that was not freed since. Releases before 0.19 have only `digest`. */
+  readonly sum?: Uint8Array | undefined;
   /** When it began, by the wall clock. */
   readonly sinceMs: number;
   /** When the migration was finished, by the clock that backups record. */
@@ -79,7 +82,13 @@ export const migrationRows = defineRow({
     /** Recent work of the copying, and the time that it took. */
     pace: optional(mapOf({ work: number, ms: number })),
     /** Only for MinIO's disks. Without it, they can't be freed. */
-    proof: optional(mapOf<Proof>({ digest: bytes, sinceMs: integer, finishedMs: optional(integer) })),
+    proof: optional(
+      mapOf<Proof>({ digest: bytes, sum: optional(bytes), sinceMs: integer, finishedMs: optional(integer) }),
+    ),
+    /** Only for MinIO's disks: the result of the last complete sweep, the one that runs, and what sweeps know to have arrived. */
+    left: optional(tallyField),
+    sweep: optional(sweepField),
+    swept: optional(mapOf<Amount>(amount)),
   },
 });
 
@@ -98,6 +107,13 @@ export interface Problem extends VersionName {
 const nameFields = { key: text, versionId: text };
 const links = defineRow({ key: 'migration:of:', kind: 'migration link', version: 1, fields: nameFields });
 const marks = defineRow({ key: 'migration:of:', kind: 'migration mark', version: 1, fields: {} });
+/** `atMs` is the store's time. Releases before 0.19 leave it out. */
+const tombstones = defineRow({
+  key: 'migration:of:',
+  kind: 'migration mark',
+  version: 1,
+  fields: { atMs: optional(number) },
+});
 const problems = defineRow({
   key: 'migration:problem:',
   kind: 'migration problem',
@@ -114,8 +130,8 @@ export const ROWS = {
   /** Prefix of all the following rows. */
   temporary: ({ id }: Migration): typeof marks => marks.at(`${id}:`),
   arrived: ({ id }: Migration, key: string): typeof marks => marks.at(`${id}:arrived:${key}`),
-  tombstone: ({ id }: Migration, name: VersionName): typeof marks =>
-    marks.at(`${id}:tombstone:${digestOf(name)}`),
+  tombstone: ({ id }: Migration, name: VersionName): typeof tombstones =>
+    tombstones.at(`${id}:tombstone:${digestOf(name)}`),
   link: ({ id }: Migration, name?: VersionName): StateRow<VersionName> =>
     links.at(`${id}:link:${name === undefined ? '' : digestOf(name)}`),
   newLinks: ({ id }: Migration): typeof marks => marks.at(`${id}:new-links`),

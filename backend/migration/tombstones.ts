@@ -4,7 +4,7 @@ import type { ChangeRows, ObjectChange } from '../object_changes.ts';
 import { migrationOf, ROWS } from './rows.ts';
 
 /** Observer that records what clients change in a migrating bucket, so that it wins over the source. */
-export function recordChange(change: ObjectChange): ChangeRows {
+export function recordChange(change: ObjectChange, storeMs?: number): ChangeRows {
   const migration = migrationOf(change.bucket);
   if (migration === undefined || change.foreign === 'import' || change.foreign === 'content')
     return { operations: [] };
@@ -13,7 +13,10 @@ export function recordChange(change: ObjectChange): ChangeRows {
   const operations: Operation[] = [ROWS.arrived(migration, key).put({})];
   if (versionId === NULL_VERSION || event === 'ObjectRemoved:Delete') {
     const name = { key, versionId };
-    operations.push(ROWS.tombstone(migration, name).put({}), ROWS.link(migration, name).delete());
+    operations.push(
+      ROWS.tombstone(migration, name).put({ atMs: storeMs }),
+      ROWS.link(migration, name).delete(),
+    );
   }
   return { operations };
 }

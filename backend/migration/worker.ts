@@ -9,14 +9,16 @@ import { findBucket } from '../engine/read_bucket.ts';
 import type { LeasedRun } from '../jobs/lease.ts';
 import { LeasedLoop, leasedRound } from '../jobs/leased_loop.ts';
 import { Adoptions } from './adoption.ts';
+import { Checkpoints, OvertakenError, type Task, type Turn } from './checkpoints.ts';
 import { MigrationControl } from './control.ts';
 import { disksRemote } from '../remotes/remote.ts';
 import { finishEmptied } from './disks/deleted_bucket.ts';
 import { NoRoomError, type Room } from './disks/room.ts';
 import { checkNotWaiting } from './disks/rows.ts';
+import { DiskSchedule, type DiskParts } from './disks/schedule.ts';
 import { hasBegun } from './progress.ts';
 import { scanMerged } from './merged_listing.ts';
-import { OvertakenError, Pass } from './pass.ts';
+import { Pass } from './pass.ts';
 import { checkNewRules } from './route_to_source.ts';
 import { readHeldRules } from './held_rules.ts';
 import { hasWork, migrationRows, workRows, type MigrationRow } from './rows.ts';
@@ -41,13 +43,15 @@ export class MigrationWorker implements EngineWorker {
   readonly #adoptions: Adoptions;
   readonly #loop: LeasedLoop;
   readonly #room: Room | undefined;
+  readonly #schedule: DiskSchedule | undefined;
   #listings = 0;
 
-  /** @param room given only if this process has MinIO's disks */
-  constructor(context: EngineContext, room?: Room) {
+  /** @param disks given only if this process has MinIO's disks */
+  constructor(context: EngineContext, disks?: DiskParts) {
     const { state, holder, logger, randomBytes } = context;
     this.#context = context;
-    this.#room = room;
+    this.#room = disks?.room;
+    this.#schedule = disks && new DiskSchedule(context, disks);
     this.#adoptions = new Adoptions(context);
     this.#loop = new LeasedLoop({
       name: 'the migration worker',
@@ -123,22 +127,33 @@ export class MigrationWorker implements EngineWorker {
   async #round(run: LeasedRun): Promise<boolean> {
     const { state } = this.#context;
     const errors: unknown[] = [];
+    const failed = (error: unknown): void => {
+      // A source that is down holds up no other migration. Waiting for room is no failure: the status tells of it.
+      if (!(error instanceof OvertakenError || error instanceof NoRoomError)) errors.push(error);
+    };
+    const { tasks = [], held } = (await this.#schedule?.plan()) ?? {};
+    for (const task of tasks) {
+      if (run.signal.aborted || !(await run.keep())) return false;
+      // The plan has a next step.
+      await this.#turn(task, run).then(() => this.#loop.wake(), failed);
+    }
     let isCopyingDisks = false;
     for (const bucket of await this.#bucketsWithWork()) {
       if (run.signal.aborted || !(await run.keep())) return false;
       const row = await migrationRows.at(bucket).read(state);
-      if (row === undefined || !hasWork(row)) continue;
+      if (row === undefined || !hasWork(row) || held?.has(bucket) === true) continue;
       // MinIO's disks are copied bucket by bucket, so that the first can be freed to make room for the next.
       const copiesDisks = row.remote === disksRemote && row.phase === 'copy';
-      if (copiesDisks && isCopyingDisks) continue;
+      // A move that has begun since the plan was made is not counted yet.
+      if (copiesDisks && (isCopyingDisks || row.left === undefined)) continue;
+      const pass = (turn: Turn): AsyncIterable<void> => new Pass(this.#context, turn, this.#room).run();
       try {
-        const hasMore = await this.#turn(row, run);
+        const hasMore = await this.#turn({ row, ignoresPause: false, run: pass }, run);
         if (copiesDisks) isCopyingDisks = hasMore;
         // Its verification follows.
         if (copiesDisks && !hasMore) this.#loop.wake();
       } catch (error) {
-        // A source that is down holds up no other migration. Waiting for room is no failure: the status tells of it.
-        if (!(error instanceof OvertakenError || error instanceof NoRoomError)) errors.push(error);
+        failed(error);
       }
     }
     if (errors.length > 0) throw errors[0];
@@ -158,17 +173,17 @@ export class MigrationWorker implements EngineWorker {
     return rows.sort((a, b) => Number(hasBegun(b)) - Number(hasBegun(a))).map(({ bucket }) => bucket);
   }
 
-  /** Returns whether the turn has ended before the pass. */
-  async #turn(row: MigrationRow, run: LeasedRun): Promise<boolean> {
+  /** Returns whether the turn has ended before the work. */
+  async #turn(task: Task, run: LeasedRun): Promise<boolean> {
     const context = this.#context;
     const stop = new AbortController();
     const signal = AbortSignal.any([run.signal, stop.signal]);
     setMaxListeners(0, signal);
-    const watching = this.#watch(row, { ...run, signal }).finally(() => stop.abort());
-    const pass = new Pass(context, row, { job: this.job, signal, room: this.#room });
+    const watching = this.#watch(task, { ...run, signal }).finally(() => stop.abort());
+    const checkpoints = new Checkpoints(context, task.row, { ...task, signal });
     const endMs = context.monotonicMs() + turnMs;
     try {
-      for await (const _ of pass.run()) {
+      for await (const _ of task.run({ checkpoints, job: this.job, signal })) {
         if (context.monotonicMs() < endMs) continue;
         this.#loop.wake();
         return true;
@@ -176,7 +191,7 @@ export class MigrationWorker implements EngineWorker {
       return false;
     } catch (error) {
       if (signal.aborted || error instanceof OvertakenError) return true;
-      await pass.recordError(error);
+      await checkpoints.recordError(error);
       throw error;
     } finally {
       stop.abort();
@@ -185,13 +200,14 @@ export class MigrationWorker implements EngineWorker {
   }
 
   /** Resolves when the pass must stop. One large object can take far longer than the lease lasts. */
-  async #watch({ id, bucket, phase }: MigrationRow, run: LeasedRun): Promise<void> {
+  async #watch({ row: { id, bucket, phase }, ignoresPause }: Task, run: LeasedRun): Promise<void> {
     const { state, sleep, logger } = this.#context;
     try {
       for (;;) {
         await sleep(watchMs, run.signal);
         const row = await migrationRows.at(bucket).read(state);
-        if (row?.id !== id || row.phase !== phase || row.isPaused || !(await run.keep())) return;
+        if (row?.id !== id || row.phase !== phase || (row.isPaused && !ignoresPause) || !(await run.keep()))
+          return;
       }
     } catch (error) {
       if (!run.signal.aborted)

@@ -128,7 +128,7 @@ export class LocalDisk implements Disk {
   }
 
   async peek(folder: string): Promise<Peek | undefined> {
-    return this.#peekers?.peek(this, folder);
+    return this.#isGone ? undefined : this.#peekers?.peek(this.root, folder);
   }
 
   async *folders(path: string): AsyncGenerator<string[]> {

@@ -11,7 +11,7 @@ import type {
 import type { Tags } from '../requests/buckets.ts';
 import { messageOf } from '../../base/text/error_causes.ts';
 import type { BucketSettings } from './bucket_settings.ts';
-import { damaged, refusal } from './errors.ts';
+import { damaged, refusal, refuseWrite } from './errors.ts';
 import { sum, type KeySpace } from './key_space.ts';
 import { listPage, type ListRequest } from './listing.ts';
 import { StoredObject, type ObjectTools } from './stored_object.ts';
@@ -165,8 +165,4 @@ export class DiskBucket implements RemoteBucket {
       throw error;
     }
   }
-}
-
-function refuseWrite(): Promise<never> {
-  return Promise.reject(refusal([405, 'MethodNotAllowed'], 's3d only reads them'));
 }

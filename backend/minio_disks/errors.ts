@@ -70,3 +70,7 @@ export function refusal(
     headers: { server: 'MinIO', ...headers },
   });
 }
+
+export function refuseWrite(): Promise<never> {
+  return Promise.reject(refusal([405, 'MethodNotAllowed'], 's3d only reads them'));
+}

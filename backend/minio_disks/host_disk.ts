@@ -3,7 +3,7 @@ import { RemoteError } from '../remotes/remote.ts';
 import type { Disk, FileStats, LocalDisk } from './disk.ts';
 import { asUnreadable, damaged } from './errors.ts';
 import { callHost, diskText, streamFromHost, type HostPath, type SendToHost } from './host_calls.ts';
-import { isBucketName, isPath } from './key_space.ts';
+import { isBucketName, isPath } from './paths.ts';
 import type { Peek } from './peek_thread.ts';
 import type { Extent } from './xl_meta.ts';
 

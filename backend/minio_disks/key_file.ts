@@ -4,6 +4,7 @@ import { asUnreadable, damaged, UnreadableError } from './errors.ts';
 import type { Hashes } from './hashes.ts';
 import type { Peek } from './peek_thread.ts';
 import {
+  firstReadBytes,
   legacyVersion,
   locateInline,
   metadataEnd,
@@ -12,9 +13,6 @@ import {
   type Extent,
   type SeenEntries,
 } from './xl_meta.ts';
-
-/** Most files are shorter, with their inline shards. */
-export const firstReadBytes = 8192;
 
 /** Returns a checksum of the beginning of an `xl.meta`, which has the length of its metadata and its newest versions. */
 export function stampOf(start: Uint8Array): number {

@@ -4,6 +4,7 @@ import { ErasureSet, type Asking, type KeyInSet, type Peeks } from './erasure_se
 import { asUnreadable, UnreadableError } from './errors.ts';
 import type { Hashes } from './hashes.ts';
 import type { Layout } from './layout.ts';
+import { isPath } from './paths.ts';
 import { isLeftover, newestFirst, type Decided } from './quorum.ts';
 import { SortedNames, type SortOptions } from './sorted_names.ts';
 
@@ -16,7 +17,6 @@ const keyCacheBytes = 48 * 1024 ** 2;
 const keyCacheMs = 30_000;
 const folderCacheBytes = 32 * 1024 ** 2;
 const folderCacheMs = 3_600_000;
-const maxPathBytes = 2048;
 
 export interface FoundVersion extends Decided {
   /** Absent if this only stands for a folder that can't be read. */
@@ -233,13 +233,6 @@ export function sum(numbers: readonly number[]): number {
   return numbers.reduce((total, number) => total + number, 0);
 }
 
-/** Returns whether a name can be a path below a bucket's folder. MinIO refuses other keys. */
-export function isPath(name: string): boolean {
-  return (
-    Buffer.byteLength(name) <= maxPathBytes && name.isWellFormed() && !/\/\.{0,2}\/|\0/.test(`/${name}/`)
-  );
-}
-
 /** Returns a string with one character for each byte of UTF-8. Such strings compare in the order of listings. */
 export function toBytes(text: string): string {
   return Buffer.from(text).toString('latin1');
@@ -247,9 +240,4 @@ export function toBytes(text: string): string {
 
 export function fromBytes(bytes: string): string {
   return Buffer.from(bytes, 'latin1').toString();
-}
-
-/** Returns whether MinIO takes a folder at the top of a disk for a bucket. */
-export function isBucketName(name: string): boolean {
-  return /^[a-z0-9][\w.:-]{1,61}[a-z0-9]$/i.test(name);
 }

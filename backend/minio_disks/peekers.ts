@@ -1,8 +1,7 @@
 import type { Worker } from 'node:worker_threads';
 import { startThread } from '../../base/program_files.ts';
-import type { Disk } from './disk.ts';
-import { firstReadBytes } from './key_file.ts';
 import type { Peek, PeekRequest } from './peek_thread.ts';
+import { firstReadBytes } from './xl_meta.ts';
 
 const program = import.meta.url.endsWith('.ts') ? './peek_thread.ts' : './peek_thread.js';
 const maxThreads = 8;
@@ -27,15 +26,15 @@ interface Waiting {
  */
 export class Peekers {
   readonly #threads: Peeker[];
-  readonly #ofDisk = new Map<Disk, Peeker | undefined>();
+  readonly #ofDisk = new Map<string, Peeker | undefined>();
 
   constructor(options: PeekerOptions) {
     this.#threads = Array.from({ length: maxThreads }, () => new Peeker(options));
   }
 
-  async peek(disk: Disk, folder: string): Promise<Peek | undefined> {
-    if (!this.#ofDisk.has(disk)) this.#ofDisk.set(disk, this.#threads[this.#ofDisk.size % maxThreads]);
-    return disk.isGone ? undefined : this.#ofDisk.get(disk)?.peek(`${disk.root}/${folder}`);
+  async peek(root: string, folder: string): Promise<Peek | undefined> {
+    if (!this.#ofDisk.has(root)) this.#ofDisk.set(root, this.#threads[this.#ofDisk.size % maxThreads]);
+    return this.#ofDisk.get(root)?.peek(`${root}/${folder}`);
   }
 }
 

@@ -1,15 +1,8 @@
 /** Walks the folders of a bucket in the order of their keys. Positions have one character for each byte. */
 import { peeksInside, type Asking } from './erasure_set.ts';
 import { asUnreadable, damaged } from './errors.ts';
-import {
-  folderOf,
-  fromBytes,
-  isPath,
-  type Among,
-  type FoundKey,
-  type KeySpace,
-  type Name,
-} from './key_space.ts';
+import { folderOf, fromBytes, type Among, type FoundKey, type KeySpace, type Name } from './key_space.ts';
+import { isPath } from './paths.ts';
 import { legacyVersion } from './xl_meta.ts';
 
 /** Keys are read ahead in batches, which grow to this size. */

@@ -16,6 +16,9 @@ const shardField = '\xa7EcIndex';
 /** Longest framing of one inline shard: a version ID and two lengths. */
 const inlineHeaderBytes = 64;
 
+/** Most files are shorter, with their inline shards. */
+export const firstReadBytes = 8192;
+
 /** Start of the names of MinIO's own metadata. */
 export const internal = 'x-minio-internal-';
 

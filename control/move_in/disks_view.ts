@@ -1,9 +1,14 @@
 /** Warnings and remaining steps of a move from MinIO's disks, for the start, `health` and `migrate status`. */
 import type { MigrationStatus } from '../../backend/migration/control.ts';
-import { lastUseMs, runningMinio } from '../../backend/migration/disks/activity.ts';
-import { formattedDisks, returnedFolders } from '../../backend/migration/disks/folders.ts';
-import { diskStore, diskUsers, readDiskBuckets } from '../../backend/migration/disks/rows.ts';
-import type { DiskSource } from '../../backend/migration/disks/source.ts';
+import { returnedFolders } from '../../backend/migration/disks/free.ts';
+import {
+  diskStore,
+  diskUsers,
+  freedKeys,
+  freeOrder,
+  readDiskBuckets,
+} from '../../backend/migration/disks/rows.ts';
+import { afterRestore, type DiskSource } from '../../backend/migration/disks/source.ts';
 import { migrationRows } from '../../backend/migration/rows.ts';
 import { disksRemote, RemoteError } from '../../backend/remotes/remote.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
@@ -22,6 +27,8 @@ interface ViewPorts extends Pick<MigrationPorts, 'control'> {
   readonly directory: Pick<DirectoryView, 'keyHolder'>;
   /** Absent unless this gateway has the disks. */
   readonly source: DiskSource | undefined;
+  /** Parity shards of new objects. */
+  readonly parity: number;
 }
 
 type Step = MinioDisksView['steps'][number];
@@ -36,7 +43,7 @@ export async function viewDisks(ports: ViewPorts): Promise<MinioDisksView | unde
   const store = await diskStore.read(state);
   if (store === undefined) return undefined;
   if (store.isFreed) {
-    if (source === undefined || (await formattedDisks(source.paths)).length === 0) return undefined;
+    if ((await source?.see())?.some((one) => one.state?.hasSystem === true) !== true) return undefined;
     const steps = [{ problem: "a part of MinIO's system folder is left", remedy: `repeat ${free}` }];
     return { buckets: [], warnings: [], steps, notes: [] };
   }
@@ -50,7 +57,9 @@ export async function viewDisks(ports: ViewPorts): Promise<MinioDisksView | unde
   const losses = await userLosses(imported?.notes ?? [], ports.directory);
   const waiting = buckets.filter(({ stage }) => stage === 'waiting');
   const freed = buckets.filter(({ stage }) => stage === 'freed').map(({ bucket }) => bucket);
-  const returned = await returnedFolders(source?.paths ?? [], freed);
+  const returned = source === undefined ? [] : await returnedFolders(source, freed);
+  const isOrdered = (await freeOrder.read(state)) !== undefined;
+  const freedBytes = await Array.fromAsync(freedKeys.scan(state), ({ row }) => row.bytes);
   const isDone = freed.length === buckets.length && returned.length === 0;
   const inState = (wanted: MigrationStatus['state']): MigrationStatus[] =>
     moves.filter(({ state }) => state === wanted);
@@ -121,10 +130,16 @@ export async function viewDisks(ports: ViewPorts): Promise<MinioDisksView | unde
       problem,
       remedy: 'set up what you need of it before you rely on this store',
     })),
+    ...weakerCodeSteps(moves, ports.parity),
+    ...open.flatMap(({ bucket, left }) =>
+      left?.obstacle === undefined
+        ? []
+        : { problem: `MinIO's files of some keys of bucket ${bucket} stay for now`, remedy: left.obstacle },
+    ),
     ...step(
       [...inState('copying'), ...inState('verifying')],
-      'being copied and verified',
-      "'s3d admin migrate status -wait' follows it",
+      isOrdered ? "being copied, and MinIO's files are freed key by key" : 'being copied and verified',
+      "'s3d admin migrate finish -wait' follows it to the end",
     ),
     ...step(inState('verified'), 'copied and verified', "run 's3d admin migrate finish'"),
     ...step(
@@ -134,14 +149,35 @@ export async function viewDisks(ports: ViewPorts): Promise<MinioDisksView | unde
         ...(await deletedBuckets(state, kept.difference(new Set(moves.map(({ bucket }) => bucket))))),
       ],
       "moved in, and MinIO's files still take space",
-      `when you won't go back to MinIO, run ${free}`,
+      isOrdered
+        ? `s3d frees them after [gc] delay; ${free} does it now, or says why not`
+        : `when you won't go back to MinIO, run ${free}`,
     ),
     ...(isDone ? [{ problem: "only MinIO's system folder is left", remedy: `run ${free}` }] : []),
   ];
   return {
     buckets: buckets.map(({ bucket, stage }) => ({ bucket, stage })),
     ...{ warnings, steps, notes: imported?.notes ?? [] },
+    frees_as_copied: isOrdered,
+    freed_bytes: freedBytes.reduce((sum, bytes) => sum + bytes, 0),
   };
+}
+
+function weakerCodeSteps(moves: readonly MigrationStatus[], parity: number): Step[] {
+  const most = Math.max(0, ...moves.map(({ left }) => left?.parity ?? 0));
+  if (most <= parity) return [];
+  const problem = `objects survive the loss of up to ${counted(most, 'disk')} in MinIO's files, and their copies only that of ${parity}`;
+  const remedy =
+    parity === 0
+      ? "add disks with 's3d disk add'"
+      : "choose more parity with 's3d admin code set', and run 's3d admin code recode'";
+  return [
+    {
+      problem,
+      remedy: `before you free MinIO's files, ${remedy}, unless this is what you want`,
+      before_freeing: true,
+    },
+  ];
 }
 
 /** Returns those buckets without a migration's status that were deleted here, and can be freed. */
@@ -170,17 +206,28 @@ async function sourceWarnings(
   source: DiskSource,
   { usedMs, moves }: { readonly usedMs: number; readonly moves: readonly MigrationStatus[] },
 ): Promise<string[]> {
-  if ((await runningMinio(source.paths)) !== undefined)
+  if ((await source.runningMinio()) !== undefined)
     return [
       "MinIO is running on the disks that s3d moves in from; stop it, because neither sees the other's changes",
     ];
   try {
-    if (moves.some(({ state }) => state !== 'finished')) await source.listBuckets();
+    const open = moves.filter(({ state }) => state !== 'finished');
+    for (const { bucket } of open) {
+      const { isSetAside, isAheadOfMetadata } = await source.marks(bucket);
+      const problem =
+        "the metadata is from before some of MinIO's files were freed, so clients get 503 for what it lacks";
+      if (isAheadOfMetadata && !isSetAside) return [`${problem}. ${afterRestore}`];
+      if (isSetAside)
+        return [
+          `${problem}. Recover newer metadata, or do without these objects by 's3d admin migrate cancel'`,
+        ];
+    }
+    if (open.length > 0) await source.listBuckets();
   } catch (error) {
     if (!(error instanceof RemoteError)) throw error;
     return ["MinIO's disks can't be read, so clients get 503 for what has not arrived; the log says why"];
   }
-  const lastMs = await lastUseMs(source.paths);
+  const lastMs = await source.usedMs();
   const stale = moves.filter(({ proof }) => (proof?.sinceMs ?? 0) <= lastMs);
   if (lastMs <= usedMs || stale.length === 0) return [];
   const remedies = new Set(

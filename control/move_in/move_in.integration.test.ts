@@ -3,13 +3,12 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { freeBucket, freeSystem } from '../../backend/migration/disks/free.ts';
 import { diskBuckets, diskUsers } from '../../backend/migration/disks/rows.ts';
-import { DiskSource } from '../../backend/migration/disks/source.ts';
+import { sourceOn } from '../../backend/migration/testing/disk_source.ts';
 import { openStores } from '../../backend/migration/testing/stores.ts';
 import { outage } from '../../backend/minio_disks/errors.ts';
 import { formatDisks, writeKey } from '../../backend/minio_disks/testing/written_disks.ts';
 import { dialects } from '../../base/dialect/dialect.ts';
 import { memoryDirectory, testActor } from '../../iam/testing/memory_directory.ts';
-import { readHead } from '../../s3/client/object_headers.ts';
 import { alice, createHarness } from '../../s3/testing/harness.ts';
 import { viewDisks } from './disks_view.ts';
 import { moveIn } from './move_in.ts';
@@ -23,12 +22,22 @@ async function open(disks = 4) {
   for (const path of paths) await rm(join(path, 'old'), { recursive: true });
   const client = { address: '127.0.0.1', scheme: 'https', tls: undefined } as const;
   const { state, logger } = context;
-  const source = new DiskSource(paths, { readKey: () => Promise.resolve(undefined), readHead });
+  const source = sourceOn(paths, state);
   remotes.bucket = ({ bucket }) => source.afresh().bucket(bucket);
   const { app, send } = createHarness({ backend: here, dialect });
   const { directory } = memoryDirectory();
   return {
-    ...{ context, paths, state, logger, remotes, users: state, control: worker.control, rootUser: 'root' },
+    ...{
+      context,
+      paths,
+      state,
+      logger,
+      remotes,
+      users: state,
+      control: worker.control,
+      rootUser: 'root',
+      parity: 0,
+    },
     ...{ source, worker, signal: new AbortController().signal, say: () => undefined },
     status: async (method: string, target: string, headers = {}) =>
       (await send({ method, target, headers })).status,

@@ -1,7 +1,5 @@
 /** Moves in from MinIO's disks when a gateway starts. Each step records itself, so that no later start repeats it. */
 import type { SignInFacts } from '../../auth/policy/warnings.ts';
-import { lastUseMs, runningMinio } from '../../backend/migration/disks/activity.ts';
-import { isSpareFolder } from '../../backend/migration/disks/folders.ts';
 import { diskBuckets, diskStore, diskUsers, readDiskBuckets } from '../../backend/migration/disks/rows.ts';
 import type { DiskSource } from '../../backend/migration/disks/source.ts';
 import { refuseState } from '../../backend/migration/start_plan.ts';
@@ -49,7 +47,7 @@ export async function moveIn(work: MoveIn): Promise<void> {
   const { source, state, logger } = work;
   const store = await diskStore.read(state);
   if (store?.isFreed === true) return;
-  const usedMs = await lastUseMs(source.paths);
+  const usedMs = await source.usedMs();
   let names: string[];
   try {
     names = await source.listBuckets();
@@ -59,15 +57,15 @@ export async function moveIn(work: MoveIn): Promise<void> {
     logger.warn({ err: error }, "MinIO's disks can't be read");
     return;
   }
-  const running = store === undefined ? await runningMinio(source.paths) : undefined;
-  if (running !== undefined)
-    refuseState(`MinIO is running on its disks, as process ${running}; stop it first`);
+  const running = store === undefined ? await source.runningMinio() : undefined;
+  if (running !== undefined) refuseState(`MinIO is running on its disks, ${running}; stop it first`);
 
   const known = new Map((await readDiskBuckets(state)).map(({ bucket, stage }) => [bucket, stage]));
   const open = names.filter((name) => (known.get(name) ?? 'waiting') === 'waiting');
   await mapConcurrently(open, bucketsAtOnce, async (name) => {
     const isNew = store !== undefined && !known.has(name);
-    if (!isNew || !(await isSpareFolder(state, { disks: source.paths, name }))) await moveBucket(work, name);
+    if (!isNew || !(await source.isSpareFolder(name)))
+      await moveBucket(work, { bucket: name, isFirstStart: store === undefined });
   });
   const present = new Set(names);
   for (const [name, stage] of known)
@@ -81,13 +79,16 @@ export async function moveIn(work: MoveIn): Promise<void> {
   await diskStore.replace(state, { from: undefined, to: { usedMs, notes, isFreed: false } });
 }
 
-async function moveBucket(work: MoveIn, bucket: string): Promise<void> {
+async function moveBucket(
+  work: MoveIn,
+  { bucket, isFirstStart }: { readonly bucket: string; readonly isFirstStart: boolean },
+): Promise<void> {
   const { state, logger } = work;
   const { accountId: id, displayName } = work.caller.credential;
   const request = { remote: disksRemote, owner: { id, displayName }, without: [], isDryRun: false };
   const { obstacles, notes } = await startBucket(bucket, { ...work, ...request }).catch((error: unknown) => {
     // One bucket with damaged files must not keep the others from being served.
-    if (!(error instanceof RemoteError)) throw error;
+    if (!(error instanceof RemoteError) || (error.isTransient && isFirstStart)) throw error;
     return { obstacles: [error.message], notes: [] };
   });
   if (obstacles.length > 0) await setWaiting(state, bucket, obstacles.join('; ').slice(0, maxNoteLength));

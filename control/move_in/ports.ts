@@ -2,15 +2,16 @@ import type { Owner } from '../../backend/backend.ts';
 import type { BucketEncryption } from '../../backend/content/encryption/bucket_encryption.ts';
 import type { MigrationControl } from '../../backend/migration/control.ts';
 import type { Freeing } from '../../backend/migration/disks/freeing.ts';
+import type { DiskSource } from '../../backend/migration/disks/source.ts';
 import type { Remotes } from '../../backend/remotes/remote.ts';
 import type { MinioDisksView } from './shapes.ts';
 
 export interface DisksPorts {
   readonly viewDisks: () => Promise<MinioDisksView | undefined>;
   /** Absent unless this gateway has MinIO's disks. */
-  readonly freeing: Pick<Freeing, 'advance'> | undefined;
-  /** Returns when MinIO last used its disks. Without it, that is not checked. */
-  readonly minioUsedMs?: () => Promise<number>;
+  readonly freeing: Pick<Freeing, 'advance' | 'order'> | undefined;
+  /** Without it, nothing checks whether MinIO has used its disks. */
+  readonly source?: Pick<DiskSource, 'usedMs' | 'runningMinio'> | undefined;
 }
 
 export interface MigrationPorts {

@@ -26,8 +26,24 @@ export const minioDisks = named('MinioDisks', {
       stage: z.enum(['waiting', 'started', 'freeing', 'freed']).describe('waiting: it could not move in.'),
     }),
   ),
+  frees_as_copied: z
+    .boolean()
+    .optional()
+    .describe("Whether MinIO's files of each key are deleted once it is copied."),
+  freed_bytes: z.int().optional().describe('Size of the versions that were freed in that way.'),
   warnings: z.array(text),
-  steps: z.array(named('MinioDisksStep', { problem: text, remedy: text })).describe('What is left to do.'),
+  steps: z
+    .array(
+      named('MinioDisksStep', {
+        problem: text,
+        remedy: text,
+        before_freeing: z
+          .boolean()
+          .optional()
+          .describe("Whether it should come before any of MinIO's files is deleted."),
+      }),
+    )
+    .describe('What is left to do.'),
   notes: z.array(text).describe('Users, groups, policies and keys that are not carried over as they were.'),
 });
 export type MinioDisksView = Json<typeof minioDisks>;

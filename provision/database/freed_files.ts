@@ -3,6 +3,7 @@ import { bytesEqual, startsWith } from '../../s3db/key_bytes.ts';
 import { putOf } from '../../s3db/state/backup_file.ts';
 import type { Config } from '../../server/config/config.ts';
 import { readBackup } from './backup.ts';
+import { minioPaths } from '../../server/config/minio_disks.ts';
 
 /**
  * Returns warnings if the backup needs files of MinIO that are gone.
@@ -27,5 +28,5 @@ export async function warningsOfFreedFiles(file: string, config: Config): Promis
       truncated: false,
     }),
   });
-  return (await findFreedSince(move, { paths: config.minio.disks })).warnings;
+  return (await findFreedSince(move, { paths: minioPaths(config) })).warnings;
 }

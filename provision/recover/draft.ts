@@ -34,6 +34,7 @@ import { hasServed, originOf, originRows, readMarks } from './origin.ts';
 import { databaseOf, type Choice, type Source } from './source.ts';
 import { filesNode } from '../../backend/files_node.ts';
 import { localFiles } from '../../server/shard_host/former_files.ts';
+import { minioPaths } from '../../server/config/minio_disks.ts';
 
 /** The chosen metadata in a temporary folder, checked against the shards. */
 export interface Draft {
@@ -92,7 +93,7 @@ export async function buildDraft(options: RecoverOptions, inputs: DraftInputs): 
     const withFiles = host.found.nodes.find(({ stamp }) => stamp.nodeId === filesNode);
     const move = await readMove(state);
     const freed = await findFreedSince(move, {
-      paths: host.config.minio.disks,
+      paths: minioPaths(host.config),
       isCluster: host.name !== undefined,
     });
     const counts = await checkContent(state, {
@@ -155,7 +156,7 @@ export async function buildDraft(options: RecoverOptions, inputs: DraftInputs): 
 
 /** Adds the warnings about files of MinIO that the draft needs. A host sees only its own disks, so each does this itself. */
 export async function withFreedFiles(checked: Checked, { config }: Host): Promise<Checked> {
-  const { warnings } = await findFreedSince(checked.move, { paths: config.minio.disks });
+  const { warnings } = await findFreedSince(checked.move, { paths: minioPaths(config) });
   return {
     ...checked,
     content: checked.content === 'whole' && warnings.length > 0 ? 'unchecked' : checked.content,

@@ -14,6 +14,7 @@ import type { Config } from '../../server/config/config.ts';
 import { isThere } from '../../base/files/is_there.ts';
 import { UsageError } from '../../server/errors.ts';
 import type { Reporter } from '../reporter.ts';
+import { minioPaths } from '../../server/config/minio_disks.ts';
 
 interface InPlaceOptions {
   /** IDs of the surviving replicas to choose from. Undefined: every [[db]] whose directory is on this host. */
@@ -51,7 +52,7 @@ export async function recoverInPlace(config: Config, options: InPlaceOptions): P
   for (const line of consequences(chosen, survivors)) reporter.note(line);
   // The applied state may be a little behind the log, which can only cause a warning too many.
   const move = await withReplica(chosen.directory, chosen.slot, ({ state }) => readMove(state));
-  for (const warning of (await findFreedSince(move, { paths: config.minio.disks })).warnings)
+  for (const warning of (await findFreedSince(move, { paths: minioPaths(config) })).warnings)
     reporter.note(`warning: ${warning}`);
   if (!(await options.confirm(`Give up the lost replicas and go on with db ${chosen.slot}?`)))
     return undefined;

@@ -21,7 +21,7 @@ interface OfRows {
     | 'usage:'
     | `engine:${'ended-bucket' | 'lifecycle:bucket' | 'tags'}:`
     | `tree:${'directory' | 'facts' | 'hidden' | 'made'}:`
-    | `migration:${'bucket' | 'work' | 'problem' | 'disks:bucket'}:`;
+    | `migration:${'bucket' | 'work' | 'problem' | 'disks:bucket' | 'disks:freed'}:`;
 }
 
 export type DecidedForPairs =

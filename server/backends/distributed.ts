@@ -63,6 +63,10 @@ import { OldStateWatch } from '../cluster/old_state/watch.ts';
 import { StateGate } from '../process/state_gate.ts';
 import { StoredDialect } from '../process/stored_dialect.ts';
 import { reachFormerFiles } from '../shard_host/former_files.ts';
+import { sendToHosts } from '../shard_host/minio_calls.ts';
+import { readExposure } from '../../backend/migration/disks/exposure.ts';
+import { sharesDiskWithMinio } from '../config/minio_disks.ts';
+import { diskSourceIn } from '../features/minio_disks.ts';
 
 /** Rate at which a gateway repairs what its reads find wrong, unless `[repair] rate` is set. */
 const healBytesPerSecond = 50 * 1024 ** 2;
@@ -159,18 +163,21 @@ export async function openDistributed(
     code: () => settings.code,
     shards: () => mostShards(context),
   });
-  const opened = await openGatewayEngine({ context, registry: metrics, jobs, holder }, (options) =>
-    openEngineAndContext({
-      ...options,
-      type: 'distributed',
-      state,
-      rowChanges: usesPostgres(config) ? undefined : context.rowChanges,
-      data,
-      ...garbage,
-      directoryIds: roles.isWholeStore ? nodeDirectoryIds(roles) : undefined,
-      requireFormat: formatGate(state, clock),
-      runsBackgroundJobs: context.mainThread === undefined,
-    }),
+  const sendToHost = sendToHosts({ nodes: () => nodes.members, peers: () => nodes.peers });
+  const opened = await openGatewayEngine(
+    { context, registry: metrics, jobs, holder, sendToHost },
+    (options) =>
+      openEngineAndContext({
+        ...options,
+        type: 'distributed',
+        state,
+        rowChanges: usesPostgres(config) ? undefined : context.rowChanges,
+        data,
+        ...garbage,
+        directoryIds: roles.isWholeStore ? nodeDirectoryIds(roles) : undefined,
+        requireFormat: formatGate(state, clock),
+        runsBackgroundJobs: context.mainThread === undefined,
+      }),
   );
   const { engine: backend, context: engine, features } = opened;
 
@@ -249,6 +256,7 @@ export async function startDistributed(
   const skew = new SkewWatch({ peers: () => nodes.peers, clock, logger });
   shutdown.add('clock watch', async () => skew.close());
   void skew.check();
+  const exposure = (): ReturnType<typeof readExposure> => readExposure(state, diskSourceIn(parts.engine));
   const sources = {
     clusterId: identity.clusterId,
     nodes: () => nodes.members,
@@ -261,6 +269,8 @@ export async function startDistributed(
     storageClasses: config.storage_classes,
     replicas: database.replicas,
     weakerContent: parts.code.weakerContent,
+    exposure,
+    ownHost: context.roles.nodes[0]?.host,
     isRepairPaused: () => jobs.isPaused('repair'),
     repairRate: () => {
       const { rate, disk_rate: diskRate } = context.settings.current.repair;
@@ -351,6 +361,7 @@ export async function startDistributed(
       Math.max(0, ...[...(codes ? [] : [config.rs]), ...config.storage_classes].map(shardCount)),
     code,
     oldState,
+    hasMinioShards: async (id) => sharesDiskWithMinio(config, id) && (await exposure()) !== undefined,
   });
   const { line, ...diskControl } = startDiskControl(context, {
     state,

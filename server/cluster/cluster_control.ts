@@ -35,6 +35,8 @@ interface ControlParts {
   readonly shards: (set: MemberSet) => number;
   readonly code: Pick<StoreCode, 'withoutNeedFor'>;
   readonly oldState?: OldStateWatch | undefined;
+  /** Returns whether a node's disk has shards of objects that are only in MinIO's files. */
+  readonly hasMinioShards?: (id: number) => Promise<boolean>;
 }
 
 /** Returns the functions with which the admin listener changes the cluster's shard nodes and decides about orphans. */
@@ -55,6 +57,12 @@ export function clusterControl(parts: ControlParts): Omit<ClusterControl, keyof 
     // Emptying a node moves only shards. A disk that is away may come back with the only copy of its files.
     const need = id === filesNode ? await needForFiles(state) : undefined;
     if (need !== undefined) throw new ControlRefusedError('has_files', `the disk of node ${id} ${need}`);
+    const isUp = nodes().some((node) => node.id === id && node.state() !== 'down');
+    if (isUp && (await parts.hasMinioShards?.(id)) === true)
+      throw new ControlRefusedError(
+        'has_files',
+        `the disk of node ${id} has MinIO's shards of objects that are not copied yet; wait for 's3d admin migrate status -wait'`,
+      );
     await change((set) => emptyMember(code.withoutNeedFor(set, id), { id, remove, shards: shards(set) }));
   };
   return {

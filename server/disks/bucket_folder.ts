@@ -4,6 +4,7 @@ import { isBucketName } from '../../backend/engine/buckets/bucket_names.ts';
 import { hasCode } from '../../base/system_errors.ts';
 import type { ThreadContext } from '../process/thread_context.ts';
 import { inTime } from './state_copies.ts';
+import { hasMinioDisks } from '../config/minio_disks.ts';
 
 /** Removes the empty folders of a deleted bucket from this host's disks, because `s3d server` makes a bucket of each. */
 export async function removeBucketFolder(
@@ -11,7 +12,7 @@ export async function removeBucketFolder(
   bucket: string,
 ): Promise<void> {
   // MinIO's own folders stay until they are freed, and no start makes a deleted bucket of them.
-  if (config.minio.disks.length > 0 || !isBucketName(bucket)) return;
+  if (hasMinioDisks(config) || !isBucketName(bucket)) return;
   const folders = [config.base_path, ...roles.nodes.map(({ path }) => dirname(path))];
   const disks = folders.filter((folder) => basename(folder) === '.s3d.sys').map((folder) => dirname(folder));
   await Promise.all(

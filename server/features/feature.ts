@@ -7,6 +7,7 @@ import type { AdminEnv, AdminOptions } from '../../admin/options.ts';
 import type { EngineContext } from '../../backend/engine/context.ts';
 import type { EnginePorts, EngineWorker } from '../../backend/engine/engine.ts';
 import type { DiskSource } from '../../backend/migration/disks/source.ts';
+import type { SendToHost } from '../../backend/minio_disks/host_calls.ts';
 import type { ChangeObserver } from '../../backend/object_changes.ts';
 import type { RemoteUses } from '../../backend/remotes/remote.ts';
 import type { StoredRemotes } from '../../backend/remotes/stored_remotes.ts';
@@ -56,6 +57,8 @@ export interface FeatureThread {
   readonly jobs: JobBoard;
   /** Name of this process in the rows of leases. */
   readonly holder: string;
+  /** Reaches MinIO's disks on other hosts. Absent on the filesystem backend. */
+  readonly sendToHost?: SendToHost;
 }
 
 /** Parts of the main thread once its backend is open. */

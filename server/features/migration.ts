@@ -3,7 +3,6 @@ import type { MigrationPorts } from '../../control/move_in/ports.ts';
 import { migrationRoutes } from '../../admin/migration/routes.ts';
 import { sseFor } from '../../backend/engine/content/protection.ts';
 import { migrationUses } from '../../backend/migration/control.ts';
-import { lastUseMs } from '../../backend/migration/disks/activity.ts';
 import { idleRulesWarning } from '../../backend/migration/held_rules.ts';
 import { recordChange } from '../../backend/migration/tombstones.ts';
 import { MigrationWorker } from '../../backend/migration/worker.ts';
@@ -12,13 +11,16 @@ import { userNotesInForce } from '../../control/move_in/user_notes.ts';
 import { counted } from '../../base/text/counted.ts';
 import { sharedReading } from '../metrics/reading.ts';
 import { healthReading, type Feature, type FeatureGateway } from './feature.ts';
-import { disksViewOf, moveInAtStart, openFreeing, roomOf } from './minio_disks.ts';
+import { diskPartsOf, disksViewOf, exposureWarnings, moveInAtStart, openFreeing } from './minio_disks.ts';
 import { policyWarnings } from './policy_warnings.ts';
 
 /** Moves buckets in from other stores. */
 export const migration: Feature<MigrationWorker> = {
-  observer: () => recordChange,
-  worker: (engine, { context }) => new MigrationWorker(engine, roomOf(context)),
+  observer:
+    ({ state }) =>
+    (change) =>
+      recordChange(change, state.timeMs()),
+  worker: (engine, { context }) => new MigrationWorker(engine, diskPartsOf(engine, context)),
   warnings: (gateway) => {
     const { worker, engine } = gateway;
     const read = sharedReading(
@@ -40,11 +42,18 @@ export const migration: Feature<MigrationWorker> = {
       ];
     };
     const ofPolicies = policyWarnings(engine);
-    return async () => (await Promise.all([ofProgress(), ofPolicies()])).flat();
+    // Good news about shards must not be old.
+    const readShards = sharedReading(() => exposureWarnings(gateway), {
+      ...healthReading,
+      keepMs: () => 500,
+    });
+    const ofShards = async (): Promise<Problem[]> =>
+      (await readShards()) ?? [unread("the state of MinIO's shards")];
+    return async () => (await Promise.all([ofProgress(), ofShards(), ofPolicies()])).flat();
   },
   suggestions: (gateway) => {
     const read = sharedReading(() => disksViewOf(gateway), { waitMs: 1000 });
-    return async () => (await read())?.steps ?? [];
+    return async () => ((await read())?.steps ?? []).map(({ problem, remedy }) => ({ problem, remedy }));
   },
   prepare: ({ s3 }, gateway) =>
     moveInAtStart(gateway, { s3, directory: gateway.identities.directory, ...portsOf(gateway) }),
@@ -57,7 +66,7 @@ export const migration: Feature<MigrationWorker> = {
         return view && { ...view, notes: await userNotesInForce(view.notes, store) };
       },
       freeing: openFreeing(gateway),
-      minioUsedMs: () => lastUseMs(gateway.remotes.disks?.paths ?? []),
+      source: gateway.remotes.disks,
     }),
   remoteUses: migrationUses,
 };

@@ -10,8 +10,7 @@ import { StoredRemotes } from '../../backend/remotes/stored_remotes.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
 import { SecretSealer } from '../../iam/store/sealed_secret.ts';
 import { connectRemote } from '../../s3/client/remote_connection.ts';
-import type { ProcessContext } from '../process/context.ts';
-import type { Feature, FeatureGateway } from './feature.ts';
+import type { Feature, FeatureGateway, FeatureThread } from './feature.ts';
 import { diskSourceOf } from './minio_disks.ts';
 
 /** Lets administrators add, change and remove other S3 stores. */
@@ -33,10 +32,8 @@ export function remoteControl(gateway: FeatureGateway<undefined>): RemoteControl
 }
 
 /** Opens the remotes in the engine's metadata. Nothing is read until one is used. */
-export function openRemotes(
-  { identity, config }: ProcessContext,
-  state: GlobalState,
-): StoredRemotes<DiskSource> {
+export function openRemotes(thread: FeatureThread, state: GlobalState): StoredRemotes<DiskSource> {
+  const { identity } = thread.context;
   const sealer = new SecretSealer({ clusterSecret: identity.secret, randomBytes });
-  return new StoredRemotes({ state, sealer, connect: connectRemote, disks: diskSourceOf(config) });
+  return new StoredRemotes({ state, sealer, connect: connectRemote, disks: diskSourceOf(thread, state) });
 }

@@ -35,7 +35,7 @@ export class ThreadFeatures {
   engineOptions(): Required<Pick<EngineOptions, 'observers' | 'workers' | 'remotes'>> {
     const thread = this.#thread;
     return {
-      remotes: (state) => (this.#remotes = openRemotes(thread.context, state)),
+      remotes: (state) => (this.#remotes = openRemotes(thread, state)),
       observers: features.flatMap((feature) => {
         const create = feature.observer?.bind(feature);
         return create === undefined ? [] : (ports) => create(ports, thread);

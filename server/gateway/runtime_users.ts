@@ -24,6 +24,7 @@ import type { ProcessContext } from '../process/context.ts';
 import { limitsKnownKeys, openCredentials } from '../process/credentials.ts';
 import { openProviders } from './providers.ts';
 import type { Identities } from '../features/identities.ts';
+import { hasMinioDisks } from '../config/minio_disks.ts';
 
 /** For one transaction, which can be an import of thousands of policies. */
 const maxLoggedWarnings = 20;
@@ -66,7 +67,7 @@ export function openUsers(context: ProcessContext, state: GlobalState): Identiti
     storeBuiltIn: async (policy) => {
       // Without MinIO's own policies, the claim `readwrite,no-payroll` would keep its Allow and lose its Deny.
       const imported = await diskUsers.read(state);
-      if (imported === undefined ? config.minio.disks.length > 0 : imported.failure !== undefined) return;
+      if (imported === undefined ? hasMinioDisks(config) : imported.failure !== undefined) return;
       await directory.change({ principal: 'the config', action: 'sign in' }, (change) =>
         storeBuiltIn(change, policy),
       );

@@ -9,6 +9,7 @@ import type { Database, ReadOptions } from '../../s3db/database.ts';
 import { UnavailableError } from '../../s3db/errors.ts';
 import { UsageError } from '../errors.ts';
 import type { ProcessContext } from './context.ts';
+import { hasMinioDisks } from '../config/minio_disks.ts';
 
 const pollMs = 0.8 * dialectFreshMs;
 const readMs = 2000;
@@ -49,8 +50,7 @@ export class StoredDialect {
   /** @throws UnavailableError; UsageError for a dialect that this release doesn't know, which also ends the process */
   async refresh({ deadlineMs, signal }: ReadOptions = {}): Promise<void> {
     const { settings, logger, fatal } = this.#context;
-    const initial =
-      askedDialect(this.#context) ?? (settings.fromFile.minio.disks.length > 0 ? 'minio' : 'aws');
+    const initial = askedDialect(this.#context) ?? (hasMinioDisks(settings.fromFile) ? 'minio' : 'aws');
     const options = given({ deadlineMs, signal });
     const beganMs = performance.now();
     try {

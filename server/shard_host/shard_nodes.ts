@@ -31,6 +31,7 @@ import { followMetadata } from './follow_metadata.ts';
 import { diskOf } from './node_positions.ts';
 import type { OwnNode } from './own_node.ts';
 import { formerFileHandlers } from './former_files.ts';
+import { minioHandlers } from './minio_calls.ts';
 
 const watchMs = 500;
 /** Memory limit for data that isn't on disk yet, for each of the stores that share a process and probably a disk. */
@@ -239,6 +240,7 @@ async function listen(
       clockHandlers(clock),
       scrubHandlers(served.scrubber),
       formerFileHandlers(node),
+      minioHandlers(context.config, node),
     ],
     tracer: context.tracer,
     logger,

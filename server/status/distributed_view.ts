@@ -12,7 +12,7 @@ import {
 import type { OldContent } from '../../backend/distributed/recode/old_content.ts';
 import { isRebalanceStopped } from '../../backend/distributed/repair/operator_rows.ts';
 import { fullNodesInTheWay } from '../../backend/distributed/transfer/full_nodes.ts';
-import type { GlobalState } from '../../backend/state/global_state.ts';
+import { shortageLine, shortGroups } from '../../backend/migration/disks/exposure.ts';
 import { readWarnings, viewAudit } from '../../admin/cluster/audit_view.ts';
 import {
   nothingToMove,
@@ -28,7 +28,12 @@ import { setWarnings } from '../../admin/cluster/ring_view.ts';
 import { setReadObstacles, viewSets } from './set_health.ts';
 import { layoutNotes } from './layout_notes.ts';
 import { seenSituation, viewContent, viewProtection, type LayoutSources } from './protection_view.ts';
-import { countOf, placementReader, type StoredPlacements } from './stored_placements.ts';
+import {
+  countOf,
+  placementReader,
+  type PlacementSources,
+  type StoredPlacements,
+} from './stored_placements.ts';
 
 /** Maximum time to wait for a node's disk usage, so that one slow node doesn't delay the whole answer. */
 const usageMs = 1000;
@@ -38,11 +43,9 @@ const keptMs = 1000;
 /** Speed that is assumed for small objects until one is measured. Their repair is not limited by their bytes. */
 const expectedRepairsPerSecond = 500;
 
-export interface ViewSources extends LayoutSources {
+export interface ViewSources extends LayoutSources, PlacementSources {
   readonly clusterId: string;
-  readonly nodes: () => readonly ShardNode[];
   readonly databases: () => Promise<readonly DatabaseView[]>;
-  readonly state: GlobalState;
   /** Returns the speed of repairs in bytes per second that is expected until one is measured. */
   readonly repairRate: () => number;
   /** Returns the objects per second that all gateways together repair now. */
@@ -164,6 +167,14 @@ async function viewRepair(sources: ViewSources, stored: StoredPlacements): Promi
       shortOn.set(id, (shortOn.get(id) ?? 0) + weight);
     }
   }
+  const { inMinio } = stored;
+  for (const group of inMinio === undefined ? [] : shortGroups(inMinio)) {
+    const spare = Math.max(group.spare, 0);
+    while (bySpare.length <= spare) bySpare.push(0);
+    bySpare[spare] = (bySpare[spare] ?? 0) + group.versions;
+    bytes += group.bytes;
+    movedBytes += group.bytes;
+  }
   const objects = bySpare.map(Math.round);
   const [row, stopped, fullNodes, audit] = await Promise.all([
     rebalanceRow.read(sources.state),
@@ -173,6 +184,7 @@ async function viewRepair(sources: ViewSources, stored: StoredPlacements): Promi
   ]);
   const reasons = [
     ...[...shortOn].map(([id, count]) => reasonOf(sources, id, Math.round(count))),
+    ...[(inMinio && shortageLine(inMinio)) ?? []].flat(),
     ...(shortOn.size > 0 && sources.isRepairPaused?.() === true
       ? ['an administrator has paused repair']
       : []),

@@ -69,7 +69,13 @@ export function viewProtection(situation: Situation, stored: StoredPlacements): 
   };
 }
 
-function whatIsUnknown({ isChecked, comparing, nodesWithLosses, queued }: StoredPlacements): string[] {
+function whatIsUnknown({
+  isChecked,
+  comparing,
+  nodesWithLosses,
+  queued,
+  inMinio,
+}: StoredPlacements): string[] {
   return [
     ...(isChecked ? [] : ['not all placements have been checked yet, so the worst is assumed']),
     ...nodesWithLosses.map(
@@ -81,6 +87,9 @@ function whatIsUnknown({ isChecked, comparing, nodesWithLosses, queued }: Stored
     ...(queued.some(({ weight }) => weight > 1)
       ? ['the repair queue is long, so only a sample of it is judged']
       : []),
+    ...(inMinio === undefined
+      ? []
+      : ["of the objects that are still in MinIO's files, only the metadata was read"]),
   ];
 }
 

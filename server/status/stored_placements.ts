@@ -29,6 +29,8 @@ import type { GlobalState } from '../../backend/state/global_state.ts';
 import { foregroundClock } from '../../base/time/clock.ts';
 import { sharedReading } from '../metrics/reading.ts';
 import { formerFilesRow } from '../../backend/distributed/former_files.ts';
+import { shortGroups, uncountedLine, type Exposure } from '../../backend/migration/disks/exposure.ts';
+import { sumOf } from '../../backend/migration/disks/tally.ts';
 
 /** Number of metadata rows that are read for their erasure codes. They may have inline content, so they are few. */
 const sampledRows = 100;
@@ -56,9 +58,13 @@ export interface StoredPlacements {
   readonly codes: readonly CodeShape[];
   /** Whether objects may still be files of the filesystem backend, which have no parity. */
   readonly hasFiles?: boolean;
+  /** What is only in MinIO's files. Its `hosts` are never undefined if this process has shard nodes. */
+  readonly inMinio?: Exposure;
 }
 
-interface PlacementSources {
+export interface PlacementSources {
+  readonly exposure?: () => Promise<Exposure | undefined>;
+  readonly ownHost?: string | undefined;
   readonly state: GlobalState;
   readonly nodes: Membership;
 }
@@ -70,6 +76,27 @@ interface Sample {
   readonly isAll: boolean;
 }
 
+/** Returns a function that reads where the shards are: our own, and MinIO's of the objects that are not copied yet. */
+export function placementReader(sources: PlacementSources): PlacementReader {
+  const read = backlogReader(sources);
+  return async (seen) => {
+    // In this order, an object that is copied in between counts twice, and is never missed.
+    const exposure = await sources.exposure?.();
+    const stored = await read(seen);
+    if (exposure === undefined) return stored;
+    const groups = exposure.groups.map((group) => ({
+      ...group,
+      hosts: group.hosts.map((host) => host ?? sources.ownHost),
+    }));
+    return {
+      ...stored,
+      inMinio: { ...exposure, groups },
+      lessProtected: stored.lessProtected + sumOf(shortGroups(exposure)).versions,
+      comparing: [...stored.comparing, ...(exposure.isKnown ? [] : [uncountedLine])],
+    };
+  };
+}
+
 /**
  * Returns a function that reads the repair queue, and how far it can be trusted to be complete. It takes the nodes as they
  * were seen before: one that called itself checked then has recorded its losses, so the reading has them.
@@ -77,7 +104,7 @@ interface Sample {
  * Counting a backlog takes thousands of rows, and people watch a rebuild closely. So its count is kept while nothing else
  * changes. The end of a backlog, more urgent content and a change of the nodes all show at once.
  */
-export function placementReader(sources: PlacementSources): PlacementReader {
+function backlogReader(sources: PlacementSources): PlacementReader {
   const read = freshReader(sources);
   let kept:
     { readonly outline: string; readonly reading: Promise<StoredPlacements>; untilMs: number } | undefined;

@@ -63,11 +63,20 @@ export function contentTolerance({ members, codes, down = [], unchecked = [], st
       content.placement.map((id, index) => (missing.includes(index) || lost.includes(id ?? -1) ? null : id)),
     ),
   );
-  const all = [...ofOthers, ...ofQueued];
+  const all = [...ofOthers, ...ofQueued, ...minioTolerances(nodes, stored?.inMinio)];
   if (all.length === 0) return perLevel(nodes, () => 0);
   return perLevel(nodes, (level) =>
     all.reduce((least, one) => Math.min(least, one[level] ?? Math.min(one.node, 0)), Infinity),
   );
+}
+
+/** Returns what may fail for the objects that are only in MinIO's files. Their disks are where the nodes of their host are. */
+function minioTolerances(nodes: readonly NodePlace[], exposure: StoredPlacements['inMinio']): MayFail[] {
+  const known = (exposure?.groups ?? []).map(({ spare, hosts }) => {
+    const places = hosts.map((host = '') => nodes.find((node) => node.host === host) ?? { host });
+    return perLevel(nodes, (level) => tolerable(sizesOf(places, level), spare));
+  });
+  return exposure?.isKnown === false ? [...known, perLevel(nodes, () => 0)] : known;
 }
 
 /** Returns the codes that stored objects may have. The sample also has garbage, such as the old copies of a recode. */

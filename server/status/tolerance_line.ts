@@ -2,19 +2,14 @@ import type { FailedDiskView } from '../../admin/cluster/cluster_view.ts';
 import { describeMayFail, mayFailText, type MayFail } from '../../admin/cluster/protection.ts';
 import type { CodeShape } from '../../backend/distributed/erasure/codec.ts';
 import { takesShards } from '../../backend/distributed/members/members.ts';
-import type { Membership } from '../../backend/distributed/ports.ts';
-import type { GlobalState } from '../../backend/state/global_state.ts';
 import { counted } from '../../base/text/counted.ts';
 import { sharedReading } from '../metrics/reading.ts';
 import { bestSituation, viewProtection, type LayoutSources } from './protection_view.ts';
 import { setTolerance } from './set_tolerance.ts';
-import { placementReader } from './stored_placements.ts';
+import { placementReader, type PlacementSources } from './stored_placements.ts';
 import { earlierCodes, readTolerance, writeTolerance, type Situation } from './tolerance.ts';
 
-interface LineSources extends LayoutSources {
-  readonly nodes: Membership;
-  readonly state: GlobalState;
-}
+type LineSources = LayoutSources & PlacementSources;
 
 /**
  * Returns the start line that says what may fail, by the stored placements and the disks that are out of service. The

@@ -180,6 +180,7 @@ describe.each<[string, () => Promise<never>]>([
       async () => jobs.warnings(),
       migration.warnings!({
         worker: { control: { list: fault } },
+        context: { config: { backend: 'filesystem' } },
         engine: {},
         remotes: {},
         identities: {},

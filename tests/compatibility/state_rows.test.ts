@@ -56,7 +56,13 @@ import { HiddenIndex } from '../../backend/filesystem/served_directory/hidden_in
 import { MadeDirectories } from '../../backend/filesystem/served_directory/made_directories.ts';
 import { readJobOrders, writeJobPause, writeJobRequest } from '../../backend/jobs/job_rows.ts';
 import { Lease } from '../../backend/jobs/lease.ts';
-import { diskBuckets, diskStore, diskUsers } from '../../backend/migration/disks/rows.ts';
+import {
+  diskBuckets,
+  diskStore,
+  diskUsers,
+  freedKeys,
+  freeOrder,
+} from '../../backend/migration/disks/rows.ts';
 import { migrationRows, ROWS, settingOf, storeMigration } from '../../backend/migration/rows.ts';
 import { queuedEvents, queueKey } from '../../backend/notifications/queue_rows.ts';
 import { limitsRow, useRows } from '../../backend/rate_limits/rows.ts';
@@ -727,6 +733,9 @@ describe('rows of remotes and migrations', () => {
     ahead: undefined,
     pace: undefined,
     proof: undefined,
+    left: undefined,
+    sweep: undefined,
+    swept: undefined,
     notes: [],
   } as const;
   test.each([
@@ -756,6 +765,30 @@ describe('rows of remotes and migrations', () => {
     'migration with a proof': { ...migration, proof },
     'finished migration with a proof': { ...migration, proof: { ...proof, finishedMs: timeMs } },
   });
+  const group = {
+    set: 's',
+    disks: 4,
+    absent: [1],
+    parity: 2,
+    spare: 1,
+    versions: 2,
+    bytes: 3,
+    isTried: true,
+  };
+  const tally = { ...listed, parity: 2, groups: [group], crampedBytes: 9, obstacle: 'o' };
+  testCodec(migrationRows.at('b'), {
+    'migration with sweeps': {
+      ...{ ...migration, left: tally, sweep: { copiesUpTo: 1, cursor: 'e', tally }, swept: listed },
+      proof: { ...proof, sum: filled(32) },
+    },
+  });
+  testCodec(ROWS.tombstone(migration, { key: 'k', versionId: 'v' }), {
+    'tombstone with a time': { atMs: timeMs },
+  });
+  testCodec(freeOrder, { "order to free MinIO's files": { sinceMs: timeMs } });
+  testCodec(freedKeys.at('b'), {
+    'freed keys': { batches: 2, pending: [{ key: 'k', stamps: [7] }], bytes: 3 },
+  });
   testCodec(diskStore, { "MinIO's disks": { usedMs: timeMs + 0.5, notes: ['n'], isFreed: false } });
   testCodec(diskUsers, {
     "imported users of MinIO's disks": { failure: undefined, notes: ['n'] },
@@ -780,7 +813,7 @@ describe('rows of remotes and migrations', () => {
     await expectRows('problem', [ROWS.problem('b', name).put(problem)]);
     await expectRows('marks of a migration', [
       ROWS.arrived(migration, 'k').put({}),
-      ROWS.tombstone(migration, name).put({}),
+      ROWS.tombstone(migration, name).put({ atMs: undefined }),
       ROWS.newLinks(migration).put({}),
     ]);
     expect(ROWS.link(migration).decode(rowOf('link').value)).toEqual(name);

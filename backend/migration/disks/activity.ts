@@ -3,6 +3,7 @@ import { readdir, readFile, readlink, stat } from 'node:fs/promises';
 import { basename, join, resolve } from 'node:path';
 import { withTimeout } from '../../../base/async/waiting.ts';
 import { hasCode, isNoDescriptor, unlessMissing } from '../../../base/system_errors.ts';
+import { tmpFolder } from '../../minio_disks/disk.ts';
 
 export const systemFolder = '.minio.sys';
 
@@ -36,13 +37,8 @@ export async function unlessLost<T>(
 }
 
 /** Returns when MinIO last changed its folder for temporary files. It does so at its start, and about once a minute. */
-export async function lastUseMs(disks: readonly string[]): Promise<number> {
-  const times = await Promise.all(
-    disks.map(
-      async (disk) => (await unlessLost(disk, () => stat(join(disk, systemFolder, 'tmp'))))?.mtimeMs ?? 0,
-    ),
-  );
-  return Math.max(0, ...times);
+export async function lastUseMs(disk: string): Promise<number> {
+  return (await unlessLost(disk, () => stat(join(disk, tmpFolder))))?.mtimeMs ?? 0;
 }
 
 /** Returns the ID of a `minio server` that names one of the disks. It can't see into another container or host. */

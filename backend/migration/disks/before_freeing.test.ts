@@ -6,8 +6,8 @@ import type { Operation } from '../../../s3db/database.ts';
 import { disksRemote } from '../../remotes/remote.ts';
 import { MemoryState } from '../../testing/memory_state.ts';
 import { migrationRows, type MigrationRow } from '../rows.ts';
-import { findFreedSince, freedKeys, readFreedMarks, readMove, type FreedSince } from './before_freeing.ts';
-import { diskBuckets, diskStore } from './rows.ts';
+import { findFreedSince, readFreedMarks, readMove, type FreedSince } from './before_freeing.ts';
+import { diskBuckets, diskStore, freedKeys, nothingFreed } from './rows.ts';
 
 type Files = Readonly<Record<string, string>>;
 
@@ -24,13 +24,13 @@ function migration(phase: MigrationRow['phase'], remote = disksRemote): Operatio
     ...{ id: 'm', remote, bucket, bucketId: new Uint8Array(16), phase, step: 'versions', cursor: '' },
     ...{ revision: 1, isPaused: false, startedMs: 1, versions: 0, bytes: 0, checked: 0, problems: 0 },
     ...{ notes: [], error: undefined, lifecycle: undefined, listed: undefined, ahead: undefined },
-    ...{ pace: undefined, proof: undefined },
+    ...{ pace: undefined, proof: undefined, left: undefined, sweep: undefined, swept: undefined },
   };
   const put = migrationRows.at(bucket).put(row);
   return remote === disksRemote ? [begun, stage('started'), put] : [put];
 }
 
-const atBatch9 = [...migration('copy'), freedKeys.at(bucket).put({ batches: 9 })];
+const atBatch9 = [...migration('copy'), freedKeys.at(bucket).put({ ...nothingFreed, batches: 9 })];
 
 /** @param disks the files below `.minio.sys` of each disk */
 async function judge(

@@ -1,22 +1,16 @@
 /** Finds out whether metadata that is about to be restored still needs files of MinIO that have been freed since. */
-import { lstat, readdir, readFile } from 'node:fs/promises';
+import { lstat, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { unlessMissing } from '../../../base/system_errors.ts';
 import type { RemotePlace } from '../../engine/rows/content_row.ts';
+import { formatFile, freedKeysFolder } from '../../minio_disks/disk.ts';
 import { disksRemote } from '../../remotes/remote.ts';
-import { integer } from '../../state/fields.ts';
 import type { GlobalState } from '../../state/global_state.ts';
-import { defineRow } from '../../state/row.ts';
 import { migrationRows } from '../rows.ts';
-import { systemFolder, unlessLost } from './activity.ts';
-import { diskBuckets, diskStore } from './rows.ts';
-
-export const freedKeys = defineRow({
-  key: 'migration:disks:freed:',
-  kind: "freed keys of MinIO's disks",
-  version: 1,
-  fields: { batches: integer },
-});
+import { unlessLost } from './activity.ts';
+import { freedFolder } from './folders.ts';
+import { readMark } from './key_files.ts';
+import { diskBuckets, diskStore, freedKeys } from './rows.ts';
 
 /** Prefixes of the keys in table `state` that `readMove` reads. */
 export const movePrefixes: readonly Uint8Array[] = [migrationRows, diskStore, diskBuckets, freedKeys].map(
@@ -59,19 +53,17 @@ interface Disks {
 
 /** Returns undefined if the disk fails or hangs. A missing folder has no marks. */
 export async function readFreedMarks(disk: string): Promise<FreedMarks | undefined> {
-  const system = join(disk, systemFolder);
-  const keysFolder = join(system, 's3d-freed-keys');
   const found = await unlessLost(disk, async () => ({
-    isFormatted: (await unlessMissing(lstat(join(system, 'format.json')))) !== undefined,
-    buckets: (await unlessMissing(readdir(join(system, 's3d-freed')))) ?? [],
-    names: (await unlessMissing(readdir(keysFolder))) ?? [],
+    isFormatted: (await unlessMissing(lstat(join(disk, formatFile)))) !== undefined,
+    buckets: (await unlessMissing(readdir(join(disk, freedFolder)))) ?? [],
+    names: (await unlessMissing(readdir(join(disk, freedKeysFolder)))) ?? [],
   }));
   if (found === undefined) return undefined;
   const batches = new Map<string, number>();
   // No bucket's name starts with a dot.
   for (const name of found.names.filter((one) => !one.startsWith('.'))) {
-    const text = await unlessLost(disk, () => readFile(join(keysFolder, name), 'utf8'));
-    batches.set(name, text !== undefined && /^\d{1,15}\n$/.test(text) ? Number(text) : Infinity);
+    const mark = await readMark(disk, name);
+    batches.set(name, mark > 0 ? mark : Infinity);
   }
   return { isFormatted: found.isFormatted, buckets: found.buckets, batches };
 }
@@ -120,7 +112,7 @@ export async function findFreedSince(move: Move, { paths, isCluster = false }: D
   return {
     warnings: causes.map(
       (cause) =>
-        `${cause}. Objects that were copied and freed since then would be missing; newer metadata avoids this. Keys that had not arrived get 503 until 's3d admin migrate free -as-copied -accept-losses'`,
+        `${cause}. Objects that were copied and freed since then would be missing; newer metadata avoids this. Keys that had not arrived get 503 until 's3d admin migrate free -as-copied -accept-losses', or 's3d admin migrate cancel' for a bucket of which no file is left`,
     ),
     lackOf: ({ remote, bucket }) => {
       if (remote !== disksRemote) return undefined;

@@ -6,7 +6,8 @@ import { finished } from '../control.ts';
 import { migrationRows, ROWS, storeMigration } from '../rows.ts';
 import { listHistories, maxPageKeys } from '../source.ts';
 import type { Transfer } from '../transfer.ts';
-import { emptyDigest, withHistories } from './digest.ts';
+import { emptyProof, withHistories } from './digest.ts';
+import { freedKeys } from './rows.ts';
 
 const readsAtOnce = 32;
 
@@ -17,9 +18,11 @@ const readsAtOnce = 32;
  */
 export async function finishEmptied({ context, migration, source }: Transfer): Promise<Batch> {
   const { state } = context;
-  const sinceMs = Math.floor(context.clock());
-  let digest = emptyDigest();
-  for await (const { histories } of listHistories(source, { maxKeys: maxPageKeys })) {
+  let proof = emptyProof(context.clock());
+  const freed = await freedKeys.at(migration.bucket).find(state);
+  const pending = new Set(freed?.row.pending.map(({ key }) => key));
+  for await (const page of listHistories(source, { maxKeys: maxPageKeys })) {
+    const histories = page.histories.filter(({ key }) => !pending.has(key));
     const versions = histories.flatMap((history) => history.versions);
     await mapConcurrently(versions, readsAtOnce, async (version) => {
       if (await state.exists('state', ROWS.tombstone(migration, version).key)) return;
@@ -27,14 +30,14 @@ export async function finishEmptied({ context, migration, source }: Transfer): P
         BucketName: migration.bucket,
       });
     });
-    digest = withHistories(digest, histories);
+    proof = withHistories(proof, histories);
   }
   const own = migrationRows.at(migration.bucket);
   const found = await own.find(state);
   if (found?.row.id !== migration.id)
     refuse('ServiceUnavailable', 'The migration of the bucket has ended. Please try again.');
   return {
-    conditions: [own.unchanged(found)],
-    operations: storeMigration(finished(context, { ...found.row, problems: 0, proof: { digest, sinceMs } })),
+    conditions: [own.unchanged(found), freedKeys.at(migration.bucket).unchanged(freed)],
+    operations: storeMigration(finished(context, { ...found.row, problems: 0, proof })),
   };
 }

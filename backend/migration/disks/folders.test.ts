@@ -5,8 +5,9 @@ import { expect, onTestFinished, test } from 'vitest';
 import {
   checkBucketFolder,
   emptyBucketFolder,
-  freedBuckets,
-  removeSystemFolders,
+  checkSystemFolder,
+  isSetAside,
+  removeSystemFolder,
   setAside,
 } from './folders.ts';
 
@@ -46,9 +47,9 @@ test('an interrupted removal leaves a mark, and can be repeated', async () => {
   await setAside(disk, 'photos');
   await emptyBucketFolder(disk, 'photos', signal);
   expect(await filesOf(disk)).toEqual(['.minio.sys/format.json', ...others]);
-  expect(await freedBuckets([disk])).toEqual(new Set(['photos']));
+  expect(await isSetAside(disk, 'photos')).toBe(true);
 
-  await removeSystemFolders([disk], signal);
+  await removeSystemFolder(disk, signal);
   expect(await filesOf(disk)).toEqual(others);
 });
 
@@ -69,6 +70,6 @@ test('follows no link that appears after the check', async () => {
   await setAside(disk, 'photos');
   await symlink(join(disk, 'other'), join(disk, '.minio.sys/s3d-freed/photos/link'));
   await expect(emptyBucketFolder(disk, 'photos', signal)).rejects.toThrow('is a link');
-  await expect(removeSystemFolders([disk], signal)).rejects.toThrow('is a link');
+  await expect(checkSystemFolder(disk, signal)).rejects.toThrow('is a link');
   expect(await filesOf(disk)).toEqual(expect.arrayContaining(['.minio.sys/format.json', ...others]));
 });

@@ -1,15 +1,14 @@
-/** Removes MinIO's folders. This is the only code that changes them, and `free.ts` decides when. */
-import { lstat, mkdir, opendir, readdir, readFile, realpath, rename, rmdir, unlink } from 'node:fs/promises';
+/** Removes whole folders of MinIO from one disk. `free.ts` decides when. Paths of disks that are changed have no links. */
+import { lstat, mkdir, opendir, readdir, readFile, rename, rmdir, unlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { syncDirectory } from '../../../base/files/durable_files.ts';
 import { succeeds, unlessMissing } from '../../../base/system_errors.ts';
-import { bucketKey } from '../../engine/rows/row_keys.ts';
-import type { GlobalState } from '../../state/global_state.ts';
+import { formatFile } from '../../minio_disks/disk.ts';
 import { refuseState } from '../start_plan.ts';
 import { systemFolder, unlessLost } from './activity.ts';
 
 /** A bucket's folder moves here before it is emptied. It stays as a mark, which outlasts any restore of our metadata. */
-const freedFolder = join(systemFolder, 's3d-freed');
+export const freedFolder = join(systemFolder, 's3d-freed');
 export const fileOfMinio = /^(?:xl\.meta(?:\.bkp)?|part\.\d+(?:\.meta)?)$/;
 
 interface Walk {
@@ -18,67 +17,24 @@ interface Walk {
   readonly afterFolder?: (path: string) => Promise<void>;
 }
 
-/** Returns the buckets whose freeing has begun on any disk. */
-export async function freedBuckets(disks: readonly string[]): Promise<ReadonlySet<string>> {
-  const names = await Promise.all(
-    disks.map(async (disk) => (await unlessLost(disk, () => readdir(join(disk, freedFolder)))) ?? []),
-  );
-  return new Set(names.flat());
+/** Returns whether the freeing of a whole bucket has begun on a disk. */
+export async function isSetAside(disk: string, bucket: string): Promise<boolean> {
+  return (await unlessLost(disk, () => lstat(join(disk, freedFolder, bucket)))) !== undefined;
 }
 
-/** Returns the disks that MinIO has formatted. A folder that is not mounted, or a new or dead disk, has nothing to free. */
-export async function formattedDisks(disks: readonly string[]): Promise<string[]> {
-  const found: string[] = [];
-  for (const disk of disks)
-    if ((await unlessLost(disk, () => lstat(join(disk, systemFolder)))) !== undefined)
-      found.push(await realpath(disk));
-  return found;
-}
-
-/** Returns the paths of all that could be a bucket. */
-export async function bucketFolders(disks: readonly string[]): Promise<string[]> {
-  const entries = await Promise.all(disks.map((disk) => readdir(disk, { withFileTypes: true })));
-  return entries
-    .flat()
+/** Returns the names of all that could be a bucket. */
+export async function bucketFolders(disk: string): Promise<string[]> {
+  return ((await unlessLost(disk, () => readdir(disk, { withFileTypes: true }))) ?? [])
     .filter((entry) => !entry.isFile() && !entry.name.startsWith('.') && entry.name !== 'lost+found')
-    .map(({ parentPath, name }) => join(parentPath, name));
+    .map(({ name }) => name);
 }
 
-/** Returns a line for each of these freed buckets whose folder a disk has again. */
-export async function returnedFolders(
-  disks: readonly string[],
-  buckets: readonly string[],
-): Promise<string[]> {
-  if (buckets.length === 0) return [];
-  const names = await Promise.all(
-    disks.map(async (disk) => new Set(await unlessLost(disk, () => readdir(disk)))),
-  );
-  return buckets.flatMap((bucket) => {
-    const disk = disks.find((_, at) => names[at]?.has(bucket));
-    return disk === undefined
-      ? []
-      : `${join(disk, bucket)} is there although the bucket was freed, because its disk was away or MinIO has made it again`;
+export async function isEmptyFolder(disk: string, name: string): Promise<boolean> {
+  const isEmpty = await unlessLost(disk, async () => {
+    await using folder = await opendir(join(disk, name));
+    return (await folder.read()) === null;
   });
-}
-
-/** Returns whether a folder is empty on all disks, and names a bucket of this store. A script's `mkdir` leaves such folders. */
-export async function isSpareFolder(
-  state: GlobalState,
-  { disks, name }: { readonly disks: readonly string[]; readonly name: string },
-): Promise<boolean> {
-  if (!(await state.exists('buckets', bucketKey(name)))) return false;
-  for (const disk of disks) {
-    const isEmpty = await unlessLost(disk, async () => {
-      await using folder = await opendir(join(disk, name));
-      return (await folder.read()) === null;
-    });
-    if (isEmpty !== true) return false;
-  }
-  return true;
-}
-
-export async function isInPlace(disks: readonly string[], bucket: string): Promise<boolean> {
-  return (await Promise.all(disks.map((disk) => exists(join(disk, bucket))))).includes(true);
+  return isEmpty === true;
 }
 
 /** @throws BackendError InvalidBucketState if the bucket's folder holds anything that MinIO doesn't write */
@@ -108,18 +64,29 @@ export async function emptyBucketFolder(disk: string, bucket: string, signal: Ab
   });
 }
 
-export async function removeSystemFolders(disks: readonly string[], signal: AbortSignal): Promise<void> {
-  for (const disk of disks) await walk(disk, systemFolder, { signal, onFile: () => undefined });
-  // Without these files, no reader takes what an interruption leaves for a store.
-  for (const disk of disks) {
-    await succeeds(unlink(join(disk, systemFolder, 'format.json')), 'ENOENT');
-    await syncDirectory(join(disk, systemFolder));
-  }
-  for (const disk of disks) {
-    await walk(disk, systemFolder, { signal, onFile: (path) => unlink(path), afterFolder: rmdir });
-    await rmdir(join(disk, systemFolder));
-    await syncDirectory(disk);
-  }
+export function checkSystemFolder(disk: string, signal: AbortSignal): Promise<void> {
+  return walk(disk, systemFolder, { signal, onFile: () => undefined });
+}
+
+/** Without this file, no reader takes what an interrupted removal leaves for a store. */
+export async function removeFormat(disk: string): Promise<void> {
+  await succeeds(unlink(join(disk, formatFile)), 'ENOENT');
+  await syncDirectory(join(disk, systemFolder));
+}
+
+export async function removeSystemFolder(disk: string, signal: AbortSignal): Promise<void> {
+  await walk(disk, systemFolder, { signal, onFile: (path) => unlink(path), afterFolder: rmdir });
+  await rmdir(join(disk, systemFolder));
+  await syncDirectory(disk);
+}
+
+/** Returns false if a disk has no such folder, and refuses a link, and a mount at or below it. */
+export async function isPlainFolder(disk: string, folder: string): Promise<boolean> {
+  if (!(await isOwnFolder(disk, folder))) return false;
+  // A bind mount can have the device of the folder above it.
+  const mount = (await mountPoints()).find((point) => `${point}/`.startsWith(`${join(disk, folder)}/`));
+  if (mount !== undefined) refuseForeign(mount);
+  return true;
 }
 
 function checkName(path: string, name: string): undefined {
@@ -130,11 +97,7 @@ function checkName(path: string, name: string): undefined {
 
 /** Visits all below a folder of a disk, and refuses links and mounts. */
 async function walk(disk: string, folder: string, { signal, onFile, afterFolder }: Walk): Promise<void> {
-  if (!(await isOwnFolder(disk, folder))) return;
-  const top = join(disk, folder);
-  // A bind mount can have the device of the folder above it.
-  const mount = (await mountPoints()).find((point) => `${point}/`.startsWith(`${top}/`));
-  if (mount !== undefined) refuseForeign(mount);
+  if (!(await isPlainFolder(disk, folder))) return;
   const visit = async (path: string): Promise<void> => {
     signal.throwIfAborted();
     for await (const entry of await opendir(path)) {
@@ -144,7 +107,7 @@ async function walk(disk: string, folder: string, { signal, onFile, afterFolder 
       else refuseForeign(inner);
     }
   };
-  await visit(top);
+  await visit(join(disk, folder));
 }
 
 /** Returns false if nothing is there, and refuses all but a folder on the file system of its parent. */
@@ -164,10 +127,6 @@ async function mountPoints(): Promise<string[]> {
     .map((point) =>
       point.replace(/\\([0-7]{3})/g, (_, code: string) => String.fromCharCode(parseInt(code, 8))),
     );
-}
-
-function exists(path: string): Promise<boolean> {
-  return succeeds(lstat(path), 'ENOENT');
 }
 
 function refuseForeign(path: string): never {

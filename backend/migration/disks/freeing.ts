@@ -1,10 +1,29 @@
 import { withTimeout } from '../../../base/async/waiting.ts';
+import { LeasedLoop } from '../../jobs/leased_loop.ts';
+import type { LeasedRun } from '../../jobs/lease.ts';
+import { disksRemote } from '../../remotes/remote.ts';
+import { stateKey } from '../../state/keys.ts';
+import { migrationRows } from '../rows.ts';
 import { refuseState } from '../start_plan.ts';
 import { freeBucket, freeSystem, type FreeOptions, type FreeWork } from './free.ts';
+import { reasonOf } from './guards.ts';
+import { orderFreeing } from './order.ts';
+import { diskStore, freeOrder, readDiskBuckets } from './rows.ts';
 
 const waitMs = 5000;
 /** A failure waits this long for the next call. A later call tries again. */
 const keepFailureMs = 10_000;
+
+const leaseMs = 30_000;
+/** Pause between two looks for what the order lets go: this multiple of the last one's duration, within these limits. */
+const pause = { times: 10, leastMs: 5000, mostMs: 3_600_000 };
+
+export interface FreeingPorts extends Omit<FreeWork, 'signal' | 'say'> {
+  /** Returns `[gc] delay`. */
+  readonly delayMs: () => number;
+  /** Returns whether an administrator has paused the job of migrations. */
+  readonly isPaused: () => boolean;
+}
 
 interface Run {
   readonly bucket: string | undefined;
@@ -13,14 +32,39 @@ interface Run {
   endedMs?: number;
 }
 
-/** Frees one bucket at a time in the background, because reading all its copies can outlast any request. */
+/**
+ * Frees one bucket at a time in the background, because reading all its copies can outlast any request. After the order to
+ * free keys as they are copied, it frees by itself what is left of finished buckets, and then the system folder.
+ */
 export class Freeing {
-  readonly #ports: Omit<FreeWork, 'signal' | 'say'>;
+  readonly #ports: FreeingPorts;
+  readonly #loop: LeasedLoop;
   readonly #closing = new AbortController();
+  /** The last reason why a bucket was not freed, so that the log has it once. */
+  readonly #failures = new Map<string | undefined, string>();
   #run: Run | undefined;
 
-  constructor(ports: Omit<FreeWork, 'signal' | 'say'>) {
+  constructor(ports: FreeingPorts) {
+    const { state, holder, logger, randomBytes } = ports.context;
     this.#ports = ports;
+    this.#loop = new LeasedLoop({
+      ...{ state, holder, logger, randomBytes, leaseMs },
+      name: "the freeing of MinIO's disks",
+      key: stateKey('migration:disks:lease'),
+      takesLeaseItself: true,
+      turn: (run) => this.#followOrder(run),
+      pauseMs: (runMs) => Math.min(Math.max(pause.times * runMs, pause.leastMs), pause.mostMs),
+      failure: "could not free MinIO's files; will retry",
+    });
+  }
+
+  start(): void {
+    this.#loop.start();
+  }
+
+  /** See `orderFreeing`. */
+  order(options: FreeOptions): Promise<void> {
+    return orderFreeing({ ...this.#ports, signal: this.#closing.signal }, options);
   }
 
   /**
@@ -49,6 +93,39 @@ export class Freeing {
   async close(): Promise<void> {
     this.#closing.abort();
     await Promise.allSettled([this.#run?.ended]);
+    await this.#loop.close();
+  }
+
+  async #followOrder(run: LeasedRun): Promise<void> {
+    const { context, source, isPaused } = this.#ports;
+    if (isPaused() || (await freeOrder.read(context.state)) === undefined) return;
+    const buckets = (await readDiskBuckets(context.state)).filter(({ stage }) => stage !== 'freed');
+    const due: (string | undefined)[] = [];
+    for (const { bucket, stage } of buckets)
+      if (stage === 'freeing' || (await this.#isDue(bucket))) due.push(bucket);
+    const isLeft = async (): Promise<boolean> =>
+      (await diskStore.read(context.state))?.isFreed === false ||
+      (await source.seenLately()).some(({ state }) => state?.hasSystem === true);
+    if (due.length === buckets.length && (await isLeft())) due.push(undefined);
+    for (const bucket of due) {
+      try {
+        do if (this.#closing.signal.aborted || !(await run.keep())) return;
+        while ((await this.advance(bucket, {})) !== undefined);
+      } catch (error) {
+        if (this.#closing.signal.aborted) return;
+        // The run has logged why the files stay, and `free -all` tells it.
+        reasonOf(error);
+      }
+    }
+  }
+
+  /** What is left of a bucket may be keys that clients have deleted just before the finish. */
+  async #isDue(bucket: string): Promise<boolean> {
+    const { context, delayMs } = this.#ports;
+    const row = await migrationRows.at(bucket).read(context.state);
+    if (row?.remote !== disksRemote || row.phase !== 'finished' || row.problems > 0) return false;
+    const isEmpty = row.left?.versions === 0;
+    return isEmpty || (row.proof?.finishedMs ?? Infinity) + delayMs() <= (context.state.timeMs() ?? 0);
   }
 
   #start(bucket: string | undefined, options: FreeOptions): Run {
@@ -67,7 +144,11 @@ export class Freeing {
     };
     run.ended.then(
       () => logger.info({ bucket }, "MinIO's files are freed"),
-      (error: unknown) => logger.warn({ err: error, bucket }, "MinIO's files are not freed"),
+      (error: unknown) => {
+        if (this.#failures.get(bucket) !== String(error))
+          logger.warn({ err: error, bucket }, "MinIO's files are not freed");
+        this.#failures.set(bucket, String(error));
+      },
     );
     return run;
   }

@@ -14,7 +14,7 @@ test('counts a file system once, and leaves its reserve and the parity', async (
 });
 
 test('counts the copies that a measurement has not seen', async () => {
-  const room = new Room(async () => 100);
+  const room = new Room(async () => () => 100);
   const amount = { versions: 0, bytes: 60 };
   using _first = await room.take(amount);
   await expect(room.take(amount)).rejects.toThrow(NoRoomError);

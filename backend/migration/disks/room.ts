@@ -5,86 +5,124 @@ import { readableBytes } from '../../../base/text/byte_sizes.ts';
 import type { Amount } from '../rows.ts';
 import { unlessLost } from './activity.ts';
 
-/** What stays free on each file system, for clients and the metadata: this share of it, but at most these bytes. */
-const reserve = { share: 0.1, bytes: 4 * 1024 ** 3 };
+/**
+ * What stays free on each file system, for clients and the metadata: a share of it, but at most `bytes`. While the copies are
+ * urgent, or each makes room for the next, only the small share stays free beyond what the backend keeps itself.
+ */
+const reserve = { share: 0.1, smallShare: 0.01, bytes: 4 * 1024 ** 3 };
 /** Estimate for the rows of a version, and for the blocks that its content fills in part. */
 const bytesPerVersion = 4096;
 const freshMs = 250;
+const noRoomStart = 'the disks have no room for ';
 
-export interface RoomLayout {
-  /** Folders that get equal shares of the content. Those of other hosts don't exist here, and are not measured. */
-  readonly folders: readonly string[];
+export interface Space extends Disk {
+  /** Equal for the folders of one file system. */
+  readonly device: string;
+}
+
+export interface RoomRules {
   /** Bytes that are stored for each byte of content. */
   readonly overhead: number;
+  /** Returns the free space below which the backend refuses content. Default: 0. */
+  readonly floorBytes?: (disk: Disk) => number;
+  readonly isUrgent?: boolean;
 }
 
 /** The copies would leave less than the reserve. */
 export class NoRoomError extends Error {
   override readonly name = 'NoRoomError';
+
+  constructor(
+    bytes: number,
+    remedy = "add space, or let s3d delete MinIO's files of each key once it is copied: 's3d admin migrate free -as-copied'",
+  ) {
+    super(`${noRoomStart}${readableBytes(bytes)} more; ${remedy}`);
+  }
+}
+
+/** Returns whether the `error` of a migration says that it waits for room. */
+export function lacksRoom(error: string | undefined): boolean {
+  return error?.startsWith(noRoomStart) === true;
 }
 
 export function neededBytes({ versions, bytes }: Amount): number {
   return bytes + versions * bytesPerVersion;
 }
 
-/** Returns how many bytes of content fit before the first file system has only its reserve left. */
-export async function roomBytes(
-  { folders, overhead }: RoomLayout,
+/** Returns undefined for a folder that is missing or has failed. */
+export async function spaceOf(
+  folder: string,
   measure: (folder: string) => Promise<Disk> = diskOf,
+): Promise<Space | undefined> {
+  return unlessLost(folder, async () => ({
+    device: String((await stat(folder)).dev),
+    ...(await measure(folder)),
+  }));
+}
+
+/**
+ * Returns how many bytes of content fit before the first file system has only its reserve left.
+ * @param spaces one for each folder that gets an equal share of the content; undefined if it can't be measured
+ */
+export function fittingBytes(spaces: readonly (Space | undefined)[], rules: RoomRules): number {
+  const measured = spaces.filter((space) => space !== undefined);
+  const fitting = measured.map((space) => {
+    const partOf = (share: number): number => Math.min(reserve.bytes, share * space.sizeBytes);
+    const leastBytes = (rules.floorBytes?.(space) ?? 0) + partOf(reserve.smallShare);
+    const keptBytes = Math.max(leastBytes, rules.isUrgent === true ? 0 : partOf(reserve.share));
+    const folders = measured.filter(({ device }) => device === space.device).length;
+    return Math.floor((Math.max(0, space.freeBytes - keptBytes) * spaces.length) / folders / rules.overhead);
+  });
+  return Math.min(...fitting);
+}
+
+/** Like `fittingBytes`, for folders of this host. */
+export async function roomBytes(
+  { folders, ...rules }: RoomRules & { readonly folders: readonly string[] },
+  measure?: (folder: string) => Promise<Disk>,
 ): Promise<number> {
-  const byDevice = new Map<number, { readonly folder: string; readonly count: number }>();
-  for (const folder of folders) {
-    // A failed disk gets no content.
-    const dev = (await unlessLost(folder, () => stat(folder)))?.dev;
-    if (dev !== undefined) byDevice.set(dev, { folder, count: (byDevice.get(dev)?.count ?? 0) + 1 });
-  }
-  let fitting = Infinity;
-  for (const { folder, count } of byDevice.values()) {
-    const { freeBytes, sizeBytes } = await measure(folder);
-    const usableBytes = Math.max(0, freeBytes - Math.min(reserve.bytes, reserve.share * sizeBytes));
-    fitting = Math.min(fitting, Math.floor((usableBytes * folders.length) / count / overhead));
-  }
-  return fitting;
+  return fittingBytes(await Promise.all(folders.map((folder) => spaceOf(folder, measure))), rules);
 }
 
 /** Keeps the copies from filling the disks, which they share with MinIO's files. */
 export class Room {
-  readonly #measured: () => Promise<{ readonly fittingBytes: number; readonly endedBytes: number }>;
+  readonly #measured: () => Promise<{
+    readonly fitting: (isUrgent: boolean) => number;
+    readonly endedBytes: number;
+  }>;
   /** Sums over all copies so far. */
   #takenBytes = 0;
   #endedBytes = 0;
+  #freeings = 0;
 
-  /** @param measure returns the bytes of content that fit now */
-  constructor(measure: () => Promise<number>) {
-    this.#measured = reusedFor(freshMs, async () => {
+  /** @param measure measures the disks, and returns a function that tells the bytes of content that fit */
+  constructor(measure: () => Promise<(isUrgent: boolean) => number>) {
+    const read = async (): Promise<{ fitting: (isUrgent: boolean) => number; endedBytes: number }> => {
       const endedBytes = this.#endedBytes;
-      return { endedBytes, fittingBytes: await measure() };
-    });
+      return { endedBytes, fitting: await measure() };
+    };
+    this.#measured = reusedFor(freshMs, read, () => String(this.#freeings));
   }
 
-  /** @throws NoRoomError */
-  async require(amount: Amount): Promise<void> {
-    const { fittingBytes } = await this.#measured();
-    if (neededBytes(amount) > fittingBytes) throw noRoom(amount);
+  /** Tells that files were deleted, so that the next copy measures again. */
+  hasGrown(): void {
+    this.#freeings += 1;
   }
 
   /**
    * Sets room aside for a copy, until the result is disposed of.
    * @throws NoRoomError
    */
-  async take(amount: Amount): Promise<Disposable> {
+  async take(amount: Amount, { isUrgent = false } = {}): Promise<Disposable> {
     const bytes = neededBytes(amount);
-    const { fittingBytes, endedBytes } = await this.#measured();
+    const { fitting, endedBytes } = await this.#measured();
     // The measurement may lack all that had not ended when it began.
-    if (this.#takenBytes - endedBytes + bytes > fittingBytes) throw noRoom(amount);
+    if (bytes > 0 && this.#takenBytes - endedBytes + bytes > fitting(isUrgent)) throw new NoRoomError(bytes);
     this.#takenBytes += bytes;
     return { [Symbol.dispose]: () => void (this.#endedBytes += bytes) };
   }
-}
 
-function noRoom(amount: Amount): NoRoomError {
-  return new NoRoomError(
-    `the disks have no room for ${readableBytes(neededBytes(amount))} more; ` +
-      "finish another bucket and free it with 's3d admin migrate free', or add space",
-  );
+  async fits(amount: Amount): Promise<boolean> {
+    return neededBytes(amount) <= (await this.#measured()).fitting(false);
+  }
 }

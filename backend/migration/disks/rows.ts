@@ -1,6 +1,6 @@
 /** The rows of a move from MinIO's disks. ../FORMAT.md describes them. */
 import { refuse } from '../../engine/context.ts';
-import { arrayOf, boolean, number, oneOf, optional, text } from '../../state/fields.ts';
+import { arrayOf, boolean, integer, mapOf, number, oneOf, optional, text } from '../../state/fields.ts';
 import type { GlobalState } from '../../state/global_state.ts';
 import { defineRow, type ValueOf } from '../../state/row.ts';
 
@@ -47,6 +47,37 @@ export const diskBuckets = defineRow({
     usedMs: optional(number),
   },
 });
+
+/** The operator's order to free the files of each key once it is copied. It is never taken back. */
+export const freeOrder = defineRow({
+  key: 'migration:disks:order',
+  kind: "order to free MinIO's files",
+  version: 1,
+  /** By the store's clock. */
+  fields: { sinceMs: number },
+});
+
+/** A key whose copy was found sound, and the checksums of the files that it was compared with. */
+export interface CheckedKey {
+  readonly key: string;
+  readonly stamps: readonly number[];
+}
+
+export const freedKeys = defineRow({
+  key: 'migration:disks:freed:',
+  kind: "freed keys of MinIO's disks",
+  version: 1,
+  fields: {
+    /** Number of the last batch. The marks on the disks are never higher, unless the metadata was restored. */
+    batches: integer,
+    /** The keys of that batch, until they are gone from all disks. */
+    pending: arrayOf(mapOf<CheckedKey>({ key: text, stamps: arrayOf(integer) })),
+    /** Size of all freed versions as clients see them. */
+    bytes: integer,
+  },
+});
+
+export const nothingFreed: ValueOf<typeof freedKeys> = { batches: 0, pending: [], bytes: 0 };
 
 export type DiskBucket = ValueOf<typeof diskBuckets>;
 

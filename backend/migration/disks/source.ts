@@ -1,70 +1,204 @@
+import { LRUCache } from 'lru-cache';
 import { reusedFor } from '../../../base/async/reused_for.ts';
+import { withTimeout } from '../../../base/async/waiting.ts';
 import { messageOf } from '../../../base/text/error_causes.ts';
-import type { ReadHead } from '../../minio_disks/disk_bucket.ts';
+import { bucketKey } from '../../engine/rows/row_keys.ts';
+import { HostRemovedError, type DiskName, type SendToHost } from '../../minio_disks/host_calls.ts';
+import { isBucketName } from '../../minio_disks/paths.ts';
 import type { MinioDisks } from '../../minio_disks/minio_disks.ts';
 import { RemoteError, type RemoteBucket } from '../../remotes/remote.ts';
-import { freedBuckets } from './folders.ts';
+import type { GlobalState } from '../../state/global_state.ts';
+import { freedKeys } from './rows.ts';
+import { lostDisk, SourceDisk, type DiskState } from './source_disk.ts';
 
 const freshMs = 1000;
+/** Clients wait for the state of the disks, so another host gets little time to tell it. */
+const hostMs = 2000;
+const maxCachedBuckets = 1000;
 
-interface DiskSourceOptions {
-  /** Returns MinIO's static KMS key, if it had one. */
-  readonly readKey: () => Promise<string | undefined>;
-  readonly readHead: ReadHead;
+/** Reads objects from the disks that were there when it was opened. */
+export interface DiskReader extends Pick<
+  MinioDisks,
+  'listBuckets' | 'readSystemObject' | 'listSystemObjects'
+> {
+  bucket(name: string): RemoteBucket;
 }
 
-/** The remote `minio:disks`. It opens the disks at the first use, and again after a failure. Methods throw `RemoteError`. */
+export interface DiskSourceOptions {
+  readonly state: GlobalState;
+  readonly open: () => Promise<DiskReader>;
+  /** Required for the disks of other hosts. */
+  readonly send?: SendToHost | undefined;
+}
+
+export interface SeenDisk {
+  readonly disk: SourceDisk;
+  /** Undefined if the disk hangs, or its host does not answer. */
+  readonly state: DiskState | undefined;
+}
+
+/** What the freeing of a bucket has left on the disks. */
+interface Marks {
+  readonly isSetAside: boolean;
+  /** The highest of `readMark`. */
+  readonly batches: number;
+  /** Whether keys were freed that our metadata knows nothing of, because it was restored from before. */
+  readonly isAheadOfMetadata: boolean;
+}
+
+/** The remote `minio:disks`. It opens the disks at the first use, and again when one comes or goes. Methods throw `RemoteError`. */
 export class DiskSource {
-  readonly paths: readonly string[];
+  readonly disks: readonly SourceDisk[];
   readonly system = {
     list: (prefix: string): AsyncIterable<string> => this.#listSystem(prefix),
-    read: async (key: string): Promise<Uint8Array | undefined> => (await this.open()).readSystemObject(key),
+    read: async (key: string): Promise<Uint8Array | undefined> => (await this.#open()).readSystemObject(key),
   };
+  /** Like `see`, but up to a second old. */
+  readonly seenLately = reusedFor(freshMs, () => this.see());
+  readonly #names: readonly DiskName[];
   readonly #options: DiskSourceOptions;
-  readonly #freed: () => Promise<ReadonlySet<string>>;
-  #opened: Promise<MinioDisks> | undefined;
+  readonly #marks = new LRUCache<string, Promise<Marks>>({ max: maxCachedBuckets, ttl: freshMs });
+  #opened: { readonly presence: string; readonly reader: Promise<DiskReader> } | undefined;
 
-  constructor(paths: readonly string[], options: DiskSourceOptions) {
-    this.paths = paths;
+  constructor(names: readonly DiskName[], options: DiskSourceOptions) {
+    const { send = (host) => Promise.reject(new Error(`this process has no connection to ${host}`)) } =
+      options;
+    this.disks = names.map((name) => new SourceDisk(name, send));
+    this.#names = names;
     this.#options = options;
-    this.#freed = reusedFor(freshMs, () => freedBuckets(paths).catch(throwOutage));
-  }
-
-  open(): Promise<MinioDisks> {
-    this.#opened ??= this.#open().catch((error: unknown) => {
-      this.#opened = undefined;
-      return throwOutage(error);
-    });
-    return this.#opened;
   }
 
   /** Returns a source of the same disks that has nothing cached. */
   afresh(): DiskSource {
-    return new DiskSource(this.paths, this.#options);
+    return new DiskSource(this.#names, this.#options);
+  }
+
+  /** Returns the state of each disk. */
+  see(): Promise<SeenDisk[]> {
+    return Promise.all(
+      this.disks.map(async (disk) => ({
+        disk,
+        state: await ifAnswered(disk, (signal) => disk.call({ name: 'state', signal }), lostDisk),
+      })),
+    );
+  }
+
+  /** Returns the answers of those disks that give one. */
+  async ask<T>(call: (disk: SourceDisk, signal: AbortSignal) => Promise<T>): Promise<(T | undefined)[]> {
+    return Promise.all(this.disks.map((disk) => ifAnswered(disk, (signal) => call(disk, signal))));
+  }
+
+  /** Returns when MinIO last used one of the disks that answer. */
+  async usedMs(): Promise<number> {
+    return Math.max(0, ...(await this.see()).map(({ state }) => state?.usedMs ?? 0));
+  }
+
+  /** Returns a text such as `as process 7 on host2` if a MinIO is found to run on a disk. */
+  async runningMinio(): Promise<string | undefined> {
+    // A MinIO names all disks of its host, and the search reads every process.
+    const present = (await this.seenLately()).filter(({ state }) => state?.hasSystem === true);
+    for (const [host, own] of Map.groupBy(present, ({ disk }) => disk.host)) {
+      const disk = own[0]?.disk;
+      const id = disk && (await ifAnswered(disk, (signal) => disk.call({ name: 'runningMinio', signal })));
+      if (id !== undefined) return `as process ${id}${host === undefined ? '' : ` on ${host}`}`;
+    }
+    return undefined;
+  }
+
+  /** Returns the path of each folder that could be a bucket, by its name. */
+  async bucketFolders(): Promise<Map<string, string>> {
+    const names = await this.ask((disk, signal) => disk.call({ name: 'bucketFolders', signal }));
+    const found = this.disks.flatMap(({ text }, at) =>
+      (names[at] ?? []).map((name) => [name, `${text}/${name}`] as const),
+    );
+    return new Map(found.reverse());
+  }
+
+  /** Returns whether a folder is empty on all disks, and names a bucket of this store. A script's `mkdir` leaves such folders. */
+  async isSpareFolder(name: string): Promise<boolean> {
+    if (!(await this.#options.state.exists('buckets', bucketKey(name)))) return false;
+    const answers = await this.ask(async (disk, signal) => {
+      const names = await disk.call({ name: 'bucketFolders', signal });
+      return !names.includes(name) || disk.call({ name: 'isEmptyFolder', signal }, name);
+    });
+    return answers.every((isEmpty) => isEmpty === true);
+  }
+
+  async marks(bucket: string): Promise<Marks> {
+    const found = isBucketName(bucket)
+      ? await this.ask((disk, signal) => disk.call({ name: 'marks', signal }, bucket))
+      : [];
+    const numbers = found.map((one) => one?.batches ?? 0);
+    // A disk with a damaged mark has others beside it, unless it is the only one.
+    const sound = numbers.filter((number) => !Number.isNaN(number));
+    const batches = Math.max(0, ...sound);
+    const isUnknown = batches === 0 && sound.length < numbers.length;
+    // The row is written before the marks, so it is read after them.
+    const known =
+      batches === 0 && !isUnknown ? undefined : await freedKeys.at(bucket).read(this.#options.state);
+    return {
+      batches,
+      isSetAside: found.some((one) => one?.isSetAside === true),
+      isAheadOfMetadata: isUnknown || batches > (known?.batches ?? 0),
+    };
   }
 
   async listBuckets(): Promise<string[]> {
-    return (await this.open()).listBuckets();
+    return (await this.#open()).listBuckets();
   }
 
   async bucket(name: string): Promise<RemoteBucket> {
-    // A partly deleted bucket would look complete, so none is read once its freeing has begun.
-    if ((await this.#freed()).has(name))
-      throw new RemoteError(`bucket ${name} has been freed on MinIO's disks`, {
-        code: 'Freed',
-        isTransient: false,
-      });
-    return (await this.open()).bucket(name, this.#options.readHead);
+    const reading = this.#marks.get(name) ?? this.marks(name);
+    if (!this.#marks.has(name)) this.#marks.set(name, reading);
+    // A partly deleted bucket would look complete, so it is read only while our metadata has all that is gone.
+    const { isSetAside, isAheadOfMetadata } = await reading;
+    if (isSetAside) throw freed(`bucket ${name} has been freed on MinIO's disks`);
+    if (isAheadOfMetadata)
+      throw freed(
+        `keys of bucket ${name} were freed on MinIO's disks after the time of this metadata. ${afterRestore}`,
+      );
+    return (await this.#open()).bucket(name);
   }
 
-  async #open(): Promise<MinioDisks> {
-    const { MinioDisks } = await import('../../minio_disks/minio_disks.ts');
-    return MinioDisks.open(this.paths, { kmsKey: await this.#options.readKey() });
+  async #open(): Promise<DiskReader> {
+    const presence = JSON.stringify((await this.seenLately()).map(({ state }) => state?.place));
+    if (this.#opened?.presence !== presence) this.#opened = { presence, reader: this.#options.open() };
+    const opened = this.#opened;
+    return opened.reader.catch((error: unknown) => {
+      if (this.#opened === opened) this.#opened = undefined;
+      return throwOutage(error);
+    });
   }
 
   async *#listSystem(prefix: string): AsyncGenerator<string> {
-    yield* (await this.open()).listSystemObjects(prefix);
+    yield* (await this.#open()).listSystemObjects(prefix);
   }
+}
+
+export const afterRestore =
+  "Recover newer metadata, or do without these keys by 's3d admin migrate free -as-copied -accept-losses'";
+
+/** Resolves with undefined if the disk's host does not answer, and with `ifRemoved` if it has left the store. */
+async function ifAnswered<T>(
+  { host }: SourceDisk,
+  call: (signal: AbortSignal) => Promise<T>,
+  ifRemoved?: T,
+): Promise<T | undefined> {
+  const late = new AbortController();
+  if (host === undefined) return call(late.signal).catch(throwOutage);
+  const answer = call(late.signal).catch((error: unknown) =>
+    error instanceof HostRemovedError ? ifRemoved : undefined,
+  );
+  return withTimeout(answer, {
+    ms: hostMs,
+    late: (): undefined => {
+      late.abort();
+    },
+  });
+}
+
+function freed(message: string): RemoteError {
+  return new RemoteError(message, { code: 'Freed', isTransient: false });
 }
 
 function throwOutage(error: unknown): never {

@@ -4,6 +4,7 @@ import { finishBucket } from './finish_bucket.ts';
 import { finishWhenVerified } from './finish_wait.ts';
 import { Selection } from './selection.ts';
 import { printStatus } from './status.ts';
+import { warnOfUncheckedKeys } from './unchecked.ts';
 
 /** `s3d admin migrate finish`. */
 export async function finish(call: Call): Promise<number> {
@@ -12,6 +13,8 @@ export async function finish(call: Call): Promise<number> {
   if (call.has('accept-losses') && call.has('wait'))
     throw call.mistake('-accept-losses is for a report that you have read, so it excludes -wait');
   const selection = await Selection.of(call);
+  // Whoever waits for hours should learn first what the verification can't see.
+  warnOfUncheckedKeys(call, await selection.read());
   if (call.has('wait')) return finishWhenVerified(call, selection);
   for (const migration of await selection.required())
     await finishBucket(call, { ...migration, client: selection.client });

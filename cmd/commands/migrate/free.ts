@@ -10,25 +10,25 @@ const systemFolder = "MinIO's system folder";
 /** `s3d admin migrate free`. */
 export async function free(call: Call): Promise<number> {
   const [named] = call.args;
-  if ((named === undefined) !== call.has('all')) throw call.mistake('name one bucket, or give -all');
+  if ([named !== undefined, call.has('all'), call.has('as-copied')].filter(Boolean).length !== 1)
+    throw call.mistake('name one bucket, or give -all or -as-copied');
   const acceptsLosses = call.has('accept-losses');
-  if (acceptsLosses && named !== undefined) throw call.mistake('-accept-losses needs -all');
+  if (acceptsLosses && named !== undefined) throw call.mistake('-accept-losses needs -all or -as-copied');
   const client = await AdminClient.open(call);
   const { minio_disks: disks } = await client.call('GET /migrations');
   if (disks === undefined)
     throw new UsageError('this store has no files of MinIO to free', { kind: 'not_found' });
   // The first freed bucket ends the way back, so the operator must know of losses before it.
   for (const warning of disks.warnings) call.output.warn(warning);
+  for (const { problem, remedy, before_freeing: isDue } of disks.steps)
+    if (isDue === true) call.output.warn(`${problem}; ${remedy}`);
+  if (call.has('as-copied')) return freeAsCopied(call, client);
   const left = disks.buckets.filter(({ stage }) => stage !== 'freed').map(({ bucket }) => bucket);
   const what =
     named === undefined
       ? `${counted(left.length, 'bucket')}, and then its users, settings and unfinished uploads`
       : `bucket ${named}`;
-  if (
-    !call.has('yes') &&
-    !(await confirm(`Delete MinIO's files of ${what}? MinIO can never serve them again.`))
-  )
-    throw new UsageError('nothing was deleted; -yes confirms it without a terminal', { kind: 'refused' });
+  await requireConsent(call, `Delete MinIO's files of ${what}? MinIO can never serve them again.`);
 
   let code: number = exitCodes.ok;
   for (const bucket of named === undefined ? [...left, null] : [named]) {
@@ -52,4 +52,26 @@ export async function free(call: Call): Promise<number> {
     }
   }
   return code;
+}
+
+async function freeAsCopied(call: Call, client: AdminClient): Promise<number> {
+  const noWayBack = 'there is no way back to MinIO, which would serve only a part of each bucket';
+  await requireConsent(
+    call,
+    `Delete MinIO's files of each key once it is copied, and after the finish its users, settings and unfinished uploads? Then ${noWayBack}.`,
+  );
+  await client.call('POST /migrations/free-as-copied', {
+    body: { accept_losses: call.has('accept-losses') },
+  });
+  call.output.result({ frees_as_copied: true }, [
+    `MinIO's files are now freed key by key; ${noWayBack}`,
+    'a backup of the metadata lacks the objects that are freed after it, so make a new one after the finish',
+    call.output.complete("'s3d admin migrate finish -wait' follows the move to its end"),
+  ]);
+  return exitCodes.ok;
+}
+
+async function requireConsent(call: Call, question: string): Promise<void> {
+  if (!call.has('yes') && !(await confirm(question)))
+    throw new UsageError('nothing was deleted; -yes confirms it without a terminal', { kind: 'refused' });
 }

@@ -78,21 +78,24 @@ export const migrateCommands: readonly Command[] = [
       'accept-losses': { help: 'do without the versions in the report; needs -bucket' },
       wait: { help: 'wait for the copying, verify, and finish each bucket that has no difference' },
     },
-    load: () => import('./unchecked.ts').then(({ finishAndWarn }) => finishAndWarn),
+    load: () => import('./finish.ts').then(({ finish }) => finish),
   },
   {
     name: 'admin migrate free',
     args: '[BUCKET]',
     summary:
-      "delete the files of finished buckets on MinIO's disks; after that, there is no way back to MinIO",
+      "delete MinIO's files of what has been copied from its disks; after that, there is no way back to MinIO",
     details:
       'It first reads every copy, and checks that the files have not changed since the verification. ' +
       "After the last bucket, -all also deletes MinIO's users, settings and unfinished uploads. It can be repeated. " +
       'The exit code is 1 if something stays.',
     flags: {
       all: { help: "all buckets that can be freed, and then MinIO's system folder" },
+      'as-copied': {
+        help: "from now on, delete MinIO's files of each key once its copy is checked, and the rest after the finish; for disks without room for a whole copy",
+      },
       'accept-losses': {
-        help: 'do without the users, keys, groups and policies that were not imported; needs -all',
+        help: 'with -all, do without the users, keys, groups and policies that were not imported; with -as-copied, without the keys that were freed after the time of restored metadata',
       },
       yes: { help: "don't ask for confirmation" },
     },

@@ -1,8 +1,6 @@
 import type { Migration } from '../../../admin/migration/api.ts';
 import { isAboutUncheckedKeys } from '../../../backend/migration/notes.ts';
 import type { Call } from '../../cli/call.ts';
-import { finish } from './finish.ts';
-import { Selection } from './selection.ts';
 
 /** Names what a verification doesn't cover, so that nobody takes `verified` for complete and removes the source. */
 export function warnOfUncheckedKeys({ output }: Call, migrations: readonly Migration[]): void {
@@ -11,11 +9,4 @@ export function warnOfUncheckedKeys({ output }: Call, migrations: readonly Migra
   );
   for (const [note, same] of Map.groupBy(all, (one) => one.note))
     output.warn(`${same.map(({ bucket }) => bucket).join(', ')}: ${note}`);
-}
-
-/** `s3d admin migrate finish`, followed by those warnings. */
-export async function finishAndWarn(call: Call): Promise<number> {
-  const code = await finish(call);
-  warnOfUncheckedKeys(call, await (await Selection.of(call)).read());
-  return code;
 }

@@ -279,7 +279,7 @@ test('it says what tiers, replication and a migration need, and calls their cont
       ...{ id: 'm', bucketId: Buffer.of(1), phase: 'copy', step: 'versions', cursor: '', isPaused: false },
       ...{ revision: 0, startedMs: 0, versions: 0, bytes: 0, checked: 0, problems: 0, notes: [] },
       ...{ error: undefined, lifecycle: undefined, listed: undefined, ahead: undefined, pace: undefined },
-      proof: undefined,
+      ...{ proof: undefined, left: undefined, sweep: undefined, swept: undefined },
     }),
   );
   remove('a/db', 'b/db');

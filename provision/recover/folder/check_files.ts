@@ -21,6 +21,7 @@ import { describeCheck, maxShown, openKeyring, warningsOfKeys } from '../draft.t
 import { isMigrating } from '../follow_up.ts';
 import { refuseUnlessLost } from '../host.ts';
 import type { RecoverOptions } from '../options.ts';
+import { minioPaths } from '../../../server/config/minio_disks.ts';
 
 export interface CheckedObjects {
   /** The result of the check. The lines have names that clients have chosen. */
@@ -71,7 +72,7 @@ export async function checkObjects(
   const unreadable: Unreadable[] = [];
   reporter.progress('checking the objects');
   const move = await readMove(rows);
-  const freed = await findFreedSince(move, { paths: config.minio.disks });
+  const freed = await findFreedSince(move, { paths: minioPaths(config) });
   const counts = await checkFiles(rows, {
     freed,
     directory: join(config.base_path, 'fs'),

@@ -1171,6 +1171,13 @@ class Client(Transport):
             fields={"bucket": bucket, "accept_losses": accept_losses},
         )
 
+    def free_minio_disks_as_copied(self, *, accept_losses: bool | None = None) -> models.Outcome:
+        """Has MinIO's files of each key deleted once its copy is checked, and the rest after the finish. It can't be taken back.
+
+        :param accept_losses: After a restore of older metadata, does without the keys that were freed since.
+        """
+        return self._json("POST", "/migrations/free-as-copied", fields={"accept_losses": accept_losses})
+
     def get_migration_report(self, bucket: str, *, marker: str | None = None) -> models.MigrationReport:
         """Lists a page of the versions that could not be carried over, or that differ.
 

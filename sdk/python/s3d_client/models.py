@@ -958,6 +958,10 @@ MinioDifference = TypedDict("MinioDifference", {
 
 MinioDisks = TypedDict("MinioDisks", {
     "buckets": "list[MinioDisksBucket]",
+    # Whether MinIO's files of each key are deleted once it is copied.
+    "frees_as_copied": NotRequired[bool],
+    # Size of the versions that were freed in that way.
+    "freed_bytes": NotRequired[int],
     "warnings": list[str],
     # What is left to do.
     "steps": "list[MinioDisksStep]",
@@ -980,6 +984,8 @@ MinioDisksFreeing = TypedDict("MinioDisksFreeing", {
 MinioDisksStep = TypedDict("MinioDisksStep", {
     "problem": str,
     "remedy": str,
+    # Whether it should come before any of MinIO's files is deleted.
+    "before_freeing": NotRequired[bool],
 })
 
 MinioImport = TypedDict("MinioImport", {

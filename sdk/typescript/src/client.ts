@@ -971,6 +971,10 @@ export interface MinioDifference {
 
 export interface MinioDisks {
   buckets: MinioDisksBucket[];
+  /** Whether MinIO's files of each key are deleted once it is copied. */
+  frees_as_copied?: boolean | undefined;
+  /** Size of the versions that were freed in that way. */
+  freed_bytes?: number | undefined;
   warnings: string[];
   /** What is left to do. */
   steps: MinioDisksStep[];
@@ -993,6 +997,8 @@ export interface MinioDisksFreeing {
 export interface MinioDisksStep {
   problem: string;
   remedy: string;
+  /** Whether it should come before any of MinIO's files is deleted. */
+  before_freeing?: boolean | undefined;
 }
 
 export interface MinioImport {
@@ -3511,6 +3517,22 @@ export class Client {
       method: 'POST',
       route: '/migrations/free',
       fields: { bucket: request.bucket, accept_losses: request.accept_losses },
+      options,
+    });
+  }
+
+  /** Has MinIO's files of each key deleted once its copy is checked, and the rest after the finish. It can't be taken back. */
+  freeMinioDisksAsCopied(
+    request: {
+      /** After a restore of older metadata, does without the keys that were freed since. */
+      accept_losses?: boolean | undefined;
+    } = {},
+    options?: CallOptions,
+  ): Promise<Outcome> {
+    return this.#transport.json({
+      method: 'POST',
+      route: '/migrations/free-as-copied',
+      fields: { accept_losses: request.accept_losses },
       options,
     });
   }

@@ -19,6 +19,7 @@ import { isOn } from '../../disks/mark_disk.ts';
 import type { OwnDisks } from '../../disks/own_disks.ts';
 import { otherFilesOn, uncheckedText } from './other_files.ts';
 import { diskStore } from '../../../backend/migration/disks/rows.ts';
+import { minioPaths } from '../../config/minio_disks.ts';
 
 /** The removals that are under way. `nodes` are those of the disk's process, by which it finds the row after a restart. */
 export const removalRows = defineRow({
@@ -60,7 +61,7 @@ export class DiskRemover {
       const message = `${path} also has ${kept.join(', ')}, which the store needs; move that to another disk first, or remove only ${first.path} and keep the disk`;
       throw new ControlRefusedError('other_files', message);
     }
-    const hasMinio = this.#context.config.minio.disks.some(
+    const hasMinio = minioPaths(this.#context.config).some(
       (disk) => isOn(path, { path: disk }) || isOn(disk, first),
     );
     if (hasMinio && (await diskStore.read(state))?.isFreed !== true) {

@@ -1,0 +1,86 @@
+/** How well the versions are protected that are still only in MinIO's files. */
+import { disksRemote } from '../../remotes/remote.ts';
+import type { GlobalState } from '../../state/global_state.ts';
+import { counted } from '../../../base/text/counted.ts';
+import { stateOf } from '../control.ts';
+import { migrationRows, type MigrationRow } from '../rows.ts';
+import type { DiskSource, SeenDisk } from './source.ts';
+import { sumOf, type ShardGroup } from './tally.ts';
+
+export interface ExposedGroup extends ShardGroup {
+  /** Host of each disk of its set that is there. Undefined for this one. */
+  readonly hosts: readonly (string | undefined)[];
+}
+
+export interface Exposure {
+  /** Their `spare` holds for the disks that are there now. */
+  readonly groups: readonly ExposedGroup[];
+  /** Whether these are all. If not, the worst must be assumed. */
+  readonly isKnown: boolean;
+  readonly isPaused: boolean;
+}
+
+export const uncountedLine = "the shards of the objects that are still in MinIO's files are being counted";
+
+/** Returns the migrations from MinIO's disks that still use them. */
+export async function openMoves(state: GlobalState): Promise<MigrationRow[]> {
+  const rows = await Array.fromAsync(migrationRows.scan(state), ({ row }) => row);
+  return rows.filter(
+    ({ remote, phase }) => remote === disksRemote && (phase === 'copy' || phase === 'verify'),
+  );
+}
+
+/**
+ * Returns undefined if no version depends on MinIO's files.
+ * @param source undefined if this process lacks the disks
+ */
+export async function readExposure(
+  state: GlobalState,
+  source: DiskSource | undefined,
+): Promise<Exposure | undefined> {
+  const rows = (await openMoves(state)).filter(
+    (row) => stateOf(row) !== 'verified' && row.left?.groups.length !== 0,
+  );
+  if (rows.length === 0) return undefined;
+  const seen = await source?.see();
+  return {
+    groups: rows.flatMap((row) => (seen === undefined ? [] : groupsNow(row, seen))),
+    isKnown: seen !== undefined && rows.every(({ left }) => left !== undefined),
+    isPaused: rows.some(({ isPaused }) => isPaused),
+  };
+}
+
+/** Returns the groups of the last sweep. Each disk that has gone since counts as one that had a shard. */
+export function groupsNow({ left }: MigrationRow, seen: readonly SeenDisk[]): ExposedGroup[] {
+  return (left?.groups ?? []).map((group) => {
+    const present = seen.filter(
+      ({ state }) => state?.place?.set === group.set && !group.absent.includes(state.place.position),
+    );
+    const lost = group.disks - group.absent.length - present.length;
+    return { ...group, spare: Math.max(-1, group.spare - lost), hosts: present.map(({ disk }) => disk.host) };
+  });
+}
+
+/** Returns whether a disk has come back that the last sweep has counted as missing. */
+export function hasMoreDisks({ left }: MigrationRow, seen: readonly SeenDisk[]): boolean {
+  return seen.some(({ state }) =>
+    left?.groups.some(
+      ({ set, absent }) => state?.place?.set === set && absent.includes(state.place.position),
+    ),
+  );
+}
+
+/** Returns the groups that lack shards. What MinIO could not read either is left to the migration's report. */
+export function shortGroups({ groups }: Exposure): ExposedGroup[] {
+  return groups.filter(({ spare, parity, isTried }) => spare < parity && (spare >= 0 || !isTried));
+}
+
+/** Returns a line about the versions that lack shards, if there are any. */
+export function shortageLine(exposure: Exposure): string | undefined {
+  const { versions } = sumOf(shortGroups(exposure));
+  if (versions === 0) return undefined;
+  const until = exposure.isPaused
+    ? "once 's3d admin migrate resume' has ended the pause"
+    : "first; see 's3d admin migrate status'";
+  return `${counted(versions, 'version')} that only MinIO's files have ${versions === 1 ? 'lacks' : 'lack'} shards there, which only the copy mends; ${versions === 1 ? 'it is' : 'they are'} copied ${until}`;
+}
