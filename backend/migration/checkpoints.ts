@@ -26,6 +26,8 @@ export interface Task {
   readonly row: MigrationRow;
   /** Whether it goes on while the migration is paused. */
   readonly ignoresPause: boolean;
+  /** Returns whether other work has become more urgent, so that the turn ends before its next checkpoint. */
+  readonly isOutdated?: (() => Promise<boolean>) | undefined;
   /** Yields after each checkpoint, where the worker may end the turn. */
   readonly run: (turn: Turn) => AsyncIterable<void>;
 }

@@ -146,9 +146,11 @@ export class MigrationWorker implements EngineWorker {
       const copiesDisks = row.remote === disksRemote && row.phase === 'copy';
       // A move that has begun since the plan was made is not counted yet.
       if (copiesDisks && (isCopyingDisks || row.left === undefined)) continue;
+      const isOutdated = async (): Promise<boolean> =>
+        copiesDisks && (await this.#schedule?.isOutdated()) === true;
       const pass = (turn: Turn): AsyncIterable<void> => new Pass(this.#context, turn, this.#room).run();
       try {
-        const hasMore = await this.#turn({ row, ignoresPause: false, run: pass }, run);
+        const hasMore = await this.#turn({ row, ignoresPause: false, isOutdated, run: pass }, run);
         if (copiesDisks) isCopyingDisks = hasMore;
         // Its verification follows.
         if (copiesDisks && !hasMore) this.#loop.wake();
@@ -200,7 +202,10 @@ export class MigrationWorker implements EngineWorker {
   }
 
   /** Resolves when the pass must stop. One large object can take far longer than the lease lasts. */
-  async #watch({ row: { id, bucket, phase }, ignoresPause }: Task, run: LeasedRun): Promise<void> {
+  async #watch(
+    { row: { id, bucket, phase }, ignoresPause, isOutdated }: Task,
+    run: LeasedRun,
+  ): Promise<void> {
     const { state, sleep, logger } = this.#context;
     try {
       for (;;) {
@@ -208,6 +213,7 @@ export class MigrationWorker implements EngineWorker {
         const row = await migrationRows.at(bucket).read(state);
         if (row?.id !== id || row.phase !== phase || (row.isPaused && !ignoresPause) || !(await run.keep()))
           return;
+        if ((await isOutdated?.()) === true) return;
       }
     } catch (error) {
       if (!run.signal.aborted)

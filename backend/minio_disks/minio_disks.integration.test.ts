@@ -133,6 +133,27 @@ describe('listings', () => {
     mkdirSync(scratch);
     expect((await listAll(bucket, { prefix: 'n' })).versions).toMatchObject([{ key: 'new' }]);
   });
+
+  it('do not sort a folder again while its keys are freed, until MinIO has run', async () => {
+    const [disk = ''] = formatDisks(1);
+    const [folder, scratch] = [join(disk, 'old'), join(disk, '../scratch')];
+    const keys = Array.from({ length: 1500 }, (_, at) => `key-${at}`).sort();
+    for (const key of keys) writeKey(folder, key);
+    writeFile(join(disk, '.minio.sys/s3d-freed-keys/old'), '1\n');
+    mkdirSync(scratch);
+    const disks = await MinioDisks.open([disk], { scratch, namesInMemory: 100, threadAfter: 0 });
+    const bucket = disks.bucket('old', readHead);
+    await bucket.listVersions({ maxKeys: 1 });
+    rmSync(scratch, { recursive: true });
+    for (const key of keys.splice(1, 1200)) rmSync(join(folder, key), { recursive: true });
+    // The second listing skips what the first has found gone.
+    for (const maxKeys of [400, 7])
+      expect((await listAll(bucket, { maxKeys })).versions.map(({ key }) => key)).toEqual(keys);
+    mkdirSync(scratch);
+    writeKey(folder, 'key-1');
+    mkdirSync(join(disk, '.minio.sys/tmp'));
+    expect((await listAll(bucket)).versions.map(({ key }) => key)).toEqual([...keys, 'key-1'].sort());
+  });
 });
 
 describe('versions', () => {

@@ -45,6 +45,8 @@ const tableNotes: Readonly<Record<string, string>> = {
     'With [PostgreSQL](../deploy/postgres.md), the config has no `[[db]]`. `path` holds `state/` and `users/` of the filesystem backend, and the directories of `[[db]]`; for an existing store, stop s3d and move these first. Each database has both caches, and neither can be stale.',
   admin:
     'The token file has mode 0600 and at least 16 characters. `Authorization: Bearer TOKEN` then reads `/metrics` of gateways and databases, and nothing else. SIGHUP reads the file again.',
+  'minio.host_disks':
+    'The disks of [a MinIO on several hosts](minio-disks.md#several-hosts). Each host reads its own for the others.',
   minio: 'For those who come from MinIO. `s3d server` sets these keys by itself.',
   apply: 'Buckets, users and keys [as a file declares them](../use/declare.md#at-the-start).',
   discovery:

@@ -224,12 +224,15 @@ export const configSchema = z.strictObject({
         .describe('Set by `S3D_ALLOW_WELL_KNOWN_PASSWORD`: such secrets work from all addresses'),
       disks: z.array(name).max(1024).default([]).describe('Disks of a stopped MinIO to move in from'),
       host_disks: z
-        .array(z.strictObject({ host: name, path: name.startsWith('/') }))
+        .array(
+          z.strictObject({
+            host: name.describe('Host of one of `[[nodes]]`'),
+            path: name.startsWith('/').describe('Folder of the disk there'),
+          }),
+        )
         .max(1024)
         .default([])
-        .describe(
-          'The same for a MinIO on several hosts, in place of `disks`. Each `host` is one of `[[nodes]]`',
-        ),
+        .describe('The same for a MinIO on several hosts, in place of `disks`'),
       key_file: z
         .string()
         .default('')

@@ -46,8 +46,9 @@ export async function freeKeys(work: KeyWork, histories: readonly History[]): Pr
       await mapConcurrently(histories, readsAtOnce, async (one) => ((await isDue(work, one)) ? [one] : []))
     ).flat();
     if (due.length === 0) return result;
+    // The attempt to end the last batch has told why it can't.
     if (((await freedKeys.at(bucket).read(context.state))?.pending.length ?? 0) > 0)
-      refuseState('Keys that were checked earlier are not deleted yet.');
+      return { ...result, isHeldUp: true };
     const { usedMs } = await requireQuiet(work);
     const checker = new CopyChecker(work, bucket);
     const sound = await mapConcurrently(due, readsAtOnce, async (history) => {

@@ -40,6 +40,7 @@ export class DiskSchedule {
   readonly #parts: DiskParts;
   /** By the monotonic clock: until when a bucket rests, and for how long its running sweep has achieved nothing. */
   readonly #rests = new Map<string, { untilMs: number; fruitlessMs: number }>();
+  #planned = '';
 
   constructor(context: EngineContext, parts: DiskParts) {
     this.#context = context;
@@ -50,9 +51,9 @@ export class DiskSchedule {
     const { state } = this.#context;
     const rows = await openMoves(state);
     if (rows.length === 0) return { tasks: [], held: new Set() };
-    const order = await freeOrder.read(state);
-    const frees = order && { orderedMs: order.sinceMs, delayMs: this.#parts.delayMs() };
-    const now = { seen: await this.#parts.source.seenLately(), frees };
+    const now = await this.#situation();
+    if (this.#planned !== outlineOf(now)) this.#rests.clear();
+    this.#planned = outlineOf(now);
     const first = [
       ...rows.filter((row) => row.left === undefined).map((row) => this.#count(row)),
       ...this.#rescues(rows, now),
@@ -69,6 +70,17 @@ export class DiskSchedule {
       tasks.push(next.task);
     }
     return { tasks, held };
+  }
+
+  /** Returns whether a disk has come or gone since the last plan, or the order to free was given. */
+  async isOutdated(): Promise<boolean> {
+    return this.#planned !== outlineOf(await this.#situation());
+  }
+
+  async #situation(): Promise<Situation> {
+    const order = await freeOrder.read(this.#context.state);
+    const frees = order && { orderedMs: order.sinceMs, delayMs: this.#parts.delayMs() };
+    return { seen: await this.#parts.source.seenLately(), frees };
   }
 
   /** Returns the sweeps for the versions that can lose the fewest disks, unless all versions are whole and alike. */
@@ -110,14 +122,8 @@ export class DiskSchedule {
       phase === 'copy' &&
       (left.crampedBytes !== undefined || left.groups.some(({ isTried }) => !isTried))
     ) {
-      const sweep = unlessResting(this.#sweep(row, { copiesUpTo: copies.all, frees }));
-      if (sweep !== undefined || left.crampedBytes === undefined)
-        return { holdsPass: true, task: sweep, copies: true };
-      const remedy =
-        left.obstacle === undefined
-          ? 'add space, or delete objects'
-          : `MinIO's files can't be freed now. ${left.obstacle}`;
-      return { holdsPass: true, task: this.#waitForRoom(row, new NoRoomError(left.crampedBytes, remedy)) };
+      const task = unlessResting(this.#sweep(row, { copiesUpTo: copies.all, frees }));
+      return { holdsPass: true, task, copies: true };
     }
     // A verification must list the same keys from its beginning to its end, so nothing is freed meanwhile.
     const isIdle = phase === 'verify' && step === 'done';
@@ -162,6 +168,10 @@ export class DiskSchedule {
       ? undefined
       : once(row, ({ checkpoints }) => checkpoints.recordError(error));
   }
+}
+
+function outlineOf({ seen, frees }: Situation): string {
+  return JSON.stringify([frees?.orderedMs, seen.map(({ state }) => state?.place)]);
 }
 
 function verifyAgain(row: MigrationRow): Task {

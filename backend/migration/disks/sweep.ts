@@ -200,12 +200,23 @@ export class Sweep {
   }
 
   #save(changes: Partial<MigrationRow>): Promise<void> {
-    const { error } = this.#checkpoints.row;
-    // Counting again does not end a wait for room.
-    const all = { ...changes, swept: this.#swept, error: lacksRoom(error) ? error : undefined };
+    const all = { ...changes, swept: this.#swept, error: this.#errorAfter(changes) };
     return this.#order.copiesUpTo === copies.nothing
       ? this.#checkpoints.save(all)
-      : this.#checkpoints.saveProgress({ ...all, ...(this.hasAdvanced && { error: undefined }) });
+      : this.#checkpoints.saveProgress(all);
+  }
+
+  /** Returns why the move waits for room, if it does. */
+  #errorAfter({ left }: Partial<MigrationRow>): string | undefined {
+    const { error } = this.#checkpoints.row;
+    if (this.hasAdvanced) return undefined;
+    if (left?.crampedBytes === undefined || this.#order.frees === undefined)
+      return lacksRoom(error) ? error : undefined;
+    const remedy =
+      left.obstacle === undefined
+        ? 'add space, or delete objects'
+        : `MinIO's files can't be freed now. ${left.obstacle}`;
+    return new NoRoomError(left.crampedBytes, remedy).message;
   }
 
   #map<Item, Result>(items: readonly Item[], work: (item: Item) => Promise<Result>): Promise<Result[]> {

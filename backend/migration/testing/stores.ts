@@ -16,6 +16,7 @@ import { once } from '../../engine/testing/encrypted_objects.ts';
 import { openFixture, type Fixture } from '../../engine/testing/fixture.ts';
 import { QuotaObserver } from '../../quotas/quota_observer.ts';
 import type { MigrationStatus } from '../control.ts';
+import type { DiskParts } from '../disks/schedule.ts';
 import { recordChange } from '../tombstones.ts';
 import { MigrationWorker } from '../worker.ts';
 
@@ -43,7 +44,12 @@ export interface Stores {
 /** Opens a source with an empty bucket, and a store whose worker runs only on request. Both end with the test. */
 export async function openStores(
   named: Partial<Record<BucketSetting, string>> = {},
-  ports: Pick<EngineOptions, 'monotonicClock' | 'dialect' | 'compression'> = {},
+  {
+    disks,
+    ...ports
+  }: Pick<EngineOptions, 'monotonicClock' | 'dialect' | 'compression' | 'clock'> & {
+    readonly disks?: (context: EngineContext) => DiskParts;
+  } = {},
 ): Promise<Stores> {
   const settings = new Map(Object.entries(named) as [BucketSetting, string][]);
   const options = {
@@ -60,8 +66,13 @@ export async function openStores(
     ...options,
     ...ports,
     remotes: () => remotes,
-    observers: [() => recordChange, (ports) => new QuotaObserver(ports).observe],
-    workers: [(opened) => (newest = new MigrationWorker((context = opened)))],
+    observers: [
+      ({ state }) =>
+        (change) =>
+          recordChange(change, state.timeMs()),
+      (ports) => new QuotaObserver(ports).observe,
+    ],
+    workers: [(opened) => (newest = new MigrationWorker((context = opened), disks?.(opened)))],
   });
   onTestFinished(async () => {
     await fixture.close();

@@ -1,0 +1,285 @@
+import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, symlinkSync, utimesSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, test } from 'vitest';
+import { currentKey, keyOfCurrent } from '../../engine/rows/row_keys.ts';
+import { DisksServer } from '../../minio_disks/disks_server.ts';
+import { damaged } from '../../minio_disks/errors.ts';
+import type { SendToHost } from '../../minio_disks/host_calls.ts';
+import { formatDisks, writeFile, writeKey, type Written } from '../../minio_disks/testing/written_disks.ts';
+import { disksRemote } from '../../remotes/remote.ts';
+import { diskArchiveRow } from '../../state/archive_rows.ts';
+import { auditHaltedKey } from '../../state/lineage.ts';
+import { sourceOn } from '../testing/disk_source.ts';
+import { bucket, inBucket, openStores, put, read, write } from '../testing/stores.ts';
+import { readExposure, shortageLine } from './exposure.ts';
+import { freeBucket } from './free.ts';
+import { orderFreeing } from './order.ts';
+import { neededBytes, Room } from './room.ts';
+import { diskStore, freedKeys, nothingFreed } from './rows.ts';
+import type { DiskSource } from './source.ts';
+import { diskFunctions } from './source_disk.ts';
+
+const { signal } = new AbortController();
+const delayMs = 3_600_000;
+const names = (count: number): string[] => Array.from({ length: count }, (_, at) => `k${100 + at}`);
+
+/** Two disks that mirror each other. The second is on another host. The copies have room for `roomKeys` more keys than were freed. */
+async function open(keys: readonly string[], { roomKeys = Infinity } = {}) {
+  const paths = formatDisks(2);
+  const [near = '', far = ''] = paths;
+  for (const path of paths) renameSync(join(path, 'old'), join(path, bucket));
+  const store = (key: string, versions: Written[] = [{ body: key }], on = [0, 1]): void => {
+    for (const at of on) {
+      const fields = { EcN: 1, EcDist: [1, 2], EcIndex: at + 1 };
+      writeKey(
+        join(paths[at]!, bucket),
+        key,
+        versions.map((one) => ({ fields, ...one })),
+      );
+    }
+  };
+  for (const key of keys) store(key);
+  const left = (path = near): string[] => readdirSync(join(path, bucket)).sort();
+
+  const server = new DisksServer([far]);
+  const world = { aheadMs: 0, roomKeys, failsAt: '', isHostUp: true };
+  const send: SendToHost = async (_, request) => {
+    if (!world.isHostUp) throw new Error('down');
+    const failing = world.failsAt === '' ? {} : { [world.failsAt]: () => Promise.reject(damaged('cut off')) };
+    return server.answer(request, (path) => ({ ...diskFunctions(path, signal), ...failing }));
+  };
+  let source!: DiskSource;
+  const copied = async (): Promise<string[]> =>
+    Array.fromAsync(stores.context.state.listKeys('objects', currentKey(bucket, '')), (key) =>
+      keyOfCurrent(bucket, key),
+    );
+  const stores: Awaited<ReturnType<typeof openStores>> = await openStores(
+    {},
+    {
+      clock: () => Date.now() + world.aheadMs,
+      monotonicClock: () => performance.now() + world.aheadMs,
+      disks: ({ state }) => {
+        source = sourceOn([near, { host: 'far', path: far }], state, send);
+        const room = new Room(async () => {
+          const twice = (await copied()).filter((key) => left().includes(key));
+          return () => (world.roomKeys - twice.length) * neededBytes({ versions: 1, bytes: 8 });
+        });
+        return { source, room, delayMs: () => delayMs };
+      },
+    },
+  );
+  const { context, worker, remotes } = stores;
+  remotes.bucket = (place) => source.afresh().bucket(place.bucket);
+  await diskStore.write(context.state, { usedMs: 0, notes: [], isFreed: false });
+  await worker.control.start({ ...write, remote: disksRemote, settings: new Map() });
+  const work = {
+    context,
+    source,
+    signal,
+    users: context.state,
+    userLosses: async () => [],
+    say: () => undefined,
+  };
+  return {
+    ...{ ...stores, near, far, world, store, left, copied, work },
+    order: (options = {}) => orderFreeing(work, options),
+    exposure: () => readExposure(context.state, source),
+    /** Gives the worker more turns than it needs, and ends each rest. */
+    settle: async () => {
+      for (let turn = 0; turn < 8; turn++) {
+        await worker.runNow();
+        world.aheadMs += 20_000;
+      }
+      return (await worker.control.status(bucket))!;
+    },
+  };
+}
+
+describe('freeing key by key', () => {
+  test('moves a bucket that is many times larger than the room, but only after the order', async () => {
+    const keys = names(90);
+    const move = await open(keys, { roomKeys: 7 });
+    expect((await move.settle()).error).toContain('free -as-copied');
+    expect(await move.copied()).toEqual([]);
+    expect([move.left(), await read(move.here, 'k100')]).toEqual([keys, 'k100']);
+    await move.order();
+    expect(await move.settle()).toMatchObject({
+      state: 'verified',
+      versions: 90,
+      total: { versions: 90 },
+      error: undefined,
+    });
+    expect([move.left(), move.left(move.far)]).toEqual([[], []]);
+    for (const key of keys) expect(await read(move.here, key)).toBe(key);
+    await move.worker.control.finish(bucket);
+    await freeBucket(move.work, bucket);
+    expect(existsSync(join(move.far, bucket))).toBe(false);
+  });
+
+  test('copies the rest without the order once clients have deleted enough', async () => {
+    const keys = names(20);
+    const move = await open(keys, { roomKeys: 3 });
+    await move.settle();
+    for (const key of keys.slice(2)) await move.here.deleteObject({ ...inBucket, key });
+    expect(await move.settle()).toMatchObject({ state: 'verified' });
+    expect(move.left()).toEqual(keys);
+  });
+
+  test('keeps what clients have deleted or replaced for the delay, also after the verification', async () => {
+    const move = await open(['deleted', 'kept', 'replaced']);
+    await move.here.deleteObject({ ...inBucket, key: 'deleted' });
+    await put(move.here, 'replaced', { content: 'new' });
+    await move.order();
+    expect(await move.settle()).toMatchObject({ state: 'verified' });
+    expect(move.left()).toEqual(['deleted', 'replaced']);
+    move.world.aheadMs += delayMs;
+    expect(await move.settle()).toMatchObject({ state: 'verified' });
+    expect([move.left(), await read(move.here, 'replaced')]).toEqual([[], 'new']);
+    await move.worker.control.finish(bucket);
+    await freeBucket(move.work, bucket);
+  });
+
+  test('passes a key that has no room, and keeps one with a version that it could not read', async () => {
+    const move = await open(['z'], { roomKeys: 2 });
+    move.store('large', [{ body: 'x'.repeat(20_000) }]);
+    const tiered = { 'x-minio-internal-transition-status': 'complete' };
+    move.store('mixed', [
+      { id: 2, time: 2, body: 'new' },
+      { id: 1, metadata: tiered },
+    ]);
+    move.store('mixed/below', [{ body: 'b' }]);
+    move.world.roomKeys = 4;
+    await move.order();
+    expect((await move.settle()).error).toContain('add space');
+    expect([move.left(), readdirSync(join(move.near, bucket, 'mixed'))]).toEqual([
+      ['large', 'mixed'],
+      ['xl.meta'],
+    ]);
+    move.world.roomKeys = Infinity;
+    expect(await move.settle()).toMatchObject({ state: 'different' });
+    expect(move.left()).toEqual(['mixed']);
+  });
+
+  type Move = Awaited<ReturnType<typeof open>>;
+  const report = { index: 0, untilMs: 0, isIdle: true, atMs: 0, lagMs: 0, bytes: 0 };
+  test.each<[string, (move: Move) => unknown, (move: Move) => unknown]>([
+    [
+      'Deletion is halted',
+      ({ context }) => context.state.set('state', auditHaltedKey, Buffer.of(1)),
+      ({ context }) => context.state.delete('state', auditHaltedKey),
+    ],
+    [
+      'archive on the disks is not being written',
+      ({ context }) => diskArchiveRow.write(context.state, { ...report, state: 'yielded' }),
+      ({ context }) => context.state.delete('state', diskArchiveRow.key),
+    ],
+    [
+      'lacks shards',
+      ({ context }) => Object.assign(context.data, { isWhole: async () => false }),
+      ({ context }) => Object.assign(context.data, { isWhole: async () => true }),
+    ],
+    ['does not answer', ({ world }) => (world.isHostUp = false), ({ world }) => (world.isHostUp = true)],
+    [
+      'MinIO has just used its disks',
+      ({ far }) => {
+        const soon = new Date(Date.now() + 600_000);
+        mkdirSync(join(far, '.minio.sys/tmp'));
+        utimesSync(join(far, '.minio.sys/tmp'), soon, soon);
+      },
+      ({ world }) => (world.aheadMs += 900_000),
+    ],
+  ])('frees nothing while it says: %s', async (reason, begin, end) => {
+    const keys = names(6);
+    const move = await open(keys, { roomKeys: 2 });
+    await move.order();
+    await begin(move);
+    expect((await move.settle()).error).toContain(reason);
+    expect([move.left(), move.left(move.far)]).toEqual([keys, keys]);
+    await end(move);
+    expect(await move.settle()).toMatchObject({ state: 'verified' });
+    expect([move.left(), move.left(move.far)]).toEqual([[], []]);
+  });
+
+  test("keeps the files of a key whose copy can't be read", async () => {
+    const move = await open(['a']);
+    move.context.data.read = () => Promise.reject(new Error('bad sector'));
+    await move.order();
+    expect((await move.settle()).left?.obstacle).toContain("can't be read");
+    expect(move.left()).toEqual(['a']);
+  });
+
+  test('ends a batch that was cut off between two disks before it verifies', async () => {
+    const move = await open(['a', 'b']);
+    await move.order();
+    move.world.failsAt = 'removeKeys';
+    await expect(move.settle()).rejects.toThrow('cut off');
+    expect([move.left(), move.left(move.far)]).toEqual([[], ['a', 'b']]);
+    // Somebody has put another version there since the check.
+    move.store('b', [{ time: 5, body: 'later' }], [1]);
+    move.world.failsAt = '';
+    await move.settle();
+    expect([
+      move.left(move.far).includes('a'),
+      await read(move.here, 'a'),
+      await read(move.here, 'b'),
+    ]).toEqual([false, 'a', 'later']);
+  });
+
+  test('deletes only what MinIO has written for the key, and follows no link', async () => {
+    const move = await open(['a']);
+    const [parts, other] = ['09090909-0909-0909-0909-090909090909', '11111111-1111-1111-1111-111111111111'];
+    const folder = join(move.near, bucket, 'a');
+    writeFile(join(folder, parts, 'part.2'), '');
+    writeFile(join(folder, 'notes'), '');
+    writeFile(join(move.near, '.elsewhere/part.1'), '');
+    symlinkSync(join(move.near, '.elsewhere'), join(folder, other));
+    await move.order();
+    await move.settle();
+    expect([readdirSync(folder).sort(), readdirSync(join(move.near, '.elsewhere'))]).toEqual([
+      [other, 'notes'],
+      ['part.1'],
+    ]);
+  });
+
+  test('does not take keys for absent that were freed after the time of restored metadata', async () => {
+    const move = await open(['a']);
+    await move.order();
+    await move.settle();
+    await freedKeys.at(bucket).write(move.context.state, nothingFreed);
+    await expect(read(move.here, 'unknown')).rejects.toMatchObject({ code: 'ServiceUnavailable' });
+    await expect(move.order()).rejects.toThrow('-accept-losses');
+    await move.order({ acceptsLosses: true });
+    await expect(read(move.here, 'unknown')).rejects.toMatchObject({ code: 'NoSuchKey' });
+    expect((await move.settle()).notes.join()).toContain('objects of these keys are missing');
+  });
+});
+
+describe("what is only in MinIO's files", () => {
+  const spares = async ({ exposure }: Awaited<ReturnType<typeof open>>): Promise<number[][] | undefined> =>
+    (await exposure())?.groups.map(({ spare, versions }) => [spare, versions]).sort();
+
+  test('is unknown until it is counted, also during a pause, and counts each disk that goes', async () => {
+    const move = await open(['a', 'b']);
+    move.store('c', [{ body: 'c' }], [0]);
+    await move.worker.control.pause(bucket);
+    expect(await move.exposure()).toMatchObject({ isKnown: false });
+    await move.settle();
+    expect(await spares(move)).toEqual([
+      [0, 1],
+      [1, 2],
+    ]);
+    rmSync(join(move.far, '.minio.sys'), { recursive: true });
+    expect((await spares(move))?.at(-1)).toEqual([0, 2]);
+    expect(shortageLine((await move.exposure())!)).toMatch(/^3 versions .* 's3d admin migrate resume'/);
+    await move.worker.control.resume(bucket);
+    expect(await move.settle()).toMatchObject({ state: 'verified' });
+    expect(await move.exposure()).toBeUndefined();
+  });
+
+  test('is copied first if it lacks shards, although the bucket has no room', async () => {
+    const move = await open(names(10), { roomKeys: 2 });
+    move.store('weak', [{ body: 'weak' }], [1]);
+    await move.settle();
+    expect([await move.copied(), await spares(move)]).toEqual([['weak'], [[1, 10]]]);
+  });
+});
