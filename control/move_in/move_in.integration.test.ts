@@ -1,6 +1,8 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdir, readdir, rm, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { freeBucket, freeSystem } from '../../backend/migration/disks/free.ts';
 import { diskBuckets, diskUsers } from '../../backend/migration/disks/rows.ts';
 import { sourceOn } from '../../backend/migration/testing/disk_source.ts';
@@ -59,6 +61,18 @@ test('a store starts with a disk that has died since it moved in', async () => {
   await moveIn(again);
   expect(await viewDisks(again)).toMatchObject({ warnings: [] });
   await again.source.bucket('old');
+});
+
+test('a running MinIO is found by any of its disks, also by one that was replaced', async () => {
+  const work = await open();
+  const [first = ''] = work.paths;
+  await rm(join(first, '.minio.sys'), { recursive: true });
+  const minio = spawn(process.execPath, ['-e', 'process.stdin.resume()', 'server', first], {
+    argv0: 'minio',
+  });
+  onTestFinished(() => void minio.kill());
+  await once(minio, 'spawn');
+  await expect(moveIn(work)).rejects.toThrow(`as process ${minio.pid}`);
 });
 
 test('an outage at the first start does not give up the users', async () => {

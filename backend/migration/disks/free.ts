@@ -47,7 +47,11 @@ export async function freeBucket(work: FreeWork, bucket: string): Promise<void> 
     if (returned !== undefined) refuseState(`${returned}. s3d neither serves nor deletes it.`);
     return;
   }
-  const isInPlace = async (): Promise<boolean> => (await source.bucketFolders()).has(bucket);
+  const isInPlace = async (): Promise<boolean> => {
+    const { disks } = await requireNoProcess(work);
+    const names = await Promise.all(disks.map((disk) => disk.call({ name: 'bucketFolders', signal })));
+    return names.flat().includes(bucket);
+  };
 
   let { usedMs } = before.row;
   if (before.row.stage === 'started') {

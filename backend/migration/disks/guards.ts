@@ -36,10 +36,11 @@ export async function requireNoProcess({ source }: DiskWork): Promise<QuietDisks
   const seen = await source.see();
   const silent = seen.find(({ state }) => state === undefined);
   if (silent !== undefined) refuseState(`${silent.disk.text} does not answer, so MinIO may be using it.`);
-  const running = await source.runningMinio();
+  const disks = seen.flatMap(({ disk, state }) => (state?.hasSystem === true ? disk : []));
+  const running = await source.runningMinio(disks);
   if (running !== undefined) refuseState(`MinIO is running on its disks, ${running}. Stop it first.`);
   return {
-    disks: seen.flatMap(({ disk, state }) => (state?.hasSystem === true ? disk : [])),
+    disks,
     usedMs: Math.max(0, ...seen.map(({ state }) => state?.usedMs ?? 0)),
   };
 }

@@ -93,16 +93,24 @@ export class DiskSource {
     return Math.max(0, ...(await this.see()).map(({ state }) => state?.usedMs ?? 0));
   }
 
-  /** Returns a text such as `as process 7 on host2` if a MinIO is found to run on a disk. */
-  async runningMinio(): Promise<string | undefined> {
-    // A MinIO names all disks of its host, and the search reads every process.
-    const present = (await this.seenLately()).filter(({ state }) => state?.hasSystem === true);
-    for (const [host, own] of Map.groupBy(present, ({ disk }) => disk.host)) {
-      const disk = own[0]?.disk;
-      const id = disk && (await ifAnswered(disk, (signal) => disk.call({ name: 'runningMinio', signal })));
-      if (id !== undefined) return `as process ${id}${host === undefined ? '' : ` on ${host}`}`;
-    }
-    return undefined;
+  /**
+   * Returns a text such as `as process 7 on host2` if a MinIO is found to run on a disk.
+   * @param required the disks whose hosts must answer
+   */
+  async runningMinio(required: readonly SourceDisk[] = []): Promise<string | undefined> {
+    // The search reads every process, so each host does it once for all its disks.
+    const searches = [...Map.groupBy(this.disks, ({ host }) => host).values()].flatMap((own) =>
+      own.slice(0, 1).map(async (disk) => {
+        const search = (signal?: AbortSignal): Promise<number | undefined> =>
+          disk.call(
+            { name: 'runningMinio', signal },
+            own.map(({ path }) => path),
+          );
+        const id = await (own.some((one) => required.includes(one)) ? search() : ifAnswered(disk, search));
+        return id === undefined ? [] : `as process ${id}${disk.host === undefined ? '' : ` on ${disk.host}`}`;
+      }),
+    );
+    return (await Promise.all(searches)).flat()[0];
   }
 
   /** Returns the path of each folder that could be a bucket, by its name. */

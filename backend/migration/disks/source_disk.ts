@@ -33,7 +33,7 @@ export function diskFunctions(path: string, signal: AbortSignal) {
   return {
     state: () => stateOf(path),
     space: () => spaceOf(path),
-    runningMinio: () => runningMinio([path]),
+    runningMinio,
     marks: async (bucket: string) => ({
       isSetAside: await folders.isSetAside(path, checked(bucket)),
       batches: await readMark(path, bucket),
@@ -72,7 +72,10 @@ export class SourceDisk {
 
   /** @throws UnreadableError if its host does not answer */
   call<Name extends keyof DiskFunctions>(
-    { name, signal = new AbortController().signal }: { readonly name: Name; readonly signal?: AbortSignal },
+    {
+      name,
+      signal = new AbortController().signal,
+    }: { readonly name: Name; readonly signal?: AbortSignal | undefined },
     ...args: Parameters<DiskFunctions[Name]>
   ): Promise<Awaited<ReturnType<DiskFunctions[Name]>>> {
     const { host, path } = this;
