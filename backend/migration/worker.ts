@@ -10,8 +10,8 @@ import type { LeasedRun } from '../jobs/lease.ts';
 import { LeasedLoop, leasedRound } from '../jobs/leased_loop.ts';
 import { Adoptions } from './adoption.ts';
 import { Checkpoints, OvertakenError, type Task, type Turn } from './checkpoints.ts';
-import { MigrationControl } from './control.ts';
-import { disksRemote } from '../remotes/remote.ts';
+import { hasAllArrived, MigrationControl } from './control.ts';
+import { disksRemote, RemoteError } from '../remotes/remote.ts';
 import { finishEmptied } from './disks/deleted_bucket.ts';
 import { NoRoomError, type Room } from './disks/room.ts';
 import { checkNotWaiting } from './disks/rows.ts';
@@ -21,7 +21,7 @@ import { scanMerged } from './merged_listing.ts';
 import { Pass } from './pass.ts';
 import { checkNewRules } from './route_to_source.ts';
 import { readHeldRules } from './held_rules.ts';
-import { hasWork, migrationRows, workRows, type MigrationRow } from './rows.ts';
+import { hasWork, migrationOf, migrationRows, workRows, type MigrationRow } from './rows.ts';
 import { openTransfer } from './transfer.ts';
 import { stateKey } from '../state/keys.ts';
 
@@ -73,7 +73,7 @@ export class MigrationWorker implements EngineWorker {
       admit: (bucket, request) =>
         this.#adoptions.admit(bucket, request).catch(async (error: unknown) => {
           // After the end, the key needs nothing from the source, and the caller reads its rows again.
-          if (!(await this.#hasEnded(bucket))) throw error;
+          if (!(await this.#needsNoSource(bucket, error))) throw error;
         }),
       checkAbsent: (name) => checkNotWaiting(state, name),
       heldRules: (bucket) => readHeldRules(state, bucket),
@@ -108,7 +108,7 @@ export class MigrationWorker implements EngineWorker {
       );
       if (!(await this.#hasEnded(bucket))) return page;
     } catch (error) {
-      if (!(await this.#hasEnded(bucket))) throw error;
+      if (!(await this.#needsNoSource(bucket, error))) throw error;
     } finally {
       this.#listings -= 1;
     }
@@ -122,6 +122,17 @@ export class MigrationWorker implements EngineWorker {
   async #hasEnded({ name, settings }: LoadedBucket): Promise<boolean> {
     const now = await findBucket(this.#context, name);
     return now?.row.settings.get('migration') !== settings.get('migration');
+  }
+
+  /**
+   * Returns whether a request that has failed at the source can do without it. MinIO's disks are ours too, and `health` lets
+   * them be replaced once a bucket is verified. Unlike a remote, they get no new objects that a client would miss.
+   */
+  async #needsNoSource(bucket: LoadedBucket, error: unknown): Promise<boolean> {
+    // Files that were freed after the time of this metadata are no outage: the operator must decide on them.
+    const isOutage = error instanceof RemoteError && error.code !== 'Freed';
+    const lacksDisks = isOutage && migrationOf(bucket)?.remote === disksRemote;
+    return (lacksDisks && (await hasAllArrived(this.#context.state, bucket))) || this.#hasEnded(bucket);
   }
 
   async #round(run: LeasedRun): Promise<boolean> {

@@ -37,6 +37,8 @@ export interface DiskPlace {
   /** Names its erasure set: the ID of the set's first disk. */
   readonly set: string;
   readonly position: number;
+  /** Number of disks that the set was made with. */
+  readonly disks: number;
 }
 
 export interface Layout {
@@ -92,7 +94,7 @@ export async function placeOf(path: string, options: LocalDiskOptions): Promise<
   if (typeof found === 'string') return undefined;
   const { this: id, sets } = found.format.xl;
   const set = sets.find((ids) => ids.includes(id));
-  return set && { set: set[0] ?? '', position: set.indexOf(id) };
+  return set && { set: set[0] ?? '', position: set.indexOf(id), disks: set.length };
 }
 
 async function openDisk(name: DiskName, options: LayoutOptions): Promise<Disk | undefined> {

@@ -222,7 +222,8 @@ async function sourceWarnings(
           `${problem}. Recover newer metadata, or do without these objects by 's3d admin migrate cancel'`,
         ];
     }
-    if (open.length > 0) await source.listBuckets();
+    // Clients are served a verified bucket without the disks.
+    if (open.some(({ state }) => state !== 'verified')) await source.listBuckets();
   } catch (error) {
     if (!(error instanceof RemoteError)) throw error;
     return ["MinIO's disks can't be read, so clients get 503 for what has not arrived; the log says why"];

@@ -11,7 +11,7 @@ import type { Problem } from '../../admin/cluster/verdict.ts';
 import type { EngineContext } from '../../backend/engine/context.ts';
 import { reserveOf } from '../../backend/filesystem/disk_space.ts';
 import { Lease } from '../../backend/jobs/lease.ts';
-import { readExposure, shortageLine, uncountedLine } from '../../backend/migration/disks/exposure.ts';
+import { readExposure, shortageLine, unknownLine } from '../../backend/migration/disks/exposure.ts';
 import { diskStore } from '../../backend/migration/disks/rows.ts';
 import type { DiskParts } from '../../backend/migration/disks/schedule.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
@@ -105,7 +105,7 @@ export async function exposureWarnings({ context, engine, remotes: { disks } }: 
   const shortage = shortageLine(exposure);
   return [
     ...(shortage === undefined ? [] : [`${shortage}. Take no disk out until then`]),
-    ...(exposure.isKnown ? [] : [{ unknown: uncountedLine }]),
+    ...(exposure.isKnown ? [] : [{ unknown: unknownLine(exposure) }]),
   ];
 }
 

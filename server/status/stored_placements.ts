@@ -29,7 +29,7 @@ import type { GlobalState } from '../../backend/state/global_state.ts';
 import { foregroundClock } from '../../base/time/clock.ts';
 import { sharedReading } from '../metrics/reading.ts';
 import { formerFilesRow } from '../../backend/distributed/former_files.ts';
-import { shortGroups, uncountedLine, type Exposure } from '../../backend/migration/disks/exposure.ts';
+import { shortGroups, unknownLine, type Exposure } from '../../backend/migration/disks/exposure.ts';
 import { sumOf } from '../../backend/migration/disks/tally.ts';
 
 /** Number of metadata rows that are read for their erasure codes. They may have inline content, so they are few. */
@@ -92,7 +92,7 @@ export function placementReader(sources: PlacementSources): PlacementReader {
       ...stored,
       inMinio: { ...exposure, groups },
       lessProtected: stored.lessProtected + sumOf(shortGroups(exposure)).versions,
-      comparing: [...stored.comparing, ...(exposure.isKnown ? [] : [uncountedLine])],
+      comparing: [...stored.comparing, ...(exposure.isKnown ? [] : [unknownLine(exposure)])],
     };
   };
 }

@@ -17,10 +17,10 @@ export interface Exposure {
   readonly groups: readonly ExposedGroup[];
   /** Whether these are all. If not, the worst must be assumed. */
   readonly isKnown: boolean;
+  /** Set if it is unknown only because a verification has not ended, and few disks may be left for it. */
+  readonly awaitsVerification?: true;
   readonly isPaused: boolean;
 }
-
-export const uncountedLine = "the shards of the objects that are still in MinIO's files are being counted";
 
 /** Returns the migrations from MinIO's disks that still use them. */
 export async function openMoves(state: GlobalState): Promise<MigrationRow[]> {
@@ -38,16 +38,37 @@ export async function readExposure(
   state: GlobalState,
   source: DiskSource | undefined,
 ): Promise<Exposure | undefined> {
-  const rows = (await openMoves(state)).filter(
-    (row) => stateOf(row) !== 'verified' && row.left?.groups.length !== 0,
-  );
-  if (rows.length === 0) return undefined;
+  const open = (await openMoves(state)).filter((row) => stateOf(row) !== 'verified');
+  if (open.length === 0) return undefined;
   const seen = await source?.see();
+  const rows = open.filter(({ left }) => left?.groups.length !== 0);
+  // Without enough of MinIO's disks, the bucket could be neither listed nor verified, although all is copied.
+  const unverified =
+    seen !== undefined && lacksDisks(seen)
+      ? open.filter((row) => !rows.includes(row) && stateOf(row) !== 'different')
+      : [];
+  if (rows.length + unverified.length === 0) return undefined;
+  const isCounted = seen !== undefined && rows.every(({ left }) => left !== undefined);
   return {
     groups: rows.flatMap((row) => (seen === undefined ? [] : groupsNow(row, seen))),
-    isKnown: seen !== undefined && rows.every(({ left }) => left !== undefined),
-    isPaused: rows.some(({ isPaused }) => isPaused),
+    isKnown: isCounted && unverified.length === 0,
+    ...(isCounted && unverified.length > 0 && { awaitsVerification: true }),
+    isPaused: [...rows, ...unverified].some(({ isPaused }) => isPaused),
   };
+}
+
+function lacksDisks(seen: readonly SeenDisk[]): boolean {
+  const places = seen.flatMap(({ state }) => state?.place ?? []);
+  const sets = Map.groupBy(places, ({ set }) => set);
+  return places.length === 0 || places.some(({ set, disks }) => (sets.get(set)?.length ?? 0) < disks);
+}
+
+/** Returns why an exposure is not known. */
+export function unknownLine({ awaitsVerification, isPaused }: Exposure): string {
+  if (awaitsVerification !== true)
+    return "the shards of the objects that are still in MinIO's files are being counted";
+  const line = "some of MinIO's disks are gone, and the verification of the copies needs the others";
+  return isPaused ? `${line}, once 's3d admin migrate resume' has ended the pause` : line;
 }
 
 /** Returns the groups of the last sweep. Each disk that has gone since counts as one that had a shard. */

@@ -10,7 +10,7 @@ import { disksRemote } from '../../remotes/remote.ts';
 import { diskArchiveRow } from '../../state/archive_rows.ts';
 import { auditHaltedKey } from '../../state/lineage.ts';
 import { sourceOn } from '../testing/disk_source.ts';
-import { bucket, inBucket, openStores, put, read, write } from '../testing/stores.ts';
+import { bucket, inBucket, listKeys, openStores, put, read, write } from '../testing/stores.ts';
 import { readExposure, shortageLine } from './exposure.ts';
 import { freeBucket } from './free.ts';
 import { orderFreeing } from './order.ts';
@@ -274,6 +274,26 @@ describe("what is only in MinIO's files", () => {
     await move.worker.control.resume(bucket);
     expect(await move.settle()).toMatchObject({ state: 'verified' });
     expect(await move.exposure()).toBeUndefined();
+  });
+
+  test('is unknown while disks are missing and the verification, which needs the others, has not ended', async () => {
+    const move = await open(['a']);
+    await move.settle();
+    await move.worker.control.verify(bucket);
+    expect(await move.exposure()).toBeUndefined();
+    rmSync(join(move.far, '.minio.sys'), { recursive: true });
+    expect(await move.exposure()).toMatchObject({ isKnown: false, awaitsVerification: true });
+    expect(await move.settle()).toMatchObject({ state: 'verified' });
+    expect(await move.exposure()).toBeUndefined();
+  });
+
+  test.each([true, false])('is all that clients need the disks for (verified: %s)', async (isVerified) => {
+    const move = await open(['a']);
+    if (isVerified) await move.settle();
+    for (const path of [move.near, move.far]) rmSync(join(path, '.minio.sys'), { recursive: true });
+    const outcomes = await Promise.allSettled([put(move.here, 'new'), listKeys(move.here)]);
+    const status = isVerified ? 'fulfilled' : 'rejected';
+    expect(outcomes).toMatchObject([{ status }, { status }]);
   });
 
   test('is copied first if it lacks shards, although the bucket has no room', async () => {
