@@ -1,5 +1,10 @@
 import type { Hono } from 'hono';
-import { ContentDamagedError, ContentMissingError, type Locator } from '../../backend/data_store.ts';
+import {
+  ContentDamagedError,
+  ContentMissingError,
+  type ContentId,
+  type Locator,
+} from '../../backend/data_store.ts';
 import { inlineId } from '../../backend/distributed/inline_content.ts';
 import type { InspectOptions } from '../../backend/distributed/inspect_shards.ts';
 import { decodeLocator } from '../../backend/distributed/locator.ts';
@@ -66,7 +71,6 @@ async function describePart(
   const { locator, remote, storedBytes, isEncrypted, isCompressed } = await maintenance.inspector.content(
     part.contentId,
   );
-  const readRemote = (): Promise<void> => maintenance.inspector.readRemote(part.contentId, options.signal);
   return {
     number: part.partNumber,
     content_id: Buffer.from(part.contentId).toString('hex'),
@@ -76,8 +80,32 @@ async function describePart(
     compressed: isCompressed,
     ...(remote === undefined
       ? await describeStorage(maintenance, { locator, ...options })
-      : { storage: 'remote', remote, state: await stateOfCopy(readRemote, options) }),
+      : {
+          storage: 'remote',
+          remote,
+          ...(await describeRemote(maintenance, { contentId: part.contentId, ...options })),
+        }),
   };
+}
+
+/** A read that succeeds says nothing about the spare shards in MinIO's files, so these are counted. */
+async function describeRemote(
+  { inspector }: Sources,
+  { contentId, ...options }: InspectOptions & { readonly contentId: ContentId },
+): Promise<Pick<PartLayout, 'state' | 'may_lose'>> {
+  const { signal } = options;
+  const state = await stateOfCopy(() => inspector.readRemote(contentId, signal), options);
+  if (state !== 'ok' && state !== 'unchecked') return { state };
+  try {
+    const shards = await inspector.shardsInMinio(contentId, signal);
+    if (shards === undefined) return { state };
+    if (shards.spare < 0) return { state: 'unreadable', may_lose: shards.spare };
+    return { state: shards.spare < shards.parity ? 'degraded' : state, may_lose: shards.spare };
+  } catch (error) {
+    if (signal.aborted) return { state: 'unchecked' };
+    if (error instanceof RemoteError) return { state: 'unreadable' };
+    throw error;
+  }
 }
 
 async function describeStorage(

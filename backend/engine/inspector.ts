@@ -1,5 +1,6 @@
 import type { ListUploadsRequest, UploadPage, UploadSummary } from '../backend.ts';
 import type { ContentId, Locator } from '../data_store.ts';
+import { disksRemote, type RemotePage, type StoredShards } from '../remotes/remote.ts';
 import { refuse, type EngineContext } from './context.ts';
 import { parseUploadId } from './ids.ts';
 import { checkKey } from './object_keys.ts';
@@ -44,6 +45,8 @@ export interface InspectedUpload extends UploadSummary {
 }
 
 const authorize = (): void => undefined;
+/** Most keys have few versions, and a page also reads the keys behind its last one. */
+const versionsPerPage = 16;
 
 /**
  * Tells operators how objects and uploads are stored, in the buckets of all accounts. It changes nothing, and returns no
@@ -104,6 +107,26 @@ export class Inspector {
     if (remote === undefined || sizeBytes === 0) return;
     const range = { offset: 0, lengthBytes: sealed?.storedBytes ?? sizeBytes };
     for await (const _ of await remoteReader(this.#context, remote, signal)(range)) signal.throwIfAborted();
+  }
+
+  /**
+   * Returns how content lies on MinIO's disks, by their metadata. Undefined if it is elsewhere, or they don't list it.
+   * @throws RemoteError
+   */
+  async shardsInMinio(contentId: ContentId, signal: AbortSignal): Promise<StoredShards | undefined> {
+    const { remote } = await this.#row(contentId);
+    if (remote?.remote !== disksRemote) return undefined;
+    const { key, versionId = 'null' } = remote;
+    const bucket = await this.#context.remotes.bucket(remote, { isUrgent: true, isSource: true });
+    let next: RemotePage['next'];
+    do {
+      const listing = { prefix: key, maxKeys: versionsPerPage, withShards: true, signal };
+      const page = await bucket.listVersions({ ...listing, ...next });
+      const found = page.versions.find((one) => one.key === key && one.versionId === versionId);
+      if (found !== undefined) return found.shards;
+      ({ next } = page);
+    } while (next?.keyMarker === key);
+    return undefined;
   }
 
   /** Returns a page of a bucket's unfinished uploads. */

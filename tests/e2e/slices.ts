@@ -66,6 +66,7 @@ export const slices: Readonly<Record<string, readonly string[]>> = {
     'migrate',
     'migrate_with_mc',
     'minio_api/',
+    'minio_disk_changes',
     'minio_disk_reader',
     'minio_hidden_keys',
     'minio_inline_shards',

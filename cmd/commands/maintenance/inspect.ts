@@ -1,6 +1,7 @@
 import type { MayFailAnswer } from '../../../admin/cluster/api.ts';
 import type { ObjectLayout, PartLayout } from '../../../admin/maintenance/api.ts';
 import { mayFailText } from '../../../admin/cluster/protection.ts';
+import { disksRemote } from '../../../backend/remotes/remote.ts';
 import { readableBytes } from '../../../base/text/byte_sizes.ts';
 import type { Call } from '../../cli/call.ts';
 import { exitCodes, UsageError } from '../../../server/errors.ts';
@@ -40,6 +41,9 @@ export async function inspectObject(call: Call): Promise<number> {
       : []),
     ...(parts.some(({ storage }) => storage === 'inline')
       ? ['inline content is as protected as the metadata']
+      : []),
+    ...(parts.some(({ remote }) => remote?.name === disksRemote)
+      ? ["it is only in MinIO's files, whose spare shards are counted but not read; only the copy mends them"]
       : []),
     ...(isMissing
       ? [call.output.complete("'s3d admin heal start' rebuilds missing shards from the others")]

@@ -77,6 +77,10 @@ export class ServerOnDisks implements AsyncDisposable {
     return this.#run(['admin', ...args], {});
   }
 
+  replaceDisk(path: string): Promise<Outcome> {
+    return this.#run(['disk', 'replace', path], {});
+  }
+
   /** Runs `s3d recover` on the disks. The server must be stopped. */
   recover(...args: string[]): Promise<Outcome> {
     return this.#run(['recover', '-disks', this.#paths.join(','), ...args], {});
@@ -114,8 +118,8 @@ export class ServerOnDisks implements AsyncDisposable {
 }
 
 /** Makes it look as if MinIO had stopped an hour ago. */
-export async function ageDisks(paths: readonly string[]): Promise<void> {
-  const time = new Date(Date.now() - 3_600_000);
+export async function ageDisks(paths: readonly string[], nowMs = Date.now()): Promise<void> {
+  const time = new Date(nowMs - 3_600_000);
   for (const path of paths) await unlessMissing(utimes(join(path, '.minio.sys/tmp'), time, time));
 }
 
