@@ -1,8 +1,9 @@
 import { unread, type Problem } from '../../admin/cluster/verdict.ts';
 import type { MigrationPorts } from '../../control/move_in/ports.ts';
 import { migrationRoutes } from '../../admin/migration/routes.ts';
+import { formerFilesRow } from '../../backend/distributed/former_files.ts';
 import { sseFor } from '../../backend/engine/content/protection.ts';
-import { migrationUses } from '../../backend/migration/control.ts';
+import { migrationUses, type MigrationStatus } from '../../backend/migration/control.ts';
 import { idleRulesWarning } from '../../backend/migration/held_rules.ts';
 import { recordChange } from '../../backend/migration/tombstones.ts';
 import { MigrationWorker } from '../../backend/migration/worker.ts';
@@ -24,16 +25,18 @@ export const migration: Feature<MigrationWorker> = {
   warnings: (gateway) => {
     const { worker, engine } = gateway;
     const read = sharedReading(
-      () => Promise.all([worker.control.list(), disksViewOf(gateway)]),
+      () => Promise.all([worker.control.list(), disksViewOf(gateway), formerFilesRow.read(engine.state)]),
       healthReading,
     );
     const ofProgress = async (): Promise<readonly Problem[]> => {
-      const [statuses, disks] = (await read()) ?? [];
+      const [statuses, disks, formerFiles] = (await read()) ?? [];
       if (statuses === undefined) return [unread('the state of migrations')];
       const idle = statuses.filter(({ remote, showsIdleRules }) => showsIdleRules && remote !== disksRemote);
       const others = [...(disks?.warnings ?? [])];
       if (idle.length > 0 && engine.dialect().rulesOfMovingBucket)
         others.push(idleRulesWarning(counted(idle.length, 'bucket')));
+      if (formerFiles !== undefined && gateway.context.settings.code.parity > 0)
+        others.push(...recodeWarnings(statuses));
       const stuck = statuses.filter(({ error, isPaused }) => error !== undefined && !isPaused);
       if (stuck.length === 0) return others;
       return [
@@ -70,6 +73,16 @@ export const migration: Feature<MigrationWorker> = {
     }),
   remoteUses: migrationUses,
 };
+
+/** The recoder leaves a migrating bucket alone, and nothing finishes a migration by itself. */
+function recodeWarnings(statuses: readonly MigrationStatus[]): string[] {
+  const open = statuses.filter(({ state }) => state !== 'finished');
+  if (open.length === 0) return [];
+  const resume = open.some(({ isPaused }) => isPaused) ? "'s3d admin migrate resume', and then " : '';
+  return [
+    `objects from the time when the store had one disk get parity only after the migration of ${counted(open.length, 'bucket')} is finished; run ${resume}'s3d admin migrate finish -wait'`,
+  ];
+}
 
 function portsOf({ worker, engine }: FeatureGateway<MigrationWorker>): MigrationPorts {
   return {

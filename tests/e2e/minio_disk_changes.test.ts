@@ -1,5 +1,5 @@
 /** Disks are replaced or added while some objects are only in MinIO's files. */
-import { readdir, rm } from 'node:fs/promises';
+import { mkdir, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { Repair } from '../../admin/cluster/api.ts';
@@ -63,4 +63,18 @@ test('loses nothing if three of four disks are replaced in turn, each after heal
   await s3d.client.ok('PUT', { bucket, key: 'new' });
   expect(await s3d.client.list(bucket)).toHaveLength(objects.length + 1);
   await s3d.migrate('finish', '-wait');
+});
+
+test('says that a store which has grown from one folder gets its parity only after the finish', async () => {
+  await using minio = await MinioOnDisks.start({ disks: 1 });
+  await using small = await ServerOnDisks.on(minio.paths);
+  await moveInPaused(minio, small);
+  await small.process.kill('SIGTERM');
+  const added = [2, 3, 4].map((number) => join(minio.directory, `disk${number}`));
+  for (const path of added) await mkdir(path);
+  await using s3d = await ServerOnDisks.on([...minio.paths, ...added]);
+  await s3d.start();
+  await expect
+    .poll(async () => (await s3d.admin('health')).text, { ...soon, timeout: 20_000 })
+    .toMatch(/get parity only after .* admin migrate resume', and then .* admin migrate finish -wait'/);
 });
