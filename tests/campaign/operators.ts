@@ -1,6 +1,6 @@
 /**
  * Tests every kind of store under what its operators do to it:
- * `node tests/campaign/operators.ts [--seed S] [--seeds N] [--store KINDS] [--events NAMES | --only NAMES --count N] [--program FILE]`.
+ * `node tests/campaign/operators.ts [--seed S] [--seeds N] [--store KINDS] [--move STATES] [--events NAMES | --only NAMES --count N] [--program FILE]`.
  *
  * Each seed is one store and a few events. The disks are real file systems, so it needs root. The logs of seeds that fail are
  * kept under artifacts/campaign/.
@@ -25,6 +25,7 @@ const { values, tokens } = parseArgs({
     seed: { type: 'string' },
     seeds: { type: 'string', default: '1' },
     store: { type: 'string' },
+    move: { type: 'string' },
     events: { type: 'string' },
     only: { type: 'string' },
     count: { type: 'string', default: '2' },
@@ -53,8 +54,9 @@ process.stdout.write([`${seeds - failures.length} of ${seeds} seeds passed`, ...
 if (failures.length > 0) process.exitCode = 1;
 
 async function runSeed(seed: number): Promise<void> {
-  const plan = drawPlan(new Random(seed), { ...values, count: positive.parse(values.count) });
-  const title = `seed ${seed} (${plan.store}: ${plan.events.map(({ name }) => name).join(', ')})`;
+  const plan = drawPlan(seed, { ...values, count: positive.parse(values.count) });
+  const move = plan.shape.move === undefined ? '' : `, MinIO's files ${plan.shape.move}`;
+  const title = `seed ${seed} (${plan.store}${move}: ${plan.events.map(({ name }) => name).join(', ')})`;
   const folder = `${new Date().toISOString().replace(/[:.]/g, '-')}-operators-${seed}`;
   const logDirectory = resolve(values.artifacts, folder);
   await mkdir(logDirectory, { recursive: true });

@@ -31,6 +31,9 @@ describe('advice', () => {
     expect(
       adviceIn("only if you give the newer changes up, run 's3d admin db accept-older'").commands,
     ).toMatchObject([{ condition: 'sacrifice' }]);
+    expect(
+      adviceIn("Recover newer metadata, or do without these keys by 's3d admin migrate cancel'").commands,
+    ).toMatchObject([{ condition: 'sacrifice' }]);
   });
 
   it('takes a loss as announced only by a warning, and only after the time of the state', () => {

@@ -25,7 +25,7 @@ const commandPattern =
   /(['`"])(?:npx |[\w./-]*\/)?s3d (.+?)\1|(?:: |^ +)(?:npx |[\w./-]*\/)?s3d ((?:admin|disk|recover)\b[^;\n]*)/gm;
 /** Commands that only show something, and those that make or start a store. */
 const noRemedy =
-  /^(?:init|server|env|help|-)|^admin (?:health|logs|info|jobs$|object inspect)|\b(?:status|list)\b/;
+  /^(?:init|server|env|help|-)|^admin (?:health|logs|info|jobs$|object inspect|migrate report)|\b(?:status|list)\b/;
 
 /** @param message one finding, one line of a start, or all that a command has printed */
 export function adviceIn(message: string): Advice {
@@ -63,6 +63,6 @@ export function announcedLossMs(plan: string): number {
 }
 
 function conditionIn(clause: string): Command['condition'] {
-  if (/\bonly if\b|\bgive\b.* up\b/i.test(clause)) return 'sacrifice';
+  if (/\bonly if\b|\bgive\b.* up\b|\bdo without\b/i.test(clause)) return 'sacrifice';
   return /\bif\b.*\b(?:lost|for good|gone|dead)\b/i.test(clause) ? 'loss' : 'none';
 }

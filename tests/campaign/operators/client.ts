@@ -13,6 +13,15 @@ export const bucket = 'things';
 /** Matches the keys of the ledger in a message. */
 export const keyPattern = /\bthing-\d+/;
 
+/** Returns the key of the ledger for one version. Clients read it, and delete it only if it is lost. */
+export function versionKey(key: string, id: string): string {
+  return `${key}?versionId=${id}`;
+}
+
+export function isVersionKey(key: string): boolean {
+  return key.includes('?');
+}
+
 /** The first two are stored in the metadata. */
 const sizes = [100, 3000, 100, 3000, 20_000, 20_000, 200_000, 1_200_000];
 const readers = 6;
@@ -78,7 +87,9 @@ export class Client implements AsyncDisposable {
 
   /** Makes one change, by default a random one, and returns whether it was acknowledged. */
   async write({ key = this.#keyToWrite(), sizeBytes, through }: Write = {}): Promise<boolean> {
-    const deletes = sizeBytes === undefined && this.ledger.keys.includes(key) && this.#random.chance(0.4);
+    const deletes =
+      isVersionKey(key) ||
+      (sizeBytes === undefined && this.ledger.keys.includes(key) && this.#random.chance(0.4));
     const body = deletes
       ? undefined
       : contentOf(`${this.#sequence++}`, sizeBytes ?? this.#random.pick(sizes));
@@ -125,7 +136,7 @@ export class Client implements AsyncDisposable {
       for (const [, key = ''] of answer.body.toString().matchAll(/<Key>([^<]+)/g)) listed.add(key);
       isTruncated = answer.body.includes('<IsTruncated>true');
     }
-    const wrong = [...new Set([...listed, ...this.ledger.keys])].filter(
+    const wrong = [...new Set([...listed, ...this.#objectKeys])].filter(
       (key) => listed.has(key) === ((this.#found.get(key) ?? absent) === absent),
     );
     if (wrong.length > 0) throw new Violation(`the listing and the reads disagree on ${wrong.join(', ')}`);
@@ -177,8 +188,12 @@ export class Client implements AsyncDisposable {
     });
   }
 
+  get #objectKeys(): string[] {
+    return this.ledger.keys.filter((key) => !isVersionKey(key));
+  }
+
   #keyToWrite(): string {
-    const { keys } = this.ledger;
+    const keys = this.#objectKeys;
     return keys.length > 5 && this.#random.chance(0.5)
       ? this.#random.pick(keys)
       : `thing-${this.#sequence++}`;
@@ -212,6 +227,6 @@ function repeat(step: () => Promise<unknown>): Stop {
   };
 }
 
-function digestOf(body: Buffer): string {
+export function digestOf(body: Buffer): string {
   return `${createHash('sha256').update(body).digest('hex').slice(0, 16)}/${body.length}`;
 }

@@ -1,5 +1,5 @@
-import type { Random } from '../../sim/random.ts';
-import { damage } from './events/damage.ts';
+import { Random } from '../../sim/random.ts';
+import { damage, damageToMinio } from './events/damage.ts';
 import { growth } from './events/growth.ts';
 import { oldStates } from './events/old_states.ts';
 import { reboots } from './events/reboots.ts';
@@ -8,6 +8,9 @@ import type { OperatorEvent } from './scene.ts';
 import { shapes, type Shape } from './stores.ts';
 
 const allEvents = [...reboots, ...oldStates, ...damage, ...volumes, ...growth];
+const moves = [{ name: 'none' }, { name: 'kept' }, { name: 'freed' }] as const;
+/** Lower seeds draw a move only on request, so that those which are named somewhere keep their stories. */
+const firstSeedWithMoves = 1000;
 
 export interface Plan {
   readonly store: string;
@@ -19,6 +22,8 @@ export interface Plan {
 interface Wishes {
   /** Kinds of stores to draw from. */
   readonly store?: string | undefined;
+  /** States of a move from MinIO's disks to draw from. */
+  readonly move?: string | undefined;
   /** Events that all happen, in this order. */
   readonly events?: string | undefined;
   /** Events to draw from. */
@@ -31,14 +36,34 @@ interface Wishes {
  * Draws a store and its events.
  * @throws RangeError for an unknown name, or if no store fits the events
  */
-export function drawPlan(random: Random, wishes: Wishes): Plan {
-  const kinds = Object.entries(shapes).map(([name, shape]) => ({ name, shape }));
-  const pool = named(allEvents, wishes.only);
+export function drawPlan(seed: number, wishes: Wishes): Plan {
+  const byDefault = seed < firstSeedWithMoves ? 'none' : 'none,none,none,none,kept,freed';
+  // A stream of its own leaves the store and the events of a seed without a move as they are.
+  const own = new Random(seed).fork().fork();
+  for (const { name: move } of own.shuffled(named(moves, wishes.move ?? byDefault))) {
+    const plan = drawWith(new Random(seed), { ...wishes, move });
+    if (plan !== undefined) return plan;
+  }
+  throw new RangeError('these events fit none of these stores');
+}
+
+function drawWith(
+  random: Random,
+  wishes: Wishes & { readonly move: (typeof moves)[number]['name'] },
+): Plan | undefined {
+  const { move } = wishes;
+  const kinds = Object.entries(shapes).map(([name, shape]: [string, Shape]) => ({
+    name,
+    shape: move === 'none' ? shape : { ...shape, move },
+  }));
+  const known = [...allEvents, ...damageToMinio];
+  const pool = wishes.only === undefined && move === 'none' ? allEvents : named(known, wishes.only);
   const turns =
     wishes.events === undefined
       ? Array.from({ length: wishes.count }, () => random.shuffled(pool))
-      : named(allEvents, wishes.events).map((event) => [event]);
+      : named(known, wishes.events).map((event) => [event]);
   for (const { name: store, shape } of random.shuffled(named(kinds, wishes.store))) {
+    if (move !== 'none' && shape.command !== 'server') continue;
     const events: OperatorEvent[] = [];
     let now: Shape = shape;
     for (const candidates of turns) {
@@ -54,7 +79,7 @@ export function drawPlan(random: Random, wishes: Wishes): Plan {
     }
     if (events.length >= (wishes.events === undefined ? 1 : turns.length)) return { store, shape, events };
   }
-  throw new RangeError('these events fit none of these stores');
+  return undefined;
 }
 
 function named<Item extends { readonly name: string }>(

@@ -8,6 +8,7 @@ import type { Bay } from './bay.ts';
 import type { Client } from './client.ts';
 import type { Claim } from './health.ts';
 import type { Killer } from './killer.ts';
+import type { Move } from './move.ts';
 import type { Operator } from './operator.ts';
 import type { Site } from './site.ts';
 import type { Shape, Store } from './stores.ts';
@@ -19,6 +20,8 @@ export interface Scene {
   readonly client: Client;
   readonly operator: Operator;
   readonly killer: Killer;
+  /** Undefined unless the store moves in from MinIO's disks. */
+  readonly move: Move | undefined;
   readonly random: Random;
   readonly patienceMs: number;
   readonly log: (line: string) => void;
@@ -35,7 +38,7 @@ export interface OperatorEvent {
   readonly prepare?: (site: Site) => Promise<void>;
   /** Takes the place of the first start. */
   readonly found?: (scene: Scene) => Promise<void>;
-  /** Begins with a healthy store under load. The operator and the checks follow it. */
+  /** Begins with a healthy store under load. It calls `move.strike`, as `powerOff` does. The operator and the checks follow it. */
   readonly run: (scene: Scene) => Promise<void>;
 }
 
@@ -47,7 +50,8 @@ export function hasSpareDisks({ hosts, disks }: Shape): boolean {
 }
 
 /** Switches all machines off under load, and returns the time at which that began. */
-export async function powerOff({ site, client, random, log }: Scene): Promise<number> {
+export async function powerOff({ site, client, move, random, log }: Scene): Promise<number> {
+  await move?.strike();
   const how = random.pick(['shutdown', 'power cut'] as const);
   log(how);
   const atMs = performance.now();

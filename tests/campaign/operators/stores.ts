@@ -11,6 +11,8 @@ export interface Shape {
   readonly hosts: number;
   /** Data disks of each host. */
   readonly disks: number;
+  /** Whether it is in the middle of a move from MinIO's disks, and whether their files are freed as they are copied. */
+  readonly move?: 'kept' | 'freed';
 }
 
 export const shapes = {

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { flipBit, writtenFiles } from '../../bit_flips.ts';
 import type { Bay } from '../bay.ts';
 import { becomeWhole, uploadLostObjects } from '../checks.ts';
-
+import { keyPattern } from '../client.ts';
 import {
   boot,
   chooseBays,
@@ -23,28 +23,52 @@ import {
 import { Violation } from '../violation.ts';
 
 export const damage: readonly OperatorEvent[] = [
-  { name: 'flip-log', fits: () => true, run: (scene) => flip(scene, /state[\d-]*\/\d+\.log$/) },
-  { name: 'flip-manifest', fits: () => true, run: (scene) => flip(scene, /state[\d-]*\/MANIFEST-\d+$/) },
+  {
+    name: 'flip-log',
+    fits: () => true,
+    run: (scene) => flip(scene, { ofMetadata: /state[\d-]*\/\d+\.log$/ }),
+  },
+  {
+    name: 'flip-manifest',
+    fits: () => true,
+    run: (scene) => flip(scene, { ofMetadata: /state[\d-]*\/MANIFEST-\d+$/ }),
+  },
   { name: 'flip-any', fits: () => true, run: (scene) => flip(scene) },
   { name: 'full', fits: () => true, run: full },
   { name: 'replacement', fits: hasSpareDisks, run: replacement },
   { name: 'recovery', fits: hasSpareDisks, run: recovery },
 ];
 
-/** Flips a bit in a file of the metadata whose path matches, or else in any file of a data disk. */
-async function flip(scene: Scene, ofMetadata?: RegExp): Promise<void> {
+/** These are apart from the others, so that seeds without a move keep their events. */
+export const damageToMinio: readonly OperatorEvent[] = [
+  {
+    name: 'flip-minio',
+    fits: ({ move }) => move !== undefined,
+    run: (scene) => flip(scene, { ofContent: new RegExp(`/(?:${scene.move?.lastKeys.join('|')})/`) }),
+  },
+];
+
+/** Patterns for the paths of files. */
+interface Target {
+  readonly ofMetadata?: RegExp;
+  readonly ofContent?: RegExp;
+}
+
+/** Flips a bit in a file whose path matches, or else in any file of a data disk. */
+async function flip(scene: Scene, { ofMetadata, ofContent }: Target = {}): Promise<void> {
+  const pattern = ofMetadata ?? ofContent;
   const { site, client, operator, random, log } = scene;
   const isOnlyDisk = site.bays.length === 1;
   const bay = random.pick(ofMetadata === undefined || isOnlyDisk ? site.bays : await replicaBays(site));
   if (isOnlyDisk) await writeAndAge(scene);
   const offMs = await powerOff(scene);
-  const files = (await filesOf(bay)).filter(({ path }) => ofMetadata?.test(path) ?? true);
+  const files = (await filesOf(bay)).filter(({ path }) => pattern?.test(path) ?? true);
   // Each kind of file has the same chance, however many there are of it.
   const kinds = Map.groupBy(files, ({ path }) =>
     relative(bay.disk.path, path).replaceAll(/\b[\da-f]+\b/g, ''),
   );
   if (kinds.size > 0) log(`flipped ${await flipBit(random.pick(random.pick([...kinds.values()])), random)}`);
-  else log(`no file on ${namesOf([bay])} matches ${ofMetadata}`);
+  else log(`no file on ${namesOf([bay])} matches ${pattern}`);
   bay.condition = 'suspect';
   if (isOnlyDisk) client.ledger.allowLossSince(offMs - promiseMs);
   const before = { undone: client.ledger.undone, warnings: operator.warnings };
@@ -52,7 +76,9 @@ async function flip(scene: Scene, ofMetadata?: RegExp): Promise<void> {
   await probe(scene);
   if (!isOnlyDisk) return;
   // Without a second disk, a bit in its content costs an object.
-  await uploadLostObjects(scene, (lost) => lost.length <= (ofMetadata === undefined ? 1 : 0));
+  const objectsOf = (keys: readonly string[]): number =>
+    new Set(keys.map((key) => keyPattern.exec(key)?.[0])).size;
+  await uploadLostObjects(scene, (lost) => objectsOf(lost) <= (ofMetadata === undefined ? 1 : 0));
   if (client.ledger.undone > before.undone && operator.warnings === before.warnings)
     throw new Violation(
       `${client.ledger.undone - before.undone} acknowledged writes are undone, and health never failed`,
@@ -74,6 +100,7 @@ async function full(scene: Scene): Promise<void> {
   const { site, random, log } = scene;
   const bays = await chooseBays(scene, random.pick([1, site.bays.length]));
   const reboots = random.chance(0.5);
+  await scene.move?.strike();
   log(`filling ${namesOf(bays)}`);
   for (const bay of bays) {
     await bay.disk.fill();
@@ -97,7 +124,7 @@ async function replacement(scene: Scene): Promise<void> {
   const bays = await chooseBays(scene, scene.claim.withoutStop);
   const isOff = random.chance(0.5);
   client.startLoad();
-  if (isOff) await powerOff(scene);
+  await (isOff ? powerOff(scene) : scene.move?.strike());
   log(`dead: ${namesOf(bays)}`);
   for (const bay of bays) await bay.die();
   if (isOff) await boot(scene);

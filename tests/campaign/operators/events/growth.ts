@@ -53,6 +53,7 @@ async function addBays({ site: { first } }: Scene): Promise<string[]> {
 
 async function restartWith(scene: Scene, volumes: readonly string[]): Promise<void> {
   const { site, killer, log } = scene;
+  await scene.move?.strike();
   log(`the line is now: s3d server ${volumes.join(' ')}`);
   await Promise.all(site.machines.map((machine) => machine.stop()));
   setServerLine(site, volumes);
@@ -80,6 +81,7 @@ async function moreFolders(scene: Scene): Promise<void> {
 async function diskAdd(scene: Scene): Promise<void> {
   const { site, store, operator } = scene;
   const paths = await addBays(scene);
+  await scene.move?.strike();
   if (!(await operator.type(site.first, ['disk', 'add', ...paths])))
     throw new Violation('s3d disk add is refused');
   if (store.command === 'server') setServerLine(site, volumesOf(site));

@@ -36,6 +36,7 @@ export const oldStates: readonly OperatorEvent[] = [
 
 /** Takes snapshots of one moment, goes on writing, and rolls the disks back. Returns a time just before that moment. */
 async function rollBack(scene: Scene, bays: readonly Bay[]): Promise<number> {
+  await scene.move?.strike();
   const atMs = performance.now();
   await Promise.all(bays.map(({ disk }) => disk.hang()));
   await Promise.all(bays.map(({ disk }) => disk.takeSnapshot()));

@@ -102,6 +102,7 @@ async function hostAway(scene: Scene): Promise<void> {
   await client.stopLoad();
   await becomeWhole(scene);
   const machine = random.pick(site.machines);
+  await scene.move?.strike();
   log(`power cut on ${machine.name}`);
   await machine.powerOff('power cut');
   await readEverything(scene, `without ${machine.name}`);
