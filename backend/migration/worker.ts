@@ -12,6 +12,7 @@ import { Adoptions } from './adoption.ts';
 import { Checkpoints, OvertakenError, type Task, type Turn } from './checkpoints.ts';
 import { hasAllArrived, MigrationControl } from './control.ts';
 import { disksRemote, RemoteError } from '../remotes/remote.ts';
+import { DamagedKeys } from './disks/damaged_keys.ts';
 import { finishEmptied } from './disks/deleted_bucket.ts';
 import { NoRoomError, type Room } from './disks/room.ts';
 import { checkNotWaiting } from './disks/rows.ts';
@@ -44,6 +45,7 @@ export class MigrationWorker implements EngineWorker {
   readonly #loop: LeasedLoop;
   readonly #room: Room | undefined;
   readonly #schedule: DiskSchedule | undefined;
+  readonly #damaged: DamagedKeys | undefined;
   #listings = 0;
 
   /** @param disks given only if this process has MinIO's disks */
@@ -52,6 +54,8 @@ export class MigrationWorker implements EngineWorker {
     this.#context = context;
     this.#room = disks?.room;
     this.#schedule = disks && new DiskSchedule(context, disks);
+    this.#damaged = disks && new DamagedKeys(context, disks.room);
+    if (disks !== undefined) disks.source.onDamage = this.#damaged?.report;
     this.#adoptions = new Adoptions(context);
     this.#loop = new LeasedLoop({
       name: 'the migration worker',
@@ -94,7 +98,7 @@ export class MigrationWorker implements EngineWorker {
   }
 
   async close(): Promise<void> {
-    await Promise.all([this.#loop.close(), this.#adoptions.close()]);
+    await Promise.all([this.#loop.close(), this.#adoptions.close(), this.#damaged?.close()]);
   }
 
   async #scan(bucket: LoadedBucket, listing: Listing): Promise<ScanPage> {

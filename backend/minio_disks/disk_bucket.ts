@@ -21,7 +21,11 @@ import type { Extent } from './xl_meta.ts';
 /** Parses the headers of an answer. Pass `readHead` of s3/client, so that they mean the same as those of a running MinIO. */
 export type ReadHead = (headers: RemoteHeaders, request: RemoteRead) => RemoteHead;
 
+/** Receives the key of a read that has met a damaged shard, maybe several times. */
+export type OnDamage = (key: string) => void;
+
 interface BucketPorts {
+  readonly onDamage: OnDamage | undefined;
   readonly space: KeySpace;
   readonly tools: ObjectTools;
   readonly readHead: ReadHead;
@@ -56,7 +60,8 @@ export class DiskBucket implements RemoteBucket {
   async get(request: RemoteRead): Promise<RemoteHead & { readonly body: AsyncIterable<Uint8Array> }> {
     const object = await this.#find(request);
     const { head, extent } = this.#describe(object, request);
-    return { ...head, body: this.#body(object.read(extent), request.signal) };
+    const pieces = object.read(extent, () => this.#ports.onDamage?.(request.key));
+    return { ...head, body: this.#body(pieces, request.signal) };
   }
 
   async getTags(request: RemoteName): Promise<Tags> {

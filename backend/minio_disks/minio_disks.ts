@@ -4,7 +4,7 @@ import { tempFolder } from '../../base/files/temp_folder.ts';
 import { CodecFactory } from '../distributed/erasure/codec_factory.ts';
 import type { RemoteBucket } from '../remotes/remote.ts';
 import { BucketSettings, decodeVersioned } from './bucket_settings.ts';
-import { DiskBucket, type ReadHead } from './disk_bucket.ts';
+import { DiskBucket, type OnDamage, type ReadHead } from './disk_bucket.ts';
 import { StaticKey } from './encryption.ts';
 import { asUnreadable, damaged, MinioDisksError, refusal, UnreadableError } from './errors.ts';
 import { Hashes } from './hashes.ts';
@@ -122,12 +122,13 @@ export class MinioDisks {
   }
 
   /** Returns a bucket without reading anything. */
-  bucket(name: string, readHead: ReadHead): RemoteBucket {
+  bucket(name: string, readHead: ReadHead, onDamage?: OnDamage): RemoteBucket {
     if (!isBucketName(name)) throw noSuchBucket(name);
     return new DiskBucket(name, {
       space: this.#space,
       tools: this.#tools,
       readHead,
+      onDamage,
       settings: (bucket) => this.settings(bucket),
       check: (bucket) => this.#check(bucket),
     });

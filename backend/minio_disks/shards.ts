@@ -15,6 +15,8 @@ interface Stored {
   readonly place: KeyInSet;
   readonly version: DiskVersion;
   readonly content: Content;
+  /** Told when a disk that should have a shard has a damaged one, or none. */
+  readonly onDamage?: (() => void) | undefined;
 }
 
 /** One disk's checked piece of a block. */
@@ -88,6 +90,7 @@ export class ShardReader {
           return;
         } catch (error) {
           failure = asUnreadable(error);
+          if (this.#stored.place.files.has(at)) this.#stored.onDamage?.();
           // The disk is still the last resort, because its other blocks may be good.
           this.#order = [...this.#order.filter((other) => other !== at), at];
         }

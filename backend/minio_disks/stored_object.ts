@@ -182,11 +182,11 @@ export class StoredObject {
    * Yields bytes of the version, which must have no `problem`.
    * @throws UnreadableError
    */
-  async *read({ offset, lengthBytes }: Extent): AsyncGenerator<Buffer> {
+  async *read({ offset, lengthBytes }: Extent, onDamage?: () => void): AsyncGenerator<Buffer> {
     const { place, version } = this.#found;
     const { content } = version;
     if (place === undefined || content === undefined) return;
-    const shards = new ShardReader({ place, version, content }, this.#tools);
+    const shards = new ShardReader({ place, version, content, onDamage }, this.#tools);
     try {
       let at = 0;
       for (const [index, part] of content.parts.entries()) {

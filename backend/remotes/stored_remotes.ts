@@ -37,7 +37,7 @@ export interface RemoteConnection {
 
 /** What `disksRemote` stands for. */
 interface LocalSource {
-  bucket(name: string): Promise<RemoteBucket>;
+  bucket(name: string, use: Pick<BucketUse, 'isUrgent'>): Promise<RemoteBucket>;
   listBuckets(): Promise<string[]>;
 }
 
@@ -76,7 +76,7 @@ export class StoredRemotes<Disks extends LocalSource = LocalSource> implements R
     { isUrgent = false, isSource, owner }: BucketUse = {},
   ): Promise<RemoteBucket> {
     if (remote === disksRemote) {
-      if (isSource === true) return this.#disks().bucket(bucket);
+      if (isSource === true) return this.#disks().bucket(bucket, { isUrgent });
       throw new RemoteError(`'${remote}' is only read, as the source of a migration`, {
         code: 'NoSuchRemote',
         isTransient: false,

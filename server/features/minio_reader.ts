@@ -1,6 +1,7 @@
 import type { MessagePort, Worker } from 'node:worker_threads';
 import type { DiskReader } from '../../backend/migration/disks/source.ts';
 import { MinioDisksError, outage, refuseWrite, UnreadableError } from '../../backend/minio_disks/errors.ts';
+import type { OnDamage } from '../../backend/minio_disks/disk_bucket.ts';
 import type { DiskName, SendToHost } from '../../backend/minio_disks/host_calls.ts';
 import { RemoteError, type RemoteBucket, type RemoteHeaders } from '../../backend/remotes/remote.ts';
 import { endStream, OwnedStream } from '../../base/async/owned_stream.ts';
@@ -20,6 +21,8 @@ interface Question {
   readonly bucket: string;
   readonly method: Method;
   readonly request: object;
+  /** Whether the thread tells of damaged shards. */
+  readonly reportsDamage: boolean;
 }
 
 /** What `server/minio_thread.ts` offers. */
@@ -33,6 +36,13 @@ export interface ReaderOffer {
     question: Question,
     signal: AbortSignal | undefined,
   ): Promise<{ answer: unknown } | { error: RemoteError; headers: RemoteHeaders }>;
+}
+
+/** What that thread calls. */
+export interface ThreadNeeds {
+  readonly send: SendToHost;
+  namesAndKey(): Promise<[readonly DiskName[], string | undefined]>;
+  damaged(bucket: string, key: string): void;
 }
 
 interface Running {
@@ -52,6 +62,8 @@ interface ReaderOptions {
 export class ReaderThread {
   readonly #options: ReaderOptions;
   #running: Running | undefined;
+  /** By bucket. Only buckets that have moved in are asked for. */
+  readonly #onDamage = new Map<string, OnDamage>();
   #openings = 0;
   /** Number of the calls and streams under way. */
   #uses = 0;
@@ -75,7 +87,10 @@ export class ReaderThread {
       async *listSystemObjects(prefix) {
         yield* await list(prefix);
       },
-      bucket: (name) => this.#bucket(opening, name),
+      bucket: (name, onDamage) => {
+        if (onDamage !== undefined) this.#onDamage.set(name, onDamage);
+        return this.#bucket(opening, { bucket: name, reportsDamage: onDamage !== undefined });
+      },
     };
   }
 
@@ -87,13 +102,13 @@ export class ReaderThread {
     await running?.worker.terminate();
   }
 
-  #bucket(opening: Opening, bucket: string): RemoteBucket {
+  #bucket(opening: Opening, subject: Pick<Question, 'bucket' | 'reportsDamage'>): RemoteBucket {
     const asking =
       <Name extends Method>(method: Name) =>
       ({ signal, ...request }: Parameters<RemoteBucket[Name]>[0]): Promise<Answer<Name>> =>
         this.#call<Answer<Name>>(async (calls): Promise<Answer<Name>> => {
           signal?.throwIfAborted();
-          const result = await calls.call('ask', opening, { bucket, method, request }, signal);
+          const result = await calls.call('ask', opening, { ...subject, method, request }, signal);
           if ('error' in result) throw Object.assign(result.error, { headers: result.headers });
           return result.answer as Answer<Name>;
         }).catch((error: unknown) => {
@@ -154,7 +169,11 @@ export class ReaderThread {
     });
     const port = Object.assign(worker, { close: () => void worker.terminate() }) as unknown as MessagePort;
     const calls = new Calls<ReaderOffer>(port, {
-      offer: { send, namesAndKey: async () => [names, await readKey()] },
+      offer: {
+        send,
+        namesAndKey: async () => [names, await readKey()],
+        damaged: (bucket, key) => this.#onDamage.get(bucket)?.(key),
+      } satisfies ThreadNeeds,
       errors: [UnreadableError, RemoteError, MinioDisksError],
       closedError: () => outage('the thread that reads them has ended'),
     });

@@ -103,5 +103,6 @@ export function shortageLine(exposure: Exposure): string | undefined {
   const until = exposure.isPaused
     ? "once 's3d admin migrate resume' has ended the pause"
     : "first; see 's3d admin migrate status'";
-  return `${counted(versions, 'version')} that only MinIO's files have ${versions === 1 ? 'lacks' : 'lack'} shards there, which only the copy mends; ${versions === 1 ? 'it is' : 'they are'} copied ${until}`;
+  // The count is that of the last complete sweep.
+  return `up to ${counted(versions, 'version')} that only MinIO's files have ${versions === 1 ? 'lacks' : 'lack'} shards there, which only the copy mends; ${versions === 1 ? 'it is' : 'they are'} copied ${until}`;
 }

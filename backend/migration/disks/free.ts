@@ -3,7 +3,7 @@ import { mapConcurrently } from '../../../base/async/concurrently.ts';
 import { bytesEqual } from '../../../s3db/key_bytes.ts';
 import { commit } from '../../engine/commit.ts';
 import type { EngineContext } from '../../engine/context.ts';
-import { disksRemote } from '../../remotes/remote.ts';
+import { disksRemote, RemoteError } from '../../remotes/remote.ts';
 import { readBackups } from '../../state/backup_rows.ts';
 import { migrationRows, type MigrationRow, type Proof } from '../rows.ts';
 import { listHistories, maxPageKeys } from '../source.ts';
@@ -151,10 +151,13 @@ async function checkBucket(
   const checker = new CopyChecker(work, bucket);
   let found = emptyProof(0);
   let count = 0;
-  const listing = listHistories(
-    { bucket: await source.bucket(bucket), signal },
-    { maxKeys: maxPageKeys, withShards: true },
-  );
+  const ofMinio = await source.bucket(bucket).catch((error: unknown) => {
+    if (!(error instanceof RemoteError)) throw error;
+    refuseState(
+      `MinIO's files of bucket ${bucket} can't be compared with the verification: ${error.message}. If its disks are lost for good, remove the bucket's folder and .minio.sys by hand.`,
+    );
+  });
+  const listing = listHistories({ bucket: ofMinio, signal }, { maxKeys: maxPageKeys, withShards: true });
   for await (const { histories } of listing) {
     say(`reading the copies, ${count} so far`);
     await mapConcurrently(histories, readsAtOnce, async ({ key, versions }) => {

@@ -3,10 +3,11 @@ import { reusedFor } from '../../../base/async/reused_for.ts';
 import { withTimeout } from '../../../base/async/waiting.ts';
 import { messageOf } from '../../../base/text/error_causes.ts';
 import { bucketKey } from '../../engine/rows/row_keys.ts';
+import type { OnDamage } from '../../minio_disks/disk_bucket.ts';
 import { HostRemovedError, type DiskName, type SendToHost } from '../../minio_disks/host_calls.ts';
 import { isBucketName } from '../../minio_disks/paths.ts';
 import type { MinioDisks } from '../../minio_disks/minio_disks.ts';
-import { RemoteError, type RemoteBucket } from '../../remotes/remote.ts';
+import { RemoteError, type BucketUse, type RemoteBucket } from '../../remotes/remote.ts';
 import type { GlobalState } from '../../state/global_state.ts';
 import { freedKeys } from './rows.ts';
 import { lostDisk, SourceDisk, type DiskState } from './source_disk.ts';
@@ -21,7 +22,7 @@ export interface DiskReader extends Pick<
   MinioDisks,
   'listBuckets' | 'readSystemObject' | 'listSystemObjects'
 > {
-  bucket(name: string): RemoteBucket;
+  bucket(name: string, onDamage?: OnDamage): RemoteBucket;
 }
 
 export interface DiskSourceOptions {
@@ -55,6 +56,8 @@ export class DiskSource {
   };
   /** Like `see`, but up to a second old. */
   readonly seenLately = reusedFor(freshMs, () => this.see());
+  /** Told when a client's read has met a damaged shard. */
+  onDamage: ((bucket: string, key: string) => void) | undefined;
   readonly #names: readonly DiskName[];
   readonly #options: DiskSourceOptions;
   readonly #marks = new LRUCache<string, Promise<Marks>>({ max: maxCachedBuckets, ttl: freshMs });
@@ -155,7 +158,7 @@ export class DiskSource {
     return (await this.#open()).listBuckets();
   }
 
-  async bucket(name: string): Promise<RemoteBucket> {
+  async bucket(name: string, { isUrgent }: Pick<BucketUse, 'isUrgent'> = {}): Promise<RemoteBucket> {
     const reading = this.#marks.get(name) ?? this.marks(name);
     if (!this.#marks.has(name)) this.#marks.set(name, reading);
     // A partly deleted bucket would look complete, so it is read only while our metadata has all that is gone.
@@ -165,7 +168,10 @@ export class DiskSource {
       throw freed(
         `keys of bucket ${name} were freed on MinIO's disks after the time of this metadata. ${afterRestore}`,
       );
-    return (await this.#open()).bucket(name);
+    return (await this.#open()).bucket(
+      name,
+      isUrgent === true ? (key) => this.onDamage?.(name, key) : undefined,
+    );
   }
 
   async #open(): Promise<DiskReader> {

@@ -1,4 +1,13 @@
-import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, symlinkSync, utimesSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  utimesSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { currentKey, keyOfCurrent } from '../../engine/rows/row_keys.ts';
@@ -7,6 +16,7 @@ import { damaged } from '../../minio_disks/errors.ts';
 import type { SendToHost } from '../../minio_disks/host_calls.ts';
 import { formatDisks, writeFile, writeKey, type Written } from '../../minio_disks/testing/written_disks.ts';
 import { disksRemote } from '../../remotes/remote.ts';
+import { findLocal } from '../../replication/local_versions.ts';
 import { diskArchiveRow } from '../../state/archive_rows.ts';
 import { auditHaltedKey } from '../../state/lineage.ts';
 import { sourceOn } from '../testing/disk_source.ts';
@@ -69,7 +79,8 @@ async function open(keys: readonly string[], { roomKeys = Infinity } = {}) {
     },
   );
   const { context, worker, remotes } = stores;
-  remotes.bucket = (place) => source.afresh().bucket(place.bucket);
+  remotes.bucket = (place, use) =>
+    Object.assign(source.afresh(), { onDamage: source.onDamage }).bucket(place.bucket, use);
   await diskStore.write(context.state, { usedMs: 0, notes: [], isFreed: false });
   await worker.control.start({ ...write, remote: disksRemote, settings: new Map() });
   const work = {
@@ -270,7 +281,7 @@ describe("what is only in MinIO's files", () => {
     ]);
     rmSync(join(move.far, '.minio.sys'), { recursive: true });
     expect((await spares(move))?.at(-1)).toEqual([0, 2]);
-    expect(shortageLine((await move.exposure())!)).toMatch(/^3 versions .* 's3d admin migrate resume'/);
+    expect(shortageLine((await move.exposure())!)).toMatch(/^up to 3 versions .* 's3d admin migrate resume'/);
     await move.worker.control.resume(bucket);
     expect(await move.settle()).toMatchObject({ state: 'verified' });
     expect(await move.exposure()).toBeUndefined();
@@ -294,6 +305,18 @@ describe("what is only in MinIO's files", () => {
     const outcomes = await Promise.allSettled([put(move.here, 'new'), listKeys(move.here)]);
     const status = isVerified ? 'fulfilled' : 'rejected';
     expect(outcomes).toMatchObject([{ status }, { status }]);
+  });
+
+  test('is copied at once when a read meets a damaged shard, also during a pause', async () => {
+    const move = await open(['rotten', 'sound']);
+    await move.worker.control.pause(bucket);
+    const path = join(move.near, bucket, 'rotten/xl.meta');
+    writeFile(path, Buffer.from(readFileSync(path, 'latin1').replace(/rotten$/, 'rotted'), 'latin1'));
+    expect([await read(move.here, 'sound'), await read(move.here, 'rotten')]).toEqual(['sound', 'rotten']);
+    const isLink = async (key: string): Promise<unknown> =>
+      (await findLocal(move.context, { bucket, key, versionId: 'null' }))?.version.row.isAtSource;
+    await expect.poll(() => isLink('rotten')).toBeUndefined();
+    expect(await isLink('sound')).toBe(true);
   });
 
   test('is copied first if it lacks shards, although the bucket has no room', async () => {

@@ -153,6 +153,8 @@ export class Sweep {
       deletedUntilMs: nowMs - frees.delayMs,
       turn: () => job.turn(signal),
     };
+    // What is freed is never listed again, so its count must not be lost.
+    if (this.#swept !== this.#checkpoints.row.swept) await this.#save({});
     const { freed, obstacle, isHeldUp } = await freeKeys(
       work,
       keys.map(({ history }) => history),

@@ -15,7 +15,7 @@ export function sourceOn(names: readonly DiskName[], state: GlobalState, send?: 
         listBuckets: () => disks.listBuckets(),
         readSystemObject: (key) => disks.readSystemObject(key),
         listSystemObjects: (prefix) => disks.listSystemObjects(prefix),
-        bucket: (name) => disks.bucket(name, readHead),
+        bucket: (name, onDamage) => disks.bucket(name, readHead, onDamage),
       };
     },
   });

@@ -1,0 +1,66 @@
+import { setMaxListeners } from 'node:events';
+import type { EngineContext } from '../../engine/context.ts';
+import { findBucket } from '../../engine/read_bucket.ts';
+import { copyKey } from '../copy_key.ts';
+import { nothing, plus } from '../progress.ts';
+import { migrationOf } from '../rows.ts';
+import { readHistory } from '../source.ts';
+import { openTransfer } from '../transfer.ts';
+import type { Room } from './room.ts';
+
+/** More keys wait for the next read that meets their damage, or for their turn in the move. */
+const maxKeysAtOnce = 16;
+
+/** Copies a key at once when a client's read has met a damaged shard of it, as MinIO would have healed it. A pause doesn't stop that. */
+export class DamagedKeys {
+  readonly #context: EngineContext;
+  readonly #room: Room;
+  readonly #running = new Map<string, Promise<void>>();
+  readonly #closing = new AbortController();
+
+  constructor(context: EngineContext, room: Room) {
+    this.#context = context;
+    this.#room = room;
+    setMaxListeners(0, this.#closing.signal);
+  }
+
+  readonly report = (bucket: string, key: string): void => {
+    const name = `${bucket}/${key}`;
+    if (this.#running.has(name) || this.#running.size >= maxKeysAtOnce || this.#closing.signal.aborted)
+      return;
+    const copying = this.#copy(bucket, key).catch((error: unknown) =>
+      this.#context.logger.error(
+        { err: error, bucket, key },
+        "a key has a damaged shard in MinIO's files, and could not be copied",
+      ),
+    );
+    this.#running.set(
+      name,
+      copying.finally(() => this.#running.delete(name)),
+    );
+  };
+
+  async close(): Promise<void> {
+    this.#closing.abort();
+    await Promise.all(this.#running.values());
+  }
+
+  async #copy(bucket: string, key: string): Promise<void> {
+    const context = this.#context;
+    const found = await findBucket(context, bucket);
+    if (found === undefined || migrationOf(found.row) === undefined) return;
+    const transfer = await openTransfer(context, found.row, {
+      signal: this.#closing.signal,
+      isUrgent: false,
+    });
+    const history = await readHistory(transfer.source, key);
+    using _room = await this.#room.take(plus(nothing, history.versions), { isUrgent: true });
+    const {
+      copied,
+      problems: [problem],
+    } = await copyKey(transfer, history);
+    if (problem !== undefined) throw new Error(problem.message);
+    if (copied.length > 0)
+      context.logger.warn({ bucket, key }, "a key has a damaged shard in MinIO's files, so it was copied");
+  }
+}
