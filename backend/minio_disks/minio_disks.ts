@@ -48,6 +48,8 @@ export class MinioDisks {
   readonly missingDisks: number;
   /** Why each of the given folders that aren't used is not. */
   readonly unused: readonly string[];
+  /** Number of the disks of each erasure set, with the missing ones, by the set's ID. */
+  readonly setSizes: ReadonlyMap<string, number>;
   readonly #space: KeySpace;
   readonly #tools: ObjectTools;
 
@@ -57,6 +59,7 @@ export class MinioDisks {
     this.paths = disks.flatMap((disk) => disk?.root ?? []);
     this.missingDisks = disks.length - this.paths.length;
     this.unused = layout.unused;
+    this.setSizes = new Map(space.sets.map((set) => [set.id, set.disks.length]));
     this.#space = space;
     this.#tools = tools;
   }
@@ -190,7 +193,7 @@ export class MinioDisks {
       /** Receives the counts of each bucket at its beginning. They grow while it is read. */
       readonly onBucket?: (counts: BucketSurvey) => void;
     } = {},
-  ): Promise<Pick<Survey, 'buckets' | 'unreadable'>> {
+  ): Promise<Pick<Survey, 'buckets' | 'unreadable' | 'parities' | 'bytesBySet'>> {
     const survey = new Survey();
     for (const name of options.buckets ?? (await this.listBuckets())) {
       const counts = { name, objects: 0, versions: 0, bytes: 0, unreadable: 0 };
@@ -203,7 +206,7 @@ export class MinioDisks {
         .catch(report);
       await this.#check(name);
     }
-    return { buckets: survey.buckets, unreadable: survey.unreadable };
+    return survey;
   }
 
   async #check(bucket: string): Promise<void> {

@@ -1,9 +1,11 @@
 import type { UnreadableError, UnreadableReason } from './errors.ts';
-import type { KeySpace } from './key_space.ts';
+import type { FoundVersion, KeySpace } from './key_space.ts';
 import { StoredObject, type ObjectTools } from './stored_object.ts';
 import { walkKeys } from './walk.ts';
 
 const maxExamples = 10;
+/** File systems give out space in such blocks. */
+const blockBytes = 4096;
 
 export interface BucketSurvey {
   readonly name: string;
@@ -33,6 +35,10 @@ export interface Unreadable {
 export class Survey {
   readonly buckets: BucketSurvey[] = [];
   readonly unreadable: Unreadable[] = [];
+  /** Number of the readable versions with each parity. */
+  readonly parities = new Map<number, number>();
+  /** Estimated space that the readable versions take on each disk of an erasure set, by the set's ID. */
+  readonly bytesBySet = new Map<string, number>();
 
   async count(
     counts: BucketSurvey,
@@ -46,8 +52,18 @@ export class Survey {
         counts.versions += 1;
         counts.bytes += listed.sizeBytes;
         if (problem !== undefined) this.report(counts, problem, listed);
+        else this.#countShards(found, { isFirst: found === versions[0] });
       }
     }
+  }
+
+  #countShards({ version: { content }, place }: FoundVersion, { isFirst }: { isFirst: boolean }): void {
+    if (content === undefined || place === undefined) return;
+    const { data, parity, storedBytes } = content;
+    this.parities.set(parity, (this.parities.get(parity) ?? 0) + 1);
+    // The versions of a key share the file with their metadata.
+    const bytes = Math.ceil(storedBytes / data) + (isFirst ? blockBytes : 0);
+    this.bytesBySet.set(place.set.id, (this.bytesBySet.get(place.set.id) ?? 0) + bytes);
   }
 
   report(

@@ -67,6 +67,13 @@ export async function storedVariables(objects: Objects): Promise<Record<string, 
   return variables;
 }
 
+/** Returns the parity of the standard storage class, if one is stored. */
+export async function storedParity(objects: Objects): Promise<number | undefined> {
+  const stored = (await readConfig(objects))?.['storage_class']?.['_'];
+  const [, shards] = /^EC:(\d{1,3})$/.exec(stored?.find(({ key }) => key === 'standard')?.value ?? '') ?? [];
+  return shards === undefined ? undefined : Number(shards);
+}
+
 /**
  * Returns a line for each setting that protects something and doesn't apply here. No line has a value, which could be a secret.
  * @param carried the subsystems that do apply

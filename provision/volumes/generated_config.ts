@@ -22,7 +22,7 @@ import { volumesText } from './volumes.ts';
  * @throws UsageError
  */
 export function chooseCode(
-  { parity }: VolumeSettings,
+  { parity }: Pick<VolumeSettings, 'parity'>,
   { disks, usual }: { readonly disks: number; readonly usual: CodeShape },
 ): CodeShape {
   if (parity === undefined) return usual;
@@ -35,16 +35,25 @@ export function chooseCode(
   );
 }
 
+/** Returns the folders of a machine from which its store moves in. */
+export function minioDisksOf({
+  disks,
+  count,
+  besideMinio,
+}: Pick<PreparedStore, 'disks' | 'count' | 'besideMinio'>): string[] {
+  if (!besideMinio || !disks.some(({ hasMinio }) => hasMinio)) return [];
+  return disks.filter(({ position, hasMinio }) => position < count || hasMinio).map(({ path }) => path);
+}
+
 /** Returns all files of the run folder `run` by their names. The config is the last one. */
 export function runFiles(
   settings: VolumeSettings,
-  { secrets, disks, count, line, joining, plan, hostKeys = {}, besideMinio }: PreparedStore,
+  store: PreparedStore,
   run: string,
 ): Record<string, string> {
+  const { secrets, disks, line, joining, plan, hostKeys = {}, besideMinio, minioHostDisks } = store;
   const { address, region, domain, masterKey, certificates } = settings;
   const ofMinio = disks.filter(({ hasMinio }) => besideMinio && hasMinio);
-  const first = disks.filter(({ position, hasMinio }) => position < count || hasMinio);
-  const minioDisks = ofMinio.length > 0 ? first.map(({ path }) => path) : [];
   // These buckets come with their own policies when s3d moves in.
   const named = settings.buckets.filter(
     ({ name }) => !ofMinio.some(({ path }) => existsSync(join(path, name))),
@@ -54,7 +63,7 @@ export function runFiles(
       'there are both default buckets and [apply]; declare the buckets in the file of [apply]',
     );
   const buckets =
-    'apply' in settings.extra
+    'apply' in settings.extra || store.leavesBuckets === true
       ? []
       : withFolders(
           named,
@@ -82,7 +91,9 @@ export function runFiles(
       api: true,
       ...(settings.hasPublicMetrics && { public_metrics: true }),
       cors_origins: settings.corsOrigins,
-      disks: minioDisks,
+      ...(minioHostDisks === undefined
+        ? { disks: minioDisksOf(store) }
+        : { disks: [], host_disks: minioHostDisks }),
       ...(settings.passwords.allowsWellKnown.inPrivate && { well_known_keys: true }),
       ...(settings.passwords.allowsWellKnown.inPublic && { well_known_in_public: true }),
       ...(masterKey && { key_file: join(run, 'minio.key') }),

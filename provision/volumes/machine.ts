@@ -1,5 +1,10 @@
 /** Prepares a store whose disks are all on this machine. */
-import { codeText, usablePercent, type CodeShape } from '../../backend/distributed/erasure/codec.ts';
+import {
+  codeText,
+  isSameCode,
+  usablePercent,
+  type CodeShape,
+} from '../../backend/distributed/erasure/codec.ts';
 import { counted } from '../../base/text/counted.ts';
 import { UsageError } from '../../server/errors.ts';
 import { markMembers } from '../plan/create.ts';
@@ -9,7 +14,7 @@ import type { Reporter } from '../reporter.ts';
 import { chooseCode } from './generated_config.ts';
 import { planGrowth, type Growth } from './growth.ts';
 import { awaitDisks } from './late_disks.ts';
-import { checkMinioDisks } from './minio_check.ts';
+import { keptOfMinio, minioFiles } from './minio_parity.ts';
 import type { PreparedStore } from './prepared_store.ts';
 import { recoverSecrets } from './recovery_key.ts';
 import { refuseFromBeforeGrowth } from './remembered_growth.ts';
@@ -18,6 +23,7 @@ import { requireReadable, clusterFileName, makeSecretFiles, openSecrets, sealFor
 import type { VolumeSettings } from './settings.ts';
 import { newestOn } from './state_files.ts';
 import { openDisks } from './store.ts';
+import type { SecretFiles } from './store_file.ts';
 import { surveyDisks } from './survey.ts';
 import { dueOrder } from '../grow/order.ts';
 import { readGrowthOrder } from '../../server/config/converted.ts';
@@ -41,10 +47,11 @@ export async function prepareMachine(
   const waits = mayJoin && !takesHosts;
   const unmounted = await awaitDisks(paths, { say, waits, allowsSystemDisk: settings.allowsSystemDisk });
   // A store may have more disks than the line names, so the variable for the code is checked only for a new one.
-  const isNew = (await surveyDisks(paths, unmounted)).every(({ file }) => file?.isFounded !== true);
-  const ofMinio = isNew
-    ? await checkMinioDisks(settings, { paths, code: codeOf(settings, paths.length) }, say)
-    : undefined;
+  const surveyed = await surveyDisks(paths, unmounted);
+  const isNew = surveyed.every(({ file }) => file?.isFounded !== true);
+  const firstCode = isNew ? codeOf(settings, paths.length) : undefined;
+  const movesIn = firstCode !== undefined && surveyed.some(({ hasMinio }) => hasMinio);
+  const ofMinio = movesIn ? await takeFromMinio(settings, { paths, code: firstCode, say }) : {};
   const claimed = await openDisks(paths, { unmounted });
   const { disks: found, files, count, isFounding, besideMinio, lock } = claimed;
   try {
@@ -79,7 +86,7 @@ export async function prepareMachine(
     // The variable may be meant for more disks than the founding plan has.
     const { parity } = settings;
     const unfit = isGrowing && parity !== undefined && (parity.shards === 0 || 2 * parity.shards > count);
-    const code = unfit ? usualCode(count) : codeOf(settings, count);
+    const code = codeOf({ parity: (unfit ? undefined : parity) ?? keptOfMinio(secrets.files).parity }, count);
     if (count === 1 && !isConverted)
       return { ...common, plan: undefined, lines: [], mark: () => Promise.resolve() };
     return {
@@ -106,6 +113,16 @@ export async function prepareMachine(
   }
 }
 
+/** Checks MinIO's disks, and returns the files that the new store seals with its secrets. */
+async function takeFromMinio(
+  settings: VolumeSettings,
+  { say, ...store }: Pick<Line, 'paths' | 'say'> & { readonly code: CodeShape },
+): Promise<SecretFiles> {
+  const { checkMinioDisks } = await import('./minio_check.ts');
+  const { code, variables } = await checkMinioDisks(settings, store, say);
+  return minioFiles(variables, isSameCode(code, usualCode(store.paths.length)) ? undefined : code.parity);
+}
+
 /** Returns the folders that `s3d disk add` has named while the store had one folder, and that have yet to join. */
 async function orderedDisks(
   { disks }: Roster,
@@ -124,6 +141,6 @@ function usualCode(disks: number): CodeShape {
   return machineCode(Array.from({ length: disks }, (_, at) => ({ path: String(at) })));
 }
 
-function codeOf(settings: VolumeSettings, disks: number): CodeShape {
+function codeOf(settings: Pick<VolumeSettings, 'parity'>, disks: number): CodeShape {
   return chooseCode(settings, { disks, usual: usualCode(disks) });
 }

@@ -1,53 +1,87 @@
 /** Checks MinIO's disks before a new store is made beside them. Nothing here writes to them. */
 import type { CodeShape } from '../../backend/distributed/erasure/codec.ts';
 import { runningMinio } from '../../backend/migration/disks/activity.ts';
-import { neededBytes, roomBytes } from '../../backend/migration/disks/room.ts';
 import { MinioDisksError, unreadableReasons } from '../../backend/minio_disks/errors.ts';
-import type { MinioDisks } from '../../backend/minio_disks/minio_disks.ts';
+import type { HostPath, SendToHost } from '../../backend/minio_disks/host_calls.ts';
+import { MinioDisks } from '../../backend/minio_disks/minio_disks.ts';
 import type { BucketSurvey, Unreadable } from '../../backend/minio_disks/survey.ts';
 import { RemoteError } from '../../backend/remotes/remote.ts';
 import { readableBytes } from '../../base/text/byte_sizes.ts';
 import { counted } from '../../base/text/counted.ts';
 import { messageOf } from '../../base/text/error_causes.ts';
 import { visibleText } from '../../base/text/visible_text.ts';
+import {
+  carriedProtections,
+  lostProtections,
+  storedParity,
+  storedVariables,
+} from '../../iam/minio/stored_config.ts';
+import { readStoredUsers } from '../../iam/minio/stored_users.ts';
 import { UsageError } from '../../server/errors.ts';
+import type { Hardware } from '../plan/cluster_choice.ts';
 import type { Reporter } from '../reporter.ts';
+import { chooseBesideMinio } from './minio_parity.ts';
+import { measureRoom, MoveRoom, type DiskRoom, type RoomQuestion } from './minio_room.ts';
 import type { VolumeSettings } from './settings.ts';
-import { surveyDisks } from './survey.ts';
-import { carriedProtections, lostProtections, storedVariables } from '../../iam/minio/stored_config.ts';
-import { minioFileName } from '../../server/recovery_file/contents.ts';
-import type { SecretFiles } from './store_file.ts';
 
 const progressMs = 10_000;
 
-/**
- * Does nothing unless the folders hold a MinIO, and no store of s3d yet.
- * @returns what the new store must keep of MinIO's stored config
- * @throws UsageError
- */
-export async function checkMinioDisks(
-  { masterKey, accepts }: VolumeSettings,
-  { paths, code }: { readonly paths: readonly string[]; readonly code: CodeShape },
-  say: Reporter['note'],
-): Promise<SecretFiles | undefined> {
-  const found = await surveyDisks(paths);
-  if (!found.some(({ hasMinio }) => hasMinio) || found.some(({ file }) => file?.isFounded === true))
-    return undefined;
+interface NewStore {
+  /** The folders of this host. */
+  readonly paths: readonly string[];
+  /** The code by the line and the variables. */
+  readonly code: CodeShape;
+  readonly cluster?: {
+    readonly hardware: Hardware;
+    /** The folders of the other hosts. */
+    readonly others: readonly HostPath[];
+    /** Whether a host has none of MinIO's disks. */
+    readonly hasLostHost: boolean;
+    readonly send: SendToHost;
+    /** Has each other host run `measureRoom`. */
+    readonly measure: (question: RoomQuestion) => Promise<DiskRoom[][]>;
+  };
+}
+
+/** What a new store takes from MinIO. */
+export interface MinioFindings {
+  readonly code: CodeShape;
+  /** MinIO's stored settings, as the variables that would set them. */
+  readonly variables: Readonly<Record<string, string>>;
+}
+
+/** @throws UsageError if a MinIO runs on one of these folders of this host */
+export async function refuseRunningMinio(paths: readonly string[]): Promise<void> {
   const running = await runningMinio(paths);
   if (running !== undefined)
     throw refusal(`MinIO is running on these disks, as process ${running}; stop it first`);
-  const { MinioDisks } = await import('../../backend/minio_disks/minio_disks.ts');
+}
+
+/**
+ * For folders that hold a MinIO, and no store of s3d yet.
+ * @throws UsageError
+ */
+export async function checkMinioDisks(
+  settings: VolumeSettings,
+  { paths, code: ofLine, cluster }: NewStore,
+  say: Reporter['note'],
+): Promise<MinioFindings> {
+  const { masterKey, accepts } = settings;
+  await refuseRunningMinio(paths);
+  const names = [...paths, ...(cluster?.others ?? [])];
   try {
-    const disks = await MinioDisks.open(paths, { kmsKey: masterKey && `${masterKey.id}:${masterKey.key}` });
+    const kmsKey = masterKey && `${masterKey.id}:${masterKey.key}`;
+    const disks = await MinioDisks.open(names, { kmsKey, send: cluster?.send });
     say("found MinIO's disks; checking what they hold");
     const total = disks.paths.length + disks.missingDisks;
-    if (paths.length < total && !accepts.missingDisks)
+    if (names.length < total && !accepts.missingDisks)
       throw refusal(
-        `MinIO has ${total} disks, but the line names only ${paths.length}`,
+        `MinIO has ${total} disks, but the line names only ${names.length}`,
         'name them all, with an empty folder in place of a dead one, or set S3D_ACCEPT_MISSING_DISKS=on',
       );
-    // The store would lie in their mount points too. It outlives only one of these being covered by its disk.
-    if (Math.min(disks.missingDisks, disks.unused.length) > 1 && !accepts.missingDisks)
+    // The store would lie in their mount points too. It outlives only one disk or host being covered by a later mount.
+    const mayMiss = cluster?.hasLostHost === true ? cluster.hardware.disks.length : 1;
+    if (Math.min(disks.missingDisks, disks.unused.length) > mayMiss && !accepts.missingDisks)
       throw refusal(
         `${disks.missingDisks} of MinIO's disks are missing:`,
         ...disks.unused.map((line) => `  ${line}`),
@@ -55,7 +89,7 @@ export async function checkMinioDisks(
         'if the folders are new disks, set S3D_ACCEPT_MISSING_DISKS=on',
       );
     for (const line of disks.unused) say(`warning: ${line}, so it counts as a missing disk`);
-    const { buckets, unreadable } = await surveyAloud(disks, say);
+    const { buckets, unreadable, parities, bytesBySet } = await surveyAloud(disks, say);
     const sum = (field: 'versions' | 'bytes'): number => buckets.reduce((all, one) => all + one[field], 0);
     say(
       `MinIO has ${counted(buckets.length, 'bucket')} with ${counted(sum('versions'), 'version')} and ${readableBytes(sum('bytes'))}`,
@@ -68,11 +102,22 @@ export async function checkMinioDisks(
         'to start without these, set S3D_ACCEPT_UNREADABLE=on',
       );
     for (const line of losses) say(`warning: not moved in: ${line}`);
-    const overhead = paths.length === 1 ? 1 : (code.data + code.parity) / code.data;
-    const fittingBytes = await roomBytes({ folders: paths, overhead });
-    const warning = checkRoom(buckets, { fittingBytes, isAccepted: accepts.noRoom });
-    if (warning !== undefined) say(`warning: ${warning}`);
-    return await keptSettings(disks, accepts);
+    const { variables, configured } = await keptSettings(disks, accepts);
+
+    const question = { bytesBySet: Object.fromEntries(bytesBySet), isOneFolder: names.length === 1 };
+    const roomsByHost = [await measureRoom(paths, question), ...((await cluster?.measure(question)) ?? [])];
+    const room = new MoveRoom(buckets, { rooms: roomsByHost.flat(), disks: names.length });
+    const sets = Array.from(disks.setSizes, ([id, size]) => {
+      const onHosts = roomsByHost.map((rooms) => rooms.filter(({ set }) => set === id).length);
+      return { disks: size, perHost: cluster === undefined ? 1 : Math.max(1, ...onHosts) };
+    });
+    const { code, lines } = chooseBesideMinio(settings, {
+      ...{ code: ofLine, disks: names.length, hardware: cluster?.hardware },
+      ...{ room, configured, parities, sets },
+    });
+    for (const line of lines) say(line);
+    for (const line of room.warnings(code)) say(`warning: ${line}`);
+    return { code, variables };
   } catch (error) {
     if (!(error instanceof MinioDisksError || error instanceof RemoteError)) throw error;
     const kind = error instanceof RemoteError && error.isTransient ? 'unavailable' : 'config';
@@ -83,7 +128,7 @@ export async function checkMinioDisks(
 async function keptSettings(
   disks: MinioDisks,
   accepts: VolumeSettings['accepts'],
-): Promise<SecretFiles | undefined> {
+): Promise<Pick<MinioFindings, 'variables'> & { readonly configured: number | undefined }> {
   const objects = { read: (key: string) => disks.readSystemObject(key) };
   try {
     const lost = await lostProtections(objects, carriedProtections);
@@ -92,12 +137,11 @@ async function keptSettings(
         ...lost,
         'the store may be less safe without these; to start anyway, set S3D_ACCEPT_LOST_SETTINGS=on',
       );
-    const variables = await storedVariables(objects);
-    return Object.keys(variables).length === 0 ? undefined : { [minioFileName]: JSON.stringify(variables) };
+    return { variables: await storedVariables(objects), configured: await storedParity(objects) };
   } catch (error) {
     if (!(error instanceof RemoteError) || error.isTransient) throw error;
     // The move reports a config that can't be read.
-    if (accepts.unreadable) return undefined;
+    if (accepts.unreadable) return { variables: {}, configured: undefined };
     throw refusal(
       `MinIO's config can't be read: ${error.message}`,
       'to start without it, set S3D_ACCEPT_UNREADABLE=on',
@@ -128,7 +172,6 @@ function lossLines({ reason, count, examples }: Unreadable): string[] {
 
 /** The start imports the users only once, so a missing key must show before that. */
 async function lostUsers(disks: MinioDisks): Promise<string[]> {
-  const { readStoredUsers } = await import('../../iam/minio/stored_users.ts');
   try {
     await readStoredUsers({
       list: (prefix) => disks.listSystemObjects(prefix),
@@ -139,25 +182,6 @@ async function lostUsers(disks: MinioDisks): Promise<string[]> {
     if (error instanceof RemoteError && error.isTransient) throw error;
     return [`all users, groups and policies: ${messageOf(error)}`];
   }
-}
-
-/** Returns a warning if not all buckets fit. */
-function checkRoom(
-  buckets: readonly BucketSurvey[],
-  { fittingBytes, isAccepted }: { readonly fittingBytes: number; readonly isAccepted: boolean },
-): string | undefined {
-  const needs = buckets.map(neededBytes).filter((bytes) => bytes > 0);
-  const allBytes = needs.reduce((sum, bytes) => sum + bytes, 0);
-  if (allBytes <= fittingBytes) return undefined;
-  const problem = `the copies need ${readableBytes(allBytes)}, but the disks have room for ${readableBytes(fittingBytes)}`;
-  if (needs.some((bytes) => bytes <= fittingBytes))
-    return `${problem}; all buckets are served, and each is copied when 's3d admin migrate free' has made room for it`;
-  if (isAccepted) return `${problem}; all buckets are served, but none is copied until you add space`;
-
-  throw refusal(
-    `${problem}, which is too little for any bucket`,
-    "add space, or set S3D_ACCEPT_NO_ROOM=on to serve the objects from MinIO's files meanwhile",
-  );
 }
 
 function refusal(...lines: readonly string[]): UsageError {

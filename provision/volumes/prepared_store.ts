@@ -1,3 +1,4 @@
+import type { HostPath } from '../../backend/minio_disks/host_calls.ts';
 import type { Config } from '../../server/config/config.ts';
 import type { Tables } from '../plan/config_tables.ts';
 import type { StorePlan } from '../plan/store_plan.ts';
@@ -23,6 +24,10 @@ export interface PreparedStore extends Pick<ClaimedDisks, 'count' | 'isFounding'
   readonly plan: StorePlan | undefined;
   /** Keys of the config for a host of a cluster. They replace those from the settings. */
   readonly hostKeys?: Tables;
+  /** Only in a cluster beside MinIO: the disks from which it moves in. */
+  readonly minioHostDisks?: readonly HostPath[] | undefined;
+  /** Whether this host leaves the default buckets to others, because it can't see which of them MinIO has. */
+  readonly leavesBuckets?: boolean;
   /** Only on a host of a cluster. Start it with the store. */
   readonly keeper?: Pick<HostListKeeper, 'start' | 'suggestions'>;
   /** Flags of the server that choose its roles. */

@@ -59,7 +59,7 @@ export interface VolumeSettings {
   readonly buckets: readonly DefaultBucket[];
   readonly masterKey: MasterKey | undefined;
   /** The risks that the operator accepts in a move from MinIO's disks. */
-  readonly accepts: Readonly<Record<'unreadable' | 'noRoom' | 'missingDisks' | 'lostSettings', boolean>>;
+  readonly accepts: Readonly<Record<'unreadable' | 'missingDisks' | 'lostSettings', boolean>>;
   /** Tables that the operator adds to the config. */
   readonly extra: Tables;
   /** The file of `S3D_EXTRA_CONFIG`, and its outermost keys. */

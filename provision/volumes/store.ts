@@ -36,7 +36,7 @@ export interface ClaimedDisks {
 interface OpenOptions {
   /** Number of the disks of a store that is founded now, with those of other hosts. */
   readonly count?: number;
-  readonly unmounted?: Unmounted;
+  readonly unmounted?: Unmounted | undefined;
 }
 
 /**
@@ -47,11 +47,11 @@ export async function openDisks(
   paths: readonly string[],
   { count = paths.length, unmounted }: OpenOptions = {},
 ): Promise<ClaimedDisks> {
-  const first = judge(await findDisks(paths, unmounted), count);
+  const first = await judgeDisks(paths, { count, unmounted });
   const lock = await claimDisks(first.disks, { creates: first.isFounding });
   try {
     // Another start may have come and gone before the locks were taken.
-    const second = judge(await findDisks(paths, unmounted), count);
+    const second = await judgeDisks(paths, { count, unmounted });
     if (second.isFounding && !first.isFounding)
       throw new UsageError("the store's disks have vanished during the start", { kind: 'unavailable' });
     return { ...second, lock };
@@ -59,6 +59,14 @@ export async function openDisks(
     await lock.release();
     throw error;
   }
+}
+
+/** Like `openDisks`, but it takes no locks, and so writes nothing. */
+export async function judgeDisks(
+  paths: readonly string[],
+  { count = paths.length, unmounted }: OpenOptions = {},
+): Promise<Omit<ClaimedDisks, 'lock'>> {
+  return judge(await findDisks(paths, unmounted), count);
 }
 
 type Found = Pick<ClaimedDisks, 'disks' | 'entries'>;

@@ -276,10 +276,14 @@ test('copies bucket by bucket where there is room for only one', async () => {
   mounted.defer(() => void execFileSync('umount', ['--lazy', disk]));
   await cp(minio.paths[0]!, disk, { recursive: true });
   await ageDisks([disk]);
-  expect((await s3d.refusedStart()).text).toContain('too little for any bucket');
+  await s3d.start();
+  expect(s3d.process.stdout.join('\n')).toMatch(/too little for any bucket.*migrate free -as-copied/);
+  expect((await s3d.client.ok('GET', { bucket: 'one', key: 'large' })).body.equals(body)).toBe(true);
+  await s3d.kill();
+  await rm(join(disk, '.s3d.sys'), { recursive: true });
 
   execFileSync('mount', ['-o', 'remount,size=120m', disk]);
-  await s3d.start();
+  await s3d.start({ S3D_ACCEPT_NO_ROOM: 'on' });
   expect(s3d.process.stdout.join('\n')).toContain('all buckets are served, and each is copied when');
   // Their migrations are set up side by side, so either bucket may come first.
   const halfway = /(\w+) +minio:disks +verified.*\n(\w+) keeps trying: the disks have no room/s;

@@ -71,14 +71,6 @@ async function setDialect(name: string, first: string): Promise<void> {
   await expect.poll(async () => (await copy())?.text[0], { timeout: 30_000 }).toBe(first);
 }
 
-test("MinIO's disks are refused before anything is written", async () => {
-  await mkdir(join(hosts.disksOf(1), 'data2/.minio.sys'), { recursive: true });
-  const { code, stderr } = await hosts.run(1, ['server', hosts.line]);
-  expect([code, stderr]).toEqual([78, expect.stringContaining('docs/use/migrate.md')]);
-  expect(await readdir(hosts.disksOf(1), { recursive: true })).toEqual(['data2', 'data2/.minio.sys']);
-  await hosts.wipe(1);
-});
-
 test('hosts wait for the first one, and refuse it with a wrong password', async () => {
   for (const host of [4, 3, 2]) hosts.start(host);
   await printed([4, 3, 2], "host1 doesn't answer");
@@ -153,6 +145,11 @@ test('the first host is killed, comes back empty, and is repaired', async () => 
   await hosts.kill(1);
   await expectObjects(2);
   await put(3);
+  await hosts.wipe(1);
+  await mkdir(join(hosts.disksOf(1), 'data2/.minio.sys'), { recursive: true });
+  const { code, stderr } = await hosts.run(1, ['server', hosts.line]);
+  expect([code, stderr]).toEqual([78, expect.stringContaining('this store was not made beside')]);
+  expect(await readdir(hosts.disksOf(1), { recursive: true })).toEqual(['data2', 'data2/.minio.sys']);
   await hosts.wipe(1);
   hosts.start(1);
   await printed([1], 'rejoins its cluster');

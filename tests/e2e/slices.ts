@@ -69,8 +69,11 @@ export const slices: Readonly<Record<string, readonly string[]>> = {
     'minio_disk_changes',
     'minio_disk_reader',
     'minio_hidden_keys',
+    'minio_hosts',
     'minio_inline_shards',
+    'minio_machine_to_hosts',
     'minio_move_in',
+    'minio_parity',
     'minio_watch/',
   ],
   network: [

@@ -1,9 +1,11 @@
-import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { glob, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { parse } from 'smol-toml';
+import { runNames } from '../../provision/volumes/running.ts';
 import { NamespaceNetwork } from '../campaign/network/namespace_network.ts';
 import { runS3d, type Finished } from './run_s3d.ts';
-import { ServerProcess, type Launcher } from './server_process.ts';
+import { ServerProcess, type Launcher, type StartOptions } from './server_process.ts';
 
 type Variables = Readonly<Record<string, string>>;
 
@@ -70,9 +72,20 @@ export class ServerHosts {
     );
   }
 
+  /** Starts another program on a host. The caller ends it. */
+  spawn(host: number, options: StartOptions): ServerProcess {
+    return ServerProcess.spawn({ ...options, ...this.#launcher(host, options.env) });
+  }
+
   /** Returns what the host's last server has printed. */
   printed(host: number): string {
     return this.#servers.get(host)?.stdout.join('\n') ?? '';
+  }
+
+  /** Returns the config that the host's running server has generated. */
+  async config(host: number): Promise<unknown> {
+    const [file = ''] = await Array.fromAsync(glob(join(this.#root, `host${host}`, '*', runNames.config)));
+    return parse(await readFile(file, 'utf8'));
   }
 
   async kill(host: number, signal: NodeJS.Signals = 'SIGKILL'): Promise<number | null | undefined> {

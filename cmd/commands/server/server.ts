@@ -8,7 +8,7 @@ import { renewCertificates } from '../../../provision/volumes/renewal.ts';
 import { RunFolder } from '../../../provision/volumes/run_folder.ts';
 import { processMark, runNames } from '../../../provision/volumes/running.ts';
 import { confineTempFolder, prepareStore, writeDisks } from '../../../provision/volumes/start.ts';
-import { minioFileName } from '../../../server/recovery_file/contents.ts';
+import { keptOfMinio } from '../../../provision/volumes/minio_parity.ts';
 import { stateFiles } from '../../../provision/volumes/state_files.ts';
 import { pathsIn, unservedFiles } from '../../../provision/volumes/unserved_files.ts';
 import { volumesText } from '../../../provision/volumes/volumes.ts';
@@ -63,9 +63,8 @@ interface Start {
 
 /** Adds the settings that the store has kept of MinIO's config. */
 function withStored(call: Call, { settings, store }: Start): ServerSettings {
-  const text = store.secrets.files[minioFileName];
-  if (text === undefined) return settings;
-  const stored = JSON.parse(text) as Record<string, string>;
+  const { variables: stored } = keptOfMinio(store.secrets.files);
+  if (Object.keys(stored).length === 0) return settings;
   say(
     `unless they are set, these variables have the values of MinIO's stored config: ${Object.keys(stored).join(', ')}`,
   );

@@ -79,7 +79,6 @@ export function readSettings(line: Line, stored: Readonly<Record<string, string>
     accepts: {
       unreadable: variables.isOn('ACCEPT_UNREADABLE'),
       lostSettings: variables.isOn('ACCEPT_LOST_SETTINGS'),
-      noRoom: variables.isOn('ACCEPT_NO_ROOM'),
       missingDisks: variables.isOn('ACCEPT_MISSING_DISKS'),
     },
     extra: withServices(withUploadExpiry(ofExtraFile, variables), {
@@ -92,6 +91,8 @@ export function readSettings(line: Line, stored: Readonly<Record<string, string>
     dialect: variables.get('DIALECT')?.value,
     logLevel: variables.get('LOG_LEVEL')?.value,
   };
+  // Earlier releases needed this variable to start without room for the copies.
+  variables.get('ACCEPT_NO_ROOM');
   refuseHiddenStore(line.args, { variables, ofEnvironment });
   // MinIO's unit for systemd puts this variable on the command line. MinIO itself doesn't read it either.
   const options = variables.get('OPTS');

@@ -57,7 +57,11 @@ export class Admission {
 
   /** Returns why the store takes no host now, if there is a reason. */
   async #admit(running: Running, host: Host): Promise<string | undefined> {
-    if ((await diskStore.read(running.state))?.isFreed === false)
+    // A new host learns of MinIO's disks only by the host list.
+    if (
+      this.#list.current.minioDisks === undefined &&
+      (await diskStore.read(running.state))?.isFreed === false
+    )
       return "objects may still be read from MinIO's files, which only one host has; finish the move with 's3d admin migrate free -all'";
     const seen = await this.#list.read(running);
     if (seen === undefined || isAdmitted(seen.hostList, host)) return undefined;

@@ -3,7 +3,8 @@ import type { AddressInfo } from 'node:net';
 import { connect, createServer, type TLSSocket } from 'node:tls';
 import { expect, onTestFinished, test } from 'vitest';
 import { createAuthority } from '../../../server/certificates/authority.ts';
-import { answerHosts, askHost, memberOf, type Standing } from './exchange.ts';
+import { ReadPool } from './disk_reads.ts';
+import { answerHosts, askHost, connectForReads, memberOf, type Standing } from './exchange.ts';
 
 const host = '127.0.0.1';
 const given = { hosts: [host, 'b'], terms: { line: 'one' }, user: 'root', password: 'the right password' };
@@ -77,4 +78,42 @@ test.for(['{}\n', 'x'.repeat(5000)])('refuses a malformed question (%#)', async 
   const socket = connect({ ...(await listen()).address, rejectUnauthorized: false });
   socket.write(question);
   expect((await socket.toArray()).join('')).toBe('{"refused":"malformed"}\n');
+});
+
+async function listenForReads() {
+  const state = { isAllowed: true, connections: 0 };
+  async function* twice(request: Uint8Array): AsyncGenerator<Uint8Array> {
+    yield* [request, request];
+  }
+  const server = await answerHosts(answering, {
+    ...{ bind: host, port: 0, standing: async () => standing, say: () => undefined },
+    reads: () => (state.isAllowed ? twice : undefined),
+  });
+  onTestFinished(() => server.close());
+  const address = { host, port: server.port };
+  const pool = new ReadPool(() => {
+    state.connections += 1;
+    return connectForReads(asking, address);
+  });
+  onTestFinished(() => pool[Symbol.dispose]());
+  const read = async (text: string) =>
+    Buffer.concat(await Array.fromAsync(pool.send(Buffer.from(text)))).toString();
+  return { state, address, read };
+}
+
+test('many reads share a few connections', async () => {
+  const { state, read } = await listenForReads();
+  const texts = Array.from({ length: 200 }, (_, at) => String(at).repeat(1 + at * 100));
+  expect(await Promise.all(texts.map(read))).toEqual(texts.map((text) => text + text));
+  expect(state.connections).toBe(16);
+});
+
+test('reads need the password and a limited size, and end when the host has a store', async () => {
+  const { state, address, read } = await listenForReads();
+  await expect(connectForReads(wrong, address)).rejects.toThrow('another root user or password');
+  await expect(read('x'.repeat(2 * 1024 ** 2))).rejects.toThrow(/closed|EPIPE|ECONNRESET/);
+  expect(await read('a')).toBe('aa');
+  state.isAllowed = false;
+  await expect(read('a')).rejects.toThrow(/closed|ECONNRESET/);
+  await expect(read('a')).rejects.toThrow('has a store already');
 });

@@ -1,4 +1,4 @@
-/** The one question that hosts ask each other under the password. README.md has the protocol. */
+/** How hosts ask each other under the password. README.md has the protocol. */
 import crypto from 'node:crypto';
 import { once } from 'node:events';
 import type { Socket } from 'node:net';
@@ -14,6 +14,7 @@ import { hexBytes } from '../../../server/recovery_file/slots.ts';
 import { messageOf } from '../../../transport/errors.ts';
 import { listenAny } from '../../../transport/listen_any.ts';
 import { resolveHost } from '../../../transport/resolve.ts';
+import { answerReads, type AnswerRead } from './disk_reads.ts';
 import { hostListSchema } from './host_list.ts';
 
 /** Identity of a host in the exchange: its name, its settings and its key. */
@@ -42,6 +43,11 @@ const standingSchema = z.object({
   isEmpty: z.boolean().optional(),
   /** Why it doesn't admit the asking host yet. */
   obstacle: z.string().optional(),
+  /** Whether it has no store yet, and one of its folders is a disk of MinIO. */
+  hasMinio: z.boolean().optional(),
+  /** From the first host: whether it is checking MinIO's disks, or why it makes no cluster beside them. */
+  isChecking: z.boolean().optional(),
+  refusal: z.string().optional(),
 });
 /** State of a host's disks, and its secrets. Only an authenticated host gets it. */
 export type Standing = z.output<typeof standingSchema>;
@@ -56,9 +62,11 @@ const questionSchema = z.object({
   to: z.string(),
   terms: z.record(z.string(), z.string()),
   proof: hexBytes(32),
+  /** Asks to keep the connection for reads of MinIO's disks. */
+  reads: z.literal(true).optional(),
 });
 const answerSchema = z.union([
-  z.object({ proof: hexBytes(32), standing: standingSchema }),
+  z.object({ proof: hexBytes(32), standing: standingSchema, reads: z.literal(true).optional() }),
   z.object({ refused: z.string(), hasStore: z.literal(true).optional() }),
 ]);
 
@@ -70,7 +78,7 @@ const problems: Readonly<Record<string, string>> = {
   public: `refuses, because ${privateOnly}`,
   misdirected: 'has the address of another host',
 };
-/** Limit for a whole connection. */
+/** Limit for a whole connection, unless it is kept for reads. */
 const connectionMs = 10_000;
 const maxConnections = 1024;
 const maxQuestionLength = 4096;
@@ -100,7 +108,28 @@ export async function memberOf(given: {
 }
 
 /** Asks a host for its standing. Sends no secret, and believes only an answer that proves the password. */
-export async function askHost(member: Member, { host, port }: HostPort): Promise<Standing | NoStanding> {
+export async function askHost(member: Member, address: HostPort): Promise<Standing | NoStanding> {
+  const answer = await putQuestion(member, address);
+  return 'standing' in answer ? answer.standing : answer;
+}
+
+/**
+ * Returns an authenticated connection on which a host answers reads of MinIO's disks.
+ * @throws Error that says why it doesn't
+ */
+export async function connectForReads(member: Member, address: HostPort): Promise<Socket> {
+  const answer = await putQuestion(member, address, { reads: true });
+  if ('differs' in answer) throw new Error(`it has another ${answer.differs}`);
+  if ('problem' in answer) throw new Error(`it ${answer.problem}`);
+  if (answer.kept === undefined) throw new Error('it has a store already, or runs an older version of s3d');
+  return answer.kept;
+}
+
+async function putQuestion(
+  member: Member,
+  { host, port }: HostPort,
+  wishes: { readonly reads?: true } = {},
+): Promise<{ readonly standing: Standing; readonly kept: Socket | undefined } | NoStanding> {
   try {
     // A name that nobody has is asked for again and again. Such lookups must not pile up before those of other names.
     await resolveHost(host, { timeoutMs: connectionMs });
@@ -110,18 +139,23 @@ export async function askHost(member: Member, { host, port }: HostPort): Promise
   // The certificate means nothing. The proofs hold only for this connection, so nobody can be in between.
   const socket = connect({ host, port, minVersion: 'TLSv1.3', rejectUnauthorized: false });
   const timer = setTimeout(() => socket.destroy(new Error('timeout')), connectionMs);
+  let kept: Socket | undefined;
   try {
     await once(socket, 'secureConnect');
     if (isTooPublic(member, socket)) return { problem: `has a public address, but ${privateOnly}` };
     const names = { from: member.host, to: host };
     const proofs = proofsOf(socket, { key: member.key, ...names });
     socket.write(
-      `${JSON.stringify({ version: 1, ...names, terms: member.terms, proof: proofs.question })}\n`,
+      `${JSON.stringify({ version: 1, ...names, terms: member.terms, proof: proofs.question, ...wishes })}\n`,
     );
     const answer = answerSchema.safeParse(await readMessage(socket, maxAnswerLength)).data;
     if (answer === undefined) return { problem: "gives an answer that this version doesn't understand" };
-    if ('proof' in answer)
-      return isSame(answer.proof, proofs.answer) ? answer.standing : { problem: "can't prove the password" };
+    if ('proof' in answer) {
+      if (!isSame(answer.proof, proofs.answer)) return { problem: "can't prove the password" };
+      // A connection that breaks while it is idle is not used again.
+      if (wishes.reads && answer.reads) kept = socket.on('error', () => socket.destroy());
+      return { standing: answer.standing, kept };
+    }
     // A refusal has no proof, so its text is never shown.
     const { refused, hasStore } = answer;
     if (refused === password || Object.hasOwn(member.terms, refused))
@@ -131,7 +165,7 @@ export async function askHost(member: Member, { host, port }: HostPort): Promise
     return silence(error);
   } finally {
     clearTimeout(timer);
-    socket.destroy();
+    if (kept === undefined) socket.destroy();
   }
 }
 
@@ -145,6 +179,8 @@ interface Answering {
   readonly standing: (asking: string) => Promise<Standing>;
   /** Whether this host is a member of a store, so that another line may be one with which that store grows. */
   readonly hasStore?: () => boolean;
+  /** Returns what answers reads of MinIO's disks, for as long as this host allows them. */
+  readonly reads?: () => AnswerRead | undefined;
   readonly say: (line: string) => void;
 }
 
@@ -192,7 +228,20 @@ export async function answerHosts(
       return { refused: 'public' };
     }
     throttle.succeeded(login);
-    return { proof: proofs.answer, standing: await standing(from) };
+    const reads = question.reads === true && options.reads?.() !== undefined;
+    return { proof: proofs.answer, standing: await standing(from), ...(reads && { reads }) };
+  };
+  /** The limits of the connections, by their peers. A TLS socket doesn't lead to the plain one below it. */
+  const timers = new Map<string, NodeJS.Timeout>();
+  const peerOf = ({ remoteAddress, remotePort }: Socket): string => `${remoteAddress} ${remotePort}`;
+  const serve = async (socket: TLSSocket): Promise<void> => {
+    const message = await answer(socket);
+    socket.write(`${JSON.stringify(message)}\n`);
+    if ('reads' in message) {
+      clearTimeout(timers.get(peerOf(socket)));
+      await answerReads(socket, (request) => options.reads?.()?.(request));
+    }
+    socket.end();
   };
 
   const { certificatePem, privateKeyPem } = await createAuthority({
@@ -204,16 +253,18 @@ export async function answerHosts(
     (socket) => {
       // The asking host reports a connection that breaks.
       socket.on('error', () => socket.destroy());
-      answer(socket).then(
-        (message) => socket.end(`${JSON.stringify(message)}\n`),
-        () => socket.destroy(),
-      );
+      serve(socket).catch(() => socket.destroy());
     },
   );
   server.maxConnections = maxConnections;
   server.on('connection', (socket: Socket) => {
     const timer = setTimeout(() => socket.destroy(), connectionMs).unref();
-    socket.unref().once('close', () => clearTimeout(timer));
+    const peer = peerOf(socket);
+    timers.set(peer, timer);
+    socket.unref().once('close', () => {
+      clearTimeout(timer);
+      if (timers.get(peer) === timer) timers.delete(peer);
+    });
   });
   await listenAny({ host: member.host, bind, port }, (host) =>
     once(server.listen({ host, port }), 'listening'),
@@ -250,12 +301,12 @@ function isSame(proof: string, expected: string): boolean {
 
 /** Reads one line of JSON. Returns undefined if it is something else, or too long. */
 async function readMessage(socket: TLSSocket, maxLength: number): Promise<unknown> {
-  let text = '';
-  // oxlint-disable-next-line s3d/decode-text -- Another s3d has written this.
-  for await (const piece of socket.setEncoding('utf8').iterator({ destroyOnReturn: false })) {
-    text += piece as string;
-    if (text.length > maxLength) return undefined;
-    if (text.endsWith('\n')) return jsonFields(Buffer.from(text));
+  const pieces: Buffer[] = [];
+  let length = 0;
+  for await (const piece of socket.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
+    pieces.push(piece);
+    if ((length += piece.length) > maxLength) return undefined;
+    if (piece.at(-1) === 0x0a) return jsonFields(Buffer.concat(pieces));
   }
   throw new Error('connection closed');
 }

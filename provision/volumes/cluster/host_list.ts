@@ -42,6 +42,11 @@ export const hostListSchema = z.object({
   /** Whether none of the first host's folders was on its system disk. */
   hadMounts: z.boolean(),
   hosts: z.array(hostSchema).readonly(),
+  /** Only if the store was made beside MinIO: the disks from which it moves in. */
+  minioDisks: z
+    .array(z.object({ host: z.string(), path: z.string() }))
+    .readonly()
+    .optional(),
 });
 
 export type HostList = z.output<typeof hostListSchema>;

@@ -1,3 +1,4 @@
+import type { HostPath } from '../../../backend/minio_disks/host_calls.ts';
 import { defineRow } from '../../../backend/state/row.ts';
 import { arrayOf, boolean, integer, mapOf, oneOf, optional, text } from '../../../backend/state/fields.ts';
 import type { HostList, HostEntry } from './host_list.ts';
@@ -28,5 +29,6 @@ export const hostListRow = defineRow<HostList>({
     hosts: arrayOf(
       mapOf<HostEntry>({ host: text, port: integer, disks: arrayOf(disk), replicas: arrayOf(replica) }),
     ),
+    minioDisks: optional(arrayOf(mapOf<HostPath>({ host: text, path: text }))),
   },
 });

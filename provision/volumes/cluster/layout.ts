@@ -10,7 +10,7 @@ import type { ClusterChoice, Hardware } from '../../plan/cluster_choice.ts';
 import { refusal } from '../../plan/lists.ts';
 import { defaultCode, defaultVoters, toleranceOf } from '../../plan/protection.ts';
 import { dbPortStep, foldersOnDisk, ownFolder, planCluster, type StorePlan } from '../../plan/store_plan.ts';
-import { chooseCode } from '../generated_config.ts';
+import { chooseCode, minioDisksOf } from '../generated_config.ts';
 import type { PreparedStore } from '../prepared_store.ts';
 import { databaseKey, type Secrets } from '../secrets.ts';
 import type { VolumeSettings } from '../settings.ts';
@@ -28,8 +28,15 @@ export function codeOfLine(hosts: readonly Host[], settings: VolumeSettings): Co
   return chooseCode(settings, { disks, usual: defaultCode(hardwareOf(hosts)) });
 }
 
-/** @throws UsageError if the hosts differ in their disks, or the storage class has too little parity for the loss of one */
-export function chooseCluster(hosts: readonly Host[], settings: VolumeSettings): ClusterChoice {
+/**
+ * @param sealed the code of a cluster that was made beside MinIO
+ * @throws UsageError if the hosts differ in their disks, or the storage class has too little parity for the loss of one
+ */
+export function chooseCluster(
+  hosts: readonly Host[],
+  settings: VolumeSettings,
+  sealed?: CodeShape,
+): ClusterChoice {
   const hardware = hardwareOf(hosts);
   const uneven = hosts.find(({ disks }) => disks.length !== hardware.disks.length);
   if (uneven !== undefined) {
@@ -37,7 +44,7 @@ export function chooseCluster(hosts: readonly Host[], settings: VolumeSettings):
       `${hardware.hosts[0]} has ${counted(hardware.disks.length, 'disk')}, but ${uneven.host} has ${uneven.disks.length}, and no host has a store; to begin one, give all hosts the same number; to grow one, check its folders and mounts`,
     );
   }
-  const code = codeOfLine(hosts, settings);
+  const code = sealed ?? codeOfLine(hosts, settings);
   const choice = { ...hardware, code, voters: defaultVoters(hardware) };
   if (settings.parity === undefined || toleranceOf(choice, 'host').reads > 0) return choice;
   throw new UsageError(
@@ -45,7 +52,7 @@ export function chooseCluster(hosts: readonly Host[], settings: VolumeSettings):
   );
 }
 
-function hardwareOf(hosts: readonly Host[]): Hardware {
+export function hardwareOf(hosts: readonly Host[]): Hardware {
   return { hosts: hosts.map(({ host }) => host), disks: hosts[0]?.disks ?? [] };
 }
 
@@ -58,9 +65,17 @@ export function describeCluster(choice: ClusterChoice): string {
 /** Returns the host list of a cluster as its first line has made it. */
 export function foundedHostList(
   hosts: readonly Host[],
-  { settings, hadMounts }: { readonly settings: VolumeSettings; readonly hadMounts: boolean },
+  {
+    settings,
+    hadMounts,
+    code,
+  }: {
+    readonly settings: VolumeSettings;
+    readonly hadMounts: boolean;
+    readonly code?: CodeShape | undefined;
+  },
 ): HostList {
-  const plan = planCluster(chooseCluster(hosts, settings), (name) => {
+  const plan = planCluster(chooseCluster(hosts, settings, code), (name) => {
     const { disks = [], ...address } = hosts.find(({ host }) => host === name) ?? { host: name, port: 0 };
     return { ports: portsOf(address), nodePaths: disks };
   });
@@ -80,7 +95,12 @@ export function foundedHostList(
 
 /** Returns the host list of a machine that becomes a host. Its shard nodes and its first replicas get the ports of a host. */
 export function machineHostList(
-  { disks, count, plan }: Pick<PreparedStore, 'disks' | 'count'> & { readonly plan: StorePlan },
+  {
+    disks,
+    count,
+    plan,
+    besideMinio,
+  }: Pick<PreparedStore, 'disks' | 'count' | 'besideMinio'> & { readonly plan: StorePlan },
   { own, hadMounts }: { readonly own: Host; readonly hadMounts: boolean },
 ): HostList {
   const ports = portsOf(own);
@@ -99,7 +119,15 @@ export function machineHostList(
       return { id, port: moved.port, raftPort: moved.raft_port, node: disk?.position ?? 0 };
     }),
   };
-  return { version: 0, count, code: plan.rs, hadMounts, hosts: [entry] };
+  const minioDisks = minioDisksOf({ disks, count, besideMinio }).map((path) => ({ host: own.host, path }));
+  return {
+    version: 0,
+    count,
+    code: plan.rs,
+    hadMounts,
+    hosts: [entry],
+    ...(minioDisks.length > 0 && { minioDisks }),
+  };
 }
 
 interface Known {

@@ -98,3 +98,12 @@ test('only a host of this release with empty, mounted disks is new', () => {
   for (const answer of [silent, differing, empty, ...flaws.map((flaw) => ({ ...fit, ...flaw }))])
     expect(whyNotNew(answer, store)).toBeDefined();
 });
+
+test("the first host learns who has MinIO's disks, and the others learn its verdict", async () => {
+  const minio = { ...empty, hasMinio: true };
+  expect(await round('a', [empty, minio, empty, minio])).toMatchObject({ withMinio: ['b', 'd'] });
+  await expect(round('b', [{ ...minio, refusal: 'damaged' }, minio, silent, minio])).rejects.toMatchObject({
+    kind: 'config',
+    message: expect.stringMatching(/^a has checked.*damaged$/s) as string,
+  });
+});

@@ -11,9 +11,11 @@ export interface Outcome {
   readonly isNew: boolean;
   /** The newest host list of the other hosts. Undefined if the line that is sealed with the secrets says all. */
   readonly hostList?: HostList | undefined;
+  /** Only if this host is to make the secrets, and some hosts have MinIO's disks: their names. */
+  readonly withMinio?: readonly string[];
 }
 
-interface Meeting extends Patience {
+export interface Meeting extends Patience {
   readonly own: Standing;
   readonly self: string;
   /** All hosts, in the order of the line. */
@@ -24,6 +26,9 @@ interface Meeting extends Patience {
   /** Called before a cluster is made. Throws if these hosts must not make one. */
   readonly requireFit: () => void;
 }
+
+/** The first host has checked MinIO's disks, and makes no cluster. */
+export class FoundingRefusedError extends UsageError {}
 
 export type Ask = (host: string) => Promise<Standing | NoStanding>;
 
@@ -53,10 +58,14 @@ export function sparing(ask: Ask): Ask {
  */
 export function meet(meeting: Meeting): Promise<Outcome> {
   const others = meeting.hosts.filter((host) => host !== meeting.self);
-  return waitFor(async () => {
+  let isChecking = false;
+  const round = async (): Promise<Outcome | string> => {
     const answers = await Promise.all(others.map(async (host) => [host, await meeting.ask(host)] as const));
+    isChecking = answers.some(([, answer]) => 'disks' in answer && answer.isChecking === true);
     return decide(new Map(answers), meeting);
-  }, meeting);
+  };
+  // The check takes as long as MinIO has keys, and each of its reads has a limit.
+  return waitFor(round, { ...meeting, isAdvancing: () => isChecking });
 }
 
 /**
@@ -128,6 +137,12 @@ function decide(answers: ReadonlyMap<string, Standing | NoStanding>, meeting: Me
     return `the store to admit this host${reason === undefined ? '' : `; a member says of it: ${reason}`}`;
   }
 
+  const refusal = standings.find((standing) => standing.refusal !== undefined)?.refusal;
+  if (refusal !== undefined) {
+    throw new FoundingRefusedError(
+      `${hosts[0]} has checked MinIO's disks, and makes no cluster; its variables decide:\n${refusal}`,
+    );
+  }
   const obstacles = [[self, own] as const, ...answers].flatMap(([host, answer]) => {
     if (mayGrow(answer))
       return [`${host} has a store and another ${lineTerm}; restart it with this one to let the store grow`];
@@ -153,9 +168,13 @@ function decide(answers: ReadonlyMap<string, Standing | NoStanding>, meeting: Me
     meeting.requireFit();
     requireAlike(new Map([[self, own], ...answers]));
   }
-  return secrets !== undefined || self === hosts[0]
-    ? { secrets, isNew: true }
-    : `${hosts[0]} to found the cluster`;
+  if (secrets !== undefined) return { secrets, isNew: true };
+  if (self !== hosts[0])
+    return `${hosts[0]} to ${standings.some(({ isChecking }) => isChecking) ? "check MinIO's disks on all hosts" : 'found the cluster'}`;
+  const withMinio = [[self, own] as const, ...answers].flatMap(([host, answer]) =>
+    'disks' in answer && answer.hasMinio === true ? host : [],
+  );
+  return { secrets, isNew: true, ...(withMinio.length > 0 && { withMinio }) };
 }
 
 /** The hosts of a store get a longer line one after another, and maybe after the new hosts. */

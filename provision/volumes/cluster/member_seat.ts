@@ -5,7 +5,7 @@ import { prepareMachine } from '../machine.ts';
 import { rosterOf } from '../roster.ts';
 import type { Secrets } from '../secrets.ts';
 import type { ClaimedDisks } from '../store.ts';
-import { onSystemDisk, sealedHostList } from './founding.ts';
+import { onSystemDisk, sealedHostList, withMinioDisks } from './founding.ts';
 import { entryOf, lacking, requireWhole } from './host_list.ts';
 import { readHostListFile } from './host_list_file.ts';
 import { machineHostList } from './layout.ts';
@@ -19,7 +19,10 @@ export async function seatOfMember(
 ): Promise<Seat> {
   const { settings, hosts, own, sealed: secrets } = start;
   const saved = await readHostListFile(claimed.disks);
-  const hostList = saved?.hostList ?? sealedHostList(secrets.files, start);
+  const hostList =
+    saved === undefined
+      ? sealedHostList(secrets.files, start)
+      : withMinioDisks(saved.hostList, secrets.files);
   if (hostList === undefined) return seatOfMachine(claimed, start);
   // A host may restart before its turn has come to get the longer line.
   const [unnamed] = lacking(hostList, hosts);
@@ -32,7 +35,7 @@ export async function seatOfMember(
   const { joining, notes } = await planGrowth(roster, settings);
   return {
     ...{ secrets, hostList, saved, joining, disks: roster.disks, lock: claimed.lock },
-    ...{ isFounding: false, mayFound: false, besideMinio: false },
+    ...{ isFounding: false, mayFound: false, besideMinio: hostList.minioDisks !== undefined },
     hasGrown: roster.hasGrown,
     isConverted: claimed.files.some((file) => file.isConverted),
     lines: [

@@ -12,19 +12,22 @@ import { LINEAGE_FILE } from '../../../shards/lineage_file.ts';
 import { markMembers } from '../../plan/create.ts';
 import { foldersOnDisk, ownMembers } from '../../plan/store_plan.ts';
 import { awaitDisks } from '../late_disks.ts';
+import { refuseRunningMinio } from '../minio_check.ts';
 import type { PreparedStore } from '../prepared_store.ts';
 import { requireReadable, openSecrets } from '../secrets.ts';
-import { openDisks, type ClaimedDisks } from '../store.ts';
 import { surveyDisks, type Disk } from '../survey.ts';
 import type { HostVolume } from '../volumes.ts';
-import { answerHosts, askHost, memberOf, type Standing } from './exchange.ts';
+import { answerHosts, askHost, memberOf, type Member, type Standing } from './exchange.ts';
+import { foundingOf } from './founding.ts';
+import { HostClaim } from './host_claim.ts';
 import { entryOf, hasJoined } from './host_list.ts';
 import { saveHostListFile } from './host_list_file.ts';
 import { HostListKeeper } from './host_list_keeper.ts';
 import { addedReplicas, chooseCluster, codeOfLine, describeCluster, layoutOf } from './layout.ts';
 import { hostsOfLine, lineText, portsOf } from './line.ts';
-import { awaitNewHosts, lineTerm, meet, sparing, type Ask } from './meeting.ts';
+import { awaitNewHosts, FoundingRefusedError, lineTerm, sparing, type Ask, type Meeting } from './meeting.ts';
 import { seatOfMember } from './member_seat.ts';
+import { FoundersCheck, meetBesideMinio, minioReads } from './minio_founding.ts';
 import { flawsOf, hostListOfAnswer, seatOfNewcomer } from './newcomer_seat.ts';
 import { findOwnHost } from './own_host.ts';
 import type { Seat, Start } from './seat.ts';
@@ -52,12 +55,11 @@ export async function prepareHost(
     const { allowsSystemDisk } = settings;
     const unmounted = await awaitDisks(own.disks, { say, waits: mayJoin, allowsSystemDisk });
     const found = await surveyDisks(own.disks, unmounted);
-    refuseMinioDisks(found);
     const count = found.find(({ file }) => file !== undefined)?.file?.disks ?? own.disks.length;
-    const claimed = await openDisks(own.disks, { count, unmounted });
-    return await joinCluster(claimed, { settings, root, hosts, code, own, mayJoin, limitMs, say }).catch(
+    const claim = await HostClaim.open(own.disks, { count, unmounted });
+    return await joinCluster(claim, { settings, root, hosts, code, own, mayJoin, limitMs, say }).catch(
       async (error: unknown) => {
-        await claimed.lock.release();
+        await claim.release({ leavesNothing: error instanceof FoundingRefusedError });
         throw error;
       },
     );
@@ -66,41 +68,58 @@ export async function prepareHost(
   }
 }
 
-async function joinCluster(claimed: ClaimedDisks, start: Start): Promise<PreparedStore> {
-  const { files, isFounding } = claimed;
+async function joinCluster(claim: HostClaim, start: Start): Promise<PreparedStore> {
+  const { found } = claim;
+  const { files, isFounding } = found;
   const { settings, hosts, own } = start;
   if (isFounding && !start.mayJoin)
     throw new UsageError(
       `${own.host} has no disk of the cluster; name it with -without on the other hosts, and start it afterwards`,
     );
+  const hasMinio = isFounding && found.besideMinio;
+  if (hasMinio) await refuseRunningMinio(own.disks);
   if (files.length === 0) requireReadable(settings.passwords);
   const sealed = files.length === 0 ? undefined : await openSecrets(files, settings.passwords);
   let seat =
-    isFounding || sealed === undefined ? undefined : await seatOfMember(claimed, { ...start, sealed });
+    isFounding || sealed === undefined
+      ? undefined
+      : await seatOfMember(await claim.take(), { ...start, sealed });
   // Secrets are offered only once they are on the disks: after a crash, the first host must not make others.
   let offered = sealed && JSON.stringify(sealed.files);
   let isStoring = false;
   let keeper: HostListKeeper | undefined = undefined;
-  const flaws = isFounding ? await flawsOf(claimed.disks, settings) : {};
-  const fitness = { isMounted: flaws.unmounted === undefined, isEmpty: flaws.filled === undefined };
+  const flaws = isFounding ? await flawsOf(found.disks, settings) : {};
+  const fitness = { isMounted: flaws.unmounted === undefined, isEmpty: flaws.filled === undefined, hasMinio };
+  const check = new FoundersCheck(start);
+  const reads = sealed === undefined ? minioReads(own.disks) : undefined;
   const standing = async (asking: string): Promise<Standing> => {
     if (isStoring) return { disks: 'storing' };
     const hostList = keeper?.hostList ?? seat?.hostList;
     // A store that began as one folder may have no shards yet.
-    const disks = seat?.hasGrown === true ? 'used' : await useOf(claimed.disks);
-    return { disks, secrets: offered, hostList, ...fitness, obstacle: keeper?.obstacles.get(asking) };
+    const disks = seat?.hasGrown === true ? 'used' : await useOf(found.disks);
+    const obstacle = keeper?.obstacles.get(asking);
+    return { disks, secrets: offered, hostList, ...fitness, obstacle, ...check.standingFor(asking) };
   };
-  const exchange = await openExchange(start, { standing, hasStore: () => seat !== undefined });
+  const exchange = await openExchange(start, {
+    standing,
+    hasStore: () => seat !== undefined,
+    reads: () => (isStoring || seat !== undefined ? undefined : reads),
+  });
   try {
     if (seat === undefined) {
-      const met = await meet({
+      const meeting: Meeting = {
         ...{ ...start, own: await standing(own.host), self: own.host, ask: exchange.ask },
         hosts: hosts.map(({ host }) => host),
         isAdmitted: (outcome) => hostListOfAnswer(outcome, { ...start, flaws }).isAdmitted,
         requireFit: () => chooseCluster(hosts, settings),
-      });
+      };
+      const { met, minio } = await meetBesideMinio(meeting, (withMinio) =>
+        check.run(exchange.member, withMinio),
+      );
+      // A host that is refused leaves MinIO's disks as they are.
+      if (met.secrets !== undefined) hostListOfAnswer(met, { ...start, flaws });
       isStoring = true;
-      seat = await seatOfNewcomer(claimed, { ...start, sealed, met, flaws });
+      seat = await seatOfNewcomer(await claim.take(), { ...start, sealed, met, flaws, minio });
     } else if (seat.saved === undefined && seat.hostList.hosts.length === 1) {
       const others = hosts.flatMap(({ host }) => (host === own.host ? [] : host));
       const { ask } = exchange;
@@ -117,9 +136,11 @@ async function joinCluster(claimed: ClaimedDisks, start: Start): Promise<Prepare
   const entry = entryOf(hostList, own.host);
   return {
     ...store,
-    ...layoutOf(hostList, { ...start, ...store, entries: claimed.entries }),
+    ...layoutOf(hostList, { ...start, ...store, entries: found.entries }),
     count: hostList.count,
     line: own.disks,
+    minioHostDisks: hostList.minioDisks,
+    leavesBuckets: foundingOf(store.secrets.files)?.besideMinio?.lostHosts.includes(own.host) === true,
     flags: [`--node-host=${own.host}`],
     lines: [describeHost(seat, start), ...store.lines],
     keeper,
@@ -139,8 +160,8 @@ async function joinCluster(claimed: ClaimedDisks, start: Start): Promise<Prepare
 /** Answers the other hosts from now on, and returns how to ask them. */
 async function openExchange(
   { settings, root, hosts, code, own, say }: Start,
-  answers: Pick<Parameters<typeof answerHosts>[1], 'standing' | 'hasStore'>,
-): Promise<{ readonly ask: Ask; close(): void }> {
+  answers: Pick<Parameters<typeof answerHosts>[1], 'standing' | 'hasStore' | 'reads'>,
+): Promise<{ readonly member: Member; readonly ask: Ask; close(): void }> {
   const terms = {
     [lineTerm]: lineText(hosts),
     region: settings.region ?? '',
@@ -155,24 +176,16 @@ async function openExchange(
   const ask = sparing((name) =>
     askHost(member, { host: name, port: portsOf(hosts.find(({ host }) => host === name) ?? own).exchange }),
   );
-  return { ask, close: () => server.close() };
+  return { member, ask, close: () => server.close() };
 }
 
 function describeHost({ hostList, hasGrown, joining }: Seat, { hosts, own, settings }: Start): string {
   const absent = hosts.filter(({ host }) => host !== own.host && !hasJoined(entryOf(hostList, host)));
   const isAsFounded = hostList.count === hosts.flatMap(({ disks }) => disks).length && joining.length === 0;
   if (isAsFounded && !hasGrown && absent.length === 0)
-    return `this is ${own.host}, one of ${describeCluster(chooseCluster(hosts, settings))}`;
+    return `this is ${own.host}, one of ${describeCluster(chooseCluster(hosts, settings, hostList.code))}`;
   const names = absent.map(({ host }) => host).join(', ');
   return `this is ${own.host}, one of ${counted(hosts.length, 'host')}${names === '' ? '' : `; the store takes ${names} as soon as the same line runs there`}`;
-}
-
-function refuseMinioDisks(disks: readonly Disk[]): void {
-  const taken = disks.find(({ hasMinio }) => hasMinio);
-  if (taken === undefined || disks.some(({ file }) => file?.isFounded === true)) return;
-  throw new UsageError(
-    `${taken.path} holds data of MinIO, which a cluster of several hosts can't move in from its disks, and nothing was changed; keep MinIO running, start s3d on other folders and ports, and copy with 's3d admin migrate' (docs/use/migrate.md)`,
-  );
 }
 
 /** Returns whether a shard node of this host has served a database, which shows that the cluster has one. */

@@ -16,19 +16,21 @@ const pauseMs = 500;
 const repeatMs = 30_000;
 
 /**
- * Repeats `attempt` for as long as it returns a text, which says what it waits for.
+ * Repeats `attempt` for as long as it returns a text, which says what it waits for. The limit begins again whenever
+ * `isAdvancing` says so.
  * @throws UsageError with the last such text if the limit has passed
  */
 export async function waitFor<T extends object>(
   attempt: () => Promise<T | string>,
-  { limitMs, say }: Patience,
+  { limitMs, say, isAdvancing }: Patience & { readonly isAdvancing?: () => boolean },
 ): Promise<T> {
-  const endMs = performance.now() + limitMs;
+  let endMs = performance.now() + limitMs;
   let said = { reason: '', atMs: 0 };
   for (;;) {
     const result = await attempt();
     if (typeof result !== 'string') return result;
     const nowMs = performance.now();
+    if (isAdvancing?.() === true) endMs = nowMs + limitMs;
     if (nowMs >= endMs) throw new UsageError(`gave up waiting for ${result}`, { kind: 'unavailable' });
     if (result !== said.reason || nowMs - said.atMs >= repeatMs) {
       said = { reason: result, atMs: nowMs };

@@ -60,7 +60,10 @@ function prose(sizeBytes: number): Buffer {
  * Creates the buckets `plain`, `versioned` and `locked`. With `isEncrypted`, which needs `MINIO_KMS_SECRET_KEY`, also `secret`.
  * MinIO's listing may hide the key `plain/large/hidden`.
  */
-export async function fillMinio(minio: MinioOnDisks, { isEncrypted = false } = {}): Promise<void> {
+export async function fillMinio(
+  minio: Pick<MinioOnDisks, 'client' | 'upload'>,
+  { isEncrypted = false } = {},
+): Promise<void> {
   const { client } = minio;
   const put = (
     path: string,

@@ -19,6 +19,15 @@ export interface MinioOptions {
   readonly env?: Readonly<Record<string, string>>;
 }
 
+export const minioEnv = {
+  MINIO_SITE_REGION: testRegion,
+  MINIO_BROWSER: 'off',
+  MINIO_UPDATE: 'off',
+  MINIO_CALLHOME_ENABLE: 'off',
+  // Lets the disks be folders of the system's disk.
+  MINIO_CI_CD: 'on',
+};
+
 export class MinioOnDisks implements AsyncDisposable {
   readonly keys = sourceKeys;
   /** The disks are `disk1`, `disk2` and so on in this folder. */
@@ -68,12 +77,7 @@ export class MinioOnDisks implements AsyncDisposable {
         HOME: this.directory,
         MINIO_ROOT_USER: this.keys.accessKeyId,
         MINIO_ROOT_PASSWORD: this.keys.secretAccessKey,
-        MINIO_SITE_REGION: testRegion,
-        MINIO_BROWSER: 'off',
-        MINIO_UPDATE: 'off',
-        MINIO_CALLHOME_ENABLE: 'off',
-        // Lets the disks be folders of the system's disk.
-        MINIO_CI_CD: 'on',
+        ...minioEnv,
         ...this.#env,
       },
       cwd: this.directory,
@@ -114,18 +118,8 @@ export class MinioOnDisks implements AsyncDisposable {
     ).stdout;
   }
 
-  /** Writes an object in parts, which have the numbers 1, 3, 5 and so on. */
-  async upload({ headers = {}, ...name }: Request, parts: readonly Buffer[]): Promise<void> {
-    const created = await this.client.ok('POST', { ...name, headers, query: { uploads: '' } });
-    const uploadId = /<UploadId>([^<]+)/.exec(created.body.toString())?.[1] ?? '';
-    let list = '';
-    for (const [at, body] of parts.entries()) {
-      const partNumber = String(2 * at + 1);
-      const written = await this.client.ok('PUT', { ...name, body, query: { uploadId, partNumber } });
-      list += `<Part><PartNumber>${partNumber}</PartNumber><ETag>${String(written.headers['etag'])}</ETag></Part>`;
-    }
-    const body = `<CompleteMultipartUpload>${list}</CompleteMultipartUpload>`;
-    await this.client.ok('POST', { ...name, body, query: { uploadId } });
+  upload(request: Request, parts: readonly Buffer[]): Promise<void> {
+    return uploadParts(this.client, { ...request, parts });
   }
 
   /** Returns a hash of the names, times and bytes of MinIO's files. It leaves out `.s3d.sys`. */
@@ -148,4 +142,21 @@ export class MinioOnDisks implements AsyncDisposable {
     await this.client[Symbol.asyncDispose]();
     await rm(this.directory, { recursive: true, force: true });
   }
+}
+
+/** Writes an object in parts, which have the numbers 1, 3, 5 and so on. */
+export async function uploadParts(
+  client: PlainClient,
+  { headers = {}, parts, ...name }: Request & { readonly parts: readonly Buffer[] },
+): Promise<void> {
+  const created = await client.ok('POST', { ...name, headers, query: { uploads: '' } });
+  const uploadId = /<UploadId>([^<]+)/.exec(created.body.toString())?.[1] ?? '';
+  let list = '';
+  for (const [at, body] of parts.entries()) {
+    const partNumber = String(2 * at + 1);
+    const written = await client.ok('PUT', { ...name, body, query: { uploadId, partNumber } });
+    list += `<Part><PartNumber>${partNumber}</PartNumber><ETag>${String(written.headers['etag'])}</ETag></Part>`;
+  }
+  const body = `<CompleteMultipartUpload>${list}</CompleteMultipartUpload>`;
+  await client.ok('POST', { ...name, body, query: { uploadId } });
 }
