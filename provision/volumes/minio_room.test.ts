@@ -29,5 +29,5 @@ test("says how much is lacking if the copies don't fit in the place of MinIO's f
 
 test('names the disks that have less than the reserve', () => {
   const [line] = roomFor(180, { freeBytes: 1024 ** 2, nowBytes: 0 }).warnings(wide);
-  expect(line).toMatch(/keeps 512.* free on each disk, but \/a has 1.*nothing can be written/);
+  expect(line).toMatch(/keeps 512.* free on each disk, but \/a has 1.*nothing can be written.*start fails/);
 });

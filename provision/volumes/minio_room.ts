@@ -9,6 +9,7 @@ import { placeOf } from '../../backend/minio_disks/layout.ts';
 import type { BucketSurvey } from '../../backend/minio_disks/survey.ts';
 import { diskOf } from '../../base/files/free_space.ts';
 import { readableBytes } from '../../base/text/byte_sizes.ts';
+import { defaultReserveBytes } from '../../s3db/replica/replica.ts';
 import { RESERVE_BYTES } from '../../shards/store/shard_store.ts';
 import { overheadOf } from '../plan/minio_code.ts';
 
@@ -97,7 +98,11 @@ export class MoveRoom {
       .slice(0, maxNamedDisks)
       .map((one) => `${one.path} has ${readableBytes(one.freeBytes)}`);
     const more = full.length > named.length ? `, and ${full.length - named.length} more are as full` : '';
-    return `s3d keeps ${readableBytes(full[0].reserveBytes)} free on each disk, but ${named.join(', ')}${more}; nothing can be written there, neither copies nor new objects, until you add space`;
+    const stops = this.#disks > 1 && full.some(({ freeBytes }) => freeBytes < defaultReserveBytes);
+    const ofMetadata = stops
+      ? `. With less than ${readableBytes(defaultReserveBytes)} on the disks of the metadata, this start fails too`
+      : '';
+    return `s3d keeps ${readableBytes(full[0].reserveBytes)} free on each disk, but ${named.join(', ')}${more}; nothing can be written there, neither copies nor new objects, until you add space${ofMetadata}`;
   }
 
   #lackOfRoom(code: CodeShape): string | undefined {
