@@ -1,50 +1,16 @@
 /** `s3d server` on disks that the real MinIO has written. */
 import { execFileSync } from 'node:child_process';
-import { hash } from 'node:crypto';
 import { cp, mkdir, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { compareKeys } from '../../backend/migration/source.ts';
 import { mapConcurrently } from '../../base/async/concurrently.ts';
 import { compressingEnv, fillMinio, minioKmsKey, noise } from '../harness/migration/minio_contents.ts';
 import { MinioOnDisks } from '../harness/migration/minio_on_disks.ts';
 import { PlainClient } from '../harness/migration/plain_client.ts';
+import { hidden, served } from '../harness/migration/served.ts';
 import { ageDisks, foundPaused, ServerOnDisks } from '../harness/migration/server_on_disks.ts';
 
 const mebibyte = 1024 ** 2;
-const hidden = { bucket: 'plain', key: 'large/hidden' };
-const keptHeader =
-  /^(?:etag|last-modified|content-(?:type|language|disposition)|cache-control|x-amz-(?:meta-|tagging-count|object-lock-))/;
-
-/** Returns all versions with their IDs, times, ETags, headers and bytes. */
-async function served(client: PlainClient, buckets: readonly string[]): Promise<unknown[]> {
-  const all = [];
-  for (const bucket of buckets) {
-    const versions = (await client.list(bucket))
-      .filter(({ key }) => key !== hidden.key)
-      .sort((a, b) => compareKeys(a.key, b.key) || compareKeys(a.id, b.id));
-    const read = await mapConcurrently(versions, 8, async (version) => {
-      if (version.etag === '') return version;
-      const { headers, body } = await client.ok('GET', {
-        bucket,
-        key: version.key,
-        query: { versionId: version.id },
-      });
-      const kept = Object.entries(headers).filter(([name]) => keptHeader.test(name));
-      const until = headers['x-amz-object-lock-retain-until-date'];
-      return {
-        ...version,
-        headers: {
-          ...Object.fromEntries(kept),
-          'x-amz-object-lock-retain-until-date': until && Date.parse(String(until)),
-        },
-        digest: hash('sha1', body),
-      };
-    });
-    all.push({ bucket, read });
-  }
-  return all;
-}
 
 async function textOf(client: PlainClient, bucket: string, key: string): Promise<string> {
   return (await client.ok('GET', { bucket, key })).body.toString();
