@@ -107,6 +107,8 @@ export async function checkMinioDisks(
     const question = { bytesBySet: Object.fromEntries(bytesBySet), isOneFolder: names.length === 1 };
     const roomsByHost = [await measureRoom(paths, question), ...((await cluster?.measure(question)) ?? [])];
     const room = new MoveRoom(buckets, { rooms: roomsByHost.flat(), disks: names.length });
+    const tooFull = room.obstacle();
+    if (tooFull !== undefined) throw refusal(tooFull, 'add space, or delete objects with MinIO');
     const sets = Array.from(disks.setSizes, ([id, size]) => {
       const onHosts = roomsByHost.map((rooms) => rooms.filter(({ set }) => set === id).length);
       return { disks: size, perHost: cluster === undefined ? 1 : Math.max(1, ...onHosts) };

@@ -29,5 +29,9 @@ test("says how much is lacking if the copies don't fit in the place of MinIO's f
 
 test('names the disks that have less than the reserve', () => {
   const [line] = roomFor(180, { freeBytes: 1024 ** 2, nowBytes: 0 }).warnings(wide);
-  expect(line).toMatch(/keeps 512.* free on each disk, but \/a has 1.*nothing can be written.*start fails/);
+  expect(line).toMatch(/keeps 512.* free on each disk, but \/a has 1.*nothing can be written/);
+  const obstacles = [200, 300].map((mebibytes) =>
+    roomFor(180, { freeBytes: mebibytes * 1024 ** 2 }).obstacle(),
+  );
+  expect(obstacles).toEqual([expect.stringMatching(/\/a has only 200.*metadata needs 256/), undefined]);
 });

@@ -12,6 +12,7 @@ import { readableBytes } from '../../base/text/byte_sizes.ts';
 import { defaultReserveBytes } from '../../s3db/replica/replica.ts';
 import { RESERVE_BYTES } from '../../shards/store/shard_store.ts';
 import { overheadOf } from '../plan/minio_code.ts';
+import { defaultReplicas } from '../plan/machine_choice.ts';
 
 export const diskRoomSchema = z.object({
   path: z.string(),
@@ -87,6 +88,18 @@ export class MoveRoom {
     return this.#allBytes <= this.#fittingBytes('freedBytes', code);
   }
 
+  /** Returns why the new store could not even write its metadata, if that is so. */
+  obstacle(): string | undefined {
+    const [first, ...more] = this.#rooms.filter(({ freeBytes }) => freeBytes < defaultReserveBytes);
+    if (
+      first === undefined ||
+      this.#disks === 1 ||
+      2 * (1 + more.length) < Math.min(this.#disks, defaultReplicas)
+    )
+      return undefined;
+    return `${first.path} has only ${readableBytes(first.freeBytes)} free, and s3d's metadata needs ${readableBytes(defaultReserveBytes)} on each disk; objects need more than ${readableBytes(first.reserveBytes)}`;
+  }
+
   warnings(code: CodeShape): string[] {
     return [this.#lackOfReserve(), this.#lackOfRoom(code)].filter((line) => line !== undefined);
   }
@@ -98,11 +111,7 @@ export class MoveRoom {
       .slice(0, maxNamedDisks)
       .map((one) => `${one.path} has ${readableBytes(one.freeBytes)}`);
     const more = full.length > named.length ? `, and ${full.length - named.length} more are as full` : '';
-    const stops = this.#disks > 1 && full.some(({ freeBytes }) => freeBytes < defaultReserveBytes);
-    const ofMetadata = stops
-      ? `. With less than ${readableBytes(defaultReserveBytes)} on the disks of the metadata, this start fails too`
-      : '';
-    return `s3d keeps ${readableBytes(full[0].reserveBytes)} free on each disk, but ${named.join(', ')}${more}; nothing can be written there, neither copies nor new objects, until you add space${ofMetadata}`;
+    return `s3d keeps ${readableBytes(full[0].reserveBytes)} free on each disk, but ${named.join(', ')}${more}; nothing can be written there, neither copies nor new objects, until you add space`;
   }
 
   #lackOfRoom(code: CodeShape): string | undefined {
