@@ -98,6 +98,12 @@ export class Disk {
     await this.restore();
   }
 
+  /** Writes the cache out. */
+  async sync(): Promise<void> {
+    this.#assertMounted();
+    await run('sync', ['--file-system', this.path]);
+  }
+
   /** Refuses every write, as ext4 does after an error. Reads go on. What wasn't synced may be lost. */
   async turnReadOnly(): Promise<void> {
     this.#assertMounted();
@@ -125,8 +131,10 @@ export class Disk {
     if (this.#state === 'working') return;
     await this.vanish();
     // The old file system lives on while files of it are open, and must not write to the image of the new one.
-    await run('cp', ['--sparse=always', this.#image, `${this.#image}.copy`]);
-    await rename(`${this.#image}.copy`, this.#image);
+    if ((await run('losetup', ['--associated', this.#image])).stdout !== '') {
+      await run('cp', ['--sparse=always', this.#image, `${this.#image}.copy`]);
+      await rename(`${this.#image}.copy`, this.#image);
+    }
     await this.#mount();
   }
 
