@@ -12,6 +12,7 @@ import { sourceKinds, startSource } from '../harness/migration/sources.ts';
 import { Target, targetKinds } from '../harness/migration/target.ts';
 import { Random } from '../sim/random.ts';
 import { compareDisks } from './migrate_disks.ts';
+import { measureFreeing } from './migrate_memory.ts';
 
 /** The manual's flags for rclone, with the fastest way to list. */
 const rcloneFlags = ['--metadata', '--transfers', '16', '--checkers', '16', '--fast-list'];
@@ -25,7 +26,7 @@ const options = z
     objects: z.coerce.number().min(300).default(50_000),
     source: z.enum(sourceKinds).default('minio'),
     backend: z.enum(targetKinds).default('filesystem'),
-    only: z.enum(['speed', 'faults', 'disks']).optional(),
+    only: z.enum(['speed', 'faults', 'disks', 'freeing']).optional(),
   })
   .parse(values);
 const seed = readSeed(values.seed);
@@ -43,6 +44,7 @@ async function timed<T>(name: string, work: () => Promise<T>): Promise<{ result:
   return { result, seconds };
 }
 
+if (options.only === 'freeing') process.exit((await measureFreeing(options.objects)) ? 0 : 1);
 if (options.only === 'disks') {
   const disks = options.backend === 'filesystem' ? 1 : 4;
   process.exit((await compareDisks({ objects: options.objects, disks, random, say })) ? 0 : 1);
