@@ -127,7 +127,7 @@ crash-mutants: $(WASM) ## the same with every known bug, each of which must be f
 	node tests/crash/run.ts --mutants $(addprefix --only ,$(ONLY))
 
 ##@ Cause real faults
-.PHONY: campaign campaign-db campaign-cluster campaign-losses campaign-operators campaign-rows kill-node power-cuts
+.PHONY: campaign campaign-db campaign-cluster campaign-losses campaign-operators campaign-rows kill-node power-cuts minio-full
 
 campaign: campaign-db campaign-cluster ## real processes under faults, everything checked: make campaign CAMPAIGN_MINUTES=60
 
@@ -151,6 +151,9 @@ kill-node: $(WASM) ## kill -9 a shard node under load, a thousand times (half an
 
 power-cuts: $(WASM) ## cut the power of real file systems below s3d: POWER_OPTIONS='--only load --cuts 50 --fs xfs' (needs root; not part of CI)
 	node tests/power/run.ts $(addprefix --seed ,$(SEED)) $(POWER_OPTIONS)
+
+minio-full: $(WASM) ## move in from disks that MinIO has filled to 90%, under clients, kills and power cuts: DISKS=1, 4 or 8, with 7 GiB for each (needs root)
+	node tests/campaign/minio_full.ts $(addprefix --disks ,$(DISKS)) $(addprefix --seed ,$(SEED))
 
 ##@ Check a release
 .PHONY: upgrade-check recipes conformance differential e2e-brokers e2e-large e2e-binary e2e-packaging stores

@@ -68,6 +68,7 @@ export const slices: Readonly<Record<string, readonly string[]>> = {
     'minio_api/',
     'minio_disk_changes',
     'minio_disk_reader',
+    'minio_full_disks',
     'minio_hidden_keys',
     'minio_hosts',
     'minio_inline_shards',

@@ -8,6 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { freePortBlock } from '../../../base/testing/free_ports.ts';
 import { installConda } from '../../e2e/programs.ts';
+import { Disk } from '../disks.ts';
 import { ServerProcess } from '../server_process.ts';
 import { testRegion } from '../test_config.ts';
 import { PlainClient, type Request } from './plain_client.ts';
@@ -16,6 +17,8 @@ import { sourceKeys } from './sources.ts';
 export interface MinioOptions {
   /** Number of disks, or that of each pool. */
   readonly disks: number | readonly number[];
+  /** Makes each disk a real file system of this size, which needs root. */
+  readonly diskBytes?: number;
   readonly env?: Readonly<Record<string, string>>;
 }
 
@@ -33,6 +36,8 @@ export class MinioOnDisks implements AsyncDisposable {
   /** The disks are `disk1`, `disk2` and so on in this folder. */
   readonly directory: string;
   readonly paths: string[] = [];
+  /** Empty without `diskBytes`. */
+  readonly mounts: Disk[] = [];
   readonly url: string;
   readonly client: PlainClient;
   readonly #volumes: string[] = [];
@@ -60,7 +65,10 @@ export class MinioOnDisks implements AsyncDisposable {
     const directory = await mkdtemp(join(tmpdir(), 's3d-minio-disks-'));
     await using stack = new AsyncDisposableStack();
     const minio = stack.use(new MinioOnDisks(options, { directory, port: await freePortBlock() }));
-    for (const path of minio.paths) await mkdir(path);
+    for (const path of minio.paths) {
+      if (options.diskBytes === undefined) await mkdir(path);
+      else minio.mounts.push(await Disk.mount(path, options.diskBytes));
+    }
     await minio.restart();
     stack.move();
     return minio;
@@ -140,6 +148,7 @@ export class MinioOnDisks implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.stop();
     await this.client[Symbol.asyncDispose]();
+    for (const disk of this.mounts) await disk.close();
     await rm(this.directory, { recursive: true, force: true });
   }
 }

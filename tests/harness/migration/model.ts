@@ -50,7 +50,7 @@ export function checkContent({ status, headers, body }: S3Answer, version: Versi
 
 /** Checks that the listings of versions have exactly the model's keys, IDs, times, ETags and sizes, in order. */
 export async function checkListings(client: PlainClient, folders: readonly Folder[]): Promise<void> {
-  for (const bucket of buckets) {
+  for (const bucket of new Set(folders.map((folder) => folder.bucket))) {
     const expected = folders
       .filter((folder) => folder.bucket === bucket)
       .flatMap(historiesOf)

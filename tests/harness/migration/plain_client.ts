@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import aws4 from 'aws4';
-import { Pool } from 'undici';
+import { Pool, type Dispatcher } from 'undici';
 import { readXml } from '../../../s3/xml/read.ts';
 import type { S3Answer } from '../s3_caller.ts';
 import { testRegion, type testKeys } from '../test_config.ts';
@@ -43,7 +43,16 @@ export class PlainClient implements AsyncDisposable {
     this.#keys = keys;
   }
 
-  async send(method: string, { bucket, key, query = {}, headers, body = '' }: Request): Promise<S3Answer> {
+  async send(method: string, request: Request): Promise<S3Answer> {
+    const { statusCode, headers, body } = await this.open(method, request);
+    return { status: statusCode, headers, body: Buffer.from(await body.bytes()) };
+  }
+
+  /** Sends a request, and leaves the body of the answer to the caller. */
+  open(
+    method: string,
+    { bucket, key, query = {}, headers, body = '' }: Request,
+  ): Promise<Dispatcher.ResponseData> {
     const search = Object.entries(query).map(([name, value]) => `${name}=${encodeURIComponent(value)}`);
     const segments = [bucket, ...(key?.split('/') ?? [])].map(encodeURIComponent);
     const path = `/${segments.join('/')}${search.length === 0 ? '' : '?'}${search.join('&')}`;
@@ -58,17 +67,12 @@ export class PlainClient implements AsyncDisposable {
       },
       this.#keys,
     );
-    const answer = await this.#pool.request({
+    return this.#pool.request({
       method,
       path,
       body,
       headers: signed.headers as Record<string, string>,
     });
-    return {
-      status: answer.statusCode,
-      headers: answer.headers,
-      body: Buffer.from(await answer.body.bytes()),
-    };
   }
 
   /** Sends a request that must succeed. */

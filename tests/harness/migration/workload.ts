@@ -7,20 +7,30 @@ import { checkContent, historiesOf, listed, type Folder, type Version } from './
 import type { Request } from './plain_client.ts';
 import type { Target } from './target.ts';
 
+/** A server that may be killed at any time. */
+export type Served = Pick<Target, 'attempt' | 'read'>;
+
 interface Step {
-  readonly target: Target;
+  readonly target: Served;
   readonly folder: Folder;
   readonly random: Random;
   readonly key: string;
   readonly versions: readonly Version[];
+  readonly isMinioDialect: boolean;
+}
+
+interface StepOptions extends Pick<Step, 'folder' | 'random'> {
+  readonly onlyReads?: boolean;
+  /** Whether s3d answers as MinIO does, which is the default on MinIO's disks. */
+  readonly isMinioDialect?: boolean;
 }
 
 export async function takeStep(
-  target: Target,
-  { folder, random }: Pick<Step, 'folder' | 'random'>,
+  target: Served,
+  { folder, random, onlyReads = false, isMinioDialect = false }: StepOptions,
 ): Promise<void> {
   // MinIO refuses names with two slashes in a row, and SeaweedFS takes them for other names.
-  const newKey = `${folder.prefix}${random.pick(['new-', '/object-'])}${random.below(25)}`;
+  const newKey = `${folder.prefix}${random.pick(['new-', isMinioDialect ? 'in/new-' : '/object-'])}${random.below(25)}`;
   const key = random.chance(0.1) ? newKey : random.pick([...folder.keys.keys()]);
   const step = random.pick([
     read,
@@ -28,11 +38,9 @@ export async function takeStep(
     readVersion,
     listObjects,
     listVersions,
-    write,
-    remove,
-    removeVersion,
+    ...(onlyReads ? [] : [write, remove, removeVersion]),
   ]);
-  await step({ target, folder, random, key, versions: folder.keys.get(key) ?? [] });
+  await step({ target, folder, random, key, versions: folder.keys.get(key) ?? [], isMinioDialect });
 }
 
 async function read({ target, folder: { bucket }, key, versions: [current] }: Step): Promise<void> {
@@ -78,10 +86,12 @@ async function write(step: Step): Promise<void> {
 }
 
 async function remove(step: Step): Promise<void> {
+  // MinIO adds a marker only on top of an object.
+  const addsMarker = !step.isMinioDialect || step.versions[0]?.digest !== undefined;
   const effect =
     step.folder.bucket === 'plain'
       ? { kept: [] }
-      : { added: { etag: '', sizeBytes: 0 }, kept: step.versions };
+      : { ...(addsMarker && { added: { etag: '', sizeBytes: 0 } }), kept: step.versions };
   return change(step, { request: { method: 'DELETE' }, status: 204, ...effect });
 }
 
