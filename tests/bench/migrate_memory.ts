@@ -16,8 +16,8 @@ const bucket = 'flat';
 const disks = 4;
 const contentBytes = 1000;
 const sampleMs = 1000;
-/** The client lists at every so many samples. */
-const samplesPerListing = 5;
+/** The client comes at every so many samples. The move steps back for some seconds after each request. */
+const samplesPerVisit = 15;
 const quarters = [0, 1, 2, 3];
 /** Limits for the larger move: its last quarter's peak by that of its second, and its CPU time for a key by that of the smaller move. */
 const target = { memory: 1.2, cpu: 1.2 };
@@ -25,8 +25,8 @@ const target = { memory: 1.2, cpu: 1.2 };
 interface Sample {
   readonly atMs: number;
   readonly residentMiB: number;
-  readonly getMs: number;
-  readonly listMs: number | undefined;
+  readonly getMs?: number;
+  readonly listMs?: number;
 }
 
 interface Figures {
@@ -63,8 +63,8 @@ async function move(keys: number): Promise<Figures> {
   };
   const watch = async (): Promise<void> => {
     while (isMoving) {
-      const lists = samples.length % samplesPerListing === 0;
-      const times = await timeRequests(s3d.client, { keys, body, lists });
+      const isVisit = samples.length % samplesPerVisit === 0;
+      const times = isVisit ? await timeRequests(s3d.client, { keys, body }) : {};
       samples.push({
         ...times,
         ...(await processMemory(s3d.process.pid)),
@@ -91,7 +91,7 @@ async function move(keys: number): Promise<Figures> {
     `  ${((1000 * keys) / moveMs).toFixed(0)} keys/s, and ${cpuMsPerKey.toFixed(1)} ms of CPU time for each`,
   );
   for (const [at, part] of parts.entries()) {
-    const gets = spreadOf(part.map(({ getMs }) => getMs));
+    const gets = spreadOf(part.flatMap(({ getMs }) => getMs ?? []));
     const listings = spreadOf(part.flatMap(({ listMs }) => listMs ?? []));
     print(
       `  quarter ${at + 1}: peak ${peaksMiB[at]} MiB; GET ${gets.text} ms; listing of 100 keys ${listings.text} ms`,
@@ -119,13 +119,12 @@ async function fillFlat(minio: MinioOnDisks, { keys, body }: { keys: number; bod
 /** Reads a random key, and lists the keys after it. */
 async function timeRequests(
   client: PlainClient,
-  { keys, body, lists }: { keys: number; body: Buffer; lists: boolean },
+  { keys, body }: { keys: number; body: Buffer },
 ): Promise<Pick<Sample, 'getMs' | 'listMs'>> {
   const at = randomInt(keys - 100);
   const startMs = performance.now();
   assert.deepEqual((await client.ok('GET', { bucket, key: keyOf(at) })).body, body);
   const getMs = performance.now() - startMs;
-  if (!lists) return { getMs, listMs: undefined };
   const query = { 'list-type': '2', 'start-after': keyOf(at), 'max-keys': '100' };
   const page = (await client.ok('GET', { bucket, query })).body.toString();
   const listMs = performance.now() - startMs - getMs;

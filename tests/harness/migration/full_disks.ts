@@ -1,6 +1,6 @@
 /** Moves in from real disks that have no room for a copy of MinIO's one bucket, under clients and faults. It needs root. */
 import assert from 'node:assert/strict';
-import { readdir, readFile, statfs } from 'node:fs/promises';
+import { copyFile, readdir, readFile, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { z } from 'zod';
@@ -195,10 +195,13 @@ async function fullness(paths: readonly string[]): Promise<string> {
 }
 
 async function diagnosis(s3d: ServerOnDisks, paths: readonly string[]): Promise<string> {
-  const log = (await readFile(join(s3d.directory, 'log'), 'utf8')).split('\n');
+  const kept = `${s3d.directory}.log`;
+  await copyFile(join(s3d.directory, 'log'), kept);
+  const log = (await readFile(kept, 'utf8')).split('\n');
   const complaints = log.filter((line) => /"level":"(?:warn|error|fatal)"|"status":5/.test(line)).slice(-10);
   const answers = await Promise.all([s3d.admin('migrate', 'status'), s3d.admin('health')]);
   return [
+    `the log is in ${kept}`,
     ...complaints,
     ...answers.map(({ text }) => text),
     `the disks are ${await fullness(paths)} full`,
