@@ -45,10 +45,9 @@ export interface FullMove extends FaultCounts {
 /** @throws Error at the first wrong answer, if the move doesn't end, or if it leaves anything behind */
 export async function moveFromFullDisks(options: FullDisks): Promise<FullMove> {
   const { disks, diskBytes, say } = options;
-  const env = disks === 8 ? { MINIO_STORAGE_CLASS_STANDARD: 'EC:4' } : {};
   await using minio = await MinioOnDisks.start({ disks, diskBytes });
   const original = await fillDisks(minio, options);
-  await using s3d = await ServerOnDisks.on(minio.paths, { ...env, S3D_ACCEPT_NO_ROOM: 'on' });
+  await using s3d = await ServerOnDisks.on(minio.paths);
   await s3d.start();
   say('s3d has started');
   const folders = structuredClone(original);
