@@ -199,7 +199,7 @@ export class MigrationControl {
     marker?: string,
   ): Promise<{ readonly problems: Problem[]; readonly next?: string }> {
     const { migration } = (await this.#find(bucket)) ?? refuseUnknown(bucket);
-    if (migration.row.step === 'reset') return { problems: [] };
+    if (migration.row.step === 'reset' && migration.row.problems === 0) return { problems: [] };
     const prefix = ROWS.problem(bucket).key;
     const startAfter = Buffer.concat([prefix, Buffer.from(marker ?? '', 'base64url')]);
     const { items, next } = await this.#context.state.scan({

@@ -4,6 +4,8 @@ import { compareVersions, versionsOfKey } from '../engine/rows/row_keys.ts';
 import { decodeVersion, type VersionRow } from '../engine/rows/version_row.ts';
 import { headOf, readHead } from '../engine/versions/targets.ts';
 import { NULL_VERSION } from '../engine/versions/versioning.ts';
+import { disksRemote } from '../remotes/remote.ts';
+import { ROWS } from './rows.ts';
 import type { History, SourceVersion } from './source.ts';
 import { isSame, readLocal, type Transfer } from './transfer.ts';
 
@@ -24,7 +26,7 @@ export async function needOf(
 ): Promise<'nothing' | 'import' | 'content' | 'replacement'> {
   const { version, isLate } = candidate;
   const local = await readLocal(transfer, version);
-  if (local === 'deleted') return 'nothing';
+  if (local === 'deleted') return (await isWrittenAgain(transfer, version)) ? refuseConflict() : 'nothing';
   if (local === undefined) {
     if (!isLate && transfer.migration.isContinued !== true) return 'import';
     if (await isOwnReplica(transfer, version)) return 'nothing';
@@ -41,6 +43,23 @@ export async function needOf(
     refuse('OperationAborted', `The source has ${describe(version)}, but here is ${describe(local)}.`);
   await checkNothingHidden(transfer, candidate);
   return 'replacement';
+}
+
+/** Returns whether MinIO has run again, and has replaced a `null` version after a client had changed it here. */
+export async function isWrittenAgain(
+  { context, migration }: Transfer,
+  version: SourceVersion,
+): Promise<boolean> {
+  // The clock of a remote may differ from ours, and a time in the future says nothing.
+  if (
+    migration.remote !== disksRemote ||
+    version.versionId !== NULL_VERSION ||
+    version.mtimeMs > context.clock()
+  )
+    return false;
+  return (
+    version.mtimeMs > ((await ROWS.tombstone(migration, version).read(context.state))?.wallMs ?? Infinity)
+  );
 }
 
 export async function newestHere(

@@ -51,7 +51,11 @@ export class Pass {
     if (this.#row.step === 'reset') {
       await this.#removeRows(ROWS.problem(this.#row.bucket).key);
       const isProven = this.#row.remote === disksRemote && this.#row.phase === 'verify';
-      await this.#save({ step: 'versions', proof: isProven ? emptyProof(this.#context.clock()) : undefined });
+      await this.#save({
+        step: 'versions',
+        problems: 0,
+        proof: isProven ? emptyProof(this.#context.clock()) : undefined,
+      });
     }
     if (this.#row.step === 'versions') yield* this.#walkVersions(await this.#open());
     if (this.#row.step === 'objects') yield* this.#walkObjects(await this.#open());

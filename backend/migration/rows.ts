@@ -107,12 +107,12 @@ export interface Problem extends VersionName {
 const nameFields = { key: text, versionId: text };
 const links = defineRow({ key: 'migration:of:', kind: 'migration link', version: 1, fields: nameFields });
 const marks = defineRow({ key: 'migration:of:', kind: 'migration mark', version: 1, fields: {} });
-/** `atMs` is the store's time. Releases before 0.19 leave it out. */
+/** The time of the change by the store's clock and by the wall clock. Releases before 0.19 leave them out. */
 const tombstones = defineRow({
   key: 'migration:of:',
   kind: 'migration mark',
   version: 1,
-  fields: { atMs: optional(number) },
+  fields: { atMs: optional(number), wallMs: optional(number) },
 });
 const problems = defineRow({
   key: 'migration:problem:',

@@ -11,7 +11,7 @@ import { findBucket, type ReadRow } from '../engine/read_bucket.ts';
 import { orderedPrefix } from '../engine/rows/row_keys.ts';
 import { decodeLifecycle } from '../lifecycle/rules.ts';
 import { disksRemote } from '../remotes/remote.ts';
-import { diskBuckets, type DiskBucket } from './disks/rows.ts';
+import { diskBuckets, freedKeys, type DiskBucket } from './disks/rows.ts';
 import { migrationRows, type MigrationRow } from './rows.ts';
 import { isSameBucket } from './source.ts';
 import { checkEncryptionFormat } from '../engine/content/blocked_encryption.ts';
@@ -62,6 +62,16 @@ export async function readPlace(context: EngineContext, request: StartPlace): Pr
   const onDisks = request.remote === disksRemote ? await diskBuckets.at(name).find(context.state) : undefined;
   if (onDisks?.row.stage === 'freeing' || onDisks?.row.stage === 'freed')
     refuseState(`Bucket ${name} has been freed on MinIO's disks, so it can't be migrated again.`);
+  const hasOnlyCopies = (await freedKeys.at(name).read(context.state)) !== undefined;
+  if (
+    hasOnlyCopies &&
+    request.remote === disksRemote &&
+    request.continues !== true &&
+    onDisks?.row.stage !== 'waiting'
+  )
+    refuseState(
+      `Keys of bucket ${name} were freed on MinIO's disks, so their only copy is here. Keep the bucket, and start with -continue.`,
+    );
   if (context.protection.plainBuckets.has(name))
     refuseState(`Bucket ${name} serves a directory, so nothing can be migrated into it.`);
   const migration = await migrationRows.at(name).find(context.state);
@@ -81,7 +91,10 @@ export async function readPlace(context: EngineContext, request: StartPlace): Pr
     limit: 1,
   });
   if (items.length > 0 && !isContinued) {
-    const remedy = mayContinue ? ' Delete all its versions and delete markers, or start with -continue.' : '';
+    const emptying = hasOnlyCopies
+      ? "It has the only copy of what was freed on MinIO's disks, so"
+      : 'Delete all its versions and delete markers, or';
+    const remedy = mayContinue ? ` ${emptying} start with -continue.` : '';
     refuseState(`Bucket ${name} exists here and is not empty.${remedy}`);
   }
   // An earlier release would replace what clients have written.

@@ -14,7 +14,7 @@ export function recordChange(change: ObjectChange, storeMs?: number): ChangeRows
   if (versionId === NULL_VERSION || event === 'ObjectRemoved:Delete') {
     const name = { key, versionId };
     operations.push(
-      ROWS.tombstone(migration, name).put({ atMs: storeMs }),
+      ROWS.tombstone(migration, name).put({ atMs: storeMs, wallMs: change.atMs }),
       ROWS.link(migration, name).delete(),
     );
   }

@@ -130,7 +130,7 @@ export class MigrationWorker implements EngineWorker {
 
   /**
    * Returns whether a request that has failed at the source can do without it. MinIO's disks are ours too, and `health` lets
-   * them be replaced once a bucket is verified. Unlike a remote, they get no new objects that a client would miss.
+   * them be replaced once a bucket is verified. They get new objects only while s3d is stopped, which its start records.
    */
   async #needsNoSource(bucket: LoadedBucket, error: unknown): Promise<boolean> {
     // Files that were freed after the time of this metadata are no outage: the operator must decide on them.

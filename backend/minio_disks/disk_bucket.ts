@@ -115,6 +115,7 @@ export class DiskBucket implements RemoteBucket {
     const object = found && new StoredObject(found, { bucket, key, tools });
     if (object !== undefined && object.problem === undefined && !object.listed.deleteMarker) return object;
     await check(bucket);
+    if (object?.problem?.reason === 'damaged') this.#ports.onDamage?.(key);
     if (object?.problem !== undefined) throw object.problem;
     // The listing throws why the folder can't be read.
     if (key.endsWith(`/${unknownKeys}`)) await this.listVersions({ prefix: key, maxKeys: 1 });

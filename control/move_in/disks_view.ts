@@ -76,6 +76,11 @@ export async function viewDisks(ports: ViewPorts): Promise<MinioDisksView | unde
         `MinIO's disks again have files of ${count} after the freeing, which are not served; ${status}`,
     ),
     ...some(
+      inState('copying').filter(({ problems }) => problems > 0),
+      (count) =>
+        `some objects of ${count} can't be read or copied from MinIO's disks; see 's3d admin migrate report'`,
+    ),
+    ...some(
       inState('different'),
       (count) => `the verification of ${count} from MinIO's disks has failed; ${status}`,
     ),
@@ -131,6 +136,16 @@ export async function viewDisks(ports: ViewPorts): Promise<MinioDisksView | unde
       remedy: 'set up what you need of it before you rely on this store',
     })),
     ...weakerCodeSteps(moves, ports.parity),
+    ...(!isDone && ((await source?.usedMs()) ?? 0) > store.usedMs
+      ? [
+          {
+            problem:
+              'MinIO has run since the move began, and its changes of users, settings, tags and locks are not carried over',
+            remedy: "repeat them here before you free MinIO's files",
+            before_freeing: true,
+          },
+        ]
+      : []),
     ...open.flatMap(({ bucket, left }) =>
       left?.obstacle === undefined
         ? []

@@ -1,9 +1,10 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdir, readdir, rm, symlink } from 'node:fs/promises';
+import { mkdir, readdir, rm, symlink, utimes } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { freeBucket, freeSystem } from '../../backend/migration/disks/free.ts';
+import { Room } from '../../backend/migration/disks/room.ts';
 import { diskBuckets, diskUsers } from '../../backend/migration/disks/rows.ts';
 import { sourceOn } from '../../backend/migration/testing/disk_source.ts';
 import { openStores } from '../../backend/migration/testing/stores.ts';
@@ -19,8 +20,18 @@ import { userLosses } from './user_losses.ts';
 /** Returns what a start works with, on disks without a bucket. */
 async function open(disks = 4) {
   const dialect = () => dialects.minio;
-  const { context, here, remotes, worker } = await openStores({}, { dialect });
   const paths = formatDisks(disks);
+  const { context, here, remotes, worker } = await openStores(
+    {},
+    {
+      dialect,
+      disks: ({ state }) => ({
+        source: sourceOn(paths, state),
+        room: new Room(async () => () => Infinity),
+        delayMs: () => 0,
+      }),
+    },
+  );
   for (const path of paths) await rm(join(path, 'old'), { recursive: true });
   const client = { address: '127.0.0.1', scheme: 'https', tls: undefined } as const;
   const { state, logger } = context;
@@ -73,6 +84,22 @@ test('a running MinIO is found by any of its disks, also by one that was replace
   onTestFinished(() => void minio.kill());
   await once(minio, 'spawn');
   await expect(moveIn(work)).rejects.toThrow(`as process ${minio.pid}`);
+});
+
+test('after MinIO has run again, an outage of its disks is not taken for absent keys', async () => {
+  const work = await open(1);
+  const [disk = ''] = work.paths;
+  writeKey(join(disk, 'old'), 'a', [{ body: 'a' }]);
+  await moveIn(work);
+  await expect
+    .poll(() => work.worker.runNow().then(() => work.control.status('old')))
+    .toMatchObject({ state: 'verified' });
+  const soon = new Date(Date.now() + 1000);
+  await mkdir(join(disk, '.minio.sys/tmp'));
+  await utimes(join(disk, '.minio.sys/tmp'), soon, soon);
+  await moveIn(work);
+  await rm(join(disk, '.minio.sys'), { recursive: true });
+  expect(await work.status('GET', '/old/new')).toBe(503);
 });
 
 test('an outage at the first start does not give up the users', async () => {

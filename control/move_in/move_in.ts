@@ -1,5 +1,7 @@
 /** Moves in from MinIO's disks when a gateway starts. Each step records itself, so that no later start repeats it. */
 import type { SignInFacts } from '../../auth/policy/warnings.ts';
+import { openMoves } from '../../backend/migration/disks/exposure.ts';
+import { ROWS } from '../../backend/migration/rows.ts';
 import { diskBuckets, diskStore, diskUsers, readDiskBuckets } from '../../backend/migration/disks/rows.ts';
 import type { DiskSource } from '../../backend/migration/disks/source.ts';
 import { refuseState } from '../../backend/migration/start_plan.ts';
@@ -57,6 +59,9 @@ export async function moveIn(work: MoveIn): Promise<void> {
     logger.warn({ err: error }, "MinIO's disks can't be read");
     return;
   }
+  // Until the next verification, nothing may assume that all of MinIO's keys have arrived.
+  for (const row of await openMoves(state))
+    if (row.proof !== undefined && row.proof.sinceMs < usedMs) await ROWS.newLinks(row).write(state, {});
   const running = store === undefined ? await source.runningMinio() : undefined;
   if (running !== undefined) refuseState(`MinIO is running on its disks, ${running}; stop it first`);
 

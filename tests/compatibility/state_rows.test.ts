@@ -783,11 +783,11 @@ describe('rows of remotes and migrations', () => {
     },
   });
   testCodec(ROWS.tombstone(migration, { key: 'k', versionId: 'v' }), {
-    'tombstone with a time': { atMs: timeMs },
+    'tombstone with a time': { atMs: timeMs, wallMs: timeMs },
   });
   testCodec(freeOrder, { "order to free MinIO's files": { sinceMs: timeMs } });
   testCodec(freedKeys.at('b'), {
-    'freed keys': { batches: 2, pending: [{ key: 'k', stamps: [7] }], bytes: 3 },
+    'freed keys': { batches: 2, migration: 'm', pending: [{ key: 'k', stamps: [7] }], bytes: 3 },
   });
   testCodec(diskStore, { "MinIO's disks": { usedMs: timeMs + 0.5, notes: ['n'], isFreed: false } });
   testCodec(diskUsers, {
@@ -813,7 +813,7 @@ describe('rows of remotes and migrations', () => {
     await expectRows('problem', [ROWS.problem('b', name).put(problem)]);
     await expectRows('marks of a migration', [
       ROWS.arrived(migration, 'k').put({}),
-      ROWS.tombstone(migration, name).put({ atMs: undefined }),
+      ROWS.tombstone(migration, name).put({ atMs: undefined, wallMs: undefined }),
       ROWS.newLinks(migration).put({}),
     ]);
     expect(ROWS.link(migration).decode(rowOf('link').value)).toEqual(name);

@@ -8,6 +8,7 @@ import { tmpFolder } from '../../minio_disks/disk.ts';
 export const systemFolder = '.minio.sys';
 
 const answerMs = 10_000;
+const changeMs = 60_000;
 /** Disks with a call that is overdue. It holds a thread of the whole process's pool, so they get no further one. */
 const hanging = new Set<string>();
 
@@ -23,17 +24,32 @@ export async function unlessLost<T>(
 ): Promise<T | undefined> {
   if (hanging.has(disk)) return undefined;
   const answer = call();
-  const late = (): undefined => {
-    hanging.add(disk);
-    void Promise.allSettled([answer]).then(() => hanging.delete(disk));
-  };
   try {
-    return await withTimeout(answer, { ms, late });
+    return await withTimeout(answer, {
+      ms,
+      late: (): undefined => {
+        noteHang(disk, answer);
+      },
+    });
   } catch (error) {
     const isOfSystem = error instanceof Error && 'syscall' in error;
     if (!isOfSystem || isNoDescriptor(error) || hasCode(error, 'ENOMEM')) throw error;
     return undefined;
   }
+}
+
+/** Waits for a change on a disk. If it is overdue, this throws, and the disk counts as hanging until the change has ended. */
+export function unlessOverdue<T>(disk: string, change: Promise<T>, ms = changeMs): Promise<T> {
+  const late = (): never => {
+    noteHang(disk, change);
+    throw new Error(`it has not answered for ${ms / 1000} s`);
+  };
+  return withTimeout(change, { ms, late });
+}
+
+function noteHang(disk: string, call: Promise<unknown>): void {
+  hanging.add(disk);
+  void Promise.allSettled([call]).then(() => hanging.delete(disk));
 }
 
 /** Returns when MinIO last changed its folder for temporary files. It does so at its start, and about once a minute. */

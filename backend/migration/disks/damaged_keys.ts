@@ -1,9 +1,11 @@
 import { setMaxListeners } from 'node:events';
+import { commit } from '../../engine/commit.ts';
 import type { EngineContext } from '../../engine/context.ts';
 import { findBucket } from '../../engine/read_bucket.ts';
+import { maxMessageLength } from '../checkpoints.ts';
 import { copyKey } from '../copy_key.ts';
 import { nothing, plus } from '../progress.ts';
-import { migrationOf } from '../rows.ts';
+import { migrationOf, migrationRows, ROWS, type Problem } from '../rows.ts';
 import { readHistory } from '../source.ts';
 import { openTransfer } from '../transfer.ts';
 import type { Room } from './room.ts';
@@ -55,12 +57,27 @@ export class DamagedKeys {
     });
     const history = await readHistory(transfer.source, key);
     using _room = await this.#room.take(plus(nothing, history.versions), { isUrgent: true });
-    const {
-      copied,
-      problems: [problem],
-    } = await copyKey(transfer, history);
-    if (problem !== undefined) throw new Error(problem.message);
+    const { copied, problems } = await copyKey(transfer, history);
+    if (problems[0] !== undefined) await this.#report(bucket, problems[0]);
     if (copied.length > 0)
       context.logger.warn({ bucket, key }, "a key has a damaged shard in MinIO's files, so it was copied");
+  }
+
+  /** Puts the loss into the report, so that `health` tells of it before the move reaches the key. */
+  #report(bucket: string, problem: Problem): Promise<void> {
+    const { state } = this.#context;
+    const [own, entry] = [migrationRows.at(bucket), ROWS.problem(bucket, problem)];
+    return commit(this.#context, async () => {
+      const found = await own.find(state);
+      // A verification makes the report itself.
+      if (found?.row.phase !== 'copy' || (await state.exists('state', entry.key)))
+        return { conditions: [], operations: [], result: undefined };
+      const row = { ...found.row, problems: found.row.problems + 1 };
+      const operations = [
+        own.put(row),
+        entry.put({ ...problem, message: problem.message.slice(0, maxMessageLength) }),
+      ];
+      return { conditions: [own.unchanged(found)], operations, result: undefined };
+    });
   }
 }

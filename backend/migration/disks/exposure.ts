@@ -4,6 +4,7 @@ import type { GlobalState } from '../../state/global_state.ts';
 import { counted } from '../../../base/text/counted.ts';
 import { stateOf } from '../control.ts';
 import { migrationRows, type MigrationRow } from '../rows.ts';
+import { readDiskBuckets } from './rows.ts';
 import type { DiskSource, SeenDisk } from './source.ts';
 import { sumOf, type ShardGroup } from './tally.ts';
 
@@ -19,6 +20,8 @@ export interface Exposure {
   readonly isKnown: boolean;
   /** Set if it is unknown only because a verification has not ended, and few disks may be left for it. */
   readonly awaitsVerification?: true;
+  /** Set if a bucket could not move in, so that nobody counts its shards. */
+  readonly isWaiting?: true;
   readonly isPaused: boolean;
 }
 
@@ -39,7 +42,9 @@ export async function readExposure(
   source: DiskSource | undefined,
 ): Promise<Exposure | undefined> {
   const open = (await openMoves(state)).filter((row) => stateOf(row) !== 'verified');
-  if (open.length === 0) return undefined;
+  const isWaiting =
+    source !== undefined && (await readDiskBuckets(state)).some(({ stage }) => stage === 'waiting');
+  if (open.length === 0 && !isWaiting) return undefined;
   const seen = await source?.see();
   const rows = open.filter(({ left }) => left?.groups.length !== 0);
   // Without enough of MinIO's disks, the bucket could be neither listed nor verified, although all is copied.
@@ -47,11 +52,12 @@ export async function readExposure(
     seen !== undefined && lacksDisks(seen)
       ? open.filter((row) => !rows.includes(row) && stateOf(row) !== 'different')
       : [];
-  if (rows.length + unverified.length === 0) return undefined;
+  if (rows.length + unverified.length === 0 && !isWaiting) return undefined;
   const isCounted = seen !== undefined && rows.every(({ left }) => left !== undefined);
   return {
     groups: rows.flatMap((row) => (seen === undefined ? [] : groupsNow(row, seen))),
-    isKnown: isCounted && unverified.length === 0,
+    isKnown: isCounted && unverified.length === 0 && !isWaiting,
+    ...(isWaiting && { isWaiting }),
     ...(isCounted && unverified.length > 0 && { awaitsVerification: true }),
     isPaused: [...rows, ...unverified].some(({ isPaused }) => isPaused),
   };
@@ -64,7 +70,8 @@ function lacksDisks(seen: readonly SeenDisk[]): boolean {
 }
 
 /** Returns why an exposure is not known. */
-export function unknownLine({ awaitsVerification, isPaused }: Exposure): string {
+export function unknownLine({ awaitsVerification, isWaiting, isPaused }: Exposure): string {
+  if (isWaiting === true) return "a bucket that could not move in is only in MinIO's files";
   if (awaitsVerification !== true)
     return "the shards of the objects that are still in MinIO's files are being counted";
   const line = "some of MinIO's disks are gone, and the verification of the copies needs the others";

@@ -1,16 +1,20 @@
 /** Frees MinIO's files key by key. docs/internals/deletion.md has the conditions. */
 import { mapConcurrently } from '../../../base/async/concurrently.ts';
 import { essential } from '../../../s3db/database.ts';
+import { messageOf } from '../../../base/text/error_causes.ts';
+import type { ReadRow } from '../../state/row.ts';
 import type { Checkpoints } from '../checkpoints.ts';
+import { isWrittenAgain } from '../needs.ts';
 import { nothing, plus } from '../progress.ts';
-import { ROWS } from '../rows.ts';
+import { migrationRows, ROWS } from '../rows.ts';
 import type { History, SourceVersion } from '../source.ts';
 import { refuseState } from '../start_plan.ts';
 import { hasArrived, isSame, readLocal, type Transfer } from '../transfer.ts';
 import { CopyChecker } from './copies.ts';
 import { toggled } from './digest.ts';
-import { reasonOf, requireArchived, requireQuiet, type DiskWork } from './guards.ts';
+import { reasonOf, requireArchived, requireQuiet, requireWorkingArchive, type DiskWork } from './guards.ts';
 import { freedKeys, nothingFreed, type CheckedKey } from './rows.ts';
+import type { SourceDisk } from './source_disk.ts';
 
 const readsAtOnce = 8;
 /** Limits the size of the row that names a batch. */
@@ -50,6 +54,7 @@ export async function freeKeys(work: KeyWork, histories: readonly History[]): Pr
     if (((await freedKeys.at(bucket).read(context.state))?.pending.length ?? 0) > 0)
       return { ...result, isHeldUp: true };
     const { usedMs } = await requireQuiet(work);
+    await requireWorkingArchive(work);
     const checker = new CopyChecker(work, bucket);
     const sound = await mapConcurrently(due, readsAtOnce, async (history) => {
       await work.turn();
@@ -75,8 +80,13 @@ export async function freeKeys(work: KeyWork, histories: readonly History[]): Pr
  * @throws BackendError InvalidBucketState
  */
 export async function endBatch(work: DiskWork, bucket: string): Promise<void> {
-  const { pending } = (await freedKeys.at(bucket).read(work.context.state)) ?? nothingFreed;
-  if (pending.length === 0) return;
+  const { state } = work.context;
+  const found = await freedKeys.at(bucket).find(state);
+  if (found === undefined || found.row.pending.length === 0) return;
+  const { pending, migration } = found.row;
+  // A later migration has not checked these keys, and may not have their copies. It frees them in its own time.
+  if ((await migrationRows.at(bucket).read(state))?.id !== migration)
+    return forgetBatch(work, { bucket, found });
   const { usedMs } = await requireQuiet(work);
   const checker = new CopyChecker(work, bucket);
   await mapConcurrently(pending, readsAtOnce, async ({ key }) => {
@@ -101,6 +111,7 @@ async function isReplaced(
   const local = await readLocal(transfer, version);
   if (local !== 'deleted')
     return local?.isImported === true && local.isAtSource !== true && isSame(local, version);
+  if (await isWrittenAgain(transfer, version)) return false;
   const tombstone = await ROWS.tombstone(transfer.migration, version).read(context.state);
   return (tombstone?.atMs ?? orderedMs) <= deletedUntilMs;
 }
@@ -118,7 +129,7 @@ function batchesOf(histories: readonly History[]): History[][] {
 
 /** Records the keys first, because a key that is gone from some disks can't be listed reliably any more. */
 async function beginBatch({ context, checkpoints }: KeyWork, histories: readonly History[]): Promise<void> {
-  const { bucket, proof, error } = checkpoints.row;
+  const { id, bucket, proof, error } = checkpoints.row;
   const row = freedKeys.at(bucket);
   const { batches, bytes } = (await row.read(context.state)) ?? nothingFreed;
   const amount = plus(
@@ -127,6 +138,7 @@ async function beginBatch({ context, checkpoints }: KeyWork, histories: readonly
   );
   const operation = row.put({
     batches: batches + 1,
+    migration: id,
     pending: histories.map(checkedKeyOf),
     bytes: bytes + amount.bytes,
   });
@@ -141,8 +153,7 @@ async function deleteBatch(
   { bucket, usedMs }: { readonly bucket: string; readonly usedMs: number },
 ): Promise<void> {
   const { context, source, signal } = work;
-  const row = freedKeys.at(bucket);
-  const found = await row.find(context.state);
+  const found = await freedKeys.at(bucket).find(context.state);
   if (found === undefined) return;
   const { batches, pending } = found.row;
   // With this row in the archive too, a recovery from there is never behind the marks.
@@ -150,13 +161,23 @@ async function deleteBatch(
   const { disks } = await requireQuiet(work, usedMs);
   if ((await source.marks(bucket)).batches > batches)
     refuseState(`The disks have freed more of bucket ${bucket} than this metadata knows.`);
-  await mapConcurrently(disks, disks.length, (disk) => disk.call({ name: 'mark', signal }, bucket, batches));
-  await mapConcurrently(disks, disks.length, (disk) =>
-    disk.call({ name: 'removeKeys', signal }, bucket, pending),
-  );
-  await row.replace(context.state, {
-    from: found,
-    to: { ...found.row, pending: [] },
-    conditions: [essential],
-  });
+  // A disk that fails holds up the freeing, but not the copying, which is then more urgent than ever.
+  const onEach = (call: (disk: SourceDisk) => Promise<void>): Promise<unknown> =>
+    mapConcurrently(disks, disks.length, (disk) =>
+      call(disk).catch((error: unknown) => {
+        signal.throwIfAborted();
+        refuseState(`Files can't be deleted on ${disk.text}: ${messageOf(error)}`);
+      }),
+    );
+  await onEach((disk) => disk.call({ name: 'mark', signal }, bucket, batches));
+  await onEach((disk) => disk.call({ name: 'removeKeys', signal }, bucket, pending));
+  await forgetBatch(work, { bucket, found });
+}
+
+async function forgetBatch(
+  { context }: DiskWork,
+  { bucket, found }: { readonly bucket: string; readonly found: ReadRow<typeof nothingFreed> },
+): Promise<void> {
+  const to = { ...found.row, pending: [] };
+  await freedKeys.at(bucket).replace(context.state, { from: found, to, conditions: [essential] });
 }

@@ -62,18 +62,20 @@ export async function requireQuiet(work: DiskWork, checkedMs = Infinity): Promis
   return quiet;
 }
 
+export async function requireWorkingArchive({ context: { state } }: DiskWork): Promise<void> {
+  const report = await diskArchiveRow.read(state);
+  if (report?.state === 'waiting' || report?.state === 'yielded')
+    refuseState(
+      "The archive on the disks is not being written; 's3d admin health' says why. To free files without it, run 's3d admin config set archive.disks=false'.",
+    );
+}
+
 /** Waits a few seconds at most until the archive has all rows that were read or written so far, if there is an archive. */
-export async function requireArchived({ context: { state }, signal }: DiskWork): Promise<void> {
-  const requireWorking = async (): Promise<void> => {
-    const report = await diskArchiveRow.read(state);
-    if (report?.state === 'waiting' || report?.state === 'yielded')
-      refuseState(
-        "The archive on the disks is not being written; 's3d admin health' says why. To free files without it, run 's3d admin config set archive.disks=false'.",
-      );
-  };
-  await requireWorking();
-  if ((await awaitArchived(state, { newestMs: Infinity, signal })).beforeMs !== Infinity)
+export async function requireArchived(work: DiskWork): Promise<void> {
+  const { context, signal } = work;
+  await requireWorkingArchive(work);
+  if ((await awaitArchived(context.state, { newestMs: Infinity, signal })).beforeMs !== Infinity)
     refuseState("The archive on the disks does not have the copies' metadata yet.");
   // An archive that has stopped meanwhile lets the wait end too.
-  await requireWorking();
+  await requireWorkingArchive(work);
 }

@@ -40,24 +40,26 @@ export async function writeMark(
 export async function removeKeys(
   disk: string,
   { bucket, keys }: { readonly bucket: string; readonly keys: readonly CheckedKey[] },
-  signal: AbortSignal,
+  {
+    signal,
+    inTime,
+  }: { readonly signal: AbortSignal; readonly inTime: <T>(change: Promise<T>) => Promise<T> },
 ): Promise<void> {
-  if (!(await isPlainFolder(disk, bucket))) return;
+  if (!(await inTime(isPlainFolder(disk, bucket)))) return;
   const top = join(disk, bucket);
   const changed = await mapConcurrently(keys, keysAtOnce, async ({ key, stamps }) => {
     signal.throwIfAborted();
     if (!isPath(folderOf(key))) refuseState(`${JSON.stringify(key)} is no key of MinIO.`);
     const folder = join(top, folderOf(key));
-    await removeFiles(folder, stamps);
-    return removeEmptyFolders(folder, top);
+    return inTime(removeFiles(folder, stamps).then(() => removeEmptyFolders(folder, top)));
   });
   // The key that has removed one of these since has named the folder above it.
-  for (const folder of new Set(changed)) await unlessMissing(syncDirectory(folder));
+  for (const folder of new Set(changed)) await inTime(unlessMissing(syncDirectory(folder)));
 }
 
 async function removeFiles(folder: string, stamps: readonly number[]): Promise<void> {
   if (!(await isRealFolder(folder))) return;
-  const stamp = await unlessMissing(readStamp(join(folder, 'xl.meta')));
+  const stamp = await unlessMissing(readStamp(join(folder, 'xl.meta')), 'EISDIR');
   if (stamp !== undefined && !stamps.includes(stamp)) return;
   const entries = await readdir(folder, { withFileTypes: true });
   for (const entry of entries)
@@ -88,9 +90,9 @@ async function removeIfEmpty(folder: string): Promise<boolean> {
   return !(await isRealFolder(folder)) || succeeds(unlessMissing(rmdir(folder)), 'ENOTEMPTY', 'EEXIST');
 }
 
-/** Returns false if nothing is there, and refuses a path that leads through a link. */
+/** Returns false if no folder is there, as on the disks of other erasure sets. It refuses a path that leads through a link. */
 async function isRealFolder(folder: string): Promise<boolean> {
-  const real = await unlessMissing(realpath(folder));
+  const real = await unlessMissing(realpath(`${folder}/.`), 'ENOTDIR');
   if (real !== undefined && real !== folder)
     refuseState(`${folder} leads through a link, so it is not deleted.`);
   return real !== undefined;

@@ -70,6 +70,8 @@ export const freedKeys = defineRow({
   fields: {
     /** Number of the last batch. The marks on the disks are never higher, unless the metadata was restored. */
     batches: integer,
+    /** ID of the migration that has checked that batch. */
+    migration: text,
     /** The keys of that batch, until they are gone from all disks. */
     pending: arrayOf(mapOf<CheckedKey>({ key: text, stamps: arrayOf(integer) })),
     /** Size of all freed versions as clients see them. */
@@ -77,7 +79,7 @@ export const freedKeys = defineRow({
   },
 });
 
-export const nothingFreed: ValueOf<typeof freedKeys> = { batches: 0, pending: [], bytes: 0 };
+export const nothingFreed: ValueOf<typeof freedKeys> = { batches: 0, migration: '', pending: [], bytes: 0 };
 
 export type DiskBucket = ValueOf<typeof diskBuckets>;
 

@@ -6,7 +6,7 @@ import { callHost, diskText, type DiskName, type SendToHost } from '../../minio_
 import { isBucketName } from '../../minio_disks/paths.ts';
 import { placeOf, type DiskPlace } from '../../minio_disks/layout.ts';
 import { refuseState } from '../start_plan.ts';
-import { isHanging, lastUseMs, runningMinio, systemFolder, unlessLost } from './activity.ts';
+import { isHanging, lastUseMs, runningMinio, systemFolder, unlessLost, unlessOverdue } from './activity.ts';
 import * as folders from './folders.ts';
 import { readMark, removeKeys, writeMark } from './key_files.ts';
 import { spaceOf } from './room.ts';
@@ -27,7 +27,7 @@ export const lostDisk: DiskState = { hasSystem: false, place: undefined, usedMs:
 
 /** Returns the functions for a disk of this host. Their arguments and results are plain data. */
 export function diskFunctions(path: string, signal: AbortSignal) {
-  const root = (): Promise<string> => realpath(path);
+  const root = (): Promise<string> => unlessOverdue(path, realpath(path));
   const checked = (bucket: string): string =>
     isBucketName(bucket) ? bucket : refuseState(`${JSON.stringify(bucket)} is no bucket of MinIO.`);
   return {
@@ -44,9 +44,13 @@ export function diskFunctions(path: string, signal: AbortSignal) {
     setAside: async (bucket: string) => folders.setAside(await root(), checked(bucket)),
     emptyBucket: async (bucket: string) => folders.emptyBucketFolder(await root(), checked(bucket), signal),
     mark: async (bucket: string, batches: number) =>
-      writeMark(await root(), { bucket: checked(bucket), batches }),
+      unlessOverdue(path, writeMark(await root(), { bucket: checked(bucket), batches })),
     removeKeys: async (bucket: string, keys: readonly CheckedKey[]) =>
-      removeKeys(await root(), { bucket: checked(bucket), keys }, signal),
+      removeKeys(
+        await root(),
+        { bucket: checked(bucket), keys },
+        { signal, inTime: (change) => unlessOverdue(path, change) },
+      ),
     checkSystem: async () => folders.checkSystemFolder(await root(), signal),
     removeFormat: async () => folders.removeFormat(await root()),
     removeSystem: async () => folders.removeSystemFolder(await root(), signal),

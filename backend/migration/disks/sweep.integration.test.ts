@@ -25,7 +25,7 @@ import { readExposure, shortageLine } from './exposure.ts';
 import { freeBucket } from './free.ts';
 import { orderFreeing } from './order.ts';
 import { neededBytes, Room } from './room.ts';
-import { diskStore, freedKeys, nothingFreed } from './rows.ts';
+import { diskBuckets, diskStore, freedKeys, nothingFreed } from './rows.ts';
 import type { DiskSource } from './source.ts';
 import { diskFunctions } from './source_disk.ts';
 
@@ -223,7 +223,7 @@ describe('freeing key by key', () => {
     const move = await open(['a', 'b']);
     await move.order();
     move.world.failsAt = 'removeKeys';
-    await expect(move.settle()).rejects.toThrow('cut off');
+    expect(await move.settle()).toMatchObject({ state: 'copying', versions: 2 });
     expect([move.left(), move.left(move.far)]).toEqual([[], ['a', 'b']]);
     // Somebody has put another version there since the check.
     move.store('b', [{ time: 5, body: 'later' }], [1]);
@@ -234,6 +234,52 @@ describe('freeing key by key', () => {
       await read(move.here, 'a'),
       await read(move.here, 'b'),
     ]).toEqual([false, 'a', 'later']);
+  });
+
+  test("goes on copying while a disk can't delete", async () => {
+    const keys = names(70);
+    const move = await open(keys);
+    await move.order();
+    move.world.failsAt = 'mark';
+    expect((await move.settle()).left?.obstacle).toContain("Files can't be deleted on far:");
+    expect([await move.copied(), move.left()]).toEqual([keys, keys]);
+  });
+
+  test('lets no later migration begin afresh, or delete what the last one has checked', async () => {
+    const move = await open(['a']);
+    await move.order();
+    move.world.failsAt = 'mark';
+    await move.settle();
+    await move.worker.control.cancel(bucket);
+    await move.settle();
+    const start = { ...write, remote: disksRemote, settings: new Map() };
+    await expect(move.worker.control.start(start)).rejects.toThrow('their only copy is here');
+    await move.here.deleteObject({ ...inBucket, key: 'a' });
+    move.world.failsAt = '';
+    await move.worker.control.start({ ...start, continues: true });
+    expect(await move.settle()).toMatchObject({ state: 'verified' });
+    expect([await read(move.here, 'a'), move.left()]).toEqual(['a', []]);
+  });
+
+  test('reports and keeps a key that MinIO has written after a client did here', async () => {
+    const move = await open(['a']);
+    await put(move.here, 'a', { content: 'trial' });
+    move.store('a', [{ time: Math.ceil(Date.now() / 1000) + 5, body: 'later' }]);
+    move.world.aheadMs += 2 * delayMs;
+    await move.order();
+    expect(await move.settle()).toMatchObject({ state: 'different' });
+    expect(move.left()).toEqual(['a']);
+    await put(move.here, 'a', { content: 'chosen' });
+    await move.worker.control.verify(bucket);
+    expect(await move.settle()).toMatchObject({ state: 'verified' });
+  });
+
+  test("leaves the keys of another erasure set alone that are named like MinIO's files", async () => {
+    const move = await open(['a/xl.meta', 'b']);
+    const keys = ['a', 'b/xl.meta', 'b/xl.meta/c'].map((key) => ({ key, stamps: [] }));
+    await diskFunctions(move.near, signal).removeKeys(bucket, keys);
+    expect([await read(move.here, 'a/xl.meta'), await read(move.here, 'b')]).toEqual(['a/xl.meta', 'b']);
+    expect(move.left()).toEqual(['a', 'b']);
   });
 
   test('deletes only what MinIO has written for the key, and follows no link', async () => {
@@ -317,6 +363,25 @@ describe("what is only in MinIO's files", () => {
       (await findLocal(move.context, { bucket, key, versionId: 'null' }))?.version.row.isAtSource;
     await expect.poll(() => isLink('rotten')).toBeUndefined();
     expect(await isLink('sound')).toBe(true);
+  });
+
+  test('is reported when a read finds it lost', async () => {
+    const move = await open(['lost']);
+    await move.worker.control.pause(bucket);
+    await move.settle();
+    for (const disk of [move.near, move.far]) writeFile(join(disk, bucket, 'lost/xl.meta'), 'rot');
+    await expect(read(move.here, 'lost')).rejects.toMatchObject({ code: 'ServiceUnavailable' });
+    await expect
+      .poll(async () => (await move.worker.control.report(bucket)).problems)
+      .toMatchObject([{ key: 'lost' }]);
+  });
+
+  test('is unknown while a bucket could not move in', async () => {
+    const move = await open([]);
+    await move.settle();
+    const row = { bucket: 'other', stage: 'waiting', reason: 'r', usedMs: undefined } as const;
+    await diskBuckets.at('other').write(move.context.state, row);
+    expect(await move.exposure()).toMatchObject({ isKnown: false });
   });
 
   test('is copied first if it lacks shards, although the bucket has no room', async () => {

@@ -41,7 +41,7 @@ export async function cancel(call: Call): Promise<void> {
     const answer = await selection.client.call('DELETE /migrations/{bucket}', { path: { bucket } });
     call.output.result(
       { bucket, ...answer },
-      `${bucket}: cancelled; what had not arrived is only at the source`,
+      `${bucket}: cancelled; what had not arrived is only at the source${selection.disks?.frees_as_copied === true ? ', and what was freed is only here' : ''}`,
     );
   }
 }
