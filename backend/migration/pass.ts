@@ -181,7 +181,8 @@ export class Pass {
     // After problems, only another sweep can tell what is still in MinIO's files alone.
     const ofDisks = {
       sweep: undefined,
-      left: left && problems === 0 ? { ...left, groups: [], crampedBytes: undefined } : undefined,
+      left:
+        left && problems === 0 ? { ...left, groups: [], largest: undefined, isCramped: false } : undefined,
     };
     // Nobody has started a move from MinIO's disks by hand, so nobody may be there to ask for the verification.
     if (remote === disksRemote && phase === 'copy')

@@ -88,6 +88,11 @@ export class MigrationWorker implements EngineWorker {
     };
   }
 
+  /** Returns the size of the largest key that could be copied from MinIO's disks now. */
+  async roomBytes(): Promise<number> {
+    return (await this.#room?.fittingBytes({ isUrgent: true })) ?? Infinity;
+  }
+
   start(): void {
     this.#loop.start();
   }

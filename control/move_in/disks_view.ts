@@ -1,6 +1,7 @@
 /** Warnings and remaining steps of a move from MinIO's disks, for the start, `health` and `migrate status`. */
 import type { MigrationStatus } from '../../backend/migration/control.ts';
-import { returnedFolders } from '../../backend/migration/disks/free.ts';
+import { hasRunAgain, returnedFolders } from '../../backend/migration/disks/free.ts';
+import { lacksRoom } from '../../backend/migration/disks/room.ts';
 import {
   diskStore,
   diskUsers,
@@ -12,6 +13,7 @@ import { afterRestore, type DiskSource } from '../../backend/migration/disks/sou
 import { migrationRows } from '../../backend/migration/rows.ts';
 import { disksRemote, RemoteError } from '../../backend/remotes/remote.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
+import { readableBytes } from '../../base/text/byte_sizes.ts';
 import { counted } from '../../base/text/counted.ts';
 import type { DirectoryView } from '../../iam/store/directory.ts';
 import type { MinioDisksView } from './shapes.ts';
@@ -29,6 +31,8 @@ interface ViewPorts extends Pick<MigrationPorts, 'control'> {
   readonly source: DiskSource | undefined;
   /** Parity shards of new objects. */
   readonly parity: number;
+  /** Returns the size of the largest key that could be copied now. */
+  readonly roomBytes: () => Promise<number>;
 }
 
 type Step = MinioDisksView['steps'][number];
@@ -43,7 +47,10 @@ export async function viewDisks(ports: ViewPorts): Promise<MinioDisksView | unde
   const store = await diskStore.read(state);
   if (store === undefined) return undefined;
   if (store.isFreed) {
-    if ((await source?.see())?.some((one) => one.state?.hasSystem === true) !== true) return undefined;
+    const seen = (await source?.see()) ?? [];
+    if (!seen.some((one) => one.state?.hasSystem === true)) return undefined;
+    const warning = `MinIO has run on the disks after they were freed, and s3d serves nothing of what it has stored since. Fetch that with MinIO, remove its buckets' folders by hand, and run ${free}`;
+    if (hasRunAgain(store, seen)) return { buckets: [], warnings: [warning], steps: [], notes: [] };
     const steps = [{ problem: "a part of MinIO's system folder is left", remedy: `repeat ${free}` }];
     return { buckets: [], warnings: [], steps, notes: [] };
   }
@@ -63,6 +70,7 @@ export async function viewDisks(ports: ViewPorts): Promise<MinioDisksView | unde
   const isDone = freed.length === buckets.length && returned.length === 0;
   const inState = (wanted: MigrationStatus['state']): MigrationStatus[] =>
     moves.filter(({ state }) => state === wanted);
+  const cramped = inState('copying').filter(({ error }) => lacksRoom(error));
   const some = (list: readonly unknown[], line: (count: string) => string): string[] =>
     list.length === 0 ? [] : [line(counted(list.length, 'bucket'))];
   const step = (list: readonly unknown[], problem: string, remedy: string): Step[] =>
@@ -136,6 +144,10 @@ export async function viewDisks(ports: ViewPorts): Promise<MinioDisksView | unde
       remedy: 'set up what you need of it before you rely on this store',
     })),
     ...weakerCodeSteps(moves, ports.parity),
+    ...(await largeKeySteps(inState('copying'), ports)),
+    ...(isOrdered
+      ? []
+      : step(cramped, 'waiting for room', "add space, or run 's3d admin migrate free -as-copied'")),
     ...(!isDone && ((await source?.usedMs()) ?? 0) > store.usedMs
       ? [
           {
@@ -152,7 +164,7 @@ export async function viewDisks(ports: ViewPorts): Promise<MinioDisksView | unde
         : { problem: `MinIO's files of some keys of bucket ${bucket} stay for now`, remedy: left.obstacle },
     ),
     ...step(
-      [...inState('copying'), ...inState('verifying')],
+      [...inState('copying'), ...inState('verifying')].filter((one) => isOrdered || !cramped.includes(one)),
       isOrdered ? "being copied, and MinIO's files are freed key by key" : 'being copied and verified',
       "'s3d admin migrate finish -wait' follows it to the end",
     ),
@@ -165,7 +177,7 @@ export async function viewDisks(ports: ViewPorts): Promise<MinioDisksView | unde
       ],
       "moved in, and MinIO's files still take space",
       isOrdered
-        ? `s3d frees them after [gc] delay; ${free} does it now, or says why not`
+        ? `s3d frees them by itself after [gc] delay, by default an hour; ${free} does it now, or says why not`
         : `when you won't go back to MinIO, run ${free}`,
     ),
     ...(isDone ? [{ problem: "only MinIO's system folder is left", remedy: `run ${free}` }] : []),
@@ -176,6 +188,22 @@ export async function viewDisks(ports: ViewPorts): Promise<MinioDisksView | unde
     frees_as_copied: isOrdered,
     freed_bytes: freedBytes.reduce((sum, bytes) => sum + bytes, 0),
   };
+}
+
+async function largeKeySteps(moves: readonly MigrationStatus[], ports: ViewPorts): Promise<Step[]> {
+  // While copies are under way, they hold some of the room.
+  const waiting = moves.filter(({ error }) => lacksRoom(error));
+  const roomBytes = waiting.length === 0 ? 0 : await ports.roomBytes();
+  return waiting.flatMap(({ bucket, left }) => {
+    const { key = '', bytes = 0 } = left?.largest ?? {};
+    if (bytes <= roomBytes || left?.obstacle !== undefined) return [];
+    const problem = `the versions of ${JSON.stringify(`${bucket}/${key}`)} need ${readableBytes(bytes)} at once, but the disks have room for ${readableBytes(roomBytes)}`;
+    return {
+      problem,
+      remedy: "the move can't end until you add space, or delete some of them or other objects",
+      before_freeing: true,
+    };
+  });
 }
 
 function weakerCodeSteps(moves: readonly MigrationStatus[], parity: number): Step[] {

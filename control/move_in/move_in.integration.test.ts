@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdir, readdir, rm, symlink, utimes } from 'node:fs/promises';
+import { mkdir, readdir, rename, rm, symlink, utimes } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { freeBucket, freeSystem } from '../../backend/migration/disks/free.ts';
@@ -58,6 +58,7 @@ async function open(disks = 4) {
     directory,
     userLosses: (notes: readonly string[]) => userLosses(notes, directory),
     signIn: { providers: [], claims: [] },
+    roomBytes: () => worker.roomBytes(),
     checkEncryption: () => undefined,
   };
 }
@@ -208,6 +209,18 @@ test('users that were left out keep the system folder until the operator does wi
   await freeSystem(work, { acceptsLosses: true });
   expect(await readdir(disk)).not.toContain('.minio.sys');
   expect(await viewDisks(work)).toBeUndefined();
+});
+
+test('a MinIO that has run on freed disks is named, and not taken for a leftover', async () => {
+  const work = await open(1);
+  const [disk = '', other = ''] = [...work.paths, ...formatDisks(1)];
+  await moveIn(work);
+  await freeSystem(work);
+  await rename(join(other, '.minio.sys'), join(disk, '.minio.sys'));
+  await mkdir(join(disk, '.minio.sys/tmp'));
+  expect((await viewDisks(work))?.warnings.join()).toContain(
+    'MinIO has run on the disks after they were freed',
+  );
 });
 
 test('the operator can do without users whose import has failed', async () => {

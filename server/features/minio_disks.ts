@@ -123,6 +123,7 @@ export function disksViewOf({
     users: state,
     directory,
     source: remotes.disks,
+    roomBytes: () => worker.roomBytes(),
     parity: config.backend === 'filesystem' ? 0 : settings.code.parity,
   });
 }

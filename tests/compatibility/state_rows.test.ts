@@ -775,7 +775,14 @@ describe('rows of remotes and migrations', () => {
     bytes: 3,
     isTried: true,
   };
-  const tally = { ...listed, parity: 2, groups: [group], crampedBytes: 9, obstacle: 'o' };
+  const tally = {
+    ...listed,
+    parity: 2,
+    groups: [group],
+    largest: { key: 'k', bytes: 9 },
+    isCramped: true,
+    obstacle: 'o',
+  };
   testCodec(migrationRows.at('b'), {
     'migration with sweeps': {
       ...{ ...migration, left: tally, sweep: { copiesUpTo: 1, cursor: 'e', tally }, swept: listed },

@@ -13,7 +13,7 @@ import { emptyProof, withHistories } from './digest.ts';
 import { endBatch } from './free_keys.ts';
 import { requireArchived, requireNoProcess, requireQuiet, type DiskWork } from './guards.ts';
 import { diskBuckets, diskStore, diskUsers, readDiskBuckets } from './rows.ts';
-import type { DiskSource } from './source.ts';
+import type { DiskSource, SeenDisk } from './source.ts';
 
 const readsAtOnce = 8;
 const maxNamedLosses = 10;
@@ -97,14 +97,14 @@ export async function freeSystem(work: FreeWork, { acceptsLosses = false }: Free
   const left = (await readDiskBuckets(context.state)).find(({ stage }) => stage !== 'freed');
   if (left !== undefined) refuseState(`Bucket ${left.bucket} is not freed yet.`);
   // An interrupted removal has changed the times of the folders itself.
-  const { disks } = await (store.isFreed ? requireNoProcess(work) : requireQuiet(work));
+  const { disks, usedMs } = await (store.isFreed ? requireNoProcess(work) : requireQuiet(work));
   for (const disk of disks)
     for (const name of await disk.call({ name: 'bucketFolders', signal }))
       if (!(await source.isSpareFolder(name)))
         refuseState(`${disk.text}/${name} may be a bucket of MinIO that has not moved in. Move it away.`);
   if (!store.isFreed) {
     if (!acceptsLosses) await requireImportedUsers(work);
-    await diskStore.write(context.state, { ...store, isFreed: true });
+    await diskStore.write(context.state, { ...store, usedMs, isFreed: true });
   }
   say("deleting MinIO's system folder");
   for (const name of ['checkSystem', 'removeFormat', 'removeSystem'] as const)
@@ -173,6 +173,11 @@ async function checkBucket(
     proof.sum === undefined ? [found.digest, proof.digest] : [found.sum, proof.sum];
   if (!bytesEqual(now, then))
     refuseState(`Bucket ${bucket} has changed on MinIO's disks since it was verified. ${again(bucket)}`);
+}
+
+/** Returns whether MinIO has made a new system folder since the removal of the old one began. */
+export function hasRunAgain({ usedMs }: { readonly usedMs: number }, seen: readonly SeenDisk[]): boolean {
+  return seen.some(({ state }) => state?.place !== undefined && state.usedMs > usedMs);
 }
 
 /** Returns a line for each of these freed buckets whose folder a disk has again. */

@@ -5,7 +5,7 @@ import { disksRemote } from '../../remotes/remote.ts';
 import { stateKey } from '../../state/keys.ts';
 import { migrationRows } from '../rows.ts';
 import { refuseState } from '../start_plan.ts';
-import { freeBucket, freeSystem, type FreeOptions, type FreeWork } from './free.ts';
+import { freeBucket, freeSystem, hasRunAgain, type FreeOptions, type FreeWork } from './free.ts';
 import { reasonOf } from './guards.ts';
 import { orderFreeing } from './order.ts';
 import { diskStore, freeOrder, readDiskBuckets } from './rows.ts';
@@ -97,16 +97,13 @@ export class Freeing {
   }
 
   async #followOrder(run: LeasedRun): Promise<void> {
-    const { context, source, isPaused } = this.#ports;
+    const { context, isPaused } = this.#ports;
     if (isPaused() || (await freeOrder.read(context.state)) === undefined) return;
     const buckets = (await readDiskBuckets(context.state)).filter(({ stage }) => stage !== 'freed');
     const due: (string | undefined)[] = [];
     for (const { bucket, stage } of buckets)
       if (stage === 'freeing' || (await this.#isDue(bucket))) due.push(bucket);
-    const isLeft = async (): Promise<boolean> =>
-      (await diskStore.read(context.state))?.isFreed === false ||
-      (await source.seenLately()).some(({ state }) => state?.hasSystem === true);
-    if (due.length === buckets.length && (await isLeft())) due.push(undefined);
+    if (due.length === buckets.length && (await this.#isSystemLeft())) due.push(undefined);
     for (const bucket of due) {
       try {
         do if (this.#closing.signal.aborted || !(await run.keep())) return;
@@ -117,6 +114,14 @@ export class Freeing {
         reasonOf(error);
       }
     }
+  }
+
+  /** The order is not about what a later MinIO has stored. */
+  async #isSystemLeft(): Promise<boolean> {
+    const store = await diskStore.read(this.#ports.context.state);
+    if (store?.isFreed !== true) return true;
+    const seen = await this.#ports.source.seenLately();
+    return seen.some(({ state }) => state?.hasSystem === true) && !hasRunAgain(store, seen);
   }
 
   /** What is left of a bucket may be keys that clients have deleted just before the finish. */

@@ -57,7 +57,7 @@ export async function requireQuiet(work: DiskWork, checkedMs = Infinity): Promis
   const leftMs = quiet.usedMs + quietMs - clock();
   if (leftMs > 0)
     refuseState(
-      `MinIO has just used its disks, and may still be running. Stop it, and try again in ${Math.ceil(leftMs / 1000)} s.`,
+      `MinIO has just used its disks, and may still be running. If it is stopped, its files can be freed in ${Math.ceil(leftMs / 1000)} s.`,
     );
   return quiet;
 }

@@ -32,12 +32,18 @@ export interface RoomRules {
 export class NoRoomError extends Error {
   override readonly name = 'NoRoomError';
 
-  constructor(
-    bytes: number,
-    remedy = "add space, or let s3d delete MinIO's files of each key once it is copied: 's3d admin migrate free -as-copied'",
-  ) {
-    super(`${noRoomStart}${readableBytes(bytes)} more; ${remedy}`);
+  constructor(bytes: number) {
+    super(
+      noRoomText(
+        `${readableBytes(bytes)} more; add space, or let s3d delete MinIO's files of each key once it is copied: 's3d admin migrate free -as-copied'`,
+      ),
+    );
   }
+}
+
+/** Returns the `error` of a migration that waits for room. */
+export function noRoomText(what: string): string {
+  return noRoomStart + what;
 }
 
 /** Returns whether the `error` of a migration says that it waits for room. */
@@ -122,7 +128,7 @@ export class Room {
     return { [Symbol.dispose]: () => void (this.#endedBytes += bytes) };
   }
 
-  async fits(amount: Amount): Promise<boolean> {
-    return neededBytes(amount) <= (await this.#measured()).fitting(false);
+  async fittingBytes({ isUrgent = false } = {}): Promise<number> {
+    return (await this.#measured()).fitting(isUrgent);
   }
 }

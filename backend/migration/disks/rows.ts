@@ -11,7 +11,7 @@ export const diskStore = defineRow({
   kind: "MinIO's disks",
   version: 1,
   fields: {
-    /** `lastUseMs` of the disks when the move began. */
+    /** `lastUseMs` of the disks when the move began, and with `isFreed` when that was set. */
     usedMs: number,
     /** Settings of MinIO that don't apply here, although they protect something. */
     notes: arrayOf(text),

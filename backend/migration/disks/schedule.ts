@@ -109,7 +109,8 @@ export class DiskSchedule {
       // A bucket that is copied in part frees nothing, and takes the room of one that would fit.
       const exposed = sumOf(left.groups);
       const hasBegun = phase !== 'copy' || row.versions > 0 || row.ahead !== undefined;
-      if (hasBegun || (await this.#parts.room.fits(exposed))) return { holdsPass: false };
+      if (hasBegun || neededBytes(exposed) <= (await this.#parts.room.fittingBytes()))
+        return { holdsPass: false };
       // Clients may delete enough.
       return {
         holdsPass: true,
@@ -118,10 +119,7 @@ export class DiskSchedule {
       };
     }
     const isPending = ((await freedKeys.at(row.bucket).read(this.#context.state))?.pending.length ?? 0) > 0;
-    if (
-      phase === 'copy' &&
-      (left.crampedBytes !== undefined || left.groups.some(({ isTried }) => !isTried))
-    ) {
+    if (phase === 'copy' && (left.isCramped || left.groups.some(({ isTried }) => !isTried))) {
       const task = unlessResting(this.#sweep(row, { copiesUpTo: copies.all, frees }));
       return { holdsPass: true, task, copies: true };
     }

@@ -161,7 +161,7 @@ describe('freeing key by key', () => {
     move.store('mixed/below', [{ body: 'b' }]);
     move.world.roomKeys = 4;
     await move.order();
-    expect((await move.settle()).error).toContain('add space');
+    expect((await move.settle()).error).toContain('the key "large"');
     expect([move.left(), readdirSync(join(move.near, bucket, 'mixed'))]).toEqual([
       ['large', 'mixed'],
       ['xl.meta'],

@@ -1,3 +1,4 @@
+import { readableBytes } from '../../../base/text/byte_sizes.ts';
 import { readBucket } from '../../engine/read_bucket.ts';
 import type { Checkpoints, Turn } from '../checkpoints.ts';
 import { copyKey } from '../copy_key.ts';
@@ -7,8 +8,8 @@ import type { Amount, MigrationRow } from '../rows.ts';
 import { listHistories, type History, type SourceVersion } from '../source.ts';
 import { hasArrived, isSame, openTransfer, readLocal, type Transfer } from '../transfer.ts';
 import { endBatch, freeKeys, type KeyWork } from './free_keys.ts';
-import { reasonOf, type DiskWork } from './guards.ts';
-import { lacksRoom, neededBytes, NoRoomError, type Room } from './room.ts';
+import { reasonOf, requireQuiet, requireWorkingArchive, type DiskWork } from './guards.ts';
+import { lacksRoom, neededBytes, NoRoomError, noRoomText, type Room } from './room.ts';
 import { copies, emptyTally, merged, sumOf, type ShardGroup, type Tally } from './tally.ts';
 
 const keysAtOnce = 32;
@@ -43,6 +44,8 @@ export class Sweep {
   #tally: Tally;
   #swept: Amount;
   #isHeldUp = false;
+  /** Whether the copies may take the room that is otherwise left to clients. */
+  #isUrgent = true;
 
   constructor(work: DiskWork & Turn & { readonly room: Room }, order: SweepOrder) {
     const { sweep, swept = nothing } = work.checkpoints.row;
@@ -59,10 +62,7 @@ export class Sweep {
     const { copiesUpTo, frees } = this.#order;
     const { bucket, sweep } = this.#checkpoints.row;
     if (copiesUpTo !== copies.nothing) await abortLeftUploads(context, this.#checkpoints.row);
-    if (frees !== undefined)
-      await endBatch(this.#work, bucket).catch((error: unknown) => {
-        this.#tally = { ...this.#tally, obstacle: reasonOf(error) };
-      });
+    if (frees !== undefined) await this.#prepareFreeing();
     const { row } = await readBucket(context, { bucket, authorize: () => undefined });
     const transfer = {
       ...(await openTransfer(context, row, { signal, isUrgent: false })),
@@ -84,6 +84,19 @@ export class Sweep {
     await this.#end();
   }
 
+  async #prepareFreeing(): Promise<void> {
+    try {
+      await requireQuiet(this.#work);
+      await requireWorkingArchive(this.#work);
+      await endBatch(this.#work, this.#checkpoints.row.bucket);
+    } catch (error) {
+      this.#tally = { ...this.#tally, obstacle: reasonOf(error) };
+      this.#isHeldUp = true;
+      // Only endangered keys are worth room that does not come back.
+      this.#isUrgent = this.#order.copiesUpTo !== copies.all;
+    }
+  }
+
   /** Returns whether nothing had room while the freeing is held up. */
   async #page(transfer: Transfer, histories: readonly History[]): Promise<boolean> {
     const keys = await this.#map(histories, async (history) => ({
@@ -99,9 +112,13 @@ export class Sweep {
     const cramped: SweptKey[] = [];
     let hasAdvanced = false;
     do {
-      const round = waiting.splice(0, roundLength(waiting));
+      // Half of the room is left to clients.
+      const roomBytes =
+        waiting.length === 0 ? 0 : await this.#work.room.fittingBytes({ isUrgent: this.#isUrgent });
+      const round = waiting.splice(0, roundLength(waiting, Math.min(roomBytes / 2, maxRoundBytes)));
       const fitted = await this.#map(round, (key) => this.#copy(transfer, key));
       const copied = round.filter((key, at) => fitted[at] === true && key.exposed.length === 0);
+      this.hasAdvanced ||= copied.length > 0;
       const gone = await this.#free(transfer, [...settled.splice(0), ...copied]);
       for (const history of gone) freed.add(history);
       // The others of the round may have taken the room, and may have given it back by now.
@@ -123,7 +140,7 @@ export class Sweep {
     key.isTried = true;
     try {
       // A key that is copied in part frees nothing, so it gets room for all its versions.
-      using _room = await room.take(plus(nothing, key.exposed), { isUrgent: true });
+      using _room = await room.take(plus(nothing, key.exposed), { isUrgent: this.#isUrgent });
       // The pass that follows reports the versions that fail.
       const { settled } = await copyKey(transfer, key.history);
       const done = new Set(settled);
@@ -168,7 +185,10 @@ export class Sweep {
   #count(kept: readonly SweptKey[], cramped: readonly SweptKey[]): void {
     const tally = this.#tally;
     const versions = kept.flatMap(({ history }) => history.versions);
-    const sizes = cramped.map(({ exposed }) => neededBytes(plus(nothing, exposed)));
+    const sizes = kept.map(({ history, exposed }) => ({
+      key: history.key,
+      bytes: neededBytes(plus(nothing, exposed)),
+    }));
     this.#tally = {
       ...tally,
       ...plus(tally, versions),
@@ -177,16 +197,16 @@ export class Sweep {
         tally.parity,
       ),
       groups: merged([...tally.groups, ...kept.flatMap(groupsOf)]),
-      crampedBytes:
-        sizes.length === 0 ? tally.crampedBytes : Math.min(tally.crampedBytes ?? Infinity, ...sizes),
+      largest: sizes.reduce((most, one) => (one.bytes > (most?.bytes ?? 0) ? one : most), tally.largest),
+      isCramped: tally.isCramped || cramped.length > 0,
     };
   }
 
   #giveUp(): Promise<void> {
     const { left = emptyTally } = this.#checkpoints.row;
-    const { crampedBytes, obstacle } = this.#tally;
+    const { isCramped, obstacle } = this.#tally;
     this.hasAdvanced = false;
-    return this.#save({ sweep: undefined, left: { ...left, crampedBytes, obstacle } });
+    return this.#save({ sweep: undefined, left: { ...left, isCramped, obstacle } });
   }
 
   #end(): Promise<void> {
@@ -212,13 +232,14 @@ export class Sweep {
   #errorAfter({ left }: Partial<MigrationRow>): string | undefined {
     const { error } = this.#checkpoints.row;
     if (this.hasAdvanced) return undefined;
-    if (left?.crampedBytes === undefined || this.#order.frees === undefined)
+    if (left?.isCramped !== true || this.#order.frees === undefined)
       return lacksRoom(error) ? error : undefined;
-    const remedy =
-      left.obstacle === undefined
-        ? 'add space, or delete objects'
-        : `MinIO's files can't be freed now. ${left.obstacle}`;
-    return new NoRoomError(left.crampedBytes, remedy).message;
+    if (left.obstacle !== undefined)
+      return noRoomText(`more copies until MinIO's files can be freed. ${left.obstacle}`);
+    const { key = '', bytes = 0 } = left.largest ?? {};
+    return noRoomText(
+      `the key ${JSON.stringify(key)}, whose versions need ${readableBytes(bytes)} at once; add space, or delete some of them or other objects`,
+    );
   }
 
   #map<Item, Result>(items: readonly Item[], work: (item: Item) => Promise<Result>): Promise<Result[]> {
@@ -239,9 +260,9 @@ async function exposedOf(transfer: Transfer, { key, versions }: History): Promis
   return exposed;
 }
 
-function roundLength(waiting: readonly SweptKey[]): number {
+function roundLength(waiting: readonly SweptKey[], mostBytes: number): number {
   let bytes = 0;
-  const fitting = waiting.findIndex(({ exposed }) => (bytes += plus(nothing, exposed).bytes) > maxRoundBytes);
+  const fitting = waiting.findIndex(({ exposed }) => (bytes += plus(nothing, exposed).bytes) > mostBytes);
   return fitting < 0 ? waiting.length : Math.max(1, fitting);
 }
 

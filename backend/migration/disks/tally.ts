@@ -18,8 +18,10 @@ export interface Tally {
   readonly parity: number;
   /** Those of them that are neither copied nor deleted by a client. */
   readonly groups: readonly ShardGroup[];
-  /** Size of the smallest key that found no room. */
-  readonly crampedBytes: number | undefined;
+  /** Their key that needs the most room. */
+  readonly largest: { readonly key: string; readonly bytes: number } | undefined;
+  /** Whether a key has found no room. */
+  readonly isCramped: boolean;
   /** The last reason why a copied key was not freed. */
   readonly obstacle: string | undefined;
 }
@@ -40,7 +42,8 @@ export const emptyTally: Tally = {
   bytes: 0,
   parity: 0,
   groups: [],
-  crampedBytes: undefined,
+  largest: undefined,
+  isCramped: false,
   obstacle: undefined,
 };
 
@@ -51,7 +54,11 @@ const group = mapOf<ShardGroup>({
 
 export const tallyField = mapOf<Tally>({
   ...{ versions: integer, bytes: integer, parity: integer, groups: arrayOf(group) },
-  ...{ crampedBytes: optional(integer), obstacle: optional(text) },
+  ...{
+    largest: optional(mapOf({ key: text, bytes: integer })),
+    isCramped: boolean,
+    obstacle: optional(text),
+  },
 });
 
 export const sweepField = mapOf<RunningSweep>({ copiesUpTo: integer, cursor: text, tally: tallyField });

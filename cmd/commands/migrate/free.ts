@@ -15,7 +15,12 @@ export async function free(call: Call): Promise<number> {
   const acceptsLosses = call.has('accept-losses');
   if (acceptsLosses && named !== undefined) throw call.mistake('-accept-losses needs -all or -as-copied');
   const client = await AdminClient.open(call);
-  const { minio_disks: disks } = await client.call('GET /migrations');
+  const { minio_disks: disks, migrations } = await client.call('GET /migrations');
+  // After -as-copied, s3d may have been quicker than the operator.
+  if (disks === undefined && call.has('all') && migrations.some(({ remote }) => remote === 'minio:disks')) {
+    call.output.result({ bucket: null, freed: true }, "all of MinIO's files are freed");
+    return exitCodes.ok;
+  }
   if (disks === undefined)
     throw new UsageError('this store has no files of MinIO to free', { kind: 'not_found' });
   // The first freed bucket ends the way back, so the operator must know of losses before it.
@@ -65,13 +70,13 @@ async function freeAsCopied(call: Call, client: AdminClient): Promise<number> {
   });
   call.output.result({ frees_as_copied: true }, [
     `MinIO's files are now freed key by key; ${noWayBack}`,
-    'a backup of the metadata lacks the objects that are freed after it, so make a new one after the finish',
-    call.output.complete("'s3d admin migrate finish -wait' follows the move to its end"),
+    "a backup of the metadata lacks the objects that are freed after it, so run 's3d admin db backup' after the finish",
+    "'s3d admin migrate finish -wait' follows the move to its end",
   ]);
   return exitCodes.ok;
 }
 
 async function requireConsent(call: Call, question: string): Promise<void> {
   if (!call.has('yes') && !(await confirm(question)))
-    throw new UsageError('nothing was deleted; -yes confirms it without a terminal', { kind: 'refused' });
+    throw new UsageError('nothing was deleted; to confirm it, type yes or give -yes', { kind: 'refused' });
 }

@@ -94,8 +94,9 @@ export function printStatus(
   ]);
 }
 
-function disksLines({ warnings, steps, notes }: MinioDisksView): string[] {
+function disksLines({ warnings, steps, notes, freed_bytes: freedBytes = 0 }: MinioDisksView): string[] {
   return [
+    ...(freedBytes === 0 ? [] : [`MinIO's files of ${readableBytes(freedBytes)} of objects are freed`]),
     ...warnings.map((warning) => `warning: ${warning}`),
     ...steps.map(({ problem, remedy }) => `${problem}; ${remedy}`),
     ...(notes.length === 0
