@@ -69,6 +69,7 @@ export const slices: Readonly<Record<string, readonly string[]>> = {
     'minio_disk_changes',
     'minio_disk_reader',
     'minio_full_disks',
+    'minio_full_hosts',
     'minio_hidden_keys',
     'minio_hosts',
     'minio_inline_shards',

@@ -106,7 +106,7 @@ export class ServerHosts {
   #launcher(host: number, env: Variables = {}): Launcher {
     const home = join(this.#root, `host${host}`);
     // `ip netns exec` gives the shell mounts of its own.
-    const enter = 'mount --bind ../hosts /etc/hosts && mount --bind disks ../disks && exec "$@"';
+    const enter = 'mount --bind ../hosts /etc/hosts && mount --rbind disks ../disks && exec "$@"';
     return {
       prefix: [...this.#network.prefix(host), 'sh', '-c', enter, 'sh'],
       cwd: home,

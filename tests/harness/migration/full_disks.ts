@@ -66,7 +66,10 @@ export async function moveFromFullDisks(options: FullDisks): Promise<FullMove> {
 }
 
 /** Returns what MinIO has served before it was stopped. */
-async function fillDisks(minio: MinioOnDisks, { disks, ballast, random, say }: FullDisks): Promise<Folder[]> {
+export async function fillDisks(
+  minio: Pick<MinioOnDisks, 'mounts' | 'paths' | 'client' | 'stop'>,
+  { disks, ballast, random, say }: Omit<FullDisks, 'faults' | 'diskBytes'>,
+): Promise<Folder[]> {
   const disk = minio.mounts[0]!;
   const { blocks, bsize } = await statfs(disk.path);
   const leftBytes =

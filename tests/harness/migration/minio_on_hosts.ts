@@ -3,6 +3,7 @@ import { mkdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { installConda } from '../../e2e/programs.ts';
+import { Disk } from '../disks.ts';
 import { ServerHosts } from '../server_hosts.ts';
 import type { ServerProcess } from '../server_process.ts';
 import { minioEnv, uploadParts } from './minio_on_disks.ts';
@@ -16,6 +17,8 @@ export class MinioOnHosts implements AsyncDisposable {
   readonly hosts: ServerHosts;
   /** The numbers of MinIO's hosts. */
   readonly all: readonly number[];
+  /** The file systems of `paths`, if they are real ones. */
+  readonly mounts: Disk[] = [];
   readonly #env: Variables;
   readonly #clients = new Map<number, PlainClient>();
   #servers: ServerProcess[] = [];
@@ -29,16 +32,21 @@ export class MinioOnHosts implements AsyncDisposable {
 
   /**
    * @param options.spare number of further hosts, which stay empty
+   * @param options.diskBytes with this, each disk is a file system of its own
    * @param options.env variables of MinIO only
    */
   static async start({
     count = 4,
     spare = 0,
+    diskBytes,
     env = {},
-  }: { count?: number; spare?: number; env?: Variables } = {}): Promise<MinioOnHosts> {
+  }: { count?: number; spare?: number; diskBytes?: number; env?: Variables } = {}): Promise<MinioOnHosts> {
     await using stack = new AsyncDisposableStack();
     const minio = stack.use(new MinioOnHosts(await ServerHosts.open(count + spare), { count, env }));
-    for (const path of minio.paths) await mkdir(path);
+    for (const path of minio.paths) {
+      await mkdir(path);
+      if (diskBytes !== undefined) minio.mounts.push(await Disk.mount(path, diskBytes));
+    }
     await minio.restart();
     stack.move();
     return minio;
@@ -102,6 +110,8 @@ export class MinioOnHosts implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.stop();
     for (const client of this.#clients.values()) await client[Symbol.asyncDispose]();
+    for (const host of this.all) await this.hosts.kill(host);
+    for (const disk of this.mounts) await disk.close();
     await this.hosts.close();
   }
 
