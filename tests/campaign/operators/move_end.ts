@@ -3,10 +3,12 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { PlainClient } from '../../harness/migration/plain_client.ts';
+import type { Bay } from './bay.ts';
 import { becomeWhole, checkAfterEvent } from './checks.ts';
 import { bucket, versionKey } from './client.ts';
 import type { MinioPast } from './minio_past.ts';
 import { namesOf, type Scene } from './scene.ts';
+import type { Site } from './site.ts';
 import { Violation } from './violation.ts';
 
 /**
@@ -22,20 +24,24 @@ export async function endMove(scene: Scene, past: MinioPast): Promise<void> {
   await killer.perhapsKillServer();
   await migrate(scene, ['finish', '-wait']);
   await client.stopLoad();
-  await migrate(scene, ['free', '-all', '-yes']);
-  const left = site.bays.filter(({ outside }) =>
-    ['.minio.sys', bucket].some((name) => existsSync(join(outside, name))),
-  );
+  // s3d itself, or a command that was killed, may have freed all. The command is then refused.
+  await migrate(scene, ['free', '-all', '-yes'], () => baysOfMinio(site).length === 0);
+  const left = baysOfMinio(site);
   if (left.length > 0) throw new Violation(`all is freed, but MinIO's files are on ${namesOf(left)}`);
   await checkAfterEvent(scene);
   await compareVersions(scene, past);
 }
 
+function baysOfMinio({ bays }: Site): Bay[] {
+  return bays.filter(({ outside }) => ['.minio.sys', bucket].some((name) => existsSync(join(outside, name))));
+}
+
 /** A refusal may name something that passes, or that `health` has advice for. */
-async function migrate(scene: Scene, words: readonly string[]): Promise<void> {
+async function migrate(scene: Scene, words: readonly string[], isNeedless?: () => boolean): Promise<void> {
   const { site, operator, patienceMs } = scene;
   const endMs = performance.now() + patienceMs;
   while (!(await operator.type(site.first, ['admin', 'migrate', ...words]))) {
+    if (isNeedless?.() === true) return;
     if (performance.now() > endMs) throw new Violation(`s3d admin migrate ${words.join(' ')} keeps failing`);
     await becomeWhole(scene);
   }
