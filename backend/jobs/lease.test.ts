@@ -20,6 +20,21 @@ function setUp(): { readonly state: MemoryState; readonly clock: ManualClock; re
 type MakeLease = (holder: string, isAlone?: boolean) => Lease;
 
 describe('Lease', () => {
+  it('lets the work of one holder end before that of the next begins, also if it fails', async () => {
+    const { make } = setUp();
+    const { signal } = new AbortController();
+    const [begun, ended] = [Promise.withResolvers<string>(), Promise.withResolvers<string>()];
+    const first = make('a').during(() => {
+      begun.resolve('a');
+      return ended.promise;
+    }, signal);
+    await begun.promise;
+    await expect(make('b').during(async () => 'b', AbortSignal.abort())).rejects.toThrow('aborted');
+    ended.reject(new Error('failed'));
+    await expect(first).rejects.toThrow('failed');
+    expect(await make('b').during(async () => 'b', AbortSignal.abort())).toBe('b');
+  });
+
   it('has one holder, and passes on when that one renews it no more', async () => {
     const { clock, make } = setUp();
     const [a, b] = [make('a'), make('b')];

@@ -1,3 +1,4 @@
+import { setTimeout as delay } from 'node:timers/promises';
 import { essential } from '../../s3db/database.ts';
 import type { Logger } from '../../base/logger.ts';
 import { decode, encode } from 'cborg';
@@ -78,6 +79,24 @@ export class Lease {
     if (this.#mine !== undefined && isFresh && this.#hasAsked === this.#wantsHelp) return true;
     this.#acquiring ??= this.#acquire().finally(() => (this.#acquiring = undefined));
     return this.#acquiring;
+  }
+
+  /** Waits for the lease, and keeps it while the work runs. The work is not told if the lease is lost. */
+  async during<T>(work: () => Promise<T>, signal: AbortSignal): Promise<T> {
+    const { leaseMs, logger } = this.#options;
+    while (!(await this.keep())) await delay(leaseMs / 20, undefined, { signal });
+    const renew = (): Promise<unknown> =>
+      this.keep().catch((error: unknown) =>
+        logger.info({ err: error }, 'could not renew a lease; will retry'),
+      );
+    const renewal = setInterval(() => void renew(), leaseMs / 4);
+    try {
+      return await work();
+    } finally {
+      clearInterval(renewal);
+      await Promise.allSettled([this.#acquiring]);
+      await this.release();
+    }
   }
 
   /** Releases the lease, so that other processes need not wait until it expires. */

@@ -221,18 +221,8 @@ async function amongHosts({ context, engine, remotes }: Gateway, moveIn: () => P
   const haveAllAnswered = async (): Promise<boolean> =>
     monotonicMs() > endMs ||
     (await remotes.disks?.seenLately())?.every((one) => one.state !== undefined) === true;
-  while ((await diskStore.read(state)) === undefined) {
-    if (!((await haveAllAnswered()) && (await lease.keep()))) {
-      await sleep(250, undefined, { signal: context.shutdown.drained });
-      continue;
-    }
-    const renew = (): Promise<unknown> =>
-      lease
-        .keep()
-        .catch((error: unknown) => logger.warn({ err: error }, 'could not renew the lease of the start'));
-    const renewal = setInterval(() => void renew(), startLeaseMs / 4);
-    await moveIn().finally(() => clearInterval(renewal));
-    return lease.release();
-  }
-  return moveIn();
+  const { drained: signal } = context.shutdown;
+  const isFirstStart = async (): Promise<boolean> => (await diskStore.read(state)) === undefined;
+  while ((await isFirstStart()) && !(await haveAllAnswered())) await sleep(250, undefined, { signal });
+  return (await isFirstStart()) ? lease.during(moveIn, signal) : moveIn();
 }

@@ -47,6 +47,7 @@ test('loses nothing if three of four disks are replaced in turn, each after heal
   expect(health.code).toBe(1);
   expect(health.text).toContain("12 versions that only MinIO's files have lack shards");
   expect(health.text).not.toContain('2 without a loss');
+  expect((await s3d.admin('scrub', 'status')).text).toContain("still in MinIO's files");
   expect(await repair()).toSatisfy((state: Repair) => state.objects === 12 && !isHealed(state));
   expect(await s3d.admin('node', 'ok-to-stop', '2')).toMatchObject({ code: 1 });
   expect(await s3d.admin('object', 'inspect', bucket, 'key-5')).toMatchObject({

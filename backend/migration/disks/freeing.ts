@@ -1,10 +1,9 @@
 import { withTimeout } from '../../../base/async/waiting.ts';
-import { LeasedLoop } from '../../jobs/leased_loop.ts';
-import type { LeasedRun } from '../../jobs/lease.ts';
+import { WorkLoop } from '../../../base/async/work_loop.ts';
+import { Lease } from '../../jobs/lease.ts';
 import { disksRemote } from '../../remotes/remote.ts';
 import { stateKey } from '../../state/keys.ts';
 import { migrationRows } from '../rows.ts';
-import { refuseState } from '../start_plan.ts';
 import { freeBucket, freeSystem, hasRunAgain, type FreeOptions, type FreeWork } from './free.ts';
 import { reasonOf } from './guards.ts';
 import { orderFreeing } from './order.ts';
@@ -14,9 +13,9 @@ const waitMs = 5000;
 /** A failure waits this long for the next call. A later call tries again. */
 const keepFailureMs = 10_000;
 
-const leaseMs = 30_000;
+const leaseMs = 10_000;
 /** Pause between two looks for what the order lets go: this multiple of the last one's duration, within these limits. */
-const pause = { times: 10, leastMs: 5000, mostMs: 3_600_000 };
+const pause = { times: 10, leastMs: 5000, afterRefusalMs: 30_000, mostMs: 3_600_000 };
 
 export interface FreeingPorts extends Omit<FreeWork, 'signal' | 'say'> {
   /** Returns `[gc] delay`. */
@@ -38,23 +37,36 @@ interface Run {
  */
 export class Freeing {
   readonly #ports: FreeingPorts;
-  readonly #loop: LeasedLoop;
+  readonly #loop: WorkLoop;
+  /** Two gateways that delete one folder would each find it changed by the other. */
+  readonly #lease: Lease;
   readonly #closing = new AbortController();
   /** The last reason why a bucket was not freed, so that the log has it once. */
   readonly #failures = new Map<string | undefined, string>();
   #run: Run | undefined;
 
   constructor(ports: FreeingPorts) {
-    const { state, holder, logger, randomBytes } = ports.context;
+    const { state, holder, logger, randomBytes, monotonicMs } = ports.context;
     this.#ports = ports;
-    this.#loop = new LeasedLoop({
-      ...{ state, holder, logger, randomBytes, leaseMs },
-      name: "the freeing of MinIO's disks",
+    this.#lease = new Lease({
+      state,
+      holder,
+      logger,
+      randomBytes,
+      leaseMs,
       key: stateKey('migration:disks:lease'),
-      takesLeaseItself: true,
-      turn: (run) => this.#followOrder(run),
-      pauseMs: (runMs) => Math.min(Math.max(pause.times * runMs, pause.leastMs), pause.mostMs),
-      failure: "could not free MinIO's files; will retry",
+    });
+    this.#loop = new WorkLoop({
+      name: "the freeing of MinIO's disks",
+      turn: async () => {
+        const startMs = monotonicMs();
+        const leastMs = (await this.#followOrder()) ? pause.afterRefusalMs : pause.leastMs;
+        return Math.min(Math.max(pause.times * (monotonicMs() - startMs), leastMs), pause.mostMs);
+      },
+      failed: (error) => {
+        logger.warn({ err: error }, "could not free MinIO's files; will retry");
+        return pause.leastMs;
+      },
     });
   }
 
@@ -75,8 +87,10 @@ export class Freeing {
   async advance(bucket: string | undefined, options: FreeOptions): Promise<string | undefined> {
     let run = this.#run;
     const ageMs = run?.endedMs === undefined ? undefined : this.#ports.context.monotonicMs() - run.endedMs;
-    if (run !== undefined && run.bucket !== bucket && ageMs === undefined)
-      refuseState(`${run.bucket ?? "MinIO's system folder"} is being freed. Try again afterwards.`);
+    if (run !== undefined && run.bucket !== bucket && ageMs === undefined) {
+      await withTimeout(Promise.allSettled([run.ended]), { ms: waitMs, late: () => [] });
+      return `waiting until ${run.bucket ?? "MinIO's system folder"} is freed`;
+    }
     if (run === undefined || run.bucket !== bucket || (ageMs ?? 0) > keepFailureMs)
       run = this.#run = this.#start(bucket, options);
     const current = run;
@@ -91,29 +105,32 @@ export class Freeing {
   }
 
   async close(): Promise<void> {
+    const closed = this.#loop.close();
     this.#closing.abort();
     await Promise.allSettled([this.#run?.ended]);
-    await this.#loop.close();
+    await closed;
   }
 
-  async #followOrder(run: LeasedRun): Promise<void> {
+  /** Returns whether something was refused. */
+  async #followOrder(): Promise<boolean> {
     const { context, isPaused } = this.#ports;
-    if (isPaused() || (await freeOrder.read(context.state)) === undefined) return;
+    if (isPaused() || (await freeOrder.read(context.state)) === undefined) return false;
     const buckets = (await readDiskBuckets(context.state)).filter(({ stage }) => stage !== 'freed');
     const due: (string | undefined)[] = [];
     for (const { bucket, stage } of buckets)
       if (stage === 'freeing' || (await this.#isDue(bucket))) due.push(bucket);
     if (due.length === buckets.length && (await this.#isSystemLeft())) due.push(undefined);
+    let isRefused = false;
     for (const bucket of due) {
       try {
-        do if (this.#closing.signal.aborted || !(await run.keep())) return;
-        while ((await this.advance(bucket, {})) !== undefined);
+        while ((await this.advance(bucket, {})) !== undefined) this.#closing.signal.throwIfAborted();
       } catch (error) {
-        if (this.#closing.signal.aborted) return;
         // The run has logged why the files stay, and `free -all` tells it.
         reasonOf(error);
+        isRefused = true;
       }
     }
+    return isRefused;
   }
 
   /** The order is not about what a later MinIO has stored. */
@@ -141,7 +158,9 @@ export class Freeing {
       signal: this.#closing.signal,
       say: (text: string) => void (run.progress = text),
     };
-    const working = bucket === undefined ? freeSystem(work, options) : freeBucket(work, bucket);
+    const free = (): Promise<void> =>
+      bucket === undefined ? freeSystem(work, options) : freeBucket(work, bucket);
+    const working = this.#lease.during(free, work.signal);
     const run: Run = {
       bucket,
       progress: 'checking',

@@ -16,12 +16,27 @@ export async function scrub(call: Call): Promise<number | undefined> {
   const client = await AdminClient.open(call);
   const { verb } = call;
   if (verb === 'start' || verb === 'pause' || verb === 'resume') await client.call(`POST /scrub/${verb}`);
+  if (verb === 'start' || verb === 'status') await warnOfMinioFiles(call, client);
   return watch(call, {
     name: 'scrub',
     read: () => client.call('GET /scrub'),
     state: (answer) => state(answer, verb),
     lines,
   });
+}
+
+/** A scrub that finds nothing must not be taken for a check of all objects. */
+async function warnOfMinioFiles({ output }: Call, client: AdminClient): Promise<void> {
+  const answer = await client.call('GET /migrations').catch((error: unknown) => {
+    // An earlier release has no such route, and a key may lack the right to it.
+    if (!(error instanceof UsageError)) throw error;
+  });
+  const moving =
+    answer?.migrations.filter(({ remote, state }) => remote === 'minio:disks' && state === 'copying') ?? [];
+  if (moving.length > 0)
+    output.warn(
+      `a scrub doesn't read the objects of ${counted(moving.length, 'bucket')} that are still in MinIO's files; only their copying checks them`,
+    );
 }
 
 export async function scrubRate(call: Call): Promise<void> {
