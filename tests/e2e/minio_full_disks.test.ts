@@ -1,17 +1,13 @@
 /** `s3d server` on real disks that have no room for a copy of MinIO's bucket. `make minio-full` does the same without ballast. */
 import { describe, test } from 'vitest';
-import { reserveOf } from '../../backend/filesystem/disk_space.ts';
-import { RESERVE_BYTES } from '../../shards/store/shard_store.ts';
 import { canMountDisks } from '../harness/disks.ts';
 import { moveFromFullDisks } from '../harness/migration/full_disks.ts';
 import { Random } from '../sim/random.ts';
 
 const mebibyte = 1024 ** 2;
-const diskBytes = 2048 * mebibyte;
-const bucketBytes = 320 * mebibyte;
-/** There is room for an eighth of the bucket. */
-const roomBytes = bucketBytes / 8;
-const metadataBytes = 8 * mebibyte;
+/** The hundredth that the move leaves to clients holds the copy of a segment, so a compaction makes no node refuse writes. */
+const diskBytes = 32 * 1024 * mebibyte;
+const ballast = { bucketBytes: 320 * mebibyte, roomBytes: 40 * mebibyte };
 
 // They mostly wait for starts and leases, so they run side by side.
 describe.skipIf(!canMountDisks).concurrent('full disks of MinIO (needs root)', () => {
@@ -19,12 +15,8 @@ describe.skipIf(!canMountDisks).concurrent('full disks of MinIO (needs root)', (
     '%i move in under clients, kills, power cuts and the loss of a disk',
     { timeout: 900_000 },
     async (disks, { expect }) => {
-      const dataDisks = Math.ceil(disks / 2);
-      const floorBytes = disks === 1 ? reserveOf({ sizeBytes: diskBytes, freeBytes: 0 }) : RESERVE_BYTES;
-      const freeBytes = Math.ceil(floorBytes + diskBytes / 100 + metadataBytes + roomBytes / dataDisks);
       const move = await moveFromFullDisks({
-        ...{ disks, diskBytes, faults: 4, random: new Random(disks) },
-        ballast: { minioBytes: bucketBytes / dataDisks, freeBytes },
+        ...{ disks, diskBytes, ballast, faults: 4, gcDelay: '20s', random: new Random(disks) },
         say: (line) => void process.stdout.write(`${disks} disks: ${line}\n`),
       });
       expect(move).toMatchObject({ kills: 2, cuts: 3, replacedDisks: disks === 1 ? 0 : 1 });

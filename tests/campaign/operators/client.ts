@@ -18,7 +18,7 @@ export function versionKey(key: string, id: string): string {
   return `${key}?versionId=${id}`;
 }
 
-export function isVersionKey(key: string): boolean {
+function isVersionKey(key: string): boolean {
   return key.includes('?');
 }
 

@@ -73,7 +73,7 @@ export class FreeingFaults {
       await this.#until(() => this.#freedShare() >= (faultyShare * at) / faults, { pollMs: 250 });
       await this.#nextBatch({ untilDeletion: at % 4 !== 3 });
       await this.#cause(at % 2 === 0 ? 'kill' : 'power cut');
-      if (this.#freedShare() >= 0.4 || at === faults - 2) await this.#replaceDisk();
+      if (this.#freedShare() >= 0.4 || at === faults - 1) await this.#replaceDisk();
     }
   }
 

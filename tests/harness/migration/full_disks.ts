@@ -4,6 +4,8 @@ import { copyFile, readdir, readFile, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { z } from 'zod';
+import { reserveOf } from '../../../backend/filesystem/disk_space.ts';
+import { RESERVE_BYTES } from '../../../shards/store/shard_store.ts';
 import type { Random } from '../../sim/random.ts';
 import { FaultyServer } from './faulty_server.ts';
 import { fillOneBucket } from './fill.ts';
@@ -19,6 +21,8 @@ const clients = 3;
 const burst = { periodMs: 12_000, workMs: 3000, stepPauseMs: 50 };
 const settleMs = 1_800_000;
 const mebibyte = 1024 ** 2;
+/** What a new store takes on each disk. */
+const metadataBytes = 4 * mebibyte;
 
 const healthAnswer = z.object({
   findings: z.array(z.object({ severity: z.string(), problem: z.string() })).optional(),
@@ -28,8 +32,10 @@ const isAboutFullness = /^the disk of '[^']+' is nearly full/;
 export interface FullDisks {
   readonly disks: number;
   readonly diskBytes: number;
-  /** With this, MinIO writes only `minioBytes` to each disk, and a file takes all but `freeBytes` of the rest. Otherwise it fills 90%. */
-  readonly ballast?: { readonly minioBytes: number; readonly freeBytes: number };
+  /** With this, MinIO writes only `bucketBytes`, and a file on each disk leaves room for `roomBytes` of copies. Otherwise it fills 90%. */
+  readonly ballast?: { readonly bucketBytes: number; readonly roomBytes: number };
+  /** `[gc] delay`. With a short one, s3d deletes the rest of MinIO's files by itself. Without it, `free -all` does. */
+  readonly gcDelay?: string;
   /** Number of the kills and power cuts among the batches of keys. One more cut meets the end. */
   readonly faults: number;
   readonly random: Random;
@@ -50,6 +56,10 @@ export async function moveFromFullDisks(options: FullDisks): Promise<FullMove> {
   await using s3d = await ServerOnDisks.on(minio.paths);
   await s3d.start();
   say('s3d has started');
+  if (options.gcDelay !== undefined) {
+    const { code, text } = await s3d.admin('config', 'set', `gc.delay=${options.gcDelay}`);
+    assert.equal(code, 0, text);
+  }
   const folders = structuredClone(original);
   try {
     const move = await moveUnderFaults(s3d, { ...options, minio, folders });
@@ -72,10 +82,11 @@ export async function fillDisks(
 ): Promise<Folder[]> {
   const disk = minio.mounts[0]!;
   const { blocks, bsize } = await statfs(disk.path);
+  const [sizeBytes, dataDisks] = [blocks * bsize, Math.ceil(disks / 2)];
   const leftBytes =
-    ballast === undefined ? 0.1 * blocks * bsize : (await disk.freeBytes()) - ballast.minioBytes;
+    ballast === undefined ? 0.1 * sizeBytes : (await disk.freeBytes()) - ballast.bucketBytes / dataDisks;
   const original = await fillOneBucket(minio.client, {
-    missingBytes: async () => ((await disk.freeBytes()) - leftBytes) * Math.ceil(disks / 2),
+    missingBytes: async () => ((await disk.freeBytes()) - leftBytes) * dataDisks,
     largeKeys: ballast === undefined ? 6 : 3,
     random,
   });
@@ -83,7 +94,11 @@ export async function fillDisks(
   await checkContents(minio.client, original);
   await minio.stop();
   await ageDisks(minio.paths);
-  if (ballast !== undefined) for (const one of minio.mounts) await one.fill(ballast.freeBytes);
+  if (ballast !== undefined) {
+    const floorBytes = disks === 1 ? reserveOf({ sizeBytes, freeBytes: 0 }) : RESERVE_BYTES;
+    const freeBytes = floorBytes + sizeBytes / 100 + metadataBytes + ballast.roomBytes / dataDisks;
+    for (const one of minio.mounts) await one.fill(Math.ceil(freeBytes));
+  }
   // A MinIO that was stopped an hour ago has nothing left in the cache that a power cut could take.
   for (const one of minio.mounts) await one.sync();
   say(`MinIO has served all of it, and is stopped; the disks are ${await fullness(minio.paths)} full`);
@@ -134,8 +149,9 @@ async function moveUnderFaults(
       await server.read(() => s3d.migrate('finish', '-wait'));
       assert.ok(areFaultsOver, 'the move has ended before all faults have met it');
       say('the move is finished');
+      if (options.gcDelay !== undefined) return;
+      // It refuses while the new disk lacks shards.
       await awaitHealth(s3d);
-      // Without this, the keys that clients have just deleted would keep the rest for `[gc] delay`.
       await server.read(() => s3d.migrate('free', '-all', '-yes'));
     };
     const hit = async (): Promise<void> => {
