@@ -4,6 +4,7 @@ import { migrationRoutes } from '../../admin/migration/routes.ts';
 import { formerFilesRow } from '../../backend/distributed/former_files.ts';
 import { sseFor } from '../../backend/engine/content/protection.ts';
 import { migrationUses, type MigrationStatus } from '../../backend/migration/control.ts';
+import type { Freeing } from '../../backend/migration/disks/freeing.ts';
 import { idleRulesWarning } from '../../backend/migration/held_rules.ts';
 import { recordChange } from '../../backend/migration/tombstones.ts';
 import { MigrationWorker } from '../../backend/migration/worker.ts';
@@ -16,12 +17,13 @@ import { diskPartsOf, disksViewOf, exposureWarnings, moveInAtStart, openFreeing 
 import { policyWarnings } from './policy_warnings.ts';
 
 /** Moves buckets in from other stores. */
-export const migration: Feature<MigrationWorker> = {
+export const migration: Feature<MigrationWorker, Freeing | undefined> = {
   observer:
     ({ state }) =>
     (change) =>
       recordChange(change, state.timeMs()),
   worker: (engine, { context }) => new MigrationWorker(engine, diskPartsOf(engine, context)),
+  open: openFreeing,
   warnings: (gateway) => {
     const { worker, engine } = gateway;
     const read = sharedReading(
@@ -68,7 +70,7 @@ export const migration: Feature<MigrationWorker> = {
         const store = { users: gateway.state, dialect: gateway.engine.dialect() };
         return view && { ...view, notes: await userNotesInForce(view.notes, store) };
       },
-      freeing: openFreeing(gateway),
+      freeing: gateway.part,
       source: gateway.remotes.disks,
     }),
   remoteUses: migrationUses,

@@ -13,7 +13,7 @@ test("a claim gets no built-in policy while the policies on MinIO's disks are mi
   const auth = [
     { access_key_id: 'root', secret_access_key: 'secret', account_id: '1', name: 'root', policy: [] },
   ];
-  const config = { auth, oidc: [], minio: { disks: ['/data'] }, proxy: { trusted: [] } };
+  const config = { auth, oidc: [], minio: { disks: ['/data'], host_disks: [] }, proxy: { trusted: [] } };
   const settings = { current: config, dialect: dialects.minio, onChange: () => undefined };
   const context = {
     config,

@@ -303,6 +303,7 @@ describe('the OpenAPI document', () => {
     const client = new CheckedClient(local);
     onTestFinished(() => client.close());
     expect((await client.send('GET /migrations')).json).toHaveProperty('minio_disks.buckets', []);
+    expect((await client.send('POST /migrations/free-as-copied', { json: {} })).status).toBe(200);
     expect((await client.send('POST /migrations/free', { json: { bucket: null } })).status).toBe(200);
     api.untried.delete('freeMinioDisks');
   });
