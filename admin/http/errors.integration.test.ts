@@ -62,6 +62,7 @@ const requests: Readonly<Record<string, { readonly query?: string; readonly json
   'PATCH /remotes/{name}': { json: {} },
   'POST /migrations': { json: { remote: 'far', buckets: ['mine'] } },
   'POST /migrations/free': { json: { bucket: 'mine' } },
+  'POST /migrations/free-as-copied': { json: {} },
   'POST /migrations/{bucket}/finish': { json: {} },
   'POST /replication/{bucket}/compare': { json: {} },
   'POST /site/pair': {

@@ -18,7 +18,8 @@ async function moved(policy: string) {
   onTestFinished(() => clock.mockRestore());
   const stores = await openStores({}, { monotonicClock: () => nowMs });
   await stores.start({ settings: new Map([['policy', policy]]) });
-  const gateway = { worker: stores.worker, engine: stores.context, remotes: {}, identities: {} };
+  const context = { config: { backend: 'filesystem' } };
+  const gateway = { context, worker: stores.worker, engine: stores.context, remotes: {}, identities: {} };
   const read = migration.warnings!(gateway as FeatureGateway<MigrationWorker>);
   const health = (afterMs = 1000): Promise<unknown[]> => {
     nowMs += afterMs;

@@ -305,7 +305,7 @@ describe('the OpenAPI document', () => {
     expect((await client.send('GET /migrations')).json).toHaveProperty('minio_disks.buckets', []);
     expect((await client.send('POST /migrations/free-as-copied', { json: {} })).status).toBe(200);
     expect((await client.send('POST /migrations/free', { json: { bucket: null } })).status).toBe(200);
-    api.untried.delete('freeMinioDisks');
+    for (const id of ['freeMinioDisks', 'freeMinioDisksAsCopied']) api.untried.delete(id);
   });
 
   it('describes users and keys', async () => {
