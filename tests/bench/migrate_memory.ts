@@ -9,7 +9,7 @@ import type { PlainClient } from '../harness/migration/plain_client.ts';
 import { ageDisks, ServerOnDisks } from '../harness/migration/server_on_disks.ts';
 import { print } from './print.ts';
 import { cpuSeconds } from './process_cpu.ts';
-import { processMemory } from './process_memory.ts';
+import { anonymousMemoryMiB, processMemory } from './process_memory.ts';
 import { spreadOf } from './spread.ts';
 
 const bucket = 'flat';
@@ -25,6 +25,7 @@ const target = { memory: 1.2, cpu: 1.2 };
 interface Sample {
   readonly atMs: number;
   readonly residentMiB: number;
+  readonly anonymousMiB: number;
   readonly getMs?: number;
   readonly listMs?: number;
 }
@@ -68,6 +69,7 @@ async function move(keys: number): Promise<Figures> {
       samples.push({
         ...times,
         ...(await processMemory(s3d.process.pid)),
+        anonymousMiB: await anonymousMemoryMiB(s3d.process.pid),
         atMs: performance.now() - readyMs,
       });
       await sleep(sampleMs);
@@ -91,10 +93,11 @@ async function move(keys: number): Promise<Figures> {
     `  ${((1000 * keys) / moveMs).toFixed(0)} keys/s, and ${cpuMsPerKey.toFixed(1)} ms of CPU time for each`,
   );
   for (const [at, part] of parts.entries()) {
+    const anonymous = Math.round(Math.max(...part.map(({ anonymousMiB }) => anonymousMiB)));
     const gets = spreadOf(part.flatMap(({ getMs }) => getMs ?? []));
     const listings = spreadOf(part.flatMap(({ listMs }) => listMs ?? []));
     print(
-      `  quarter ${at + 1}: peak ${peaksMiB[at]} MiB; GET ${gets.text} ms; listing of 100 keys ${listings.text} ms`,
+      `  quarter ${at + 1}: peak ${peaksMiB[at]} MiB, or ${anonymous} without mapped files; GET ${gets.text} ms; listing of 100 keys ${listings.text} ms`,
     );
   }
   return { peaksMiB, cpuMsPerKey };
