@@ -20,7 +20,7 @@ async function moved(policy: string) {
   await stores.start({ settings: new Map([['policy', policy]]) });
   const context = { config: { backend: 'filesystem' } };
   const gateway = { context, worker: stores.worker, engine: stores.context, remotes: {}, identities: {} };
-  const read = migration.warnings!(gateway as FeatureGateway<MigrationWorker>);
+  const read = migration.warnings!(gateway as FeatureGateway<MigrationWorker, undefined>);
   const health = (afterMs = 1000): Promise<unknown[]> => {
     nowMs += afterMs;
     return read();

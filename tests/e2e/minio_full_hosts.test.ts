@@ -4,7 +4,6 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { unlessMissing } from '../../base/system_errors.ts';
-import { RESERVE_BYTES } from '../../shards/store/shard_store.ts';
 import { canMountDisks } from '../harness/disks.ts';
 import { fillDisks } from '../harness/migration/full_disks.ts';
 import { MinioOnHosts } from '../harness/migration/minio_on_hosts.ts';
@@ -15,9 +14,9 @@ import { HostsClient } from '../harness/server_hosts_client.ts';
 import { Random } from '../sim/random.ts';
 
 const mebibyte = 1024 ** 2;
-const diskBytes = 2048 * mebibyte;
-/** On each disk. There is room for about a quarter of the bucket. */
-const ballast = { minioBytes: 80 * mebibyte, freeBytes: RESERVE_BYTES + 50 * mebibyte };
+/** The hundredth that the move leaves to clients holds the copy of a segment, so a compaction makes no node refuse writes. */
+const diskBytes = 32 * 1024 * mebibyte;
+const ballast = { bucketBytes: 320 * mebibyte, roomBytes: 80 * mebibyte };
 const patience = { timeout: 400_000, interval: 250 };
 /** Clients and the operator use this host, which is never stopped. */
 const entrance = 4;
