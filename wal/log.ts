@@ -98,6 +98,7 @@ export class Log implements AppendLog {
   #failure: Error | undefined;
   #closing: Promise<void> | undefined;
   #released: Promise<void> | undefined;
+  #borrowedBytes = 0;
   #free = { bytes: 0, checkedAtMs: -Infinity };
   /** The refusal of an append whose successors were to follow it in order. */
   #orderBrokenBy: LogFullError | undefined;
@@ -255,6 +256,16 @@ export class Log implements AppendLog {
 
   freeBytes(): Promise<number> {
     return this.#options.fileSystem.freeBytes(this.#options.directory);
+  }
+
+  /** Bytes of the reserve that hold copies of a segment which is about to be dropped. Appends count them as free. */
+  get borrowedBytes(): number {
+    return this.#borrowedBytes;
+  }
+
+  /** At most half of the reserve counts, so that essential appends keep the rest. */
+  set borrowedBytes(bytes: number) {
+    this.#borrowedBytes = Math.min(bytes, Math.floor(this.#options.reserveBytes / 2));
   }
 
   async roll(): Promise<number> {
@@ -456,7 +467,8 @@ export class Log implements AppendLog {
     if (stale || this.#free.bytes - this.#waitingBytes < reserveBytes) {
       this.#free = { bytes: await fileSystem.freeBytes(directory), checkedAtMs: now };
     }
-    return this.#free.bytes - Math.min(this.#waitingBytes, this.#options.maxGroupBytes) >= reserveBytes;
+    const freeBytes = this.#free.bytes + this.#borrowedBytes;
+    return freeBytes - Math.min(this.#waitingBytes, this.#options.maxGroupBytes) >= reserveBytes;
   }
 
   /** Writes the records to the end of the active segment and makes them durable. */

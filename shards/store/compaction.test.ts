@@ -216,6 +216,23 @@ describe('compaction', () => {
     await store.close();
   });
 
+  it('accepts puts while only its own copies take from the reserve', async () => {
+    disk.capacityBytes = 250_000;
+    const store = await open(values, 150_000);
+    for (const name of [1, 2]) await put(store, name, Buffer.alloc(30_000, name));
+    await store.log.roll();
+    const drop = store.log.dropSegment.bind(store.log);
+    vi.spyOn(store.log, 'dropSegment').mockImplementation(async (segment) => {
+      expect(await store.log.freeBytes()).toBeLessThan(150_000);
+      await put(store, 3);
+      expect((await store.usage()).freeBytes).toBeGreaterThan(150_000);
+      await drop(segment);
+    });
+    expect(await store.compact({ ...ALL, maxSegments: 1 })).toMatchObject([{ segment: 1, kept: false }]);
+    expect((await store.usage()).freeBytes).toBe(await store.log.freeBytes());
+    await store.close();
+  });
+
   it('stops when it is told to, and does the rest next time', async () => {
     const store = await open();
     for (const name of [1, 2, 3]) await put(store, name);

@@ -118,6 +118,7 @@ export async function compactSegment(
     return await copyAndDrop(source, { ...job, copies, prepare });
   } finally {
     await copies.settled();
+    source.log.borrowedBytes = 0;
     for (const hold of holds) hold.release();
   }
 }
@@ -167,6 +168,7 @@ async function copyAndDrop(
         }
         movedBytes += position.lengthBytes;
         shard.copiedBytes += position.lengthBytes;
+        log.borrowedBytes = movedBytes;
         await log.ready(position.lengthBytes);
         await copies.add(record.payload.length, async () => {
           shard.places.set(block, await copyBlock(source, record));

@@ -524,7 +524,9 @@ export class ShardStore implements ShardStorage {
     const { shards, liveBytes } = this.#index.totals;
     let usedBytes = 0;
     for (const segment of this.#log.segments) usedBytes += segment.sizeBytes;
-    const [freeBytes, isChecked] = await Promise.all([this.#log.freeBytes(), this.isChecked()]);
+    const { borrowedBytes } = this.#log;
+    const [unusedBytes, isChecked] = await Promise.all([this.#log.freeBytes(), this.isChecked()]);
+    const freeBytes = unusedBytes + borrowedBytes;
     return { shards, liveBytes, usedBytes, freeBytes, ...(!isChecked && { isUnchecked: true }) };
   }
 
