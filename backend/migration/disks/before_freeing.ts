@@ -62,7 +62,7 @@ export async function readFreedMarks(disk: string): Promise<FreedMarks | undefin
   const batches = new Map<string, number>();
   // No bucket's name starts with a dot.
   for (const name of found.names.filter((one) => !one.startsWith('.'))) {
-    const mark = await readMark(disk, name);
+    const mark = (await unlessLost(disk, () => readMark(disk, name))) ?? NaN;
     batches.set(name, mark > 0 ? mark : Infinity);
   }
   return { isFormatted: found.isFormatted, buckets: found.buckets, batches };

@@ -19,7 +19,7 @@ interface Walk {
 
 /** Returns whether the freeing of a whole bucket has begun on a disk. */
 export async function isSetAside(disk: string, bucket: string): Promise<boolean> {
-  return (await unlessLost(disk, () => lstat(join(disk, freedFolder, bucket)))) !== undefined;
+  return (await unlessMissing(lstat(join(disk, freedFolder, bucket)))) !== undefined;
 }
 
 /** Returns the names of all that could be a bucket. */

@@ -11,7 +11,7 @@ import { folderOf } from '../../minio_disks/key_space.ts';
 import { isPath } from '../../minio_disks/paths.ts';
 import { firstReadBytes } from '../../minio_disks/xl_meta.ts';
 import { refuseState } from '../start_plan.ts';
-import { systemFolder, unlessLost } from './activity.ts';
+import { systemFolder } from './activity.ts';
 import { fileOfMinio, isPlainFolder } from './folders.ts';
 import type { CheckedKey } from './rows.ts';
 
@@ -20,7 +20,7 @@ const partsFolder = /^[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
 
 /** Returns the number of a bucket's last batch that a disk has begun to free: 0 for none, and NaN if the mark is damaged. */
 export async function readMark(disk: string, bucket: string): Promise<number> {
-  const text = await unlessLost(disk, () => readFile(join(disk, freedKeysFolder, bucket), 'latin1'));
+  const text = await unlessMissing(readFile(join(disk, freedKeysFolder, bucket), 'latin1'));
   if (text === undefined) return 0;
   return /^\d{1,15}\n$/.test(text) ? Number(text) : NaN;
 }

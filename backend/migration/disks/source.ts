@@ -10,7 +10,7 @@ import type { MinioDisks } from '../../minio_disks/minio_disks.ts';
 import { RemoteError, type BucketUse, type RemoteBucket } from '../../remotes/remote.ts';
 import type { GlobalState } from '../../state/global_state.ts';
 import { freedKeys } from './rows.ts';
-import { lostDisk, SourceDisk, type DiskState } from './source_disk.ts';
+import { blankDisk, lostDisk, SourceDisk, type DiskState } from './source_disk.ts';
 
 const freshMs = 1000;
 /** Clients wait for the state of the disks, so another host gets little time to tell it. */
@@ -86,9 +86,12 @@ export class DiskSource {
     );
   }
 
-  /** Returns the answers of those disks that give one. */
-  async ask<T>(call: (disk: SourceDisk, signal: AbortSignal) => Promise<T>): Promise<(T | undefined)[]> {
-    return Promise.all(this.disks.map((disk) => ifAnswered(disk, (signal) => call(disk, signal))));
+  /** Returns the answers of those disks that give one, and `ifRemoved` for those whose host has left the store. */
+  async ask<T>(
+    call: (disk: SourceDisk, signal: AbortSignal) => Promise<T>,
+    ifRemoved?: T,
+  ): Promise<(T | undefined)[]> {
+    return Promise.all(this.disks.map((disk) => ifAnswered(disk, (signal) => call(disk, signal), ifRemoved)));
   }
 
   /** Returns when MinIO last used one of the disks that answer. */
@@ -135,10 +138,16 @@ export class DiskSource {
     return answers.every((isEmpty) => isEmpty === true);
   }
 
+  /** @throws RemoteError if too few disks tell their marks */
   async marks(bucket: string): Promise<Marks> {
-    const found = isBucketName(bucket)
-      ? await this.ask((disk, signal) => disk.call({ name: 'marks', signal }, bucket))
-      : [];
+    if (!isBucketName(bucket)) return { batches: 0, isSetAside: false, isAheadOfMetadata: false };
+    const found = await this.ask((disk, signal) => disk.call({ name: 'marks', signal }, bucket), blankDisk);
+    // Every disk gets a mark before any file goes. MinIO reads with half of its disks, so half of them must do here too.
+    const unread = this.disks.filter((_, at) => found[at] === undefined);
+    if (unread.length > found.filter((one) => one !== undefined && one.isBlank !== true).length)
+      throwOutage(
+        `${unread.map(({ text }) => text).join(', ')} can't be read, so it is unknown whether keys of bucket ${bucket} were freed`,
+      );
     const numbers = found.map((one) => one?.batches ?? 0);
     // A disk with a damaged mark has others beside it, unless it is the only one.
     const sound = numbers.filter((number) => !Number.isNaN(number));

@@ -1,6 +1,7 @@
 /** All that a move does with one of MinIO's disks besides reading objects. The disk's own host does it. */
 import { lstat, realpath } from 'node:fs/promises';
 import { join } from 'node:path';
+import { unlessMissing } from '../../../base/system_errors.ts';
 import { MinioDisksError } from '../../minio_disks/errors.ts';
 import { callHost, diskText, type DiskName, type SendToHost } from '../../minio_disks/host_calls.ts';
 import { isBucketName } from '../../minio_disks/paths.ts';
@@ -25,6 +26,17 @@ export interface DiskState {
 
 export const lostDisk: DiskState = { hasSystem: false, place: undefined, usedMs: 0 };
 
+/** What the freeing of a bucket has left on one disk. */
+export interface DiskMarks {
+  readonly isSetAside: boolean;
+  /** See `readMark`. */
+  readonly batches: number;
+  /** Whether the disk has no system folder of MinIO, so that its lack of marks proves nothing. Release 0.19.0 omits it. */
+  readonly isBlank?: boolean;
+}
+
+export const blankDisk: DiskMarks = { isSetAside: false, batches: 0, isBlank: true };
+
 /** Returns the functions for a disk of this host. Their arguments and results are plain data. */
 export function diskFunctions(path: string, signal: AbortSignal) {
   const root = (): Promise<string> => unlessOverdue(path, realpath(path));
@@ -34,10 +46,7 @@ export function diskFunctions(path: string, signal: AbortSignal) {
     state: () => stateOf(path),
     space: () => spaceOf(path),
     runningMinio,
-    marks: async (bucket: string) => ({
-      isSetAside: await folders.isSetAside(path, checked(bucket)),
-      batches: await readMark(path, bucket),
-    }),
+    marks: (bucket: string) => marksOf(path, checked(bucket)),
     bucketFolders: () => folders.bucketFolders(path),
     isEmptyFolder: (name: string) => folders.isEmptyFolder(path, name),
     checkBucket: async (bucket: string) => folders.checkBucketFolder(await root(), checked(bucket), signal),
@@ -89,6 +98,15 @@ export class SourceDisk {
         : callHost({ host, path }, { send: this.#send, name, args, signal });
     return result as Promise<Awaited<ReturnType<DiskFunctions[Name]>>>;
   }
+}
+
+/** Returns undefined if the disk fails or hangs. */
+function marksOf(path: string, bucket: string): Promise<DiskMarks | undefined> {
+  return unlessLost(path, async () => ({
+    isSetAside: await folders.isSetAside(path, bucket),
+    batches: await readMark(path, bucket),
+    isBlank: (await unlessMissing(lstat(join(path, systemFolder)))) === undefined,
+  }));
 }
 
 /** Returns undefined if the disk hangs. */

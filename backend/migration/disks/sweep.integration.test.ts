@@ -11,6 +11,7 @@ import {
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { currentKey, keyOfCurrent } from '../../engine/rows/row_keys.ts';
+import { freedKeysFolder } from '../../minio_disks/disk.ts';
 import { DisksServer } from '../../minio_disks/disks_server.ts';
 import { damaged } from '../../minio_disks/errors.ts';
 import type { SendToHost } from '../../minio_disks/host_calls.ts';
@@ -243,6 +244,23 @@ describe('freeing key by key', () => {
     move.world.failsAt = 'mark';
     expect((await move.settle()).left?.obstacle).toContain("Files can't be deleted on far:");
     expect([await move.copied(), move.left()]).toEqual([keys, keys]);
+  });
+
+  test('takes no key for absent while most disks that could tell of a freeing are unreadable', async () => {
+    const move = await open(['a']);
+    const serve = () => move.work.source.afresh().bucket(bucket);
+    const spoilMark = (disk: string) => mkdirSync(join(disk, freedKeysFolder, bucket), { recursive: true });
+    const outage = { code: 'NoAnswer', isTransient: true };
+    spoilMark(move.near);
+    await expect(serve()).resolves.toBeDefined();
+    move.world.isHostUp = false;
+    await expect(serve()).rejects.toMatchObject(outage);
+    move.world.isHostUp = true;
+    spoilMark(move.far);
+    await expect(serve()).rejects.toMatchObject(outage);
+    // A new disk has no mark, and knows nothing.
+    rmSync(join(move.far, '.minio.sys'), { recursive: true });
+    await expect(serve()).rejects.toMatchObject(outage);
   });
 
   test('lets no later migration begin afresh, or delete what the last one has checked', async () => {
