@@ -5,8 +5,7 @@ import { moveFromFullDisks } from '../harness/migration/full_disks.ts';
 import { Random } from '../sim/random.ts';
 
 const mebibyte = 1024 ** 2;
-/** The hundredth that the move leaves to clients holds the copy of a segment, so a compaction makes no node refuse writes. */
-const diskBytes = 32 * 1024 * mebibyte;
+const diskBytes = 7 * 1024 * mebibyte;
 const ballast = { bucketBytes: 320 * mebibyte, roomBytes: 40 * mebibyte };
 
 // They mostly wait for starts and leases, so they run side by side.

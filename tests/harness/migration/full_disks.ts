@@ -135,8 +135,7 @@ async function moveUnderFaults(
         onlyReads: unchanged.includes(folder),
         isMinioDialect: true,
       });
-      const passedMs = performance.now() % burst.periodMs;
-      await sleep(passedMs < burst.workMs ? burst.stepPauseMs : burst.periodMs - passedMs);
+      await sleep(clientPauseMs());
     }
   };
   const download = async (): Promise<void> => {
@@ -160,20 +159,26 @@ async function moveUnderFaults(
       await faults.hitEnd();
     };
     await Promise.all([hit(), finish()]);
-    await eventually(async () => {
-      for (const path of minio.paths) {
-        const names = (await readdir(path)).filter(
-          (name) => !['lost+found', 'ballast-of-test'].includes(name),
-        );
-        assert.deepEqual(names, ['.s3d.sys'], `${path} has ${names.join(', ')}`);
-      }
-    });
+    await eventually(() => checkOnlyStoreIsLeft(minio.paths));
     ended.abort();
   };
 
   const users = Array.from({ length: clients }, (_, client) => use(client, random.fork()));
   await Promise.all([operate(), download(), ...users]).finally(() => ended.abort());
   return { ...faults.counts, steps, outlastingDownloads };
+}
+
+/** Returns how long a client waits before its next step. */
+export function clientPauseMs(): number {
+  const passedMs = performance.now() % burst.periodMs;
+  return passedMs < burst.workMs ? burst.stepPauseMs : burst.periodMs - passedMs;
+}
+
+export async function checkOnlyStoreIsLeft(paths: readonly string[]): Promise<void> {
+  for (const path of paths) {
+    const names = (await readdir(path)).filter((name) => !['lost+found', 'ballast-of-test'].includes(name));
+    assert.deepEqual(names, ['.s3d.sys'], `${path} has ${names.join(', ')}`);
+  }
 }
 
 /** Waits until `health` has no finding but that the disks are nearly full. */
@@ -188,7 +193,8 @@ function awaitHealth(s3d: ServerOnDisks): Promise<void> {
   });
 }
 
-async function eventually(check: () => Promise<void>): Promise<void> {
+/** Repeats a check until none of its assertions fails. */
+export async function eventually(check: () => Promise<unknown>, intervalMs = 1000): Promise<void> {
   for (const endMs = performance.now() + settleMs; ;) {
     try {
       await check();
@@ -196,11 +202,11 @@ async function eventually(check: () => Promise<void>): Promise<void> {
     } catch (error) {
       if (!(error instanceof assert.AssertionError) || performance.now() > endMs) throw error;
     }
-    await sleep(1000);
+    await sleep(intervalMs);
   }
 }
 
-function amountOf(folders: readonly Folder[]): string {
+export function amountOf(folders: readonly Folder[]): string {
   const histories = folders.flatMap(historiesOf).filter((versions) => versions.length > 0);
   const versions = histories.flat();
   const bytes = versions.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
