@@ -79,7 +79,7 @@ export async function commitContent(context: EngineContext, request: ContentToNa
     request.signal?.throwIfAborted();
     const { written, place } = await commitAloneOrQueued(context, request);
     // Cache the row, because new objects are often read soon.
-    context.contents.set(content.contentId, {
+    context.contents.setWritten(content.contentId, {
       sizeBytes: content.sizeBytes,
       ...place,
       metadata: request.metadata,

@@ -19,3 +19,19 @@ it('is off without a size or without a lifetime', () => {
     expect(cache.get(id)).toBeUndefined();
   }
 });
+
+it('keeps no pool of buffers alive through a row that was just written', () => {
+  const cache = new ContentRowCache(1e6);
+  const pooled = new Uint8Array(65_536).fill(7).subarray(100, 200);
+  const sealed = { frameBytes: 65_536, storedBytes: 17, key: { wrapped: pooled } };
+  for (const row of [
+    { sizeBytes: 1, locator: pooled },
+    { sizeBytes: 1, locator: pooled, sealed },
+  ]) {
+    cache.setWritten(id, row);
+    const kept = cache.get(id)!;
+    expect(kept).toEqual(row);
+    for (const bytes of [kept.locator, kept.sealed?.key?.wrapped ?? kept.locator])
+      expect(bytes?.buffer.byteLength).toBe(100);
+  }
+});

@@ -1,6 +1,6 @@
 import { BoundedCache } from '../../../base/bounded_cache.ts';
 import { byteString } from '../../../base/bytes/byte_string.ts';
-import type { ContentRow } from './content_row.ts';
+import { decodeContent, encodeContent, type ContentRow } from './content_row.ts';
 
 const bytesPerRow = 512;
 const bytesPerPart = 160;
@@ -47,6 +47,16 @@ export class ContentRowCache {
       row,
       cachedMs: performance.now(),
     });
+  }
+
+  /** Like `set`, for a row that was not decoded. Each of its bytes can be a part of Node's pool, and would keep 64 KiB of that alive. */
+  setWritten(contentId: Uint8Array, row: ContentRow): void {
+    const { locator, sealed, sse, parts } = row;
+    const isPlain = locator !== undefined && (sealed ?? sse ?? parts) === undefined;
+    this.set(
+      contentId,
+      isPlain ? { ...row, locator: new Uint8Array(locator) } : decodeContent(encodeContent(row)),
+    );
   }
 
   forget(contentId: Uint8Array): void {
