@@ -40,8 +40,22 @@ send({ isLoaded: true });
 
 interface OpenDatabase {
   readonly level: LevelDatabase;
-  readonly cursors: Map<number, LevelCursor<Uint8Array | Uint8Array[]>>;
+  readonly cursors: Map<number, OpenCursor>;
 }
+
+interface OpenCursor {
+  readonly rows: LevelCursor<Uint8Array | Uint8Array[]>;
+  /** Memory that the library has taken for the largest page. */
+  pageBytes: number;
+}
+
+/**
+ * The library keeps the page of a closed cursor until a full collection. V8 doesn't see that memory, and this thread has
+ * too little other garbage to reach such a collection, so the pages would pile up without a limit.
+ */
+const closedPages = { bytes: 0, limitBytes: 4 * 1024 ** 2, collect: garbageCollector('regular') };
+/** What the library reserves for each row that a read asks for. */
+const bytesPerRow = 64;
 
 const databases = new Map<number, OpenDatabase>();
 
@@ -75,22 +89,33 @@ async function run(call: Call): Promise<Packed | undefined> {
       return undefined;
     case 'rows':
     case 'keys':
-      cursors.set(call.cursor, level[call.kind](call.range));
+      cursors.set(call.cursor, { rows: level[call.kind](call.range), pageBytes: 0 });
       return undefined;
     case 'nextv': {
       const cursor = cursors.get(call.cursor);
       if (cursor === undefined)
         throw Object.assign(new Error('Iterator is not open'), { code: 'LEVEL_ITERATOR_NOT_OPEN' });
-      if (call.seek !== undefined) cursor.seek(call.seek);
-      return pack((await cursor.nextv(call.size)).flat());
+      if (call.seek !== undefined) cursor.rows.seek(call.seek);
+      const page = (await cursor.rows.nextv(call.size)).flat();
+      const pageBytes = page.reduce((sum, { length }) => sum + length, call.size * bytesPerRow);
+      cursor.pageBytes = Math.max(cursor.pageBytes, pageBytes);
+      return pack(page);
     }
     case 'closeCursor': {
       const cursor = cursors.get(call.cursor);
       cursors.delete(call.cursor);
-      await cursor?.close();
+      if (cursor !== undefined) await closeCursor(cursor);
       return undefined;
     }
   }
+}
+
+async function closeCursor({ rows, pageBytes }: OpenCursor): Promise<void> {
+  await rows.close();
+  closedPages.bytes += pageBytes;
+  if (closedPages.bytes < closedPages.limitBytes) return;
+  closedPages.bytes = 0;
+  closedPages.collect();
 }
 
 function operationOf(key: Uint8Array, value: Uint8Array | undefined): LevelOperation {
