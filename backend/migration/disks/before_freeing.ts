@@ -17,7 +17,7 @@ export const movePrefixes: readonly Uint8Array[] = [migrationRows, diskStore, di
   ({ key }) => key,
 );
 
-/** What the freeing has left on one disk. It outlasts any restore of the metadata. */
+/** One disk's record of the freeing of all buckets. It outlasts any restore of the metadata. */
 export interface FreedMarks {
   /** Whether the disk still has MinIO's `format.json`. */
   readonly isFormatted: boolean;

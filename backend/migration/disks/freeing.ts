@@ -141,7 +141,7 @@ export class Freeing {
     return seen.some(({ state }) => state?.hasSystem === true) && !hasRunAgain(store, seen);
   }
 
-  /** What is left of a bucket may be keys that clients have deleted just before the finish. */
+  /** The rest of a bucket may be keys that clients have deleted just before the finish. */
   async #isDue(bucket: string): Promise<boolean> {
     const { context, delayMs } = this.#ports;
     const row = await migrationRows.at(bucket).read(context.state);

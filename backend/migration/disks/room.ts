@@ -6,7 +6,7 @@ import type { Amount } from '../rows.ts';
 import { unlessLost } from './activity.ts';
 
 /**
- * What stays free on each file system, for clients and the metadata: a share of it, but at most `bytes`. While the copies are
+ * The space that stays free on each file system, for clients and the metadata: a share of it, but at most `bytes`. While the copies are
  * urgent, or each makes room for the next, only the small share stays free beyond what the backend keeps itself.
  */
 const reserve = { share: 0.1, smallShare: 0.01, bytes: 4 * 1024 ** 3 };

@@ -38,7 +38,7 @@ export interface SeenDisk {
   readonly state: DiskState | undefined;
 }
 
-/** What the freeing of a bucket has left on the disks. */
+/** The record of the freeing of a bucket, from all disks together. */
 interface Marks {
   readonly isSetAside: boolean;
   /** The highest of `readMark`. */

@@ -26,7 +26,7 @@ export interface DiskState {
 
 export const lostDisk: DiskState = { hasSystem: false, place: undefined, usedMs: 0 };
 
-/** What the freeing of a bucket has left on one disk. */
+/** One disk's record of the freeing of a bucket. */
 export interface DiskMarks {
   readonly isSetAside: boolean;
   /** See `readMark`. */

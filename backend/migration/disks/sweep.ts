@@ -32,7 +32,7 @@ interface SweptKey {
 }
 
 /**
- * One walk through what MinIO's files still have of a bucket. It counts the versions that are only there by how many disks they
+ * One walk through the keys of a bucket that are still in MinIO's files. It counts the versions that are only there by how many disks they
  * can lose, copies those that its order asks for, and frees the keys that may go. A key without room is left for the next sweep.
  */
 export class Sweep {
@@ -110,7 +110,7 @@ export class Sweep {
     );
     const settled = keys.filter(({ exposed }) => exposed.length === 0);
     const cramped: SweptKey[] = [];
-    let hasAdvanced = false;
+    let hasPageAdvanced = false;
     do {
       // Half of the room is left to clients.
       const roomBytes =
@@ -123,15 +123,15 @@ export class Sweep {
       for (const history of gone) freed.add(history);
       // The others of the round may have taken the room, and may have given it back by now.
       const unfit = round.filter((_, at) => fitted[at] === false);
-      if (copied.length + gone.size > 0) [waiting, hasAdvanced] = [[...unfit, ...waiting], true];
+      if (copied.length + gone.size > 0) [waiting, hasPageAdvanced] = [[...unfit, ...waiting], true];
       else cramped.push(...unfit);
     } while (waiting.length > 0);
-    this.hasAdvanced ||= hasAdvanced;
+    this.hasAdvanced ||= hasPageAdvanced;
     this.#count(
       keys.filter(({ history }) => !freed.has(history)),
       cramped,
     );
-    return this.#isHeldUp && cramped.length > 0 && !hasAdvanced;
+    return this.#isHeldUp && cramped.length > 0 && !hasPageAdvanced;
   }
 
   /** Returns false if there is no room for the key. */
@@ -170,7 +170,7 @@ export class Sweep {
       deletedUntilMs: nowMs - frees.delayMs,
       turn: () => job.turn(signal),
     };
-    // What is freed is never listed again, so its count must not be lost.
+    // Freed keys are never listed again, so their count must not be lost.
     if (this.#swept !== this.#checkpoints.row.swept) await this.#save({});
     const { freed, obstacle, isHeldUp } = await freeKeys(
       work,
@@ -238,7 +238,7 @@ export class Sweep {
       return noRoomText(`more copies until MinIO's files can be freed. ${left.obstacle}`);
     const { key = '', bytes = 0 } = left.largest ?? {};
     return noRoomText(
-      `the key ${JSON.stringify(key)}, whose versions need ${readableBytes(bytes)} at once; add space, or delete some of them or other objects`,
+      `the key ${JSON.stringify(key)}, whose versions need ${readableBytes(bytes)} at once; add space, or delete some of them or other objects. A key with a deleted version keeps its room for [gc] delay`,
     );
   }
 

@@ -1,4 +1,4 @@
-/** What a sweep has found in MinIO's files of a bucket. It is a part of the migration's row. */
+/** The counts of a sweep through MinIO's files of a bucket. It is a part of the migration's row. */
 import type { StoredShards } from '../../remotes/remote.ts';
 import { arrayOf, boolean, integer, mapOf, optional, text } from '../../state/fields.ts';
 
@@ -16,9 +16,9 @@ export interface Tally {
   readonly bytes: number;
   /** The highest parity of their content. */
   readonly parity: number;
-  /** Those of them that are neither copied nor deleted by a client. */
+  /** The versions that are neither copied nor deleted by a client. */
   readonly groups: readonly ShardGroup[];
-  /** Their key that needs the most room. */
+  /** The key whose copy needs the most room. */
   readonly largest: { readonly key: string; readonly bytes: number } | undefined;
   /** Whether a key has found no room. */
   readonly isCramped: boolean;
