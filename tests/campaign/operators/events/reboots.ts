@@ -33,7 +33,8 @@ export const reboots: readonly OperatorEvent[] = [
     run: foreign,
   },
   { name: 'host-away', fits: ({ hosts }) => hosts > 1, run: hostAway },
-  { name: 'power-off', fits: () => true, run: longPowerOff },
+  // This story begins days in the past, where MinIO's clock can't follow. Its objects would be newer than the clients' writes.
+  { name: 'power-off', fits: ({ move }) => move === undefined, run: longPowerOff },
 ];
 
 async function mountLate(scene: Scene, late: readonly Bay[]): Promise<void> {
