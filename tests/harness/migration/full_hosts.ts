@@ -63,7 +63,8 @@ class Operator {
   async start(some: readonly number[]): Promise<void> {
     const { hosts, line } = this.#minio;
     for (const host of some) hosts.start(host, [line]);
-    await new HostsClient(hosts).printed(some, 's3d ready');
+    for (const host of some)
+      await eventually(async () => assert.match(hosts.printed(host), /s3d ready/), 100);
   }
 
   async run(host: number, ...args: string[]): Promise<string> {
