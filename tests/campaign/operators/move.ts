@@ -29,6 +29,7 @@ interface Surroundings {
 export class Move {
   /** Keys of MinIO that are copied last. */
   readonly lastKeys: readonly string[];
+  readonly isVersioned: boolean;
   readonly #around: Surroundings;
   readonly #random: Random;
   /** What the next strike does. Undefined if this event has struck already. */
@@ -36,6 +37,7 @@ export class Move {
 
   constructor(around: Surroundings, random: Random) {
     this.lastKeys = [...new Set(around.past.versions.slice(-80).map(({ key }) => key))];
+    this.isVersioned = around.past.isVersioned;
     this.#around = around;
     this.#random = random;
   }

@@ -62,7 +62,12 @@ async function flip(scene: Scene, { ofMetadata, ofContent }: Target = {}): Promi
   const bay = random.pick(ofMetadata === undefined || isOnlyDisk ? site.bays : await replicaBays(site));
   if (isOnlyDisk) await writeAndAge(scene);
   const offMs = await powerOff(scene);
-  const files = (await filesOf(bay)).filter(({ path }) => pattern?.test(path) ?? true);
+  // With the only `xl.meta` of a key, its locks are lost too. Clients then can't delete its versions, and the move ends only
+  // with `-accept-losses`, which this operator never gives.
+  const sparesXlMeta = isOnlyDisk && scene.move?.isVersioned === true;
+  const files = (await filesOf(bay)).filter(
+    ({ path }) => (pattern?.test(path) ?? true) && !(sparesXlMeta && path.endsWith('/xl.meta')),
+  );
   // Each kind of file has the same chance, however many there are of it.
   const kinds = Map.groupBy(files, ({ path }) =>
     relative(bay.disk.path, path).replaceAll(/\b[\da-f]+\b/g, ''),
