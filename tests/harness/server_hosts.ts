@@ -106,7 +106,10 @@ export class ServerHosts {
   #launcher(host: number, env: Variables = {}): Launcher {
     const home = join(this.#root, `host${host}`);
     // `ip netns exec` gives the shell mounts of its own.
-    const enter = 'mount --bind ../hosts /etc/hosts && mount --rbind disks ../disks && exec "$@"';
+    const mount = 'mount --bind ../hosts /etc/hosts && mount --rbind disks ../disks';
+    // If a host kept the disks of the others mounted, each of their power cuts would take a copy of the disk's image.
+    const release = `grep -o ' ${this.#root}/host[0-9]*/disks/[^ ]*' /proc/mounts | xargs -r umount --lazy`;
+    const enter = `${mount} && ${release} && exec "$@"`;
     return {
       prefix: [...this.#network.prefix(host), 'sh', '-c', enter, 'sh'],
       cwd: home,
