@@ -152,7 +152,7 @@ kill-node: $(WASM) ## kill -9 a shard node under load, a thousand times (half an
 power-cuts: $(WASM) ## cut the power of real file systems below s3d: POWER_OPTIONS='--only load --cuts 50 --fs xfs' (needs root; not part of CI)
 	node tests/power/run.ts $(addprefix --seed ,$(SEED)) $(POWER_OPTIONS)
 
-minio-full: $(WASM) ## move in from disks that MinIO has filled to 90%, under clients, kills and power cuts: DISKS=1, 4, 8 or 4x2 on four hosts, with 7 GiB for each (needs root)
+minio-full: $(WASM) ## move in from disks that MinIO has filled to 90%, under clients, kills and power cuts: DISKS=1, 4 or 8, or 4x1 or 4x2 on four hosts, with 7 GiB for each (needs root)
 	node tests/campaign/minio_full.ts $(addprefix --disks ,$(DISKS)) $(addprefix --seed ,$(SEED))
 
 ##@ Check a release

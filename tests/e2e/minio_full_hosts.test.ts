@@ -11,6 +11,7 @@ test.skipIf(!canMountDisks)(
   { timeout: 900_000 },
   async () => {
     const steps = await moveFromFullHosts({
+      disksPerHost: 2,
       diskBytes: 7 * 1024 * mebibyte,
       ballast: { bucketBytes: 320 * mebibyte, roomBytes: 80 * mebibyte },
       random: new Random(4),

@@ -4,6 +4,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { unlessMissing } from '../../../base/system_errors.ts';
+import type { Disk } from '../disks.ts';
 import { HostsClient } from '../server_hosts_client.ts';
 import {
   amountOf,
@@ -93,13 +94,14 @@ class Operator {
 
   /** Ends a host's s3d, and with `cutsPower` drops what its disks have not synced. */
   stop(host: number, { cutsPower }: { readonly cutsPower: boolean }): Promise<void> {
-    const { hosts, mounts } = this.#minio;
+    const { hosts } = this.#minio;
+    const disks = disksOf(this.#minio, host);
     return this.server.during(async () => {
       await hosts.kill(host);
-      if (cutsPower) for (const disk of mounts.slice(2 * host - 2, 2 * host)) await disk.cutPower();
+      if (cutsPower) for (const disk of disks) await disk.cutPower();
       await eventually(async () => {
         const { nodes, writable } = await new HostsClient(hosts).health(entrance);
-        assert.equal(nodes?.filter(({ state }) => state === 'down').length, 2);
+        assert.equal(nodes?.filter(({ state }) => state === 'down').length, disks.length);
         assert.equal(writable, true);
       }, 250);
     });
@@ -111,10 +113,10 @@ class Operator {
  * @throws Error at the first wrong answer, if the move doesn't end, or if it leaves anything behind
  */
 export async function moveFromFullHosts(
-  options: Omit<FullDisks, 'disks' | 'faults' | 'gcDelay'>,
+  options: Omit<FullDisks, 'disks' | 'faults' | 'gcDelay'> & { readonly disksPerHost: 1 | 2 },
 ): Promise<number> {
   const { diskBytes, ballast, random, say } = options;
-  await using minio = await MinioOnHosts.start({ diskBytes });
+  await using minio = await MinioOnHosts.start({ diskBytes, disks: options.disksPerHost });
   const folders = await fillDisks(minio, { ...options, disks: minio.paths.length });
   const operator = new Operator(minio, folders[0]!.bucket);
   await operator.start(minio.all);
@@ -146,9 +148,9 @@ export async function moveFromFullHosts(
     if (ballast === undefined) await operator.awaitStatus(/progress: [5-9]\d%/);
     await operator.nextBatch();
     await operator.stop(3, { cutsPower: true });
-    await minio.mounts[5]!.replace();
+    await disksOf(minio, 3).at(-1)!.replace();
     await operator.start([3]);
-    await operator.run(3, 'disk', 'replace', `${minio.hosts.disks}/data2`);
+    await operator.run(3, 'disk', 'replace', `${minio.hosts.disks}/data${options.disksPerHost}`);
     const status = await operator.migrate('status');
     assert.match(status, /minio:disks +copying/);
     say(`host 3 is back from a power cut with a new disk; ${/progress: .*/.exec(status)?.[0]}`);
@@ -165,4 +167,8 @@ export async function moveFromFullHosts(
   await checkContents(minio.clientOf(3), folders);
   say(`s3d serves ${amountOf(folders)} as expected`);
   return steps;
+}
+
+function disksOf(minio: MinioOnHosts, host: number): Disk[] {
+  return minio.mounts.filter(({ path }) => minio.pathsOf(host).includes(path));
 }

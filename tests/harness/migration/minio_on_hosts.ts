@@ -19,30 +19,43 @@ export class MinioOnHosts implements AsyncDisposable {
   readonly all: readonly number[];
   /** The file systems of `paths`, if they are real ones. */
   readonly mounts: Disk[] = [];
+  readonly #diskNames: readonly string[];
   readonly #env: Variables;
   readonly #clients = new Map<number, PlainClient>();
   #servers: ServerProcess[] = [];
 
-  private constructor(hosts: ServerHosts, { count, env }: { count: number; env: Variables }) {
+  private constructor(
+    hosts: ServerHosts,
+    { count, disks, env }: { count: number; disks: number; env: Variables },
+  ) {
     this.hosts = hosts;
     this.all = Array.from({ length: count }, (_, at) => at + 1);
+    this.#diskNames = ['data1', 'data2'].slice(0, disks);
     this.#env = env;
     hosts.env = { MINIO_ROOT_USER: sourceKeys.accessKeyId, MINIO_ROOT_PASSWORD: sourceKeys.secretAccessKey };
   }
 
   /**
    * @param options.spare number of further hosts, which stay empty
+   * @param options.disks number of disks on each host
    * @param options.diskBytes with this, each disk is a file system of its own
    * @param options.env variables of MinIO only
    */
   static async start({
     count = 4,
     spare = 0,
+    disks = 2,
     diskBytes,
     env = {},
-  }: { count?: number; spare?: number; diskBytes?: number; env?: Variables } = {}): Promise<MinioOnHosts> {
+  }: {
+    count?: number;
+    spare?: number;
+    disks?: 1 | 2;
+    diskBytes?: number;
+    env?: Variables;
+  } = {}): Promise<MinioOnHosts> {
     await using stack = new AsyncDisposableStack();
-    const minio = stack.use(new MinioOnHosts(await ServerHosts.open(count + spare), { count, env }));
+    const minio = stack.use(new MinioOnHosts(await ServerHosts.open(count + spare), { count, disks, env }));
     for (const path of minio.paths) {
       await mkdir(path);
       if (diskBytes !== undefined) minio.mounts.push(await Disk.mount(path, diskBytes));
@@ -53,7 +66,7 @@ export class MinioOnHosts implements AsyncDisposable {
   }
 
   get line(): string {
-    return `http://host{1...${this.all.length}}${this.hosts.disks}/data{1...2}`;
+    return `http://host{1...${this.all.length}}${this.hosts.disks}/data${this.#diskNames.length === 1 ? '1' : '{1...2}'}`;
   }
 
   /** All disks, as they are seen outside of the hosts. */
@@ -62,7 +75,7 @@ export class MinioOnHosts implements AsyncDisposable {
   }
 
   pathsOf(host: number): string[] {
-    return ['data1', 'data2'].map((name) => join(this.hosts.disksOf(host), name));
+    return this.#diskNames.map((name) => join(this.hosts.disksOf(host), name));
   }
 
   get client(): PlainClient {
