@@ -18,7 +18,8 @@ export interface ArchiverPorts {
   readonly code: () => CodeShape;
   /** Returns how far back the archive should reach. */
   readonly windowMs: () => Promise<number>;
-  readonly isSpaceScarce: () => Promise<boolean>;
+  /** With `isAtReserve`, only disks count that have almost nothing but their reserve left. */
+  readonly isSpaceScarce: (options?: { readonly isAtReserve: boolean }) => Promise<boolean>;
   readonly requireFormat: (version: number) => Promise<void>;
   readonly clock: Pick<Clock, 'nowMs' | 'monotonicMs'>;
   readonly logger: Logger;

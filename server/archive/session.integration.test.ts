@@ -11,6 +11,7 @@ import { secret } from '../../backend/distributed/testing/archive_cluster.ts';
 import { openCluster } from '../../backend/distributed/testing/cluster.ts';
 import { MemoryNode } from '../../backend/distributed/testing/memory_node.ts';
 import { BackendError } from '../../backend/errors.ts';
+import { diskBuckets, freeOrder } from '../../backend/migration/disks/rows.ts';
 import * as hold from '../../backend/state/archive_hold.ts';
 import { diskArchiveRow, type DiskArchiveReport } from '../../backend/state/archive_rows.ts';
 import { quietLogger as logger } from '../../base/testing/quiet_logger.ts';
@@ -40,7 +41,13 @@ let nodes: MemoryNode[];
 let data: DistributedDataStore;
 let ports: ArchiverPorts;
 let session: Session;
-let world: { code: { data: number; parity: number }; windowMs: number; isScarce: boolean; nowMs: number };
+let world: {
+  code: { data: number; parity: number };
+  windowMs: number;
+  isScarce: boolean;
+  isFull?: boolean;
+  nowMs: number;
+};
 
 beforeEach(async () => {
   cluster = await TestCluster.start({ size: 1 });
@@ -66,7 +73,8 @@ async function connect(): Promise<void> {
     clusterId: 'ours',
     code: () => world.code,
     windowMs: async () => world.windowMs,
-    isSpaceScarce: async () => world.isScarce,
+    isSpaceScarce: async (options) =>
+      options?.isAtReserve === true ? world.isFull === true : world.isScarce,
     requireFormat: async () => undefined,
     clock: { nowMs: Date.now, monotonicMs: () => world.nowMs },
   };
@@ -202,6 +210,22 @@ describe('work and space', () => {
     expect(await names('.rows')).toHaveLength(1);
     expect(await restored()).toBe('before');
     world.isScarce = false;
+    expect((await rounds(3)).state).toBe('running');
+    expect(await restored()).toBe('after');
+  });
+
+  test("it yields only on full disks while the freeing of MinIO's files needs it", async () => {
+    await freeOrder.write(ports.state, { sinceMs: 1 });
+    await diskBuckets
+      .at('old')
+      .write(ports.state, { bucket: 'old', stage: 'started', reason: undefined, usedMs: 0 });
+    Object.assign(world, { isScarce: true, isFull: true });
+    await rounds();
+    await fill(17, 10);
+    await expect(rounds(1)).rejects.toThrow('no room');
+    await put('after');
+    expect((await rounds()).state).toBe('yielded');
+    world.isFull = false;
     expect((await rounds(3)).state).toBe('running');
     expect(await restored()).toBe('after');
   });

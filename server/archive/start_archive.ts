@@ -67,7 +67,7 @@ export function startArchive(context: ProcessContext, parts: Parts): () => Promi
     isAlone: roles.isWholeStore,
     code: () => data.code,
     windowMs: () => readGcDelayMs(config, state),
-    isSpaceScarce: () => isShardSpaceScarce(nodes(), data.code.data + data.code.parity),
+    isSpaceScarce: (options) => isShardSpaceScarce(nodes(), data.code.data + data.code.parity, options),
     requireFormat: formatGate(state, context.clock),
   });
   if (hasLog) jobs.add(worker.job);

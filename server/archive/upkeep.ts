@@ -1,3 +1,4 @@
+import { isFreeingAsCopied } from '../../backend/migration/disks/rows.ts';
 import { ArchiveDamagedError, ArchiveUnavailableError } from '../../s3db/backup/archive/archive_store.ts';
 import { partBytes, readBase } from '../../s3db/backup/archive/bases.ts';
 import {
@@ -85,7 +86,8 @@ export class Upkeep {
       isBaseDue(catalog);
     const hadYielded = this.hasYielded;
     // A small base takes less room than the log that it replaces.
-    this.hasYielded = isDue && isScarce && (this.#wasTooLarge || baseBytes(catalog) > partBytes);
+    this.hasYielded =
+      isDue && isScarce && (this.#wasTooLarge || baseBytes(catalog) > partBytes) && (await this.#lacksRoom());
     // After a pause, the log goes first, because it may have to begin a new chain.
     if (isDue && !this.hasYielded && !hadYielded) await this.#takeBase(signal);
   }
@@ -139,9 +141,14 @@ export class Upkeep {
     }
   }
 
+  /** MinIO's files are freed only while the archive is written, so yielding would keep the disks full for ever. */
+  async #lacksRoom(): Promise<boolean> {
+    return this.#ports.isSpaceScarce({ isAtReserve: await isFreeingAsCopied(this.#ports.state) });
+  }
+
   async #takeBase(signal: AbortSignal): Promise<void> {
     await this.#history.archiver.takeBase(signal, async (part) => {
-      if (part === 0 || !(await this.#ports.isSpaceScarce())) return;
+      if (part === 0 || !(await this.#lacksRoom())) return;
       this.#wasTooLarge = true;
       this.hasYielded = true;
       throw new ArchiveUnavailableError('the disks have no room for a copy of the metadata');

@@ -12,6 +12,8 @@ import { diskOf, keepForBackupBytes, keepsForBackup } from './backup_space.ts';
 
 /** Space above the reserve below which a node's space is scarce, and the largest share of a small disk that it takes. */
 const margin = { bytes: 3 * RESERVE_BYTES, share: 0.2 };
+/** A disk with less than this above its reserve is about to refuse writes. */
+const leastMarginBytes = 16 * 1024 ** 2;
 /** Time for which the status of the replicas is reused, so that one check asks them once. */
 const statusMs = 1000;
 
@@ -59,7 +61,11 @@ export function garbageOptions(
  * Returns whether new objects are about to lose shards for lack of space: some node is nearly full, and in no erasure set
  * are there enough other nodes. One small disk that writes can pass over doesn't shorten how far back a restore reaches.
  */
-export async function isShardSpaceScarce(nodes: readonly ShardNode[], shards: number): Promise<boolean> {
+export async function isShardSpaceScarce(
+  nodes: readonly ShardNode[],
+  shards: number,
+  { isAtReserve = false } = {},
+): Promise<boolean> {
   const writable = nodes.filter(({ emptying }) => emptying !== true);
   const disks = await Promise.all(writable.map(diskOf));
   const roomyBySet = new Map<number | undefined, number>();
@@ -67,7 +73,8 @@ export async function isShardSpaceScarce(nodes: readonly ShardNode[], shards: nu
   for (const [at, disk] of disks.entries()) {
     if (disk === undefined) continue;
     const set = writable[at]?.set;
-    const isShort = disk.freeBytes < scarceBelowBytes(disk.sizeBytes);
+    const isShort =
+      disk.freeBytes < (isAtReserve ? RESERVE_BYTES + leastMarginBytes : scarceBelowBytes(disk.sizeBytes));
     if (isShort) isAnyShort = true;
     else roomyBySet.set(set, (roomyBySet.get(set) ?? 0) + 1);
   }

@@ -101,3 +101,9 @@ export async function checkNotWaiting(state: GlobalState, bucket: string): Promi
     { BucketName: bucket },
   );
 }
+
+/** Returns whether the operator has ordered to free MinIO's files as they are copied, and a bucket still has some. */
+export async function isFreeingAsCopied(state: GlobalState): Promise<boolean> {
+  if ((await freeOrder.read(state)) === undefined) return false;
+  return (await readDiskBuckets(state)).some(({ stage }) => stage === 'started' || stage === 'freeing');
+}
