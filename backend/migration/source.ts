@@ -65,20 +65,25 @@ export async function* listHistories(source: Source, listing: RemoteListing): As
 /** Returns the history of one key. It is empty only if the source has answered that it lacks the key. */
 export async function readHistory(source: Source, key: string): Promise<History> {
   try {
-    for await (const { histories, prefixes } of listHistories(source, {
-      prefix: key,
-      delimiter: '/',
-      maxKeys: 16,
-    })) {
-      const found = histories.find((history) => history.key === key);
-      if (found !== undefined) return found;
-      if (histories.length + prefixes.length > 0) break;
-    }
+    const listed = await listedHistory(source, key);
+    if (listed !== undefined) return listed;
   } catch (error) {
     if (!isImpossibleName(error)) throw error;
     return { key, versions: [] };
   }
   return historyOf(key, await readUnlisted(source, key));
+}
+
+/** Returns undefined if the source's listing of versions lacks the key. */
+export async function listedHistory(source: Source, key: string): Promise<History | undefined> {
+  for await (const { histories, prefixes } of listHistories(source, {
+    prefix: key,
+    delimiter: '/',
+    maxKeys: 16,
+  })) {
+    if (histories.length + prefixes.length > 0) return histories.find((history) => history.key === key);
+  }
+  return undefined;
 }
 
 /** Returns whether the source has refused a key or prefix that it could not have stored. */

@@ -6,9 +6,10 @@ import { maxMessageLength } from '../checkpoints.ts';
 import { copyKey } from '../copy_key.ts';
 import { nothing, plus } from '../progress.ts';
 import { migrationOf, migrationRows, ROWS, type Problem } from '../rows.ts';
-import { readHistory } from '../source.ts';
-import { openTransfer } from '../transfer.ts';
+import { listedHistory } from '../source.ts';
+import { openTransfer, type Transfer } from '../transfer.ts';
 import type { Room } from './room.ts';
+import { freedKeys } from './rows.ts';
 
 /** More keys wait for the next read that meets their damage, or for their turn in the move. */
 const maxKeysAtOnce = 16;
@@ -55,10 +56,12 @@ export class DamagedKeys {
       signal: this.#closing.signal,
       isUrgent: false,
     });
-    const history = await readHistory(transfer.source, key);
+    // A download meets missing shards when its key is freed. Only a listing shows that, because reads use a cache.
+    const history = await listedHistory(transfer.source, key);
+    if (history === undefined) return;
     using _room = await this.#room.take(plus(nothing, history.versions), { isUrgent: true });
     const { copied, problems } = await copyKey(transfer, history);
-    if (problems[0] !== undefined) await this.#report(bucket, problems[0]);
+    if (problems[0] !== undefined && !(await isFreed(transfer, key))) await this.#report(bucket, problems[0]);
     if (copied.length > 0)
       context.logger.warn({ bucket, key }, "a key has a damaged shard in MinIO's files, so it was copied");
   }
@@ -80,4 +83,11 @@ export class DamagedKeys {
       return { conditions: [own.unchanged(found)], operations, result: undefined };
     });
   }
+}
+
+/** A key looks damaged while its files are deleted. It is in the batch's row before the first one goes, and until the last is gone. */
+async function isFreed({ context, migration, source }: Transfer, key: string): Promise<boolean> {
+  const freed = await freedKeys.at(migration.bucket).read(context.state);
+  if (freed === undefined) return false;
+  return freed.pending.some((one) => one.key === key) || (await listedHistory(source, key)) === undefined;
 }

@@ -383,6 +383,25 @@ describe("what is only in MinIO's files", () => {
     expect(await isLink('sound')).toBe(true);
   });
 
+  test('is not reported when a read meets it just freed', async () => {
+    const move = await open([]);
+    move.store('freed', [{ time: 5.5, body: 'freed' }]);
+    // This reader still answers for the key when its files are gone.
+    const reader = await move.work.source.afresh().bucket(bucket);
+    await reader.head({ key: 'freed' });
+    await move.order();
+    move.world.failsAt = 'removeKeys';
+    await move.settle();
+    move.store('lost');
+    for (const disk of [move.near, move.far]) writeFile(join(disk, bucket, 'lost/xl.meta'), 'rot');
+    rmSync(join(move.far, bucket, 'freed'), { recursive: true });
+    move.remotes.bucket = async () => reader;
+    const reported = async () => (await move.worker.control.report(bucket)).problems.map(({ key }) => key);
+    for (const key of ['freed', 'lost']) move.work.source.onDamage?.(bucket, key);
+    await expect.poll(reported).toContain('lost');
+    expect(await reported()).toEqual(['lost']);
+  });
+
   test('is reported when a read finds it lost', async () => {
     const move = await open(['lost']);
     await move.worker.control.pause(bucket);

@@ -24,7 +24,7 @@ export interface Written {
 function entryOf({ id = 0, time = 1, isMarker = false, body = '', metadata = {}, fields }: Written): unknown {
   const common = {
     ID: Buffer.alloc(16, id),
-    MTime: BigInt(time) * 10n ** 9n,
+    MTime: BigInt(time * 1000) * 10n ** 6n,
     MetaUsr: { etag: `etag-${time}`, ...metadata },
   };
   if (isMarker) return { Type: 2, DelObj: common };
