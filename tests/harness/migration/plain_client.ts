@@ -38,7 +38,8 @@ export class PlainClient implements AsyncDisposable {
     readonly keys: typeof testKeys;
     readonly ca?: string;
   }) {
-    this.#pool = new Pool(url, { connect: { ca } });
+    // On a busy machine, the usual 2 s before the server's own limit don't keep a request off a connection that it closes.
+    this.#pool = new Pool(url, { connect: { ca }, keepAliveMaxTimeout: 20_000 });
     this.#host = new URL(url).host;
     this.#keys = keys;
   }
