@@ -64,6 +64,9 @@ export async function uploadLostObjects(
     log(`${key} is lost, and is uploaded again`);
     await insist(scene, 'writes work', () => client.write({ key, sizeBytes: 20_000 }));
   }
+  // Only the verification at the end of the copying takes a key out of the move's report.
+  if (lost.length > 0 && scene.move !== undefined)
+    await operator.type(site.first, ['admin', 'migrate', 'resume']);
 }
 
 /** Pulls disks out of the running machines, reads everything, and mounts them again. */

@@ -14,7 +14,7 @@ export interface Report {
   readonly passes: boolean;
   /** Whether it names a fault, rather than something that it doesn't know yet. */
   readonly warns: boolean;
-  /** Whether any finding names an object of the client. */
+  /** Whether any finding names an object of the client, or leads to the report of a move that does. */
   readonly namesObject: boolean;
   readonly claim: Claim;
   /** The findings but for notes, each with its remedy. */
@@ -36,7 +36,9 @@ export async function askHealth(machine: Machine): Promise<Report | undefined> {
   const faults = findings.filter(({ severity }) => severity !== 'note');
   return {
     passes: code === 0,
-    namesObject: findings.some(({ problem }) => keyPattern.test(problem)),
+    namesObject: findings.some(
+      ({ problem }) => keyPattern.test(problem) || /can't be read .*migrate report/.test(problem),
+    ),
     warns: faults.some(({ unknown }) => unknown !== true),
     claim: {
       withoutStop: disks?.without_stop ?? 0,
