@@ -119,7 +119,10 @@ async function readAttributes(
       range: version.sizeBytes > 1 ? { offset: 0, lengthBytes: 1 } : undefined,
     });
     // A connection is only used again if its answer was read.
-    await (head.sizeBytes > 1 ? endStream(body) : Array.fromAsync(body));
+    await (head.sizeBytes > 1 ? endStream(body) : Array.fromAsync(body)).catch((error: unknown) => {
+      // A link needs no bytes. Without it, a damaged version would keep clients from all versions of its key.
+      if (!(error instanceof RemoteError)) throw error;
+    });
     return head;
   } catch (error) {
     if (!(error instanceof RemoteError)) throw error;

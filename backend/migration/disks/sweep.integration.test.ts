@@ -402,6 +402,19 @@ describe("what is only in MinIO's files", () => {
     expect(await reported()).toEqual(['lost']);
   });
 
+  test('can be replaced by a client when its content is lost', async () => {
+    const move = await open(['rotten']);
+    await move.worker.control.pause(bucket);
+    for (const disk of [move.near, move.far]) {
+      const path = join(disk, bucket, 'rotten/xl.meta');
+      writeFile(path, Buffer.from(readFileSync(path, 'latin1').replace(/rotten$/, 'rotted'), 'latin1'));
+    }
+    await expect(read(move.here, 'rotten')).rejects.toThrow("can't be read");
+    await move.here.deleteObject({ ...inBucket, key: 'rotten' });
+    await put(move.here, 'rotten', { content: 'anew' });
+    expect(await read(move.here, 'rotten')).toBe('anew');
+  });
+
   test('is reported when a read finds it lost', async () => {
     const move = await open(['lost']);
     await move.worker.control.pause(bucket);
