@@ -30,6 +30,10 @@ export function describeOutdated(reason: string): string {
     : `${advice}; only if you give the newer changes up, run 's3d admin db accept-older' instead`;
 }
 
+/** Follows `describeOutdated`. It names no bucket, because clients without a key get it too. */
+export const freedFilesWarning =
+  "MinIO's files may have been freed after this state was current, so their objects would be missing if you go on with it";
+
 /** Records the verdict for all gateways, unless the row has changed from `halt`. Resolves with whether it was written. */
 export function recordOutdated(
   state: GlobalState,

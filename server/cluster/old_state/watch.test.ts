@@ -1,4 +1,8 @@
-import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
+import { freedKeysFolder } from '../../../backend/minio_disks/disk.ts';
 import { MemoryState } from '../../../backend/testing/memory_state.ts';
 import type { ReadOptions } from '../../../s3db/database.ts';
 import type { ProcessContext } from '../../process/context.ts';
@@ -13,8 +17,9 @@ let state: MemoryState;
 let gate: StateGate;
 let close: () => Promise<void>;
 
-function start(): Promise<OldStateWatch> {
+function start(minioDisks: string[] = []): Promise<OldStateWatch> {
   const context = {
+    config: { minio: { disks: minioDisks, host_disks: [] } },
     logger: { debug: nothing, info: nothing, warn: nothing, error: nothing },
     roles: { nodes: [], isWholeStore: true },
     settings: { code: { data: 2, parity: 2 } },
@@ -71,4 +76,17 @@ test("nothing is served while a verdict can't be written", async () => {
   examineArchive.mockResolvedValue('the archive goes on');
   ids.push(1);
   await expect.poll(() => gate.passage, { timeout: 15_000 }).toBe('unchecked');
+});
+
+test.each([true, false])('the verdict says whether files of MinIO were freed since: %s', async (isFreed) => {
+  const disk = await mkdtemp(join(tmpdir(), 's3d-old-state-'));
+  onTestFinished(() => rm(disk, { recursive: true }));
+  await mkdir(join(disk, freedKeysFolder), { recursive: true });
+  if (isFreed) await writeFile(join(disk, freedKeysFolder, 'photos'), '1\n');
+  examineArchive.mockResolvedValue('the archive goes on');
+  await start([disk]);
+  expect(gate.reason).toContain('accept-older');
+  expect(gate.reason.includes("MinIO's files may have been freed")).toBe(isFreed);
+  // Clients without a key get this text too.
+  expect(gate.reason).not.toContain('photos');
 });

@@ -1,16 +1,18 @@
 import type { Problem } from '../../../admin/cluster/verdict.ts';
+import { findFreedSince, readMove } from '../../../backend/migration/disks/before_freeing.ts';
 import { auditHaltedKey, mayHaveMarks } from '../../../backend/state/lineage.ts';
 import { abortable, withTimeout } from '../../../base/async/waiting.ts';
 import { WorkLoop } from '../../../base/async/work_loop.ts';
 import { reasonOfOutdated } from '../../../s3db/backup/restore.ts';
 import { UnavailableError, UnknownOutcomeError } from '../../../s3db/errors.ts';
+import { minioPaths } from '../../config/minio_disks.ts';
 import { twoStatesObstacle } from '../../database/databases.ts';
 import type { NearbyReplica } from '../../database/hosted_replica.ts';
 import type { Nearby } from '../../disks/in_service.ts';
 import type { ProcessContext } from '../../process/context.ts';
 import type { Passage, StateGate } from '../../process/state_gate.ts';
 import { describeHalf, givenUpNodesRow, mayBeOtherHalf, nameNodes } from './halves.ts';
-import { acceptOlder, describeOutdated } from './verdict.ts';
+import { acceptOlder, describeOutdated, freedFilesWarning } from './verdict.ts';
 import { Witnesses, type WitnessParts } from './witnesses.ts';
 import { WriteMarks } from './write_marks.ts';
 
@@ -41,6 +43,8 @@ export class OldStateWatch {
   #awaySinceMs: number | undefined;
   #readOnlySinceMs: number | undefined;
   #logged = '';
+  /** Whether the outdated metadata needs files of MinIO that are gone. */
+  #needsFreedFiles: boolean | undefined;
   #checking: Promise<unknown> = Promise.resolve();
 
   private constructor(context: ProcessContext, parts: WatchParts) {
@@ -124,10 +128,22 @@ export class OldStateWatch {
     let halt = await this.#readHalt();
     if (this.#witnesses.isDue(halt)) halt = await this.#examine(halt);
     const reason = halt && reasonOfOutdated(halt);
-    if (reason !== undefined) this.#set('closed', describeOutdated(reason));
-    else if (this.#awaitsWitness()) this.#set('unchecked', '');
+    if (reason !== undefined) return this.#closeAsOutdated(describeOutdated(reason));
+    this.#needsFreedFiles = undefined;
+    if (this.#awaitsWitness()) this.#set('unchecked', '');
     else if (await this.#isHalf()) this.#set('readOnly', describeHalf(this.#missing));
     else this.#set('open', '');
+  }
+
+  async #closeAsOutdated(verdict: string): Promise<void> {
+    if (this.#needsFreedFiles === undefined) {
+      // The gate closes before MinIO's disks are read, because one may hang.
+      this.#set('closed', verdict);
+      const move = await readMove(this.#parts.state);
+      const { warnings } = await findFreedSince(move, { paths: minioPaths(this.#context.config) });
+      this.#needsFreedFiles = warnings.length > 0;
+    }
+    this.#set('closed', this.#needsFreedFiles ? `${verdict}; ${freedFilesWarning}` : verdict);
   }
 
   #readHalt(): Promise<Uint8Array | undefined> {
