@@ -218,7 +218,7 @@ describe('work and space', () => {
     await freeOrder.write(ports.state, { sinceMs: 1 });
     await diskBuckets
       .at('old')
-      .write(ports.state, { bucket: 'old', stage: 'started', reason: undefined, usedMs: 0 });
+      .write(ports.state, { bucket: 'old', stage: 'freeing', reason: undefined, usedMs: 0 });
     Object.assign(world, { isScarce: true, isFull: true });
     await rounds();
     await fill(17, 10);

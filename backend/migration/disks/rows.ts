@@ -1,8 +1,10 @@
 /** The rows of a move from MinIO's disks. ../FORMAT.md describes them. */
 import { refuse } from '../../engine/context.ts';
+import { disksRemote } from '../../remotes/remote.ts';
 import { arrayOf, boolean, integer, mapOf, number, oneOf, optional, text } from '../../state/fields.ts';
 import type { GlobalState } from '../../state/global_state.ts';
 import { defineRow, type ValueOf } from '../../state/row.ts';
+import { migrationRows } from '../rows.ts';
 
 const maxNameLength = 63;
 
@@ -102,8 +104,15 @@ export async function checkNotWaiting(state: GlobalState, bucket: string): Promi
   );
 }
 
-/** Returns whether the operator has ordered to free MinIO's files as they are copied, and a bucket still has some. */
+/** Returns whether the operator has ordered to free MinIO's files as they are copied, and a bucket still has some that can go. */
 export async function isFreeingAsCopied(state: GlobalState): Promise<boolean> {
   if ((await freeOrder.read(state)) === undefined) return false;
-  return (await readDiskBuckets(state)).some(({ stage }) => stage === 'started' || stage === 'freeing');
+  for (const { bucket, stage } of await readDiskBuckets(state)) {
+    if (stage === 'freeing') return true;
+    const row = stage === 'started' ? await migrationRows.at(bucket).read(state) : undefined;
+    if (row?.remote !== disksRemote || row.phase === 'cancelled') continue;
+    // A bucket that was finished with losses keeps its files.
+    if (row.phase !== 'finished' || row.problems === 0) return true;
+  }
+  return false;
 }
