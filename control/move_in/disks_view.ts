@@ -110,7 +110,8 @@ export async function viewDisks(ports: ViewPorts): Promise<MinioDisksView | unde
     ...(source === undefined
       ? some(
           open,
-          (count) => `this gateway lacks MinIO's disks, so it can't serve all of ${count}; set [minio] disks`,
+          (count) =>
+            `this gateway lacks MinIO's disks, so it can't serve all of ${count}; set [minio] disks. If no host has MinIO's files any more, this metadata is from before they were freed: recover newer metadata, or do without these objects by 's3d admin migrate cancel'`,
         )
       : await sourceWarnings(source, { usedMs: store.usedMs, moves })),
   ];
@@ -255,8 +256,13 @@ async function sourceWarnings(
     ];
   try {
     const open = moves.filter(({ state }) => state !== 'finished');
-    for (const { bucket } of open) {
-      const { isSetAside, isAheadOfMetadata } = await source.marks(bucket);
+    for (const { bucket, state } of open) {
+      const marks = await source.marks(bucket).catch((error: unknown) => {
+        // Clients are served a verified bucket without the disks.
+        if (state !== 'verified' || !(error instanceof RemoteError)) throw error;
+      });
+      if (marks === undefined) continue;
+      const { isSetAside, isAheadOfMetadata } = marks;
       const problem =
         "the metadata is from before some of MinIO's files were freed, so clients get 503 for what it lacks";
       if (isAheadOfMetadata && !isSetAside) return [`${problem}. ${afterRestore}`];
@@ -265,7 +271,6 @@ async function sourceWarnings(
           `${problem}. Recover newer metadata, or do without these objects by 's3d admin migrate cancel'`,
         ];
     }
-    // Clients are served a verified bucket without the disks.
     if (open.some(({ state }) => state !== 'verified')) await source.listBuckets();
   } catch (error) {
     if (!(error instanceof RemoteError)) throw error;

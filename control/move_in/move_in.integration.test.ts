@@ -5,9 +5,10 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { freeBucket, freeSystem } from '../../backend/migration/disks/free.ts';
 import { Room } from '../../backend/migration/disks/room.ts';
-import { diskBuckets, diskUsers } from '../../backend/migration/disks/rows.ts';
+import { diskBuckets, diskUsers, freeOrder, isFreeingAsCopied } from '../../backend/migration/disks/rows.ts';
 import { sourceOn } from '../../backend/migration/testing/disk_source.ts';
 import { openStores } from '../../backend/migration/testing/stores.ts';
+import { freedKeysFolder } from '../../backend/minio_disks/disk.ts';
 import { outage } from '../../backend/minio_disks/errors.ts';
 import { formatDisks, writeKey } from '../../backend/minio_disks/testing/written_disks.ts';
 import { dialects } from '../../base/dialect/dialect.ts';
@@ -101,6 +102,34 @@ test('after MinIO has run again, an outage of its disks is not taken for absent 
   await moveIn(work);
   await rm(join(disk, '.minio.sys'), { recursive: true });
   expect(await work.status('GET', '/old/new')).toBe(503);
+});
+
+test("marks that can't be read are a warning only until the bucket is verified", async () => {
+  const work = await open(1);
+  const [disk = ''] = work.paths;
+  const mark = join(disk, freedKeysFolder, 'old');
+  writeKey(join(disk, 'old'), 'a', [{ body: 'a' }]);
+  await moveIn(work);
+  await work.control.pause('old');
+  await mkdir(mark, { recursive: true });
+  expect((await viewDisks(work))?.warnings.join()).toContain("MinIO's disks can't be read");
+  await rm(mark, { recursive: true });
+  await work.control.resume('old');
+  await expect
+    .poll(() => work.worker.runNow().then(() => work.control.status('old')))
+    .toMatchObject({ state: 'verified' });
+  await mkdir(mark);
+  expect(await viewDisks(work)).toMatchObject({ warnings: [] });
+});
+
+test('no freeing is under way for a bucket whose migration was cancelled', async () => {
+  const work = await open(1);
+  writeKey(join(work.paths[0] ?? '', 'old'), 'a', [{ body: 'a' }]);
+  await moveIn(work);
+  await freeOrder.write(work.state, { sinceMs: 1 });
+  expect(await isFreeingAsCopied(work.state)).toBe(true);
+  await work.control.cancel('old');
+  expect(await isFreeingAsCopied(work.state)).toBe(false);
 });
 
 test('an outage at the first start does not give up the users', async () => {

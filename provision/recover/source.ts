@@ -143,7 +143,7 @@ export async function findSource(options: RecoverOptions, survivors: Survivors):
       ...(keeps.length > 0
         ? [
             keeps.every(({ isRestored }) => isRestored)
-              ? "The database of an earlier recovery is in place, and goes on as it is. It frees no space until you run 's3d admin audit resume'."
+              ? "The database of an earlier recovery, or an older state that was accepted, is in place, and goes on as it is. It frees no space until you run 's3d admin audit resume'."
               : 'A majority of the replicas has survived, so the database goes on as it is.',
           ]
         : [

@@ -112,7 +112,7 @@ export async function findFreedSince(move: Move, { paths, isCluster = false }: D
   return {
     warnings: causes.map(
       (cause) =>
-        `${cause}. Objects that were copied and freed since then would be missing; newer metadata avoids this. Keys that had not arrived get 503 until 's3d admin migrate free -as-copied -accept-losses', or 's3d admin migrate cancel' for a bucket of which no file is left`,
+        `${cause}. Objects that were copied and freed since then would be missing; newer metadata avoids this, such as a later time of an archive with 's3d recover -to TIME'. Keys that had not arrived get 503 until 's3d admin migrate free -as-copied -accept-losses', or 's3d admin migrate cancel' for a bucket of which no file is left`,
     ),
     lackOf: ({ remote, bucket }) => {
       if (remote !== disksRemote) return undefined;

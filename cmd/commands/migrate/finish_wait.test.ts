@@ -85,6 +85,17 @@ test('fails on a difference, which status -wait does not, and finishes the other
   });
 });
 
+test("does not wait for a bucket whose files were freed after the metadata's time", async () => {
+  const error = "keys of bucket a were freed on MinIO's disks after the time of this metadata";
+  const buckets: Record<string, Bucket> = { a: { remote: 'minio:disks', error }, b: {} };
+  const warnings = ["the metadata is from before some of MinIO's files were freed"];
+  const orders = serve(buckets, { disks: { warnings } });
+  const { code, stderr } = await finish();
+  expect(code).toBe(1);
+  expect(stderr).toContain(`a is not finished: ${error}`);
+  expect(orders).toEqual(['verify b', 'finish b']);
+});
+
 test('leaves alone what is paused, not named, or started later', async () => {
   const buckets: Record<string, Bucket> = { a: {}, b: { paused: true, state: 'copied' }, c: {} };
   const orders = serve(buckets, {

@@ -133,17 +133,21 @@ class Finisher {
 
   async #step(subject: Subject, signal: AbortSignal): Promise<void> {
     const { migration, course } = subject;
-    const { bucket, state, remote } = migration;
+    const { bucket, state, remote, error } = migration;
     // A refusal counts only with the next state, which shows whether somebody else has steered the bucket meanwhile.
     const { refusal } = course;
-    if (state === 'copying' || state === 'verifying') {
+    const { warnings = [] } = this.#selection.disks ?? {};
+    // Only the operator can end this. The warning is always current, while the error may be an old one.
+    if (warnings.some(isAboutOlderMetadata) && error?.includes("freed on MinIO's disks") === true)
+      this.#giveUp(subject, error);
+    else if (state === 'copying' || state === 'verifying') {
       course.hasOldResult = false;
       course.refusal = undefined;
     } else if (refusal !== undefined && !/verify it again/i.test(refusal)) this.#giveUp(subject, refusal);
     else if (state === 'different' && !course.hasOldResult)
       this.#giveUp(subject, `it differs from its source; read 's3d admin migrate report -bucket ${bucket}'`);
     // A running MinIO leaves a trace only once a minute, so the server would accept a quick verification.
-    else if (remote === disksRemote && this.#selection.disks?.warnings.some(isAboutRunningMinio) === true)
+    else if (remote === disksRemote && warnings.some(isAboutRunningMinio))
       this.#giveUp(subject, 'MinIO is running on its disks; stop it, and repeat this');
     else if (state !== 'verified' || refusal !== undefined) await this.#verify(subject);
     else if (await finishBucket(this.#call, { ...migration, client: this.#selection.client, signal }))
@@ -186,4 +190,8 @@ interface Subject {
 
 function isAboutRunningMinio(warning: string): boolean {
   return warning.startsWith('MinIO is running');
+}
+
+function isAboutOlderMetadata(warning: string): boolean {
+  return warning.startsWith('the metadata is from before');
 }
