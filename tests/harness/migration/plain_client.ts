@@ -12,6 +12,11 @@ export interface Request {
   readonly query?: Readonly<Record<string, string>>;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: Buffer | string;
+  /**
+   * Ends the connection with this answer. A slow reader needs it: the server closes a connection a minute after it has
+   * sent the last byte, and undici takes that for an error if it is still reading from its buffer.
+   */
+  readonly isLast?: boolean;
 }
 
 /** An entry of a listing. A delete marker has an empty ETag. */
@@ -38,8 +43,7 @@ export class PlainClient implements AsyncDisposable {
     readonly keys: typeof testKeys;
     readonly ca?: string;
   }) {
-    // On a busy machine, the usual 2 s before the server's own limit don't keep a request off a connection that it closes.
-    this.#pool = new Pool(url, { connect: { ca }, keepAliveMaxTimeout: 20_000 });
+    this.#pool = new Pool(url, { connect: { ca } });
     this.#host = new URL(url).host;
     this.#keys = keys;
   }
@@ -52,7 +56,7 @@ export class PlainClient implements AsyncDisposable {
   /** Sends a request, and leaves the body of the answer to the caller. */
   open(
     method: string,
-    { bucket, key, query = {}, headers, body = '' }: Request,
+    { bucket, key, query = {}, headers, body = '', isLast }: Request,
   ): Promise<Dispatcher.ResponseData> {
     const search = Object.entries(query).map(([name, value]) => `${name}=${encodeURIComponent(value)}`);
     const segments = [bucket, ...(key?.split('/') ?? [])].map(encodeURIComponent);
@@ -72,6 +76,7 @@ export class PlainClient implements AsyncDisposable {
       method,
       path,
       body,
+      ...(isLast === true && { reset: true }),
       headers: signed.headers as Record<string, string>,
     });
   }

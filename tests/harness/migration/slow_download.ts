@@ -34,7 +34,8 @@ export async function downloadSlowly(
       if (signal.aborted || !isInMinio()) continue;
       const startMs = performance.now();
       const result = await server.attempt(async (client) => {
-        const { statusCode, headers, body } = await client.open('GET', { bucket, key, query: { versionId } });
+        const request = { bucket, key, query: { versionId }, isLast: true };
+        const { statusCode, headers, body } = await client.open('GET', request);
         const pieces: Buffer[] = [];
         let slowBytes = 0;
         for await (const piece of body as AsyncIterable<Buffer>) {
