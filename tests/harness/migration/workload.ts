@@ -75,23 +75,27 @@ async function listVersions({ target, folder, random }: Step): Promise<void> {
 }
 
 async function write(step: Step): Promise<void> {
-  const { folder, random, versions } = step;
+  const { random, versions } = step;
   const body = randomBytes(random.between(16, 8000));
   const mustBeNew = random.chance(0.3);
   const request = { method: 'PUT', body, headers: mustBeNew ? { 'if-none-match': '*' } : {} };
   if (mustBeNew && versions[0]?.digest !== undefined)
     return change(step, { request, status: 412, kept: versions });
   const added = { etag: `"${hash('md5', body)}"`, sizeBytes: body.length, digest: hash('sha256', body) };
-  return change(step, { request, status: 200, added, kept: folder.bucket === 'plain' ? [] : versions });
+  return change(step, { request, status: 200, added, kept: keepsVersions(step) ? versions : [] });
+}
+
+/** MinIO gives the name of a folder only the `null` version, also in a bucket with versioning. */
+function keepsVersions({ folder, key, isMinioDialect }: Step): boolean {
+  return folder.bucket !== 'plain' && !(isMinioDialect && key.endsWith('/'));
 }
 
 async function remove(step: Step): Promise<void> {
   // MinIO adds a marker only on top of an object.
   const addsMarker = !step.isMinioDialect || step.versions[0]?.digest !== undefined;
-  const effect =
-    step.folder.bucket === 'plain'
-      ? { kept: [] }
-      : { ...(addsMarker && { added: { etag: '', sizeBytes: 0 } }), kept: step.versions };
+  const effect = keepsVersions(step)
+    ? { ...(addsMarker && { added: { etag: '', sizeBytes: 0 } }), kept: step.versions }
+    : { kept: [] };
   return change(step, { request: { method: 'DELETE' }, status: 204, ...effect });
 }
 
