@@ -165,6 +165,16 @@ describe('work and space', () => {
     expect([await restored({ to: times[5]! }), await restored()]).toEqual(['5', '33']);
   });
 
+  test('the archive goes on after a kill between its first base and the next segment', async () => {
+    await put('before');
+    expect((await rounds(1)).state).toBe('starting');
+    expect(await names('.base')).toHaveLength(1);
+    await takeOver();
+    await put('after');
+    expect((await rounds()).state).toBe('running');
+    expect(await restored()).toBe('after');
+  });
+
   test('a base follows the size of the log, and the old one stays for the window', async () => {
     await rounds();
     const early = await put('early');

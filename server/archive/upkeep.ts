@@ -79,6 +79,8 @@ export class Upkeep {
     const { data, parity } = this.#ports.code();
     const first = base && files.find(({ name }) => name === partName(base, 0));
     const isDue =
+      // The catalog can have a base that the archiver doesn't use, because the log had not reached it at the start.
+      archiver.needsBase ||
       first?.data !== data ||
       first.parity !== parity ||
       (data + parity <= disks && tooWide.some((name) => !older.has(name))) ||
