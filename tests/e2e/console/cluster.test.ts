@@ -170,7 +170,7 @@ onEachBackend((visit) => {
       await mkdir(folder);
       await writeFile(join(folder, markup), 'foreign');
       await button(page, 'Replace disk').press('Enter');
-      await page.getByRole('dialog').getByText(folder).waitFor();
+      await page.getByRole('dialog').getByText(folder, { exact: true }).waitFor();
       await page.keyboard.press('Tab');
       await page.keyboard.press('Enter');
       await page.getByRole('alert').getByText(`isn't empty (${markup})`).waitFor();
