@@ -33,6 +33,8 @@ export interface ObjectChange {
   readonly foreign?: ForeignVersion['kind'];
   /** Whether that store is the other site of a pair. */
   readonly isFromSite?: boolean;
+  /** For a deleted version: when a client last made it current again. */
+  readonly revivedMs?: number;
   readonly origin?: RequestOrigin;
 }
 

@@ -163,6 +163,7 @@ export function createS3App(options: S3AppOptions): S3App {
     customerKeysOverHttp: options.customerKeysOverHttp ?? false,
     notifications: options.notifications ?? new Map<string, string>(),
     minioReplication: options.minioReplication,
+    siteApi: options.siteApi,
     checksums: once(() => Checksums.load()),
   };
   const answerer = new Answerer(services);

@@ -1,3 +1,4 @@
+import type { SiteApi } from '../auth/site_calls.ts';
 import type { PrivateCheck } from '../auth/private_use.ts';
 import type { Dialect } from '../base/dialect/dialect.ts';
 import type { SignInFacts } from '../auth/policy/warnings.ts';
@@ -46,6 +47,7 @@ export interface Services {
   /** Returns where signature version 2 is accepted: nowhere, in forms and presigned URLs of objects, or everywhere. */
   readonly olderSignatures: () => 'off' | 'presigned' | 'all';
   readonly bucketSpace?: BucketSpace | undefined;
+  readonly siteApi?: SiteApi | undefined;
   /** Removes the folder from which a start would make a deleted bucket again. */
   readonly removeBucketFolder?: ((bucket: string) => Promise<void>) | undefined;
   /** Whether an object that is sent without a content type gets one by its first bytes or its key. */

@@ -17,12 +17,14 @@ const kind = z
     'incoming',
     'deleted',
     'undeleted',
+    'ambiguous',
   ])
   .describe(
     '`pending`, `failed`: in the queue. `missing`: only here. `attributes`: other tags or lock. `content`: other or unreadable bytes. ' +
       '`hidden`: current here, but not there. `extra`: only there. `newer`: current here, but a later version is only there. ' +
       '`unfit`: the destination hides or changes this key. `incoming`: in the queue of the other s3d. ' +
-      "`deleted`: a client has deleted it on one side, and the rule doesn't pass that on. `undeleted`: the rule does, but the other side still has it.",
+      '`deleted`: a client has deleted it on one side, and the other one only keeps its bytes. `undeleted`: the other side still has it in its place. ' +
+      '`ambiguous`: paired sites have different current versions, and no record says which is right.',
   );
 
 const result = named('ComparisonResult', {

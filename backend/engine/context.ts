@@ -16,6 +16,7 @@ import type { VersionCache } from './versions/version_cache.ts';
 import type { LifecycleRules } from '../lifecycle/rules.ts';
 import type { LockClock } from './lock_clock.ts';
 import type { MigrationSource } from './migration_source.ts';
+import type { Shipment } from './other_site.ts';
 import type { ChangeObserver } from '../object_changes.ts';
 import type { Remotes } from '../remotes/remote.ts';
 
@@ -42,6 +43,8 @@ export interface EngineContext {
   readonly remotes: Remotes;
   /** `source` is set by the worker that has one, before the engine serves requests. */
   readonly migration: { source?: MigrationSource | undefined };
+  /** `admits` is set in the thread that runs the jobs. It says whether the paired site's settings are ready for a version. */
+  readonly pair: { admits?: ((shipment: Shipment) => Promise<boolean>) | undefined };
   /**
    * Resolves if every process of the store can read this format version. 3 has foreign versions, remote content,
    * replication and transitions; 5 has what guards them against each other; 6 has blocked encryption types;
@@ -91,6 +94,20 @@ export interface EngineContext {
   /** Storage classes that new objects can use besides S3's usual ones. */
   readonly storageClasses: ReadonlySet<string>;
   readonly observers: readonly ChangeObserver[];
+}
+
+/** Returns whether `requireFormat` passes. */
+export async function hasFormat(
+  context: EngineContext,
+  version: Parameters<EngineContext['requireFormat']>[0],
+): Promise<boolean> {
+  try {
+    await context.requireFormat(version);
+    return true;
+  } catch (error) {
+    if (error instanceof BackendError && error.code === 'ServiceUnavailable') return false;
+    throw error;
+  }
 }
 
 /** Throws a BackendError. As an expression, it can be used after `??`. */

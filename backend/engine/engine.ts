@@ -335,6 +335,7 @@ async function openContext(
     data: options.data,
     remotes: options.remotes?.(state) ?? noRemotes,
     migration: {},
+    pair: {},
     requireFormat,
     vault: new Vault({ data: options.data, keys, randomBytes: random }),
     protection: {

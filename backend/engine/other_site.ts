@@ -1,6 +1,15 @@
-import type { Backend } from '../backend.ts';
+import type { Backend, Bucket } from '../backend.ts';
 
 /** The other s3d of a bucket with `readThrough`. `backend/replication` implements it. */
 export interface OtherSite extends Pick<Backend, 'getObject' | 'headObject'> {
   readonly describeVersion: NonNullable<Backend['describeVersion']>;
+}
+
+/** Something of a paired bucket that is about to go to the other site. */
+export interface Shipment {
+  /** The bucket as it was read after the version. */
+  readonly bucket: Bucket;
+  /** What the other site has said about the ID of its bucket. */
+  readonly destinationId: string | undefined;
+  readonly queuedMs: number;
 }

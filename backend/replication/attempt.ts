@@ -12,6 +12,7 @@ import { isPaired, ruleFor, rulesOf, type Route } from '../replication_configura
 import { unchanged, type Row } from '../state/state_rows.ts';
 import { ConflictError, type Destination } from './destination.ts';
 import type { Result } from './attempt_result.ts';
+import { isUnwanted } from './follow_deletion.ts';
 import type { LocalVersion } from './local_versions.ts';
 import { sendToOther } from './send_to_other.ts';
 import { sendToS3d } from './send_to_s3d.ts';
@@ -80,10 +81,15 @@ export async function attemptToSend(context: EngineContext, attempt: Attempt): P
       signal,
     };
     await abortLeftover(transfer);
+    if (destination.takesNotices && (await isUnwanted(transfer, local))) return { stored, unwanted: row };
+    if (!destination.takesNotices && row.withdrawn !== undefined) return { stored, unwanted: row };
     const copyId = await (destination.isS3d ? sendToS3d(transfer) : sendToOther(transfer));
     return { stored, sent: { row, copyId } };
   } catch (error) {
     signal.throwIfAborted();
+    const takesNotices = 'takesNotices' in destination && destination.takesNotices;
+    if (takesNotices && error instanceof RemoteError && error.code === 'VersionWasDeleted')
+      return { stored, unwanted: row };
     return { stored, failure: { ...failureOf(error, attempt), atMs: Math.floor(context.clock()) } };
   }
 }

@@ -9,6 +9,10 @@ export interface Result {
   readonly sent?: { readonly row: VersionRow; readonly copyId: string };
   /** Whether the destination has confirmed a deletion. */
   readonly isDeleted?: boolean;
+  /** The row that was offered to a paired site, if that site has removed the version. */
+  readonly unwanted?: VersionRow;
+  /** Whether the destination doesn't know the notice. A comparison finds the difference once it does. */
+  readonly isUnknown?: boolean;
   readonly failure?: Failure;
   /** `Identity.generation` of the bucket that the version was sent to. */
   readonly generation?: string | undefined;

@@ -35,8 +35,9 @@ import {
   type Subject,
 } from './destination.ts';
 import { asStore, findLocal, queueVersions, versionsIn, type KeyVersion } from './local_versions.ts';
+import { forceVersion, sendNotice } from './mend_pair.ts';
 import { topOf } from './newer_side.ts';
-import { explainOurs, explainTheirs, type Sites } from './second_look.ts';
+import { explainOurs, explainTheirs, type Sites, type Verdict } from './second_look.ts';
 import { isMisfiled, obstacleTo } from './unfit_keys.ts';
 
 const pageRows = 250;
@@ -53,6 +54,8 @@ interface Cursor extends ComparePosition {
 }
 
 interface Options extends Sites, Pick<CompareRequest, 'mend' | 'force'> {
+  /** Whether what is `Verdict.isCertain` is mended also without `mend`. Default: false. */
+  readonly mendsCertain?: boolean;
   readonly sampleShare: number;
   /** Called between steps. It waits while clients come first, and throws to end the comparison. */
   readonly proceed: () => Promise<void>;
@@ -66,8 +69,8 @@ interface Comparison extends Options {
 
 interface Finding {
   readonly kind: Difference['kind'];
-  /** How mending queues the version. Absent if it must not. */
-  readonly remedy?: Omit<VersionToQueue, 'key' | 'row'>;
+  /** How mending queues the version. Absent if it must not. `force`: against its removal at a paired site. */
+  readonly remedy?: Omit<VersionToQueue, 'key' | 'row'> | 'force';
 }
 
 /** `next` is absent after the route's last page. */
@@ -106,19 +109,24 @@ export function compareStep(options: Options, position: ComparePosition): Promis
 }
 
 async function walkOurs(comparison: Comparison, position: ComparePosition): Promise<Step> {
-  const { context, route, mend, lanes, proceed } = comparison;
+  const { context, route, lanes, proceed } = comparison;
   const { versions, next } = await readPage(comparison, position);
   const found = await mapConcurrently(versions, lanes, async (version) => {
     await proceed();
-    const { row, difference, isRead } = await judge(comparison, version);
-    const finding = difference && (await findingOf({ ...comparison, key: version.key, row }, difference));
-    return { key: version.key, row, isRead, ...finding, isQueued: mend && finding?.remedy !== undefined };
+    const { row, verdict, isRead } = await judge(comparison, version);
+    const finding = verdict && (await findingOf({ ...comparison, key: version.key, row }, verdict.kind));
+    const isQueued = mends(comparison, verdict) && finding?.remedy !== undefined;
+    return { key: version.key, row, isRead, ...finding, isQueued };
   });
+  const mended = found.filter(({ isQueued }) => isQueued);
   await queueVersions(
     context,
     route,
-    found.filter(({ isQueued }) => isQueued).map(({ key, row, remedy }) => ({ key, row, ...remedy })),
+    mended.flatMap(({ key, row, remedy }) => (remedy === 'force' ? [] : { key, row, ...remedy })),
   );
+  for (const { key, row, remedy } of mended)
+    if (remedy === 'force')
+      await forceVersion(context, { bucket: route.bucket, key, versionId: row.versionId });
   const { destination } = route;
   return {
     compared: versions.length,
@@ -130,11 +138,15 @@ async function walkOurs(comparison: Comparison, position: ComparePosition): Prom
   };
 }
 
+function mends({ mend, mendsCertain = false }: Comparison, verdict: Verdict | undefined): boolean {
+  return mend || (mendsCertain && verdict?.isCertain === true);
+}
+
 type Chosen = KeyVersion & { readonly isSample: boolean };
 
 /** Returns the next versions that the rules select, and draws the sample. */
 async function readPage(
-  { context, route, rules, sampleShare }: Comparison,
+  { context, route, rules, sampleShare, takesNotices }: Comparison,
   { after }: ComparePosition,
 ): Promise<{ readonly versions: Chosen[]; readonly next: Uint8Array | undefined }> {
   const { items, next } = await context.state.scan({
@@ -151,7 +163,8 @@ async function readPage(
   const versions: Chosen[] = [];
   let sampleBytes = 0;
   for (const [at, version] of versionsIn(route.bucket, items).entries()) {
-    if (ruleFor(rules, version) === undefined) continue;
+    if (ruleFor(rules, version) === undefined || (version.row.withdrawn !== undefined && !takesNotices))
+      continue;
     const isSample = version.row.deleteMarker !== true && (isSuspect(version) || isDrawn());
     versions.push({ ...version, isSample });
     if (isSample) sampleBytes += version.row.sizeBytes;
@@ -164,7 +177,7 @@ async function readPage(
 async function judge(
   comparison: Comparison,
   { key, isSample, ...first }: Chosen,
-): Promise<{ row: VersionRow; difference: Difference['kind'] | undefined; isRead: boolean }> {
+): Promise<{ row: VersionRow; verdict: Verdict | undefined; isRead: boolean }> {
   const { context, route } = comparison;
   const name = { key, versionId: first.row.versionId };
   let { row } = first;
@@ -173,17 +186,17 @@ async function judge(
     const seen = await differenceOf(subject);
     // A change that has failed stays in the queue until its version is sent again.
     const isFinal = seen === undefined || copyOn(route, row)?.status === 'FAILED';
-    let difference = isFinal ? seen : await explainOurs(comparison, name, seen);
+    let verdict = isFinal ? seen && { kind: seen } : await explainOurs(comparison, { key, row }, seen);
     const isRead = isSample && [undefined, 'attributes', 'hidden', 'newer'].includes(seen);
     const bytes = isRead ? await compareBytes(subject) : 'same';
-    if (bytes !== 'same') difference = bytes === 'changed' ? bytes : 'content';
-    if (difference === undefined || difference === 'pending') return { row, difference, isRead };
+    if (bytes !== 'same') verdict = bytes === 'changed' ? bytes : { kind: 'content' };
+    if (verdict !== 'changed' && (verdict?.kind ?? 'pending') === 'pending') return { row, verdict, isRead };
     const now = (await findLocal(context, { bucket: route.bucket, ...name }))?.version.row;
-    if (now === undefined) return { row, difference: undefined, isRead: false };
-    if (difference !== 'changed' && isDeepStrictEqual(now, row)) return { row, difference, isRead };
+    if (now === undefined) return { row, verdict: undefined, isRead: false };
+    if (verdict !== 'changed' && isDeepStrictEqual(now, row)) return { row, verdict, isRead };
     row = now;
   }
-  return { row, difference: 'pending', isRead: false };
+  return { row, verdict: { kind: 'pending' }, isRead: false };
 }
 
 async function differenceOf(subject: Subject): Promise<Difference['kind'] | undefined> {
@@ -206,7 +219,11 @@ async function differenceOf(subject: Subject): Promise<Difference['kind'] | unde
     isBelowWrite = typeof current === 'object' && (current.versionId ?? 'null') !== name.versionId;
     if (isBelowWrite && !isS3d) return 'hidden';
   }
-  if (head !== 'marker' && (await differingAttributes(context, { remote, name, head, row })).length > 0)
+  if (
+    head !== 'marker' &&
+    row.withdrawn === undefined &&
+    (await differingAttributes(context, { remote, name, head, row })).length > 0
+  )
     return 'attributes';
   // Another s3d orders versions by their times.
   return isBelowWrite ? 'newer' : undefined;
@@ -218,6 +235,8 @@ async function findingOf(subject: Subject & Comparison, kind: Difference['kind']
   if (kind === 'attributes') return { kind, remedy: { copyId: copyIdOf(subject) } };
   // The sender then makes it FAILED, with the reason.
   if (kind === 'unfit') return { kind, remedy: { copyId: copyOn(route, row)?.versionId } };
+  if (force && subject.takesNotices && ['deleted', 'undeleted', 'ambiguous'].includes(kind))
+    return { kind, remedy: 'force' };
   // A replica never replaces a version in another s3d, and takes its place by its time.
   if (isS3d)
     return ['missing', 'hidden', 'undeleted', ...(force ? ['deleted'] : [])].includes(kind)
@@ -243,22 +262,27 @@ async function walkTheirs(comparison: Comparison, position: ComparePosition): Pr
   const { route, remote, lanes, proceed, signal } = comparison;
   const { versions, next } = await remote.listVersions({ ...position.listing, maxKeys: pageRows, signal });
   const { destination } = route;
-  const found = await mapConcurrently(versions, lanes, async ({ key, versionId }) => {
+  const found = await mapConcurrently(versions, lanes, async (version) => {
     await proceed();
-    const kind = await whyOnlyThere(comparison, { key, versionId });
-    return kind === undefined ? [] : [{ destination, key, versionId, kind, isQueued: false }];
+    const verdict = await whyOnlyThere(comparison, version);
+    if (verdict === undefined) return [];
+    const { kind } = verdict;
+    const notice = kind === 'undeleted' ? 'withdrawn' : verdict.isCertain === true ? 'lost' : undefined;
+    const isQueued =
+      notice !== undefined &&
+      comparison.takesNotices &&
+      mends(comparison, verdict) &&
+      (await sendNotice(comparison.context, route, { ...version, notice }));
+    return [{ destination, key: version.key, versionId: version.versionId, kind, isQueued }];
   });
   return { compared: 0, sampled: 0, differences: found.flat(), ...(next && { next: { listing: next } }) };
 }
 
 /** No index leads from another store's IDs to ours, so there only whole keys count as extra. */
-async function whyOnlyThere(
-  comparison: Comparison,
-  name: Pick<RemoteVersion, 'key' | 'versionId'>,
-): Promise<Difference['kind'] | undefined> {
+async function whyOnlyThere(comparison: Comparison, name: RemoteVersion): Promise<Verdict | undefined> {
   if (!comparison.rules.some(({ prefix }) => name.key.startsWith(prefix))) return undefined;
   if (comparison.isS3d) return explainTheirs(comparison, name);
-  return (await newestIdHere(comparison, name.key)) === undefined ? 'extra' : undefined;
+  return (await newestIdHere(comparison, name.key)) === undefined ? { kind: 'extra' } : undefined;
 }
 
 async function newestIdHere(

@@ -169,7 +169,10 @@ export class Comparer {
         running !== undefined && running.tally.bucketId === destination.bucketId
           ? running
           : { tally: emptyTally(context, destination.bucketId), position: {} };
-      const step = await compareStep({ ...sites, mend: false, sampleShare, proceed, lanes }, position);
+      const step = await compareStep(
+        { ...sites, mend: false, mendsCertain: true, sampleShare, proceed, lanes },
+        position,
+      );
       const tally = withPage(before, step);
       this.job.did(step.compared);
       await updateComparisons(context, route, ({ running: now, error: _, ...row }) => {

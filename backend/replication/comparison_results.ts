@@ -1,6 +1,6 @@
 /** Sums up what a comparison finds, stores it, and tells when the next one is due. */
 import { given } from '../../base/given.ts';
-import { essential } from '../../s3db/database.ts';
+import { essential, type Operation } from '../../s3db/database.ts';
 import { refuse, type EngineContext } from '../engine/context.ts';
 import {
   comparisonRow,
@@ -57,6 +57,14 @@ export async function updateComparisons(
   const request = { change: (row?: RouteComparisons) => row && change(row), attempts: 16 };
   if (!(await comparisonRow(route).update(state, { ...request, conditions: [essential] })))
     refuse('SlowDown', 'Too many comparisons of this bucket end at the same time. Please try again.');
+}
+
+/** Returns the operations after which the route counts as not compared, and is compared soon. */
+export async function forgetVerdict(context: EngineContext, route: Route): Promise<Operation[]> {
+  const row = await comparisonRow(route).read(context.state);
+  // Differences are compared again anyway, and their examples must stay.
+  if (row?.last === undefined || row.last.differences > 0) return [];
+  return [comparisonRow(route).put({ sinceMs: Math.floor(context.clock()) })];
 }
 
 /** Stores the result of an operator's comparison. */

@@ -62,7 +62,7 @@ export interface CompareRequest {
   readonly bucket: string;
   /** Whether to queue what the destination lacks. Nothing is ever deleted. */
   readonly mend: boolean;
-  /** Whether mending may hide newer versions in a store that makes its own IDs, and sends what is `deleted`. Default: false. */
+  /** Whether mending may hide newer versions in a store that makes its own IDs, and sends what is `deleted`, `undeleted` or `ambiguous`. Default: false. */
   readonly force?: boolean | undefined;
   /** Share of the versions, from 0 to 1, whose bytes are compared. Default: 0. */
   readonly sampleShare?: number | undefined;
@@ -90,8 +90,8 @@ export interface Difference {
    * `content`: the destination has other bytes under its ID, or a side can't read them. `hidden`: it is current here, but not there. `extra`: only
    * the destination has it. `newer`: it is current here, and the destination has a later version that this store doesn't know.
    * `unfit`: the destination doesn't keep this key as it is. `incoming`: it is in the queue of the other s3d.
-   * `deleted`: a client has deleted it on one side, and the rule doesn't pass that on. `undeleted`: the rule does, but the
-   * other side still has it. Only paired buckets remember deletions.
+   * `deleted`: a client has deleted it on one side, and the other one only keeps its bytes. `undeleted`: the other side still has
+   * it in its place. `ambiguous`: the sites have different current versions, and no record says which is right. Only paired buckets have these three.
    */
   readonly kind: (typeof differenceKinds)[number];
   /** Whether this call queued the version. */

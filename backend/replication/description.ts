@@ -2,6 +2,7 @@
 import { given } from '../../base/given.ts';
 import { messageOf } from '../../base/text/error_causes.ts';
 import type { LoadedBucket } from '../engine/bucket_settings.ts';
+import { pairBeganMs } from '../engine/buckets/paired_buckets.ts';
 import { contentOf } from '../engine/content/find_content.ts';
 import type { EngineContext } from '../engine/context.ts';
 import { headObject } from '../engine/objects/get_object.ts';
@@ -10,6 +11,7 @@ import { removalRow, type Removal } from '../engine/rows/comparison_rows.ts';
 import {
   backfillRow,
   deletionsOfKey,
+  entriesOfKey,
   identityRow,
   queueEntries,
   recheckRow,
@@ -40,6 +42,10 @@ export interface Description {
   readonly removedBy?: Removal['by'];
   /** Whether its rule passes on a client's deletion of the version. */
   readonly sendsDeletions?: boolean;
+  /** Whether a client's deletion has left the version there as a withdrawn one. */
+  readonly isWithdrawn?: boolean;
+  /** Whether anything of the key waits in its queue for the one that asks. */
+  readonly isBusy?: boolean;
   /** Present if it was asked for, the site owes the version, and the version can be read without a client's key. */
   readonly object?: DescribedObject;
 }
@@ -50,6 +56,8 @@ const description = mapOf<Description>({
   owes: optional(oneOf(['version', 'attributes', 'deletion'])),
   removedBy: optional(oneOf(['client', 'rule'])),
   sendsDeletions: optional(boolean),
+  isWithdrawn: optional(boolean),
+  isBusy: optional(boolean),
   object: optional(describedObject),
 });
 
@@ -103,20 +111,32 @@ async function describe(
   // A walk moves on only after it has queued the versions, so its position is read before them.
   const owes = route && (await debtsOf(context, bucket, route));
   const name = { ...asStore, bucket: bucket.name, key };
+  // A notice ends only after it has had its effect, so the queue is read before the version too.
+  const busy = route !== undefined && (await isKeyBusy(context, route, key)) ? { isBusy: true } : {};
   const stored =
     versionId === undefined
       ? headOf(await readTarget(context, name))
       : (await findLocal(context, { ...name, versionId }))?.version;
   if (stored === undefined) {
-    if (versionId === undefined) return { found: {} };
-    return { found: await removalOf(context, { bucket, route, key, versionId }) };
+    if (versionId === undefined) return { found: busy };
+    return { found: { ...busy, ...(await removalOf(context, { bucket, route, key, versionId })) } };
   }
+  if (stored.row.withdrawn !== undefined)
+    return { found: { ...busy, removedBy: 'client', isWithdrawn: true } };
   const version = { key, row: stored.row };
   const debt = owes?.(version);
   const isWanted = request.wantsObject === true && debt === 'version';
   const object = isWanted ? await objectOf(context, request, version) : undefined;
   const isExpiry = stored.row.expired !== undefined;
-  return { version, found: { versionId: stored.row.versionId, isExpiry, ...given({ owes: debt, object }) } };
+  return {
+    version,
+    found: { ...busy, versionId: stored.row.versionId, isExpiry, ...given({ owes: debt, object }) },
+  };
+}
+
+/** Returns whether a version, a deletion or a notice of the key is in the route's queue. */
+export async function isKeyBusy({ state }: EngineContext, route: Route, key: string): Promise<boolean> {
+  return (await state.scan({ table: 'state', prefix: entriesOfKey(route, key), limit: 1 })).items.length > 0;
 }
 
 /** Returns what this store knows of a version that it lacks. */
@@ -128,7 +148,8 @@ export async function removalOf(
   },
 ): Promise<Description> {
   const { bucket, route, key, versionId } = name;
-  const removedBy = (await removalRow(bucket.id, name).read(state))?.by;
+  const record = await removalRow(bucket.id, name).read(state);
+  const removedBy = record !== undefined && record.atMs >= (await pairBeganMs(state)) ? record.by : undefined;
   if (removedBy !== 'client' || route === undefined) return given({ removedBy });
   const sendsDeletions = mayDeleteVersions(rulesOf(bucket, route), key);
   for await (const { row } of queueEntries.withKey(deletionsOfKey(route, key)).scan(state)) {

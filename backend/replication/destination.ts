@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { EngineContext } from '../engine/context.ts';
+import { hasFormat, type EngineContext } from '../engine/context.ts';
 import type { VersionRow } from '../engine/rows/version_row.ts';
 import { inForce } from '../engine/versions/object_lock.ts';
 import { copyOn } from '../engine/versions/replication_queue.ts';
@@ -17,8 +17,8 @@ import { isPaired, type Route } from '../replication_configuration.ts';
 import type { Bucket, Retention } from '../requests/buckets.ts';
 import type { ChangeTimes } from '../requests/foreign.ts';
 import { auditHaltedKey } from '../state/lineage.ts';
-import { DELETIONS_HEADER, PROBE_HEADER, probeAnswer } from './protocol.ts';
-import { hasOtherAccess } from './site_protocol.ts';
+import { DELETIONS_HEADER, NOTICES_HEADER, PROBE_HEADER, probeAnswer } from './protocol.ts';
+import { hasOtherAccess, WITHDRAWN_HEADER } from './site_protocol.ts';
 
 const pageVersions = 250;
 
@@ -29,6 +29,8 @@ export interface Destination {
   readonly isS3d: boolean;
   /** Whether it is an s3d that knows the deletions of versions. */
   readonly takesDeletions: boolean;
+  /** Whether it is a paired site, and both sites know the notices by which they keep the same current versions. */
+  readonly takesNotices: boolean;
   /** The ID that another s3d tells of its bucket. */
   readonly bucketId: string | undefined;
   /** The store's program, if it is known to differ from S3. */
@@ -80,7 +82,8 @@ export async function openDestination(
   const bucketId = headers[PROBE_HEADER];
   const isS3d = bucketId !== undefined;
   const takesDeletions = isS3d && headers[DELETIONS_HEADER] !== undefined;
-  return { remote, isS3d, takesDeletions, bucketId, product: productOf(headers) };
+  const takesNotices = isPaired(source) && NOTICES_HEADER in headers && (await hasFormat(context, 13));
+  return { remote, isS3d, takesDeletions, takesNotices, bucketId, product: productOf(headers) };
 }
 
 /** Asks again whether the destination has versioning. Without it, a write would replace a key's `null` version. */
@@ -173,11 +176,15 @@ export function copyIdOf({ route, isS3d, row }: Subject): string {
   return (isS3d ? undefined : copyOn(route, row)?.versionId) ?? row.versionId;
 }
 
-/** Returns what the destination has under the ID of the version's copy. */
+/** Returns what the destination has under the ID of the version's copy. What it has withdrawn is no copy of a version that isn't. */
 export async function findCopy(subject: Subject): Promise<RemoteHead | 'marker' | undefined> {
   const { remote, route, isS3d, key, row, signal } = subject;
   const name = { key, versionId: copyIdOf(subject), signal };
-  if (isS3d || row.deleteMarker !== true) return lookAt(remote, name);
+  if (isS3d || row.deleteMarker !== true) {
+    const found = await lookAt(remote, name);
+    const isWithdrawn = typeof found === 'object' && WITHDRAWN_HEADER in found.headers;
+    return isWithdrawn && row.withdrawn === undefined ? undefined : found;
+  }
   // MinIO makes no marker where there is nothing to hide.
   if (copyOn(route, row)?.versionId === NULL_VERSION) return 'marker';
   // SeaweedFS answers HEAD for a marker as for a missing version.

@@ -16,6 +16,7 @@ import { RemoteError } from '../remotes/remote.ts';
 import { replicationOf, rulesOf, type Route } from '../replication_configuration.ts';
 import type { Bucket } from '../requests/buckets.ts';
 import { tryBatch } from '../state/state_rows.ts';
+import { forgetVerdict } from './comparison_results.ts';
 import { lookAt, openDestination, type Destination } from './destination.ts';
 import { versionsIn } from './local_versions.ts';
 import { updateProgress } from './status.ts';
@@ -71,12 +72,16 @@ export async function recognizeDestination(
     const isReplaced = typeof verdict === 'string';
     const witnesses = isReplaced ? [] : verdict;
     const generation = isReplaced || stored === undefined ? mintEpoch(context) : stored.row.generation;
+    // Until then, the sites of a pair could have different current versions that no comparison reported.
+    const isUpgraded = destination.takesNotices && stored?.row.takesNotices !== true;
     if (
       generation !== stored?.row.generation ||
       endpoint !== stored.row.endpoint ||
+      isUpgraded ||
       witnesses.length < stored.row.witnesses.length
     ) {
       const { bucketId, isS3d } = destination;
+      const takesNotices = destination.takesNotices ? true : undefined;
       const created = isS3d ? undefined : await creationDate(context, request);
       const running = await recheckRow(route).read(state);
       const resendsAll = verdict === 'replaced' ? stored !== undefined : running?.resendsAll === true;
@@ -84,7 +89,8 @@ export async function recognizeDestination(
       const isStored = await tryBatch(state, {
         conditions: [place.unchanged(stored), { table: 'state', key: progress.key, exists: true }, essential],
         operations: [
-          place.put({ generation, witnesses, ...given({ endpoint, bucketId, created }) }),
+          place.put({ generation, witnesses, ...given({ endpoint, bucketId, created, takesNotices }) }),
+          ...(isUpgraded ? await forgetVerdict(context, route) : []),
           ...(isReplaced ? [recheckRow(route).put({ epoch: generation, resendsAll, sendsNothing })] : []),
         ],
       });

@@ -2,7 +2,13 @@ import { given } from '../../base/given.ts';
 import { BackendError } from '../errors.ts';
 import type { RemoteHeaders } from '../remotes/remote.ts';
 import type { Bucket, ObjectLock } from '../requests/buckets.ts';
-import type { ChangeTimes, DeletedVersion, ForeignVersion, VersionQuestion } from '../requests/foreign.ts';
+import {
+  notices,
+  type ChangeTimes,
+  type DeletedVersion,
+  type ForeignVersion,
+  type VersionQuestion,
+} from '../requests/foreign.ts';
 
 /**
  * Header of GetBucketVersioning. An s3d that accepts replicas answers it with the same header, whose value is
@@ -18,6 +24,9 @@ export const REPLICA_HEADER = 'x-amz-s3d-replica';
 
 /** Header by which an s3d says that it takes deletions of versions: beside `PROBE_HEADER`, and after each of them. */
 export const DELETIONS_HEADER = 'x-s3d-replicated-deletions';
+
+/** Header beside `PROBE_HEADER` by which an s3d says that it takes the notices of a paired site. */
+export const NOTICES_HEADER = 'x-s3d-replicated-notices';
 
 /**
  * Header of GetBucketVersioning that asks about a version, in the form of a query string. An s3d that knows it answers
@@ -77,9 +86,12 @@ export function encodeReplica(version: Omit<ForeignVersion, 'kind' | 'rows'>): R
   return { [REPLICA_HEADER]: query.toString() };
 }
 
-/** Returns the header of a DeleteObject that replicates a deletion. An earlier release refuses it beside a version ID. */
+/** Returns the header of a DeleteObject that replicates a deletion. A release that doesn't know its kind refuses it. */
 export function encodeDeletion(version: DeletedVersion): RemoteHeaders {
-  return { [REPLICA_HEADER]: `${encodeReplica(version)[REPLICA_HEADER]}&deleted=true` };
+  const { notice = true, wasNewest, revivedMs, atMs } = version;
+  const fields = Object.entries(given({ deleted: notice, newest: wasNewest, revived: revivedMs, at: atMs }));
+  const more = fields.map(([name, value]) => `&${name}=${String(value)}`).join('');
+  return { [REPLICA_HEADER]: `${encodeReplica(version)[REPLICA_HEADER]}${more}` };
 }
 
 /**
@@ -87,9 +99,15 @@ export function encodeDeletion(version: DeletedVersion): RemoteHeaders {
  * @throws BackendError InvalidArgument
  */
 export function decodeDeletion(text: string): DeletedVersion | undefined {
-  if (new URLSearchParams(text).get('deleted') !== 'true') return undefined;
+  const fields = new URLSearchParams(text);
+  const notice = notices.find((known) => known === fields.get('deleted'));
+  if (notice === undefined && fields.get('deleted') !== 'true') return undefined;
   const { versionId, mtimeMs, etag, isImported } = decodeReplica(text);
-  return { versionId, mtimeMs, etag: etag ?? refuseField('etag'), ...given({ isImported }) };
+  return {
+    ...{ versionId, mtimeMs, etag: etag ?? refuseField('etag') },
+    ...given({ isImported, notice, revivedMs: numberOf(fields, 'revived'), atMs: numberOf(fields, 'at') }),
+    ...(fields.get('newest') === 'true' && { wasNewest: true }),
+  };
 }
 
 /**

@@ -6,6 +6,7 @@ import { findBucket } from '../engine/read_bucket.ts';
 import { identityRow, recheckRow } from '../engine/rows/replication_rows.ts';
 import { orderedPrefix } from '../engine/rows/row_keys.ts';
 import { copyOn, withCopy, type VersionToQueue } from '../engine/versions/replication_queue.ts';
+import { offerHead } from '../engine/versions/site_removals.ts';
 import { RemoteError } from '../remotes/remote.ts';
 import { isPaired, ruleFor, rulesOf, type Route } from '../replication_configuration.ts';
 import type { Bucket } from '../requests/buckets.ts';
@@ -67,6 +68,7 @@ export async function recheckPage(context: EngineContext, walk: Walk): Promise<b
       callsAtOnce,
       (version) => forgetCopy(context, route, version),
     );
+    if (isPaired(source)) await queueExpiries(context, route, versionsIn(route.bucket, items));
     if (next !== undefined) advance = place.put({ ...stored.row, after: next });
   }
   // Lifecycle rules wait for the end of this walk.
@@ -111,6 +113,25 @@ async function lostAmong(
     return [];
   });
   return lost.flat();
+}
+
+/** The other site may have the expired version without a marker, and the rule may be gone. */
+async function queueExpiries(
+  context: EngineContext,
+  route: Route,
+  versions: readonly KeyVersion[],
+): Promise<void> {
+  const markers = versions.filter(
+    ({ key, row }, at) => row.isExpiry === true && key !== versions[at - 1]?.key,
+  );
+  await mapConcurrently(markers, callsAtOnce, ({ key, row: { versionId } }) =>
+    commit(context, async () => {
+      const local = await findLocal(context, { bucket: route.bucket, key, versionId });
+      return local?.marker?.row.versionId === versionId
+        ? { ...noChange, ...offerHead(context, local) }
+        : noChange;
+    }),
+  );
 }
 
 /** The sender drops a queue entry that the version may have. */

@@ -8,7 +8,7 @@ import { findBucket } from '../engine/read_bucket.ts';
 import { removalRow, removals, removalSweep } from '../engine/rows/comparison_rows.ts';
 import type { ChangeObserver, ChangeRows } from '../object_changes.ts';
 import { RemoteError } from '../remotes/remote.ts';
-import { replicationOf, routesOf } from '../replication_configuration.ts';
+import { isPaired, replicationOf, routesOf } from '../replication_configuration.ts';
 import type { Bucket } from '../requests/buckets.ts';
 import { removeUnchanged, type Row } from '../state/state_rows.ts';
 import { bucketAt, lookAt } from './destination.ts';
@@ -23,16 +23,16 @@ const noRows: ChangeRows = { operations: [] };
 
 function recordsRemovals(bucket: Bucket): boolean {
   const configuration = replicationOf(bucket);
-  return (configuration?.readThrough ?? configuration?.comparison) !== undefined;
+  return isPaired(bucket) || (configuration?.readThrough ?? configuration?.comparison) !== undefined;
 }
 
 /** Returns the observer that adds a record to the batch that removes a version. */
 export function removalObserver(ports: Pick<EngineContext, 'state' | 'logger'>): ChangeObserver {
-  return ({ event, bucket, key, versionId, atMs }) => {
+  return ({ event, bucket, key, versionId, atMs, revivedMs }) => {
     if (event !== 'ObjectRemoved:Delete' && event !== 'LifecycleExpiration:Delete') return noRows;
     if (versionId === undefined || !recordsRemovals(bucket)) return noRows;
     const place = removalRow(bucket.id, { key, versionId });
-    const removal = { bucket: bucket.name, key, versionId, atMs };
+    const removal = { bucket: bucket.name, key, versionId, atMs, ...given({ revivedMs }) };
     if (event === 'LifecycleExpiration:Delete')
       return { operations: [place.put({ ...removal, by: 'rule' })] };
     return listedDamage(ports).then((damage) => {

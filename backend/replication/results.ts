@@ -6,10 +6,12 @@ import { queueEntries, entryKey, identityRow } from '../engine/rows/replication_
 import type { Copy } from '../engine/rows/version_row.ts';
 import { sharedAcl } from '../engine/versions/acl_writes.ts';
 import { hasSameChanges } from '../engine/versions/attributes.ts';
+import { outlives } from '../engine/versions/deleted_versions.ts';
 import { copyOn, isWaiting, withCopy } from '../engine/versions/replication_queue.ts';
 import type { ObjectChange } from '../object_changes.ts';
 import { isPaired, ruleFor, rulesOf, type Route } from '../replication_configuration.ts';
 import { isAbsenceCertain, type Row } from '../state/state_rows.ts';
+import { proposeWithdrawal } from './follow_deletion.ts';
 import { findLocal, noChange, rewrite, type LocalVersion } from './local_versions.ts';
 import type { Result } from './attempt_result.ts';
 import { isDeletion, proposeDeletionResult } from './send_deletion.ts';
@@ -84,6 +86,16 @@ async function propose(context: EngineContext, route: Route, result: Result): Pr
   if (local === undefined) {
     if (!(await isAbsenceCertain(context.state))) return noChange;
     return { conditions, operations: [removal], freesSpace: true, result: undefined };
+  }
+  if (result.unwanted !== undefined) {
+    if (outlives(local.version.row, result.unwanted)) return noChange;
+    const change = await proposeWithdrawal(context, route, local);
+    return {
+      ...change,
+      conditions: [...conditions, ...change.conditions],
+      operations: [removal, ...change.operations],
+      freesSpace: true,
+    };
   }
   if (result.sent !== undefined) {
     if (identity?.row.generation !== result.generation)

@@ -13,7 +13,7 @@ import {
 } from '../engine/rows/replication_rows.ts';
 import { headOf } from '../engine/versions/targets.ts';
 import { RemoteError } from '../remotes/remote.ts';
-import type { Route } from '../replication_configuration.ts';
+import { isPaired, type Route } from '../replication_configuration.ts';
 import type { Bucket } from '../requests/buckets.ts';
 import { scanPages, type Row } from '../state/state_rows.ts';
 import { attemptToSend, isDue, messageOf } from './attempt.ts';
@@ -23,7 +23,13 @@ import { addWitness, recognizeDestination, type KnownDestination } from './ident
 import { recheckPage } from './recheck.ts';
 import { isWanted, Results, versionOfEntry } from './results.ts';
 import { handOver } from './newer_side.ts';
-import { attemptToDelete, isDeletion, sourceOfDeletion, type DeletionEntry } from './send_deletion.ts';
+import {
+  asSent,
+  attemptToDelete,
+  isDeletion,
+  sourceOfDeletion,
+  type DeletionEntry,
+} from './send_deletion.ts';
 import { updateProgress } from './status.ts';
 import { mayCollide } from './unfit_keys.ts';
 
@@ -273,6 +279,7 @@ export class RouteSender {
     if (this.#outages > 0 && this.#isHalted()) return 'blocked';
     const destination = await this.#destination(local.bucket.row);
     if (destination instanceof RemoteError && destination.isTransient) return 'blocked';
+    if (!(await this.#isAdmitted(local.bucket.row, { destination, entry }))) return 'blocked';
     const result = await attemptToSend(context, { route, stored, local, destination, epoch, signal });
     const { failure, sent } = result;
     if (sent !== undefined && sent.copyId !== entry.versionId) await handOver(context, route, result);
@@ -302,11 +309,31 @@ export class RouteSender {
     if (this.#outages > 0 && this.#isHalted()) return 'blocked';
     const destination = await this.#destination(source);
     if (destination instanceof RemoteError && destination.isTransient) return 'blocked';
-    const { signal } = this.#stop;
-    const result = await attemptToDelete(context, { route, stored, entry, destination, epoch, signal });
+    // The removal of a marker shows an object.
+    if (!(await this.#isAdmitted(source, { destination, entry }))) return 'blocked';
+    const attempt = { route, stored, destination, epoch, signal: this.#stop.signal };
+    const result = await attemptToDelete(context, { ...attempt, entry: asSent(entry, source, route) });
     this.#count(entry, result.failure);
     await this.#results.commit(result, lingerMs);
     return result.failure?.blocksKey === true ? 'blocked' : 'passed';
+  }
+
+  /** A paired site gets nothing while its settings would let more happen to a version than those here do. */
+  async #isAdmitted(
+    bucket: Bucket,
+    { destination, entry }: { destination: KnownDestination | RemoteError; entry: QueueEntry },
+  ): Promise<boolean> {
+    const { admits } = this.#context.pair;
+    if (admits === undefined || !isPaired(bucket) || destination instanceof RemoteError) return true;
+    if (await admits({ bucket, destinationId: destination.bucketId, queuedMs: entry.queuedMs })) return true;
+    const message =
+      "versions wait until the other site has the bucket's settings and this site's revocations";
+    this.#unreported = {
+      ...this.#unreported,
+      lastError: { message, atMs: Math.floor(this.#context.clock()) },
+    };
+    this.#pause();
+    return false;
   }
 
   #count(entry: QueueEntry, failure: QueueEntry['failure']): void {

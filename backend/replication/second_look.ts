@@ -2,14 +2,24 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { LoadedBucket } from '../engine/bucket_settings.ts';
 import type { EngineContext } from '../engine/context.ts';
+import type { VersionRow } from '../engine/rows/version_row.ts';
+import { expirationField } from '../engine/versions/expiration.ts';
+import { wasThere } from '../engine/versions/replication_queue.ts';
+import { readTarget } from '../engine/versions/targets.ts';
 import { RemoteError, type RemoteName } from '../remotes/remote.ts';
 import type { Route } from '../replication_configuration.ts';
 import type { Difference } from './control.ts';
-import { askAbout, removalOf, type Description } from './description.ts';
-import type { Destination } from './destination.ts';
-import { findLocal } from './local_versions.ts';
+import { askAbout, isKeyBusy, removalOf, type Description } from './description.ts';
+import { lookAt, type Destination } from './destination.ts';
+import { asStore, findLocal, type KeyVersion } from './local_versions.ts';
 
 type Kind = Difference['kind'];
+
+export interface Verdict {
+  readonly kind: Kind;
+  /** Whether paired sites differ in a way that their records of removals explain. Mending that needs no operator. */
+  readonly isCertain?: boolean;
+}
 
 export interface Sites extends Destination {
   readonly context: EngineContext;
@@ -30,46 +40,110 @@ interface Name {
  */
 export async function explainOurs(
   sites: Sites,
-  name: Name,
+  version: KeyVersion,
   kind: Kind,
-): Promise<Kind | 'changed' | undefined> {
-  if (kind === 'attributes') return (await ask(sites, name))?.owes === undefined ? kind : 'incoming';
+): Promise<Verdict | 'changed' | undefined> {
+  const { key, row } = version;
+  const name = { key, versionId: row.versionId };
+  if (kind === 'attributes')
+    return { kind: (await ask(sites, name))?.owes === undefined ? kind : 'incoming' };
   if (kind === 'missing') {
+    if (row.withdrawn !== undefined) return { kind: 'deleted' };
     const there = await ask(sites, name);
-    if (there === undefined) return kind;
+    if (there === undefined) return { kind };
     if (there.versionId !== undefined) return 'changed';
-    return there.removedBy === undefined ? kind : kindOfRemoval(there, 'incoming');
+    if (sites.takesNotices) return explainMissing(sites, version, there);
+    return there.removedBy === undefined ? { kind } : verdictOfRemoval(sites, there, 'incoming');
   }
-  if (kind !== 'hidden' && kind !== 'newer') return kind;
-  const top = await ask(sites, { key: name.key });
-  if (top === undefined) return kind;
+  if (kind !== 'hidden' && kind !== 'newer') return { kind };
+  const top = await ask(sites, { key });
+  if (top === undefined) return { kind };
   if (top.versionId === undefined || top.versionId === name.versionId) return 'changed';
+  if (sites.takesNotices && top.isExpiry === true) {
+    const { expiration } = expirationField(sites.context, sites.source, version);
+    const isDue = (expiration?.atMs ?? Infinity) <= sites.context.clock();
+    return isDue ? undefined : unlessBusy(sites, { key, there: top, verdict: { kind: 'ambiguous' } });
+  }
   // The walk over the destination reports the version on top, unless that is no difference either.
-  const kindOfTop = await explainTheirs(sites, { key: name.key, versionId: top.versionId });
-  return kindOfTop === 'extra' || kindOfTop === 'undeleted' ? kind : undefined;
+  const ofTop = (await explainTheirs(sites, { key, versionId: top.versionId, isLatest: true }))?.kind;
+  return ofTop === 'extra' || (ofTop === 'undeleted' && !sites.takesNotices) ? { kind } : undefined;
+}
+
+/** Explains a version that a paired site lacks. What matters is whether the sites then differ in the key's current version. */
+async function explainMissing(
+  sites: Sites,
+  version: KeyVersion,
+  there: Description,
+): Promise<Verdict | undefined> {
+  const { key, row } = version;
+  if (there.removedBy === 'client') return verdictOfRemoval(sites, there, 'incoming');
+  if (there.removedBy === 'rule') {
+    if ((await currentHere(sites, key))?.versionId !== row.versionId) return undefined;
+    return unlessBusy(sites, { key, there, verdict: { kind: 'missing', isCertain: true } });
+  }
+  if (!wasThere(sites.source, sites.route, row)) return { kind: 'missing' };
+  // It was lost there, or a client has deleted it to make the older one current again.
+  const current = await lookAt(sites.remote, { key, signal: sites.signal });
+  const modifiedMs =
+    typeof current === 'object' ? Date.parse(current.headers['last-modified'] ?? '') : Infinity;
+  return { kind: modifiedMs <= row.mtimeMs ? 'ambiguous' : 'missing' };
 }
 
 /** Returns why this store lacks a version that the destination has listed. Undefined if that is no difference. */
-export async function explainTheirs(sites: Sites, name: Name): Promise<Kind | undefined> {
+export async function explainTheirs(
+  sites: Sites,
+  {
+    key,
+    versionId,
+    isLatest,
+    deleteMarker = false,
+  }: Name & { readonly isLatest: boolean; readonly deleteMarker?: boolean },
+): Promise<Verdict | undefined> {
+  const name = { key, versionId };
   const before = await traceHere(sites, name);
   if (before === 'present') return undefined;
   const there = await ask(sites, name);
+  if (there?.isWithdrawn === true) return before.isWithdrawn === true ? undefined : { kind: 'deleted' };
   if (there !== undefined && (there.versionId === undefined || there.isExpiry === true)) return undefined;
   // The version or its deletion has arrived meanwhile.
   if (!isDeepStrictEqual(await traceHere(sites, name), before)) return undefined;
-  if (there?.owes === 'version') return 'incoming';
-  return before.removedBy === undefined ? 'extra' : kindOfRemoval(before, 'pending');
+  if (there?.owes === 'version') return { kind: 'incoming' };
+  const isCurrent = sites.takesNotices && isLatest;
+  if (before.removedBy === undefined)
+    return { kind: isCurrent && (await currentHere(sites, key)) !== undefined ? 'ambiguous' : 'extra' };
+  if (before.removedBy === 'rule' && isCurrent && !deleteMarker && there !== undefined)
+    return unlessBusy(sites, { key, there, verdict: { kind: 'extra', isCertain: true } });
+  return verdictOfRemoval(sites, before, 'pending');
 }
 
-function kindOfRemoval({ removedBy, owes, sendsDeletions }: Description, inFlight: Kind): Kind | undefined {
+function verdictOfRemoval(
+  { takesNotices }: Sites,
+  { removedBy, owes, sendsDeletions = false }: Description,
+  inFlight: Kind,
+): Verdict | undefined {
   if (removedBy === 'rule') return undefined;
-  if (owes === 'deletion') return inFlight;
-  return sendsDeletions === true ? 'undeleted' : 'deleted';
+  if (owes === 'deletion') return { kind: inFlight };
+  // Where deletions are passed on, a lock may have stopped this one.
+  if (takesNotices) return { kind: 'undeleted', isCertain: !sendsDeletions };
+  return { kind: sendsDeletions ? 'undeleted' : 'deleted' };
+}
+
+async function unlessBusy(
+  { context, route }: Sites,
+  { key, there, verdict }: { key: string; there: Description; verdict: Verdict },
+): Promise<Verdict> {
+  if (there.isBusy === true) return { kind: 'incoming' };
+  return (await isKeyBusy(context, route, key)) ? { kind: 'pending' } : verdict;
+}
+
+async function currentHere({ context, route }: Sites, key: string): Promise<VersionRow | undefined> {
+  return (await readTarget(context, { ...asStore, bucket: route.bucket, key })).current?.row;
 }
 
 async function traceHere({ context, source, route }: Sites, name: Name): Promise<Description | 'present'> {
-  if ((await findLocal(context, { bucket: route.bucket, ...name })) !== undefined) return 'present';
-  return removalOf(context, { ...name, bucket: source, route });
+  const local = await findLocal(context, { bucket: route.bucket, ...name });
+  if (local === undefined) return removalOf(context, { ...name, bucket: source, route });
+  return local.version.row.withdrawn === undefined ? 'present' : { removedBy: 'client', isWithdrawn: true };
 }
 
 /** Returns undefined if the destination can't or won't tell. The difference then stays as it was found. */

@@ -1,19 +1,24 @@
-/** Passes a client's deletion of a version on to another s3d. */
+/** Passes a client's deletion of a version on to another s3d, and notices to a paired site. */
 import { given } from '../../base/given.ts';
+import type { Batch } from '../../s3db/database.ts';
+import { pairBeganMs } from '../engine/buckets/paired_buckets.ts';
 import type { LoadedBucket } from '../engine/bucket_settings.ts';
 import type { Proposal } from '../engine/commit.ts';
 import type { EngineContext } from '../engine/context.ts';
 import { findBucket } from '../engine/read_bucket.ts';
 import { queueEntries, type Deletion, type QueueEntry } from '../engine/rows/replication_rows.ts';
 import { isDeletedVersion, putTombstone } from '../engine/versions/deleted_versions.ts';
+import { offerHead } from '../engine/versions/site_removals.ts';
+import { readTarget } from '../engine/versions/targets.ts';
 import { RemoteError } from '../remotes/remote.ts';
-import { mayDeleteVersions, rulesOf, type Route } from '../replication_configuration.ts';
+import { isPaired, mayDeleteVersions, rulesOf, type Route } from '../replication_configuration.ts';
 import { auditHaltedKey } from '../state/lineage.ts';
 import { isAbsenceCertain } from '../state/state_rows.ts';
 import { failureOf, type Attempt } from './attempt.ts';
 import type { Result } from './attempt_result.ts';
+import { forgetVerdict } from './comparison_results.ts';
 import { ConflictError, unfit, type Destination } from './destination.ts';
-import { findLocal, noChange } from './local_versions.ts';
+import { asStore, findLocal, noChange, type LocalVersion } from './local_versions.ts';
 import { DELETIONS_HEADER, deletionQueryId, encodeDeletion, encodeReplica } from './protocol.ts';
 
 export type DeletionEntry = QueueEntry & { readonly deletion: Deletion };
@@ -28,21 +33,47 @@ export function isDeletion(entry: QueueEntry): entry is DeletionEntry {
 export async function sourceOfDeletion(
   context: EngineContext,
   route: Route,
-  { key, versionId, deletion }: DeletionEntry,
+  entry: DeletionEntry,
 ): Promise<LoadedBucket | undefined> {
-  const local = await findLocal(context, { bucket: route.bucket, key, versionId });
-  if (local !== undefined && isDeletedVersion(local.version.row, { ...deletion, versionId }))
-    return undefined;
+  const { key, deletion } = entry;
+  const local = await findLocal(context, { bucket: route.bucket, key, versionId: entry.versionId });
+  if (local !== undefined && isBack(local, entry)) return undefined;
   const bucket = (await findBucket(context, route.bucket))?.row;
-  if (bucket === undefined || Buffer.compare(bucket.id, deletion.bucketId) !== 0) return undefined;
-  return mayDeleteVersions(rulesOf(bucket, route), key) ? bucket : undefined;
+  if (bucket === undefined || Buffer.compare(bucket.id, bucketIdOf(deletion)) !== 0) return undefined;
+  if (!isPaired(bucket))
+    return deletion.notice === undefined && mayDeleteVersions(rulesOf(bucket, route), key)
+      ? bucket
+      : undefined;
+  const isOfThisPair = entry.queuedMs >= (await pairBeganMs(context.state));
+  return isOfThisPair && rulesOf(bucket, route).length > 0 ? bucket : undefined;
+}
+
+function isBack(
+  { version: { row }, current }: LocalVersion,
+  { versionId, deletion }: DeletionEntry,
+): boolean {
+  if (deletion.notice === 'expired') return current?.row.versionId === versionId;
+  return row.withdrawn === undefined && isDeletedVersion(row, { ...deletion, versionId });
+}
+
+function bucketIdOf({ bucketId, noticeBucketId }: Deletion): Uint8Array {
+  return noticeBucketId ?? bucketId;
+}
+
+/** Returns the entry as it is sent. A pair that has turned deletions off since only withdraws the version. */
+export function asSent(entry: DeletionEntry, source: LoadedBucket, route: Route): DeletionEntry {
+  if (entry.deletion.notice !== undefined || mayDeleteVersions(rulesOf(source, route), entry.key))
+    return entry;
+  return { ...entry, deletion: { ...entry.deletion, notice: 'withdrawn' } };
 }
 
 /** Sends a queued deletion once. Throws only if the signal aborts. */
 export async function attemptToDelete(context: EngineContext, attempt: DeletionAttempt): Promise<Result> {
   const { stored, destination, signal } = attempt;
+  const isNotice = attempt.entry.deletion.notice !== undefined;
   try {
     if (destination instanceof RemoteError) throw destination;
+    if (isNotice && !destination.takesNotices) return { stored, isUnknown: true };
     if (!destination.takesDeletions)
       throw unfit('only an s3d of release 0.16 or later takes deletions; disable DeleteReplication');
     // A restored store may be a drill beside the original, and its queue may be out of date.
@@ -52,6 +83,9 @@ export async function attemptToDelete(context: EngineContext, attempt: DeletionA
     return { stored, isDeleted: true };
   } catch (error) {
     signal.throwIfAborted();
+    // These are the answers of a site that is being upgraded.
+    if (isNotice && error instanceof RemoteError && ['NotImplemented', 'InvalidRequest'].includes(error.code))
+      return { stored, isUnknown: true };
     const failure = failureOf(error, attempt);
     return {
       stored,
@@ -72,7 +106,7 @@ async function deleteCopy({ remote }: Destination, { entry, signal }: DeletionAt
   const version = { versionId, mtimeMs, etag, ...given({ isImported }) };
   const send = async (): Promise<void> => {
     const name = { key, versionId: deletionQueryId(versionId), signal };
-    const { headers } = await remote.delete({ ...name, headers: encodeDeletion(version) });
+    const { headers } = await remote.delete({ ...name, headers: encodeDeletion({ ...deletion, versionId }) });
     if (headers[DELETIONS_HEADER] === undefined) throw unfit("the destination didn't confirm it");
   };
   try {
@@ -94,7 +128,13 @@ function isLocked(error: unknown): boolean {
 export async function proposeDeletionResult(
   context: EngineContext,
   route: Route,
-  { stored, failure, isDeleted = false, entry }: Result & { readonly entry: DeletionEntry },
+  {
+    stored,
+    failure,
+    isDeleted = false,
+    isUnknown = false,
+    entry,
+  }: Result & { readonly entry: DeletionEntry },
 ): Promise<Proposal<undefined>> {
   const place = queueEntries.withKey(stored.key);
   const value = await context.state.get('state', place.key);
@@ -102,10 +142,17 @@ export async function proposeDeletionResult(
   if (value === undefined || Buffer.compare(value, stored.value) !== 0) return noChange;
   const base = { conditions: [place.unchanged({ bytes: value })], freesSpace: true, result: undefined };
   const { key, versionId, deletion } = entry;
+  if (isUnknown) return { ...base, operations: [place.delete(), ...(await forgetVerdict(context, route))] };
   if (isDeleted) {
     // The other site may have begun to send the version just before.
-    const tombstone = putTombstone(context, deletion.bucketId, { ...deletion, key, versionId });
-    return { ...base, operations: [place.delete(), tombstone] };
+    const isGone = deletion.notice !== 'lost' && deletion.notice !== 'expired';
+    const tombstone = putTombstone(context, bucketIdOf(deletion), { ...deletion, key, versionId });
+    const offer = deletion.wasNewest === true ? await offerAfter(context, route, key) : noChange;
+    return {
+      ...base,
+      conditions: [...base.conditions, ...offer.conditions],
+      operations: [place.delete(), ...(isGone ? [tombstone] : []), ...offer.operations],
+    };
   }
   const bucket = await sourceOfDeletion(context, route, entry);
   if (bucket === undefined)
@@ -119,4 +166,11 @@ export async function proposeDeletionResult(
     operations: [place.put({ ...entry, failure })],
     changes: isNews ? [{ event, bucket, key, versionId, atMs: failure.atMs, growth }] : [],
   };
+}
+
+/** The version that a deletion has made current follows it. Before it, the other site's rules could remove it again as noncurrent. */
+async function offerAfter(context: EngineContext, { bucket }: Route, key: string): Promise<Batch> {
+  const found = await findBucket(context, bucket);
+  if (found === undefined || !isPaired(found.row)) return noChange;
+  return offerHead(context, await readTarget(context, { ...asStore, bucket, key }), { isRevival: true });
 }

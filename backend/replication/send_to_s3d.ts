@@ -21,7 +21,10 @@ export async function sendToS3d(transfer: Transfer): Promise<string> {
     if (!(await updateCopy(transfer)) && row.replication !== 'REPLICA') throw lostCopy(route);
     return row.versionId;
   }
-  const looksFirst = entry.failure !== undefined || row.sizeBytes > lookFirstBytes;
+  const looksFirst =
+    entry.failure !== undefined ||
+    (transfer.isToSite && entry.isRepeat === true) ||
+    row.sizeBytes > lookFirstBytes;
   if (looksFirst && (await updateCopy(transfer))) return row.versionId;
   try {
     await createCopy(transfer);
@@ -47,8 +50,8 @@ async function createCopy(transfer: Transfer): Promise<void> {
     await updateCopy(transfer, 'overtaken');
 }
 
-function originalOf({ isToSite, row }: Transfer): RemoteHeaders {
-  return isToSite ? encodeOriginal(row) : {};
+function originalOf({ isToSite, row, bucketId }: Transfer): RemoteHeaders {
+  return isToSite ? encodeOriginal(row, bucketId) : {};
 }
 
 /** Sends what can change in a version. Returns false if the destination doesn't have the version. */

@@ -1,17 +1,21 @@
 /** What only the sites of a pair tell each other about a version. */
 import { createHash } from 'node:crypto';
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
-import { aclWritesField, type VersionRow } from '../engine/rows/version_row.ts';
+import { given } from '../../base/given.ts';
+import { aclWritesField, withdrawnField, type VersionRow } from '../engine/rows/version_row.ts';
 import { BackendError } from '../errors.ts';
 import type { RemoteHeaders } from '../remotes/remote.ts';
 import type { Original } from '../requests/foreign.ts';
-import { boolean, mapOf, optional, text } from '../state/fields.ts';
+import { boolean, integer, mapOf, optional, text } from '../state/fields.ts';
 
 /** Header beside `REPLICA_HEADER` with the owner and the ACL. It is compressed, because three long ACLs must fit in. */
 export const ORIGINAL_HEADER = 'x-amz-s3d-original';
 
 /** Header with which HeadObject tells the other site the `accessDigest` of a version. */
 export const ACCESS_HEADER = 'x-s3d-access';
+
+/** Header with which HeadObject tells the other site that a version is withdrawn. */
+export const WITHDRAWN_HEADER = 'x-s3d-withdrawn';
 
 const maxJsonBytes = 256 * 1024;
 
@@ -22,10 +26,16 @@ const original = mapOf<Sent>({
   acl: optional(text),
   aclWrites: optional(aclWritesField),
   isReplica: boolean,
+  destinationId: optional(text),
+  withdrawn: optional(withdrawnField),
+  revivedMs: optional(integer),
 });
 
-export function encodeOriginal(row: VersionRow): RemoteHeaders {
-  const json = JSON.stringify(original.write({ ...row, isReplica: row.replication === 'REPLICA' }));
+/** @param probe the other site's `probeAnswer` */
+export function encodeOriginal(row: VersionRow, probe?: string): RemoteHeaders {
+  const destinationId = new URLSearchParams(probe).get('bucket') ?? undefined;
+  const isReplica = row.replication === 'REPLICA';
+  const json = JSON.stringify(original.write({ ...row, isReplica, ...given({ destinationId }) }));
   return { [ORIGINAL_HEADER]: deflateRawSync(json).toString('base64url') };
 }
 

@@ -23,13 +23,25 @@ export interface AclWrite {
   readonly acl?: string;
 }
 
-/** Owner and ACL of a version at the other site of a pair. */
+/** Says of a version that a client has deleted it at the other site of a pair, and that this site keeps it. */
+export interface Withdrawal {
+  readonly atMs: number;
+  /** The version's own `sequence`. */
+  readonly sequence?: number;
+}
+
+/** What only the other site of a pair says of a version. */
 export interface Original {
   readonly owner: Owner;
   readonly acl?: string;
   readonly aclWrites?: readonly AclWrite[];
   /** Whether the version is a replica there too. */
   readonly isReplica: boolean;
+  /** ID of the bucket that the version is meant for, in hex. */
+  readonly destinationId?: string;
+  readonly withdrawn?: Withdrawal;
+  /** When a client last made the version current again. */
+  readonly revivedMs?: number;
   /** Returns the ACL that grants only what each of these grants. Undefined stands for the default ACL. */
   readonly commonAcl: (acls: readonly (string | undefined)[], ownerId: string) => string | undefined;
 }
@@ -67,10 +79,24 @@ export interface ForeignVersion extends VersionIdentity {
   }>;
 }
 
+/**
+ * What the other site of a pair reports in place of a deletion. `withdrawn`: a client has deleted the version, and this site
+ * shall keep its bytes. `expired`: a rule has hidden or removed it while it was current. `lost`: it was damaged.
+ */
+export const notices = ['withdrawn', 'expired', 'lost'] as const;
+
 /** Version that a client has deleted in another store. Its time and ETag tell it from other versions with its ID. */
 export interface DeletedVersion extends Pick<ForeignVersion, 'versionId' | 'mtimeMs' | 'isImported'> {
   /** Empty for a delete marker. */
   readonly etag: string;
+  /** The fields from here on count only between paired sites. */
+  readonly notice?: (typeof notices)[number];
+  /** Whether it was the newest version of its key there. */
+  readonly wasNewest?: true;
+  /** `Original.revivedMs` of the deleted version. */
+  readonly revivedMs?: number;
+  /** For `expired`: when the rule has acted. */
+  readonly atMs?: number;
 }
 
 /** What another s3d asks about a version. */

@@ -204,6 +204,8 @@ export interface ObjectHead {
   readonly storageClass: string;
   /** Whether the class is a tier, which an upload or a copy can't name. */
   readonly isInTier?: true;
+  /** Whether a client has deleted the version at the other site of a pair, so that it is only kept here. */
+  readonly isWithdrawn?: true;
   /**
    * Range of the response (status 206), present if the request asked for one. For an empty part, `end` is `start - 1`.
    */

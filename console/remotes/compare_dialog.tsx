@@ -28,6 +28,7 @@ const phrases: Readonly<Record<Difference['kind'], string>> = {
   incoming: 'Waits to be sent from',
   deleted: 'Was deleted on purpose, which is no difference, either here or in',
   undeleted: "Was deleted on one side, but the deletion hasn't been replicated to or from",
+  ambiguous: 'Has another current version, for an unknown reason, in',
 };
 
 export function noteOn(

@@ -15,6 +15,7 @@ import { BackendError } from '../../backend/errors.ts';
 import { updateProgress } from '../../backend/replication/status.ts';
 import { isPaired, replicationOf } from '../../backend/replication_configuration.ts';
 import { scanPages } from '../../backend/state/state_rows.ts';
+import { itemsOfBoth } from '../../s3/settings/decisions.ts';
 import { settingTable } from '../../s3/settings/table.ts';
 import { essential } from '../../s3db/database.ts';
 import { asValues, isAbsent, type Conflict, type Values } from './entries.ts';
@@ -28,6 +29,8 @@ const decisions = new Map(Object.entries(settingTable).map(([name, { pair }]) =>
 const protections = [...decisions]
   .flatMap(([fact, pair]) => ('stricter' in pair ? [{ fact, ...pair }] : []))
   .sort((a, b) => a.rank - b.rank);
+/** The others decide only about what a client writes at the site itself. */
+const aboutReplicas = protections.filter(({ fact }) => fact !== 'encryption' && fact !== 'object-lock');
 const authorize = (): void => undefined;
 
 export interface SettingOfBucket {
@@ -95,7 +98,7 @@ export class Buckets implements Subject {
   async read(): Promise<Map<string, Existing>> {
     return new Map(
       (await this.list()).map((bucket) => [
-        `${bucket.owner.id}/${bucket.name}`,
+        entryNameOf(bucket),
         { values: factsOf(bucket), createdMs: bucket.createdMs },
       ]),
     );
@@ -160,15 +163,19 @@ export class Buckets implements Subject {
   }
 
   /**
-   * If the other site has recreated a bucket, the versions that it has here go into the new one. So the settings of each
+   * If the other site has recreated a bucket, or made one of the same name, the versions of both end up in one. So the settings of each
    * bucket must neither open nor expire the objects of the other. The next scan sends the stricter result back.
    */
   async #applyGuarded(arrival: Arrival): Promise<Refusal | undefined> {
-    const { name, before, after, recreated } = arrival;
-    if (recreated === undefined || !('owner' in after) || !(await this.#hasVersions(bucketOf(name))))
+    const { name, before, after, recreated, twin } = arrival;
+    if (!('owner' in after) && 'owner' in before) return this.#applyDeletion(arrival);
+    const theirs = recreated ?? twin;
+    if (theirs === undefined || !('owner' in after) || !(await this.#hasVersions(bucketOf(name))))
       return this.#apply(arrival);
     const stricter = protections.flatMap(({ fact }): [string, unknown][] => {
-      const [earlier, later] = [before[fact], recreated[fact]];
+      // What only this site has set is for the other one to guard against, and it may have no versions.
+      if (recreated === undefined && !(fact in theirs)) return [];
+      const [earlier, later] = [before[fact], theirs[fact]];
       const value = earlier === later ? later : this.resolve({ fact, earlier, later }, undefined);
       return value === after[fact] ? [] : [[fact, value]];
     });
@@ -181,8 +188,24 @@ export class Buckets implements Subject {
     return {
       facts: [],
       ...refusal,
-      conflict: `${this.describe(name)}, which was deleted and created again: ${facts}`,
+      conflict: `${this.describe(name)}, which ${recreated === undefined ? 'both sites have created' : 'was deleted and created again'}: ${facts}`,
     };
+  }
+
+  /** A bucket that has versions here stays, but without the grants and lifecycle rules that have ended with it at the other site. */
+  async #applyDeletion(arrival: Arrival): Promise<Refusal | undefined> {
+    const { name, before } = arrival;
+    try {
+      return await this.#apply(arrival);
+    } catch (error) {
+      const refusal = refusalOf(error, bucketOf(name));
+      if (refusal.problem === undefined) return refusal;
+      const stricter = aboutReplicas.map(
+        ({ fact, stricter }) => [fact, stricter(before[fact] as string | undefined, undefined)] as const,
+      );
+      const narrowed = asValues({ ...before, ...Object.fromEntries(stricter) });
+      return (await this.#apply({ name, before, after: narrowed })) ?? { ...refusal, narrowed };
+    }
   }
 
   async #apply({ name, before, after }: Arrival): Promise<Refusal | undefined> {
@@ -231,11 +254,15 @@ export class Buckets implements Subject {
     expected = asValues({ owner: ownerId, ...before, ...Object.fromEntries(texts) });
     // In us-east-1 the creation also succeeds, and sets nothing, if a client has just made the bucket.
     if (!('owner' in before)) await headBucket(this.#engine, { bucket, authorize: requireUnchanged });
-    if (facts.includes('lifecycle'))
-      await attempt('lifecycle', () => update({ lifecycle: after['lifecycle'] as string | undefined }));
-    return refused.size === 0
-      ? undefined
-      : { problem: [...refused.values()].join(' '), facts: [...refused.keys()] };
+    const [old, wanted] = [before, after].map((values) => values['lifecycle'] as string | undefined);
+    if (facts.includes('lifecycle')) await attempt('lifecycle', () => update({ lifecycle: wanted }));
+    if (refused.size === 0) return undefined;
+    const refusal = { problem: [...refused.values()].join(' '), facts: [...refused.keys()] };
+    // A rule that the other site has removed must not go on because another one is refused.
+    const lifecycle = refused.has('lifecycle') ? itemsOfBoth(wanted, old) : old;
+    if (lifecycle === old) return refusal;
+    await update({ lifecycle });
+    return { ...refusal, narrowed: asValues({ ...before, lifecycle }) };
   }
 
   #check(setting: BucketSetting, { text, owner }: { text: unknown; owner: Owner }): void {
@@ -247,6 +274,18 @@ export class Buckets implements Subject {
 
 function staysAtSite(setting: BucketSetting): boolean {
   return 'skipped' in (decisions.get(setting) ?? {});
+}
+
+export function entryNameOf({ owner, name }: Listed): string {
+  return `${owner.id}/${name}`;
+}
+
+/** Returns the settings by which the other site would open or expire a version that those here don't. */
+export function widerFacts(theirs: Values, ours: Values): string[] {
+  return aboutReplicas.flatMap(({ fact, stricter }) => {
+    const [own, other] = [ours[fact], theirs[fact]] as (string | undefined)[];
+    return own === other || stricter(own, other) === other ? [] : fact;
+  });
 }
 
 export function factsOf({ owner, settings }: Listed): Values {

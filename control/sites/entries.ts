@@ -95,6 +95,11 @@ export function partOf(whole: Fact, value: unknown): Fact {
   return isDeepStrictEqual(whole.value, value) ? whole : { ...whole, value, stamp: whole.stamp + partMark };
 }
 
+/** Returns whether a site's fact is another one, or has replaced it. True if there is no other one. */
+export function hasSeen(fact: Fact | undefined, other: Fact | undefined): boolean {
+  return other === undefined || (fact !== undefined && replaces(fact, other));
+}
+
 function replaces(newer: Fact, { stamp }: Fact): boolean {
   return [newer.stamp, ...newer.past].some((known) => stamp === known || stamp === known + partMark);
 }

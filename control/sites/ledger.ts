@@ -1,5 +1,5 @@
 /** The stored entries of one subject. FORMAT.md describes the rows. */
-import { bytes, optional, text } from '../../backend/state/fields.ts';
+import { bytes, integer, optional, text } from '../../backend/state/fields.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
 import { defineRow, type ReadRow, type StateRow, type ValueOf } from '../../backend/state/row.ts';
 import { isAbsenceCertain, tryBatch } from '../../backend/state/state_rows.ts';
@@ -14,7 +14,7 @@ const headRows = defineRow({
   key: 'site:ledger:',
   kind: 'ledger',
   version: 1,
-  fields: { root: text, mark: optional(text), revision: text },
+  fields: { root: text, mark: optional(text), scannedMs: optional(integer), revision: text },
 });
 const entryRows = defineRow({
   key: 'site:entry:',
@@ -31,6 +31,13 @@ export interface Stored {
   readonly incoming?: Entry | undefined;
   /** `Existing.createdMs` at the last scan. */
   readonly createdMs?: number | undefined;
+}
+
+interface Scanned {
+  /** The subject's state, if it didn't change during the scan. */
+  readonly mark?: string | undefined;
+  /** When the scan began. */
+  readonly scannedMs?: number | undefined;
 }
 
 /** The ledger as one round has read it. `write` keeps it current. */
@@ -66,7 +73,7 @@ export class Ledger {
     this.#entries = entryRows.at(options.subject, '/');
   }
 
-  async head(): Promise<{ readonly root: string; readonly mark?: string | undefined }> {
+  async head(): Promise<Scanned & { readonly root: string }> {
     return (await this.#head.read(this.#state)) ?? { root: '0' };
   }
 
@@ -101,32 +108,47 @@ export class Ledger {
   }
 
   async entry(name: string): Promise<Entry> {
+    return (await this.stored(name)).entry;
+  }
+
+  async stored(name: string): Promise<Stored> {
     const row = await this.#entries.at(name).read(this.#state);
-    return row === undefined ? {} : this.#open(name, row.sealed).entry;
+    return row === undefined ? { entry: {} } : this.#open(name, row.sealed);
   }
 
   /**
-   * Stores entries in as many batches as they need, and the mark with the last one.
+   * Removes all entries, and then the head.
    * @throws OvertakenError
    */
-  async write(view: LedgerView, changes: ReadonlyMap<string, Stored>, mark?: string): Promise<void> {
+  async clear(): Promise<void> {
+    const view = await this.read();
+    await this.write(view, new Map([...view.entries.keys()].map((name) => [name, { entry: {} }])));
+    const conditions = [this.#head.unchanged(view.head), essential];
+    if (!(await tryBatch(this.#state, { conditions, operations: [this.#head.delete()] }))) refuseOvertaken();
+  }
+
+  /**
+   * Stores entries in as many batches as they need, and what a scan has covered with the last one.
+   * @throws OvertakenError
+   */
+  async write(view: LedgerView, changes: ReadonlyMap<string, Stored>, scan: Scanned = {}): Promise<void> {
     let root = BigInt(`0x${view.head?.row.root ?? '0'}`);
     let operations: Operation[] = [];
     let sizeBytes = 0;
-    const flush = async (scanned: string | undefined): Promise<void> => {
-      const row = { root: root.toString(16), mark: scanned, revision: this.#newStamp() };
+    const flush = async ({ mark, scannedMs = view.head?.row.scannedMs }: Scanned): Promise<void> => {
+      const row = { root: root.toString(16), mark, scannedMs, revision: this.#newStamp() };
       const head = this.#head.put(row);
       // A revocation must get through on a nearly full disk.
       const conditions = [this.#head.unchanged(view.head), essential];
       if (!(await tryBatch(this.#state, { conditions, operations: [...operations, head] })))
-        throw new OvertakenError('another gateway is exchanging with the other site');
+        refuseOvertaken();
       view.head = { key: head.key, bytes: head.value, row };
       [operations, sizeBytes] = [[], 0];
     };
     for (const [name, stored] of changes) {
       const sealed = this.#sealer.seal(JSON.stringify(stored), `${this.#subject}/${name}`);
       if (operations.length >= maxBatch.rows || (sizeBytes > 0 && sizeBytes + sealed.length > maxBatch.bytes))
-        await flush(undefined);
+        await flush({});
       const digest = digestIfAny(name, stored.entry);
       root ^= BigInt(`0x${digestIfAny(name, view.entries.get(name)?.entry ?? {})}`) ^ BigInt(`0x${digest}`);
       const isEmpty = digest === '0' && stored.incoming === undefined;
@@ -136,7 +158,7 @@ export class Ledger {
       if (isEmpty) view.entries.delete(name);
       else view.entries.set(name, stored);
     }
-    if (changes.size > 0 || mark !== undefined) await flush(mark);
+    if (changes.size > 0 || scan.mark !== undefined) await flush(scan);
   }
 
   #nameOf(key: Uint8Array): string {
@@ -146,6 +168,10 @@ export class Ledger {
   #open(name: string, sealed: Uint8Array): Stored {
     return JSON.parse(this.#sealer.open(sealed, `${this.#subject}/${name}`)) as Stored;
   }
+}
+
+function refuseOvertaken(): never {
+  throw new OvertakenError('another gateway is exchanging with the other site');
 }
 
 /** An entry without facts counts as none. */

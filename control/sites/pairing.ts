@@ -12,6 +12,7 @@ import { checkedEndpoint } from '../remotes/checks.ts';
 import type { RemoteControl } from '../remotes/remote_control.ts';
 import type { PairRequest } from './shapes.ts';
 import { factsOf, ruleObstacle } from './buckets.ts';
+import { forgetPast, readPast, stillGranted } from './earlier_pair.ts';
 import { mirrored, newOrder } from './orders.ts';
 import type { OwnSite } from './own_site.ts';
 import { OtherSite, type BodyOf } from './protocol.ts';
@@ -91,6 +92,7 @@ export class Pairing {
     const dialect = await this.#ownDialect(buckets);
     // A release without dialects would join all the same, but it refuses this call.
     if (dialect.name !== originalDialect.name) await other.call('dialect', {});
+    const past = await this.#settlePast(other, { before, signal });
     await keys.add(incoming);
     const { accountId, dialect: agreed } = await other
       .call('join', {
@@ -101,19 +103,21 @@ export class Pairing {
         order,
         buckets,
         dialect,
+        past,
       })
       .catch(async (error: unknown) => {
         await keys.keep((id) => id !== incoming.accessKeyId);
         throw error;
       });
     await takeDialect(engine, { own: dialect, name: agreed });
-    await this.#store({ remote, incoming, pair: { remote: name, ...terms, order } });
+    const beganMs = await this.#begin(before, past.isNew);
+    await this.#store({ remote, incoming, pair: { remote: name, ...terms, beganMs, order } });
     return accountId;
   }
 
   /** @returns the dialect of the pair */
   async join(
-    { caller, key, terms, bytesPerSecond, order, buckets, dialect }: Join,
+    { caller, key, terms, bytesPerSecond, order, buckets, dialect, past }: Join,
     signal: AbortSignal,
   ): Promise<DialectName> {
     const { engine, keys } = this.#site;
@@ -133,6 +137,8 @@ export class Pairing {
     const own = await this.#ownDialect(ownBuckets);
     const agreed = dialectOfPair(own, dialect);
     requireSameBuckets(ownBuckets, buckets);
+    if (past === undefined) await this.#requireNoPast(before, signal);
+    else requireNone(await stillGranted(this.#site, past.revoked));
     const fields = { endpoint, region, ca, bandwidth: bytesPerSecond ?? null, ...fieldsOf(caller.key) };
     await this.#callBack(
       new OtherSite(await this.#options.remotes.trial(name, fields), { remote: name, signal }),
@@ -141,6 +147,7 @@ export class Pairing {
     // A caller that was cut off, restored or replaced may know nothing of a failover, and must catch up before it opens.
     const isFenced = before !== undefined && before.order.there !== 'open' && ownOrder.here === 'open';
     await takeDialect(engine, { own, name: agreed });
+    const beganMs = await this.#begin(before, past?.isNew === true);
     await keys.add(key);
     await this.#store({
       remote: this.#options.remotes.rowOf(name, fields),
@@ -148,10 +155,50 @@ export class Pairing {
       pair: {
         remote: name,
         ...terms,
+        beganMs,
         order: isFenced ? newOrder(engine, { ...ownOrder, there: 'fenced' }) : ownOrder,
       },
     });
     return agreed;
+  }
+
+  /** Decides whether the pair begins anew, and checks that this would undo no revocation of the other site. */
+  async #settlePast(
+    other: OtherSite,
+    { before, signal }: { readonly before: Pair | undefined; readonly signal: AbortSignal },
+  ): Promise<NonNullable<Join['past']>> {
+    const theirs = await other.call('past', {}).catch((error: unknown) => {
+      if (error instanceof RemoteError && error.message.includes('older release')) return undefined;
+      throw error;
+    });
+    if (theirs === undefined) await this.#requireNoPast(before, signal);
+    const ours = await readPast(this.#site);
+    if (theirs === undefined || (!ours.hasEnded && !theirs.hasEnded)) return { isNew: false, revoked: [] };
+    await this.#site.engine.requireFormat(13);
+    requireNone(await stillGranted(this.#site, theirs.revoked));
+    return { isNew: true, revoked: ours.revoked };
+  }
+
+  /** An earlier release keeps its ledgers, and would pass on all that was deleted there since the last pair ended. */
+  async #requireNoPast(before: Pair | undefined, signal: AbortSignal): Promise<void> {
+    const site = this.#site;
+    const isSafe =
+      before === undefined
+        ? !(await readPast(site)).hasEnded
+        : await site.meet(before, { wantsQueue: false, signal }).then(
+            () => true,
+            (error: unknown) => (error instanceof RemoteError ? false : Promise.reject(error as Error)),
+          );
+    if (!isSafe) throw refusal('one of the sites was paired before, so both need release 0.20 or later');
+  }
+
+  /** Ends the ledgers and the waiting deletions of an earlier pair, if this is a new one. Returns `Pair.beganMs`. */
+  async #begin(before: Pair | undefined, isNew: boolean): Promise<number | undefined> {
+    if (!isNew) return before?.beganMs;
+    const { engine } = this.#site;
+    await engine.requireFormat(13);
+    await forgetPast(this.#site);
+    return Math.floor(engine.clock());
   }
 
   /** A site is empty if it has nothing to which another dialect would give another meaning. */
@@ -252,6 +299,14 @@ function requireSameBuckets(ours: Join['buckets'], theirs: Join['buckets']): voi
   const more = differing.splice(maxNamed).length;
   throw refusal(
     `both sites have these buckets, but with different settings: ${differing.join(', ')}${more > 0 ? ` and ${more} more` : ''}; make them equal, or delete one of each two`,
+  );
+}
+
+function requireNone(granted: readonly string[]): void {
+  if (granted.length === 0) return;
+  const more = granted.length > maxNamed ? ` and ${granted.length - maxNamed} more` : '';
+  throw refusal(
+    `only one of the sites has taken something from ${granted.slice(0, maxNamed).join(', ')}${more}, and pairing would give it back; make them equal, or delete one of each two`,
   );
 }
 

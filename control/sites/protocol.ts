@@ -57,6 +57,9 @@ const report = z.object({
   queue: queue.optional(),
 });
 
+/** Pairs of an identity's entry and a fact that it has lost. */
+const revoked = z.array(z.tuple([text, text]));
+
 const join = z.object({
   /** The caller, as the callee shall name and reach it. */
   caller: z.object({ name: text, endpoint: text, ca: text.optional(), region: text, key }),
@@ -72,6 +75,8 @@ const join = z.object({
   order,
   /** Absent before release 0.17. */
   dialect: dialect.extend({ isEmpty: z.boolean() }).optional(),
+  /** Absent before release 0.20. If one of the sites has left an earlier pair, both begin with empty ledgers. */
+  past: z.object({ isNew: z.boolean(), revoked }).optional(),
   /** The caller's buckets, with digests of their owners and settings. */
   buckets: z.array(
     z.object({ name: text, owner: text, digest: text, isPaired: z.boolean(), isBlank: z.boolean() }),
@@ -91,6 +96,13 @@ export const calls = {
       dialect,
       effects: z.array(effect.extend({ examples: z.array(text).readonly() })).readonly(),
     }),
+  },
+  /** An administrator signs it before `join`. It changes nothing. */
+  past: { body: z.object({}), answer: z.object({ hasEnded: z.boolean(), revoked }) },
+  /** Asks whether the caller may show a version that it has yet to get. The S3 API of the callee passes this on. */
+  admits: {
+    body: z.object({ bucket: text, destinationId: text }),
+    answer: z.object({ isAdmitted: z.boolean() }),
   },
   ping: { body: z.object({}), answer: z.object({}) },
   hello: { body: z.object({ orderId: text, wantsQueue: z.boolean() }), answer: report },
@@ -115,6 +127,8 @@ export type Queue = z.output<typeof queue>;
 const timeoutsMs: Readonly<Record<CallName, number>> = {
   join: 40_000,
   dialect: 30_000,
+  past: 30_000,
+  admits: 5000,
   ping: 5000,
   hello: 5000,
   index: 30_000,

@@ -1,6 +1,15 @@
 import { setImmediate } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
-import { changedFacts, isAbsent, mergedFacts, partOf, valuesOf, type Entry, type Fact } from './entries.ts';
+import {
+  changedFacts,
+  isAbsent,
+  mergedFacts,
+  partOf,
+  valuesOf,
+  type Entry,
+  type Fact,
+  type Values,
+} from './entries.ts';
 import { digestIfAny, type Ledger, type LedgerView, type Stored } from './ledger.ts';
 import type { AnswerOf, OtherSite } from './protocol.ts';
 import type { Existing, Subject } from './subject.ts';
@@ -48,6 +57,7 @@ export class SharedSubject {
    * @param agreedMs when the sites were last equal. Only removals from before then can be forgotten.
    */
   async scan({ agreedMs, signal }: { agreedMs: number; signal: AbortSignal }): Promise<LedgerView> {
+    const scannedMs = Math.floor(this.#clock());
     const view = await this.ledger.read();
     const mark = await this.subject.mark();
     const found = await this.subject.read();
@@ -70,7 +80,7 @@ export class SharedSubject {
         digestIfAny(name, entry) === digestIfAny(name, stored.entry) && now.createdMs === stored.createdMs;
       if (stored.incoming !== undefined || !isSame) changes.set(name, { entry, createdMs: now.createdMs });
     }
-    await this.ledger.write(view, changes, isStill ? mark : undefined);
+    await this.ledger.write(view, changes, { mark: isStill ? mark : undefined, scannedMs });
     return view;
   }
 
@@ -80,7 +90,8 @@ export class SharedSubject {
     const pulled: Pulled = { problems: [], conflicts: [] };
     const merged = new Map<string, Stored & { readonly incoming: Entry }>();
     const conflicts = new Map<string, string>();
-    for await (const [name, sent] of this.#differing(view, other)) {
+    const twins = new Map<string, Values>();
+    for await (const [name, sent] of this.differing(view, other)) {
       const { entry = {}, createdMs } = view.entries.get(name) ?? {};
       const theirs = withoutOldRemovals(sent, this.#clock(), entry);
       const living = [entry, theirs].map(valuesOf).filter((values) => !isAbsent(values));
@@ -90,6 +101,11 @@ export class SharedSubject {
         return subject.resolve(conflict, living.length === 1 ? living[0] : undefined);
       });
       if (!isAbsent(incoming)) merged.set(name, { entry, incoming, createdMs });
+      if (isTwin(entry, incoming))
+        twins.set(
+          name,
+          valuesOf(Object.fromEntries(Object.entries(incoming).filter(([fact]) => !(fact in entry)))),
+        );
       if (facts.length > 0)
         conflicts.set(name, `${subject.describe(name, living[0] ?? {})}: ${facts.join(', ')}`);
     }
@@ -100,10 +116,12 @@ export class SharedSubject {
       before: valuesOf(entry),
       after: valuesOf({ ...entry, ...incoming }),
       recreated: isRecreation(entry, incoming) ? valuesOf(incoming) : undefined,
+      twin: twins.get(name),
     }));
     const refusals = await subject.apply(
       arrivals.filter(
-        ({ before, after, recreated }) => recreated !== undefined || !isDeepStrictEqual(before, after),
+        ({ before, after, recreated, twin }) =>
+          (recreated ?? twin) !== undefined || !isDeepStrictEqual(before, after),
       ),
     );
     const applied = new Map<string, Stored>();
@@ -138,7 +156,8 @@ export class SharedSubject {
     return { ...known, ...changedFacts(known, { values, atMs, newStamp: this.#newStamp, isRecreated }) };
   }
 
-  async *#differing(view: LedgerView, other: OtherSite): AsyncGenerator<readonly [string, Entry]> {
+  /** Yields the other site's entries that aren't the same here. */
+  async *differing(view: LedgerView, other: OtherSite): AsyncGenerator<readonly [string, Entry]> {
     const subject = this.subject.name;
     const names: string[] = [];
     let [after, count]: [string | undefined, number] = [undefined, 0];
@@ -155,6 +174,11 @@ export class SharedSubject {
       for (const entry of entries) yield [names.shift() ?? '', entry];
     }
   }
+}
+
+/** Only a creation sets the owner, so another stamp with the same owner is that of another bucket. */
+function isTwin({ owner: ours }: Entry, { owner: theirs }: Entry): boolean {
+  return ours?.value !== undefined && theirs?.value !== undefined;
 }
 
 function isRecreation(entry: Entry, incoming: Entry): boolean {

@@ -1,6 +1,7 @@
 import { auditedAs } from '../../auth/policy/identity.ts';
 import type { SiteAnswer, SiteCall } from '../../auth/site_calls.ts';
 import type { Pair } from '../../backend/engine/buckets/paired_buckets.ts';
+import { findBucket } from '../../backend/engine/read_bucket.ts';
 import { RemoteError } from '../../backend/remotes/remote.ts';
 import { auditHaltedKey } from '../../backend/state/lineage.ts';
 import { counted } from '../../base/text/counted.ts';
@@ -8,6 +9,8 @@ import { readableDuration } from '../../base/text/durations.ts';
 import { answerOf } from '../error_answers.ts';
 import { ControlRefusedError } from '../refused_error.ts';
 import type { PairRequest } from './shapes.ts';
+import { Clearance } from './clearance.ts';
+import { readPast } from './earlier_pair.ts';
 import type { Entry } from './entries.ts';
 import { Exchange } from './exchange.ts';
 import { changePair, follow, newOrder, requirePair, type Order } from './orders.ts';
@@ -37,11 +40,14 @@ export class Sites {
   readonly own: OwnSite;
   readonly exchange: Exchange;
   readonly #pairing: Pairing;
+  readonly #clearance: Clearance;
 
   constructor(options: SiteOptions & PairingOptions) {
     this.own = new OwnSite(options);
     this.exchange = new Exchange(this.own);
     this.#pairing = new Pairing(this.own, options);
+    this.#clearance = new Clearance(this.own);
+    options.engine.pair.admits = (shipment) => this.#clearance.admits(shipment);
   }
 
   /** @returns the account of the other site's administrator */
@@ -118,7 +124,7 @@ export class Sites {
     try {
       const name = call.name as CallName;
       if (!Object.hasOwn(calls, name)) throw refusal('it has an older release, which lacks this call');
-      if (name !== 'dialect' && (name === 'join') === (call.credential.isSite === true))
+      if (name !== 'dialect' && (name === 'join' || name === 'past') === (call.credential.isSite === true))
         throw refusal('this key may not make this call');
       const body = calls[name].body.safeParse(call.body.startsWith('{') ? JSON.parse(call.body) : undefined);
       if (!body.success) throw refusal("it doesn't understand the request; give both sites the same release");
@@ -143,6 +149,16 @@ export class Sites {
       to === undefined
         ? { dialect: await readDialect(this.own.engine.state), effects: [] }
         : reviewSite(this.own, { to, signal: AbortSignal.timeout(120_000) }),
+    past: () => readPast(this.own),
+    admits: async ({ bucket: name, destinationId }) => {
+      const { clock } = this.own.engine;
+      const bucket = (await findBucket(this.own.engine, name))?.row;
+      return {
+        isAdmitted:
+          bucket !== undefined &&
+          (await this.#clearance.admits({ bucket, destinationId, queuedMs: clock() })),
+      };
+    },
     ping: () => Promise.resolve({}),
     hello: async ({ orderId, wantsQueue }) => {
       const pair = await requirePair(this.own.engine);

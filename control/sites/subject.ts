@@ -11,6 +11,8 @@ export interface Arrival {
   readonly after: Values;
   /** Present if the other site has deleted the whole and created it again: the values that it has set since. */
   readonly recreated?: Values | undefined;
+  /** Present if each site has made its own of this name: the values that only the other site has ever set. */
+  readonly twin?: Values | undefined;
 }
 
 /** Something that exists at this site. */

@@ -1,3 +1,4 @@
+import type { DescribeVersionRequest, VersionQuestion } from '../../backend/requests/foreign.ts';
 import { decodeQuestion, DESCRIBE_HEADER } from '../../backend/replication/protocol.ts';
 import { isOtherSite } from '../access/paired_sites.ts';
 import { authorize, signedOwner } from '../authorization.ts';
@@ -25,14 +26,31 @@ export async function describedVersion(call: Call): Promise<Reply | undefined> {
   const checks = [...versionActions, ...(question.wantsObject === true ? objectActions : [])].map((action) =>
     authorize(call, action, subject),
   );
-  const body = await backend.describeVersion({
+  const asked: DescribeVersionRequest = {
     ...question,
     bucket: call.bucket,
     isFromSite: isOtherSite(call.caller),
     authorize: (bucket, object) => {
       for (const check of checks) check(bucket, object);
     },
-  });
+  };
+  let body = await backend.describeVersion(asked);
+  // In this order, the settings that are checked are at least as new as the version.
+  if (question.wantsObject === true && body.includes('"object":') && !(await mayShow(call, question)))
+    body = await backend.describeVersion({ ...asked, wantsObject: false });
   const headers = { [DESCRIBE_HEADER]: '1', 'content-type': 'application/json', 'cache-control': 'no-store' };
   return { status: 200, headers, body };
+}
+
+/** The other site answers a read by its own settings, so it may do that only when it could also be sent the version. */
+async function mayShow({ services, caller, bucket }: Call, { asker }: VersionQuestion): Promise<boolean> {
+  if (services.siteApi === undefined || caller.kind !== 'signed' || !isOtherSite(caller)) return true;
+  const body = JSON.stringify({ bucket, destinationId: asker.id });
+  const answer = await services.siteApi({
+    name: 'admits',
+    body,
+    credential: caller.credential,
+    client: undefined,
+  });
+  return 'json' in answer && answer.json.includes('"isAdmitted":true');
 }

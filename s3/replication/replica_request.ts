@@ -75,6 +75,8 @@ export function replicatedDeletion(
   signedOwner(call);
   const { versionId } = replicated;
   if (call.query.get('versionId') !== deletionQueryId(versionId)) refuseHeader();
+  if (replicated.notice !== undefined && !isOtherSite(call.caller))
+    throw new S3Error('AccessDenied', 'Only the other site of a pair can send this.');
   const checks = ['s3:DeleteObjectVersion', 's3:ReplicateDeleteVersion'].map((action) =>
     authorize(call, action, { versionId, ifMatch: undefined }),
   );

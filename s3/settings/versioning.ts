@@ -1,4 +1,9 @@
-import { DELETIONS_HEADER, PROBE_HEADER, probeAnswer } from '../../backend/replication/protocol.ts';
+import {
+  DELETIONS_HEADER,
+  NOTICES_HEADER,
+  PROBE_HEADER,
+  probeAnswer,
+} from '../../backend/replication/protocol.ts';
 import { S3Error } from '../errors.ts';
 import { emptyReply, xmlReply } from '../http/reply.ts';
 import { describedVersion } from '../replication/describe_version.ts';
@@ -40,7 +45,7 @@ const getBucketVersioning: SettingOperation = {
         request.authorize(bucket);
         if (!call.headers.has(PROBE_HEADER)) return;
         headers[PROBE_HEADER] = probeAnswer(bucket);
-        headers[DELETIONS_HEADER] = '1';
+        headers[DELETIONS_HEADER] = headers[NOTICES_HEADER] = '1';
       },
     });
     const more = element('MfaDelete', settings.get('no-mfa-delete')) + exclusionsXml({ settings });

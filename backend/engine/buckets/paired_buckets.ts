@@ -4,6 +4,7 @@ import type { BucketSetting } from '../../backend.ts';
 import type { RemoteUses } from '../../remotes/remote.ts';
 import type { ReplicationConfiguration } from '../../replication_configuration.ts';
 import { boolean, integer, mapOf, number, oneOf, optional, text } from '../../state/fields.ts';
+import type { GlobalState } from '../../state/global_state.ts';
 import { defineRow } from '../../state/row.ts';
 
 /** `opening` is fenced until the site has what the other one had accepted. */
@@ -13,6 +14,8 @@ export interface Pair {
   /** Name of the other site, and of the remote that leads to it. */
   readonly remote: string;
   readonly pairedMs: number;
+  /** When this site began the pair after an earlier one had ended. What was deleted before then isn't passed on. */
+  readonly beganMs?: number | undefined;
   readonly deleteVersions: boolean;
   readonly readThrough: boolean;
   readonly comparison?: ReplicationConfiguration['comparison'] | undefined;
@@ -34,6 +37,7 @@ export const pairRow = defineRow<Pair>({
   fields: {
     remote: text,
     pairedMs: integer,
+    beganMs: optional(integer),
     deleteVersions: boolean,
     readThrough: boolean,
     comparison: optional(mapOf({ intervalMs: integer, sampleShare: number })),
@@ -41,6 +45,10 @@ export const pairRow = defineRow<Pair>({
     isEnding: optional(boolean),
   },
 });
+
+export async function pairBeganMs(state: GlobalState): Promise<number> {
+  return (await pairRow.read(state))?.beganMs ?? 0;
+}
 
 export const pairUses: RemoteUses = async (state, remote) =>
   (await pairRow.read(state))?.remote === remote ? ['the pair of sites'] : [];

@@ -11,7 +11,7 @@ const maxPolls = 20;
 /**
  * Returns the conditions that no deletion of an empty bucket waits for replication. They would end with the bucket's
  * rules, and their versions would stay at the other site. Programs delete a bucket right after its last version, so this
- * gives the sender a few seconds.
+ * gives the sender a few seconds. A paired site that keeps deleted versions gets those seconds too, but refuses nothing.
  * @throws BackendError BucketNotEmpty
  */
 export async function noDeletionsWait(
@@ -19,12 +19,14 @@ export async function noDeletionsWait(
   bucket: ReadRow<LoadedBucket>,
 ): Promise<Condition[]> {
   const prefixes = deletingRoutes(bucket.row).map(queuePrefix);
+  const isRequired = bucket.row.sendsDeletions === true;
   let polls = 0;
   for (const prefix of prefixes) {
     for (;;) {
       const [first] = (await context.state.scan({ table: 'state', prefix, limit: 1 })).items;
       if (first === undefined) break;
       if (++polls > maxPolls || queueEntries.decode(first.value).failure !== undefined) {
+        if (!isRequired) return [];
         refuse(
           'BucketNotEmpty',
           "Deletions of the bucket's versions still wait for replication. Try again later; 's3d admin replication status' says why. To leave these versions at the other site, turn the replication of deletions off.",
@@ -34,6 +36,7 @@ export async function noDeletionsWait(
       await context.sleep(pollMs);
     }
   }
+  if (!isRequired) return [];
   const guard = { table: 'buckets', key: bucket.key };
   return prefixes.map((prefix) => ({ table: 'state', prefix, empty: true, guard }));
 }

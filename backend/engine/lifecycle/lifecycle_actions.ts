@@ -6,6 +6,7 @@ import type { Change } from '../commit_many.ts';
 import type { EngineContext } from '../context.ts';
 import { markDeleted } from '../versions/current_version.ts';
 import { removesCurrent, type VersionChange } from '../versions/version_change.ts';
+import { queueExpiry } from '../versions/deleted_versions.ts';
 import { noteOvertaken } from '../versions/late_versions.ts';
 import { isLocked } from '../versions/object_lock.ts';
 import { removeOnly, removeVersion, versionBefore } from '../versions/remove_version.ts';
@@ -86,6 +87,12 @@ export function changeFor(due: DueVersion): Change<boolean> {
       conditions: [
         ...change.conditions,
         ...newer.map((key): Condition => ({ table: 'versions', key, exists: true })),
+      ],
+      operations: [
+        ...change.operations,
+        ...(due.newest && version.row.deleteMarker !== true
+          ? queueExpiry(context, target, { ...version.row, atMs })
+          : []),
       ],
       changes: [
         {

@@ -167,10 +167,11 @@ export class KeyEvaluation<Due> {
   #noncurrent(version: ReadRow<VersionRow>): void {
     const { mostKept, dueOf } = this.#options;
     const kept = this.#kept;
+    const { withdrawn } = version.row;
     const due = dueOf(version, {
       position: {
         newest: false,
-        noncurrentSince: this.#newer,
+        noncurrentSince: withdrawn === undefined ? this.#newer : { mtimeMs: withdrawn.atMs },
         newerNoncurrent: kept.length,
         isPurged: this.#isPurged,
       },

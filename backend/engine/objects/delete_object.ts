@@ -5,18 +5,25 @@ import { commitMany } from '../commit_many.ts';
 import { translateErrors } from '../translate_errors.ts';
 import type { ObjectChange, ObjectEvent } from '../../object_changes.ts';
 import { isPaired } from '../../replication_configuration.ts';
-import type { Operation } from '../../../s3db/database.ts';
 import { listedDamage } from '../content/damage_list.ts';
 import type { VersionRow } from '../rows/version_row.ts';
-import { refuse, type EngineContext } from '../context.ts';
+import { hasFormat, refuse, type EngineContext } from '../context.ts';
 import { isPlainFolder, markDeleted, shownVersionId } from '../versions/current_version.ts';
 import { removesCurrent, type VersionChange } from '../versions/version_change.ts';
 import { checkKey } from '../object_keys.ts';
-import { isDeletedVersion, putTombstone, queueDeletion } from '../versions/deleted_versions.ts';
+import {
+  isDeletedVersion,
+  outlives,
+  putTombstone,
+  queueDeletion,
+  queueNotice,
+} from '../versions/deleted_versions.ts';
 import { checkIdentity } from '../versions/insert_version.ts';
 import { checkRemovable, isLocked } from '../versions/object_lock.ts';
 import { checkDeletePreconditions } from './preconditions.ts';
-import { removeOnly, removeVersion } from '../versions/remove_version.ts';
+import { removeOnly, removeShared, removeVersion } from '../versions/remove_version.ts';
+import { followExpiry, offerHead, offerVersion } from '../versions/site_removals.ts';
+import { createdMs, isCover } from '../versions/withdrawn.ts';
 import {
   headOf,
   readRow,
@@ -143,7 +150,10 @@ async function remove(
 ): Promise<Proposal<ObjectDeleted>> {
   const target = await readVersionTarget(context, request);
   const { version } = target;
-  checkDeletePreconditions(request.preconditions, version?.row);
+  checkDeletePreconditions(
+    request.preconditions,
+    version && { ...version.row, mtimeMs: createdMs(version.row) },
+  );
   const dialect = context.dialect();
   // A bucket that has moved in can have any ID, but MinIO reports no success for a malformed one.
   if (version === undefined && dialect.uuidVersionIds) checkVersionId(request.versionId, { dialect });
@@ -154,11 +164,22 @@ async function remove(
     { key: request.key, row: version.row, bucket: target.bucket.row },
     request.bypassGovernance,
   );
-  const change = await removeVersion(context, target, version);
-  const staysHere = request.isForced === true && !isPaired(target.bucket.row);
+  const isShared = isPaired(target.bucket.row);
+  const staysHere = request.isForced === true && !isShared;
+  const queued = staysHere ? [] : queueDeletion(context, target, version.row);
+  const isLost = queued.length > 0 && (await isDamaged(context, target, version.row));
+  // The bucket may be paired again.
+  const wasShared = version.row.replication !== undefined && !target.bucket.row.settings.has('replication');
+  const change = await ((isShared || wasShared || isCover(version.row)) && !isLost
+    ? removeShared(context, target, { version, by: 'client' })
+    : removeVersion(context, target, version));
+  const { versionId, mtimeMs, etag } = version.row;
+  const entries = isLost
+    ? queueNotice(context, target, { versionId, mtimeMs, etag, notice: 'lost' })
+    : queued;
   return {
     ...change,
-    operations: [...change.operations, ...(staysHere ? [] : await deletionsOf(context, target, version.row))],
+    operations: [...change.operations, ...entries],
     changes: [told(context, { request, target, change })],
     freesSpace: true,
     result: answerOf(context, version.row),
@@ -166,14 +187,11 @@ async function remove(
 }
 
 /** `health` advises deleting a damaged version, and the other site may have its last good copy. So that deletion stays here. */
-async function deletionsOf(context: EngineContext, target: Target, row: VersionRow): Promise<Operation[]> {
-  const queued = queueDeletion(context, target, row);
-  if (queued.length === 0) return queued;
-  const isDamaged = (await listedDamage(context)).some(
+async function isDamaged(context: EngineContext, target: Target, row: VersionRow): Promise<boolean> {
+  return (await listedDamage(context)).some(
     ({ bucket, key, versionId = 'null' }) =>
       bucket === target.bucket.row.name && key === target.key && versionId === row.versionId,
   );
-  return isDamaged ? [] : queued;
 }
 
 /** Leaves a tombstone also if the version isn't here, because its copy may still be on its way. */
@@ -190,17 +208,37 @@ async function removeReplicated(
   // The batch requires the first head. A version that came before that head is certain to show only in a later read.
   const target = first.version === undefined ? await read() : first;
   await context.requireFormat(9);
-  const { version, bucket } = target;
-  const tombstone = putTombstone(context, bucket.row.id, { ...deleted, key });
+  if (deleted.notice !== undefined) await requireNotices(context);
+  const { bucket } = target;
   const done = { freesSpace: true, result: { versionId } };
-  if (version === undefined || !isDeletedVersion(version.row, deleted))
-    return { ...done, conditions: unchanged(first), operations: [tombstone] };
-  if (isLocked(context, version.row)) {
+  const asReplica = (change: VersionChange, event?: ObjectEvent): ObjectChange[] => [
+    { ...told(context, { request, target, change }, event), foreign: 'replica' },
+  ];
+  if (deleted.notice === 'expired') {
+    const change = await followExpiry(context, target, deleted);
+    const changes = 'head' in change ? asReplica(change, 'LifecycleExpiration:DeleteMarkerCreated') : [];
+    return { ...change, ...done, changes };
+  }
+  const version =
+    target.version && isDeletedVersion(target.version.row, deleted) ? target.version : undefined;
+  const isFromSite = request.isFromSite === true;
+  if (deleted.notice === 'lost' || (isFromSite && version !== undefined && outlives(version.row, deleted)))
+    return { ...(version === undefined ? nothing : offerVersion(context, target, version)), ...done };
+  const tombstone = putTombstone(context, bucket.row.id, { ...deleted, key });
+  const isKept = deleted.notice === 'withdrawn' && version?.row.deleteMarker !== true;
+  if (version === undefined || (isKept && version.row.withdrawn !== undefined)) {
+    const offer = isFromSite && deleted.wasNewest === true ? offerHead(context, target) : nothing;
+    const conditions = [...unchanged(first), ...offer.conditions];
+    return { ...done, conditions, operations: [tombstone, ...offer.operations] };
+  }
+  if (!isKept && isLocked(context, version.row)) {
     const lock = version.row.lock?.legalHold === true ? 'A legal hold' : 'A retention';
     refuse('VersionIsLocked', `${lock} protects this version.`, { Key: key, VersionId: versionId });
   }
-  const change = await removeVersion(context, target, version);
-  const isPassedOn = isPaired(bucket.row) && request.isFromSite !== true;
+  const change = await (isPaired(bucket.row)
+    ? removeShared(context, target, { version, by: isFromSite ? 'site' : 'client', isKept })
+    : removeVersion(context, target, version));
+  const isPassedOn = isPaired(bucket.row) && !isFromSite;
   return {
     ...change,
     ...done,
@@ -209,8 +247,14 @@ async function removeReplicated(
       tombstone,
       ...(isPassedOn ? queueDeletion(context, target, version.row) : []),
     ],
-    changes: [{ ...told(context, { request, target, change }), foreign: 'replica' }],
+    changes: asReplica(change),
   };
+}
+
+/** The sender drops a notice that gets this refusal, and would wait for ever after another one. */
+async function requireNotices(context: EngineContext): Promise<void> {
+  if (!(await hasFormat(context, 13)))
+    refuse('NotImplemented', 'This site takes notices once all of its processes are upgraded.');
 }
 
 function told(
@@ -236,7 +280,7 @@ function told(
         : Math.max(Math.floor(context.clock()), newestMs + 1),
     growth: change.growth,
     ...(removesCurrent(target, change) ? {} : { isUnlisted: true }),
-    ...given({ origin: request.origin, foreign: request.foreign?.kind }),
+    ...given({ origin: request.origin, foreign: request.foreign?.kind, revivedMs: change.row.revivedMs }),
     ...(request.isFromSite === true || request.foreign?.original !== undefined ? { isFromSite: true } : {}),
   };
 }

@@ -19,6 +19,7 @@ import { checkReaderKey, encryptionField } from '../content/protection.ts';
 import { checkReadPreconditions, type ConditionedObject } from './preconditions.ts';
 import type { ContentRow, PartOfContent } from '../rows/content_row.ts';
 import type { VersionRow } from '../rows/version_row.ts';
+import { createdMs } from '../versions/withdrawn.ts';
 import { versioningOf } from '../versions/versioning.ts';
 
 const maxOpenAttempts = 4;
@@ -90,7 +91,7 @@ export async function findObject(
   checkKey(request.key);
   for (let attempt = 1; ; attempt++) {
     const { bucket, version } = await findVersion(context, request);
-    checkPreconditions(request.preconditions, version);
+    checkPreconditions(request.preconditions, { etag: version.etag, mtimeMs: createdMs(version) });
     const content = await contentOf(context, version.contentId);
     if (content !== undefined) {
       const head = {
@@ -117,10 +118,11 @@ function headOf(request: HeadObjectRequest, version: VersionRow, content: Conten
     key: request.key,
     sizeBytes: version.sizeBytes,
     etag: version.etag,
-    lastModifiedMs: version.mtimeMs,
+    lastModifiedMs: createdMs(version),
     metadata: content.metadata ?? { system: {}, user: {} },
     storageClass: version.storageClass,
     ...(content.tier === undefined ? {} : { isInTier: true }),
+    ...(version.withdrawn === undefined ? {} : { isWithdrawn: true }),
     ...encryptionField(content.sse),
     ...given({ tags: version.tags, lock: version.lock, replicationStatus: version.replication, checksum }),
     ...(content.parts === undefined ? {} : { partsCount: content.parts.length }),

@@ -9,6 +9,7 @@ import { refuse, type EngineContext } from '../context.ts';
 import type { VersionRow } from '../rows/version_row.ts';
 import { findVersion } from '../versions/find_version.ts';
 import { existingObject } from '../versions/targets.ts';
+import { createdMs } from '../versions/withdrawn.ts';
 
 const readsAtOnce = 16;
 const maxAttempts = 4;
@@ -19,7 +20,7 @@ export function summaryOf(key: string, row: VersionRow): ObjectSummary {
     key,
     sizeBytes: row.sizeBytes,
     etag: row.etag,
-    lastModifiedMs: row.mtimeMs,
+    lastModifiedMs: createdMs(row),
     owner: row.owner,
     storageClass: row.storageClass,
     ...given({ checksum: row.checksum, isImported: row.isImported }),

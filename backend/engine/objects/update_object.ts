@@ -1,10 +1,14 @@
 import { given } from '../../../base/given.ts';
 import type { Bucket, ObjectLock, ObjectUpdated, UpdateObjectRequest } from '../../backend.ts';
+import { commit } from '../commit.ts';
 import type { EngineContext } from '../context.ts';
 import { mergeAccess } from '../versions/acl_writes.ts';
 import { mergeAttributes } from '../versions/attributes.ts';
 import { checkInFuture, checkRetentionChange, requireLockOf } from '../versions/object_lock.ts';
 import type { VersionRow } from '../rows/version_row.ts';
+import { outlives, refuseDeleted } from '../versions/deleted_versions.ts';
+import { reviveVersion } from '../versions/site_removals.ts';
+import { readVersionTarget } from '../versions/targets.ts';
 import { updateVersion } from '../versions/update_version.ts';
 
 /**
@@ -16,6 +20,7 @@ export async function updateObject(
   context: EngineContext,
   request: UpdateObjectRequest,
 ): Promise<ObjectUpdated> {
+  await followRevival(context, request);
   return updateVersion(context, {
     ...request,
     isReplicated: request.foreign !== undefined,
@@ -35,18 +40,42 @@ export async function updateObject(
   });
 }
 
+/** Gives a withdrawn version its place again if a client of the other site has made it current. */
+async function followRevival(context: EngineContext, request: UpdateObjectRequest): Promise<void> {
+  const [{ versionId }, original] = [request, request.foreign?.original];
+  if (versionId === undefined || original?.revivedMs === undefined || original.withdrawn !== undefined)
+    return;
+  const { revivedMs } = original;
+  await commit(context, async () => {
+    const { version, ...target } = await readVersionTarget(context, { ...request, versionId });
+    if (version?.row.withdrawn === undefined || !outlives(original, version.row))
+      return { conditions: [], operations: [], result: undefined };
+    return {
+      ...(await reviveVersion(context, target, { version, revivedMs, isSent: false })),
+      result: undefined,
+    };
+  });
+}
+
 /** Takes the newer changes of another store. Whatever times it claims, it can weaken no more than a client could. */
 function merged(
   context: EngineContext,
   { key, tags, foreign, bypassGovernance }: UpdateObjectRequest,
   version: { readonly bucket: Bucket; readonly row: VersionRow },
 ): VersionRow {
+  const isDeleted = version.row.withdrawn !== undefined && foreign?.original?.withdrawn === undefined;
+  if (isDeleted && foreign !== undefined) refuseDeleted(key, { ...version.row, ...foreign });
   const attributes = mergeAttributes(version.row, { ...foreign, ...given({ tags }) });
   if (attributes.lock !== undefined) requireLockOf(version.bucket);
   checkRetentionChange(context, { key, ...version }, { to: attributes.lock?.retention, bypassGovernance });
   const { lock: _lock, tags: _tags, ...rest } = version.row;
   const row = { ...rest, ...attributes };
-  return foreign?.original === undefined ? row : mergeAccess(row, foreign.original);
+  if (foreign?.original === undefined) return row;
+  const isRevived = row.withdrawn === undefined && outlives(foreign.original, row);
+  return {
+    ...mergeAccess(row, foreign.original),
+    ...(isRevived && given({ revivedMs: foreign.original.revivedMs })),
+  };
 }
 
 function lockAfter(

@@ -20,6 +20,7 @@ export const differenceKinds = [
   'incoming',
   'deleted',
   'undeleted',
+  'ambiguous',
 ] as const;
 
 interface Example {
@@ -77,6 +78,8 @@ export interface Removal {
   readonly versionId: string;
   readonly by: 'client' | 'rule';
   readonly atMs: number;
+  /** `VersionRow.revivedMs` of the version. */
+  readonly revivedMs?: number;
 }
 
 const tallyFields: Fields<Tally> = {
@@ -122,7 +125,14 @@ export const removals = defineRow<Removal>({
   key: 'replication:removed:',
   kind: 'replication removal',
   version: 1,
-  fields: { bucket: text, key: objectKey, versionId: text, by: oneOf(['client', 'rule']), atMs: integer },
+  fields: {
+    bucket: text,
+    key: objectKey,
+    versionId: text,
+    by: oneOf(['client', 'rule']),
+    atMs: integer,
+    revivedMs: optional(integer),
+  },
 });
 
 /** Position of the walk that drops needless records of removals. Without `after`, the walk has ended at `atMs`. */

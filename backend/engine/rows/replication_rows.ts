@@ -1,7 +1,18 @@
 import { hash } from 'node:crypto';
 import type { DeletedVersion, VersionIdentity } from '../../backend.ts';
+import { notices } from '../../requests/foreign.ts';
 import type { Route } from '../../replication_configuration.ts';
-import { arrayOf, boolean, bytes, converted, integer, mapOf, optional, text } from '../../state/fields.ts';
+import {
+  arrayOf,
+  boolean,
+  bytes,
+  converted,
+  integer,
+  mapOf,
+  oneOf,
+  optional,
+  text,
+} from '../../state/fields.ts';
 import { defineRow, type StateRow } from '../../state/row.ts';
 import { timeOfVersionId } from '../ids.ts';
 import { positionOf } from './row_keys.ts';
@@ -18,6 +29,8 @@ export interface QueueEntry {
   readonly isRepeat?: true;
   /** Whether a walk over a paired bucket has queued the version. `queuedMs` then understates how long it has been missing. */
   readonly isCatchingUp?: true;
+  /** Whether a deletion at the other site of a pair has made the version current here. A rule may have removed it there before. */
+  readonly isExposed?: true;
   /**
    * ID of the key's newest version at the destination before a write was sent there, or empty if it had none. If it is
    * present, that write may have been applied.
@@ -36,7 +49,9 @@ export interface QueueEntry {
 
 /** What is left of a version whose deletion waits. */
 export interface Deletion extends Omit<DeletedVersion, 'versionId'> {
+  /** Empty with a `notice`. An earlier release then drops the entry, which it would take for a deletion. */
   readonly bucketId: Uint8Array;
+  readonly noticeBucketId?: Uint8Array;
   /** When a client released the version's legal hold, if that change may not have been sent. */
   readonly releasedMs?: number;
 }
@@ -102,6 +117,8 @@ export interface Identity {
   readonly endpoint?: string;
   /** Only another s3d tells it. */
   readonly bucketId?: string;
+  /** Whether it is a paired site that takes notices. */
+  readonly takesNotices?: true;
   /** The bucket's `CreationDate` in another store, if the remote's key may list buckets. */
   readonly created?: string;
   readonly witnesses: readonly Witness[];
@@ -126,6 +143,7 @@ export const queueEntries = defineRow<QueueEntry>({
     queuedMs: integer,
     isRepeat: flag,
     isCatchingUp: flag,
+    isExposed: flag,
     sentAbove: optional(text),
     mayCover: optional(arrayOf(text)),
     lostAbove: optional(text),
@@ -150,6 +168,11 @@ export const queueEntries = defineRow<QueueEntry>({
         etag: text,
         isImported: flag,
         releasedMs: optional(integer),
+        notice: optional(oneOf(notices)),
+        noticeBucketId: optional(bytes),
+        wasNewest: flag,
+        revivedMs: optional(integer),
+        atMs: optional(integer),
       }),
     ),
   },
@@ -196,6 +219,7 @@ const identities = defineRow<Identity>({
     generation: text,
     endpoint: optional(text),
     bucketId: optional(text),
+    takesNotices: flag,
     created: optional(text),
     witnesses: arrayOf(mapOf<Witness>({ key: objectKey, versionId: text })),
   },

@@ -1,6 +1,6 @@
 import { given } from '../../../base/given.ts';
 import type { ChecksumAlgorithm, ChecksumType, ObjectLock, Owner, Tags } from '../../backend.ts';
-import type { AclWrite, ChangeTimes, VersionIdentity } from '../../requests/foreign.ts';
+import type { AclWrite, ChangeTimes, VersionIdentity, Withdrawal } from '../../requests/foreign.ts';
 import { arrayOf, boolean, integer, mapOf, optional, text } from '../../state/fields.ts';
 import {
   CorruptRecordError,
@@ -18,6 +18,12 @@ const replicationStatuses = ['PENDING', 'COMPLETED', 'FAILED', 'REPLICA'] as con
 export const aclWritesField = arrayOf(
   mapOf<AclWrite>({ writer: text, atMs: integer, isReplaced: optional(boolean), acl: optional(text) }),
 );
+
+export const withdrawnField = mapOf<Withdrawal>({ atMs: integer, sequence: optional(integer) });
+const removedAboveField = arrayOf(mapOf<RemovedVersion>({ versionId: text, revivedMs: optional(integer) }));
+
+/** What is remembered of a version that a client has deleted. */
+export type RemovedVersion = Pick<VersionRow, 'versionId' | 'revivedMs'>;
 
 /**
  * Row of a version, with what listings and access decisions need. The rest is in the content row. Each version has a
@@ -73,6 +79,12 @@ export interface VersionRow {
   readonly expired?: VersionIdentity;
   /** Whether a rule removed a newer version that had been replicated, while this one still waited. */
   readonly isOvertaken?: true;
+  /** Present if the version is [withdrawn](../versions/withdrawn.ts). `mtimeMs` and `sequence` are then its place, and not its time. */
+  readonly withdrawn?: Withdrawal;
+  /** When a client last made the version current again. It outranks the deletions and expiries that haven't seen this. */
+  readonly revivedMs?: number;
+  /** The last replicated versions that clients have deleted right above this one. No restore of a paired site brings them back. */
+  readonly removedAbove?: readonly RemovedVersion[];
   /** Whether the bytes are still at the source of a migration. */
   readonly isAtSource?: true;
   /** Whether a migration brought the version. */
@@ -100,6 +112,7 @@ export function decodeVersion(bytes: Uint8Array): VersionRow {
   const aclWrites = fields.optionalArray('aclWrites');
   const nullMtimeMs = fields.optionalInteger('nullMtimeMs');
   const storedMs = fields.optionalInteger('storedMs');
+  const removedAbove = fields.optionalArray('removedAbove');
   return {
     bucketId: fields.bytes('bucketId'),
     contentId: fields.bytes('contentId'),
@@ -121,6 +134,8 @@ export function decodeVersion(bytes: Uint8Array): VersionRow {
       copies: fields.optionalArray('copies')?.map(copyOf),
       changedMs: changeTimesOf(fields.optionalMap('changedMs')),
       expired: identityOf(fields.optionalMap('expired')),
+      revivedMs: fields.optionalInteger('revivedMs'),
+      removedAbove: removedAbove && removedAboveField.read(removedAbove, { kind: 'version' }),
     }),
     ...(fields.has('isImported') ? { isImported: true } : {}),
     ...(fields.has('isExpiry') ? { isExpiry: true } : {}),
@@ -136,9 +151,16 @@ function extensionsOf(fields: RecordFields): Partial<VersionRow> {
       sequence: fields.optionalInteger('sequence'),
       nullSequence: fields.optionalInteger('nullSequence'),
       insertions: fields.optionalInteger('insertions'),
+      withdrawn: withdrawalOf(fields.optionalMap('withdrawn')),
     }),
     ...(fields.has('isAtSource') ? { isAtSource: true } : {}),
   };
+}
+
+function withdrawalOf(fields: RecordFields | undefined): Withdrawal | undefined {
+  return (
+    fields && { atMs: fields.integer('atMs'), ...given({ sequence: fields.optionalInteger('sequence') }) }
+  );
 }
 
 function copyOf(value: unknown): Copy {

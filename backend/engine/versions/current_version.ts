@@ -17,6 +17,7 @@ import { headOf, readNull, unchanged, type Target } from './targets.ts';
 import { rowUnchanged } from '../read_bucket.ts';
 import { storedAt } from '../store_time.ts';
 import { NULL_VERSION, versioningOfKey } from './versioning.ts';
+import { expiryOf } from './withdrawn.ts';
 
 export const STANDARD = 'STANDARD';
 
@@ -80,8 +81,8 @@ export async function replaceCurrent(
           isPlainFolder(context, target),
       })
     : insertVersion(context, target, { foreign, fields }));
-  if (foreign?.standing === 'overtaken' && target.current === undefined)
-    change = await keepDeleted(context, target, change);
+  const isHidden = foreign?.standing === 'overtaken' || change.row.withdrawn !== undefined;
+  if (isHidden && target.current === undefined) change = await keepDeleted(context, target, change);
   const content = encodeContent({
     sizeBytes: version.sizeBytes,
     metadata: version.metadata,
@@ -109,7 +110,8 @@ export async function keepDeleted(context: EngineContext, target: Target, change
   )
     return change;
   // The replica is about to become current at its sender too.
-  if (await awaitsNewerDeletion(context, target, change.row)) return change;
+  if (change.row.withdrawn === undefined && (await awaitsNewerDeletion(context, target, change.row)))
+    return change;
   // A gateway of an earlier release would leave a newer replica below the marker.
   await context.requireFormat(5);
   const { head, operations } = await markDeleted(context, withHead(target, change.head));
@@ -138,10 +140,6 @@ export async function markDeleted(
   return foreign === undefined
     ? putOnTop(context, target, { versionAt: () => fields, isNull: false })
     : insertVersion(context, target, { foreign, fields });
-}
-
-function expiryOf({ versionId, mtimeMs, sequence }: VersionRow): Pick<VersionRow, 'isExpiry' | 'expired'> {
-  return { isExpiry: true, expired: { versionId, mtimeMs, ...given({ sequence }) } };
 }
 
 /**

@@ -6,11 +6,11 @@ import { isPaired } from '../../replication_configuration.ts';
 import { refuse, type EngineContext } from '../context.ts';
 import { timeOfVersionId } from '../ids.ts';
 import { rowUnchanged, type ReadRow } from '../read_bucket.ts';
-import { compareVersions, versionIdKey, versionKey } from '../rows/row_keys.ts';
+import { compareVersions, versionKey } from '../rows/row_keys.ts';
 import { encodeBucket } from '../rows/bucket_row.ts';
-import { encodeVersion, type VersionRow } from '../rows/version_row.ts';
+import type { VersionRow } from '../rows/version_row.ts';
 import { storedAt } from '../store_time.ts';
-import { makeGarbage, type NewHead, type VersionFields } from './version_change.ts';
+import { makeGarbage, putVersion, type NewHead, type VersionFields } from './version_change.ts';
 import { headAbove, putHead, rewriteVersion } from './heads.ts';
 import { liftVersion } from './late_versions.ts';
 import { sharedAcl } from './acl_writes.ts';
@@ -39,7 +39,8 @@ export async function insertVersion(
 ): Promise<NewHead> {
   const linked = await checkForeign(context, target, foreign);
   const admitted = foreign.kind === 'replica' ? await admitReplica(context, target, foreign) : undefined;
-  const placed = await placeInSecond(context, target, foreign);
+  const isWithdrawn = foreign.original?.withdrawn !== undefined;
+  const placed = isWithdrawn ? foreign : await placeInSecond(context, target, foreign);
   const change =
     linked === undefined
       ? await insert(context, target, { foreign: placed, fields })
@@ -71,7 +72,7 @@ export async function checkForeign(
   const bucket = target.bucket.row;
   if (versionId !== NULL_VERSION && versioningOf(bucket) === 'Never') refuseUnversioned();
   if (foreign.lock !== undefined) requireLockOf(bucket);
-  await context.requireFormat(3);
+  await context.requireFormat(foreign.original?.withdrawn === undefined ? 3 : 13);
   const found = await readExisting(context, target, versionId);
   const details = { Key: target.key, VersionId: versionId };
   if (found === undefined) {
@@ -142,8 +143,8 @@ function rowOf(
     ...(kind === 'import' || foreign.isImported === true ? { isImported: true } : {}),
   };
   if (foreign.original !== undefined) {
-    const { owner, acl, aclWrites } = foreign.original;
-    return sharedAcl({ ...row, owner, ...given({ acl, aclWrites }) });
+    const { owner, acl, aclWrites, withdrawn, revivedMs } = foreign.original;
+    return sharedAcl({ ...row, owner, ...given({ acl, aclWrites, withdrawn, revivedMs }) });
   }
   // An imported version may be older than its bucket's default retention, which then never applied to it.
   if (kind !== 'replica' || fields.deleteMarker === true) return row;
@@ -185,9 +186,9 @@ async function insert(
         ? []
         : [
             { type: 'delete', table: 'versions', key: tied.key } as const,
-            ...putIndexed(target, { ...tied.row, sequence: 0 }),
+            ...putVersion(target, { ...tied.row, sequence: 0 }),
           ]),
-      ...putIndexed(target, row),
+      ...putVersion(target, row),
       ...putHead(target, head),
       ...entries,
       ...(isOwnId(row.versionId) ? [] : allowForeignIds(target)),
@@ -221,15 +222,6 @@ function headAfter(
       : {}),
     insertions: (head.insertions ?? 0) + 1,
   };
-}
-
-function putIndexed(target: Target, row: VersionRow): Operation[] {
-  const bucket = target.bucket.row.name;
-  const name = { ...row, key: target.key };
-  const key = versionKey(bucket, name);
-  const put: Operation = { type: 'put', table: 'versions', key, value: encodeVersion(row) };
-  if (row.sequence === undefined) return [put];
-  return [put, { type: 'put', table: 'versions', key: versionIdKey(bucket, name), value: key }];
 }
 
 function allowForeignIds({ bucket }: Target): Operation[] {

@@ -35,11 +35,11 @@ export async function someVersions(
 
 /**
  * Extends a change that stores a foreign version: it also removes the markers right above it with which a rule expired
- * an older version. Had the version come in time, they would not exist.
+ * an older version, or this one before its revival. Had the version come in time, they would not exist.
  */
 export async function liftVersion(context: EngineContext, target: Target, change: NewHead): Promise<NewHead> {
   const { row } = change;
-  if (change.head.versionId === row.versionId) return change;
+  if (change.head.versionId === row.versionId || row.withdrawn !== undefined) return change;
   const newest = await someVersions(context, { bucket: target.bucket.row.name, key: target.key });
   const above = newest.filter((version) => compareVersions(version.row, row) > 0);
   if (above.length === maxVersions) return change;
@@ -66,6 +66,7 @@ function yields(
   { marker, row }: { readonly marker: VersionRow; readonly row: VersionRow },
 ): boolean {
   if (marker.isExpiry !== true) return false;
+  if (marker.mtimeMs < (row.revivedMs ?? 0)) return true;
   if (marker.expired !== undefined) return compareVersions(row, marker.expired) > 0;
   // Markers from before release 0.10 don't name their version. It can't be one that wasn't due at their time.
   const { expiration } = expirationField(context, bucket.row, { key, row });

@@ -1,5 +1,8 @@
+import { given } from '../../../base/given.ts';
 import type { EngineContext } from '../context.ts';
 import { lessOf } from './current_version.ts';
+import { queueAgain } from './deleted_versions.ts';
+import { editHistory } from './edit_history.ts';
 import { dropHead, headInstead, putHead, withoutNull } from './heads.ts';
 import { dropVersion, type VersionChange } from './version_change.ts';
 import { versionsOfKey } from '../rows/row_keys.ts';
@@ -7,6 +10,10 @@ import { decodeVersion, type VersionRow } from '../rows/version_row.ts';
 import { headOf, unchanged, type Target } from './targets.ts';
 import { rowUnchanged, type ReadRow } from '../read_bucket.ts';
 import { NULL_VERSION } from './versioning.ts';
+import { isCover, revivalMs, revivedRow, withdrawnRow } from './withdrawn.ts';
+
+/** Limit of `VersionRow.removedAbove`. */
+const maxRemoved = 16;
 
 /**
  * Returns the operations that remove one version permanently. If it was the newest one, the version before it becomes
@@ -18,6 +25,8 @@ export async function removeVersion(
   target: Target,
   version: ReadRow<VersionRow>,
 ): Promise<VersionChange> {
+  if ((version.row.withdrawn ?? version.row.removedAbove) !== undefined)
+    return removeShared(context, target, { version, by: 'store' });
   const head = headOf(target)?.row;
   const dropped = dropVersion(context, target, version.row);
   const conditions = [...unchanged(target), rowUnchanged('versions', version.key, version)];
@@ -31,6 +40,7 @@ export async function removeVersion(
     };
   }
   const next = await versionBefore(context, target, version);
+  if (next?.row.withdrawn !== undefined) return removeShared(context, target, { version, by: 'store' });
   if (next === undefined) {
     return { ...removed, conditions, operations: [...dropped, ...dropHead(target)] };
   }
@@ -39,6 +49,58 @@ export async function removeVersion(
     conditions: [...conditions, rowUnchanged('versions', next.key, next)],
     operations: [...dropped, ...putHead(target, headInstead(next.row, head))],
   };
+}
+
+interface SharedRemoval {
+  readonly version: ReadRow<VersionRow>;
+  /** `site`: a client of the other site. `store`: a rule or a job. */
+  readonly by: 'client' | 'site' | 'store';
+  /** Whether the version is only withdrawn. */
+  readonly isKept?: boolean;
+}
+
+/** Like `removeVersion`, for a version that a paired site may have. The version below it remembers a client's deletion. */
+export async function removeShared(
+  context: EngineContext,
+  target: Target,
+  removal: SharedRemoval,
+): Promise<VersionChange> {
+  const { version, by, isKept = false } = removal;
+  const { row } = version;
+  const wasNewest = headOf(target)?.row.versionId === row.versionId;
+  const below = await versionBefore(context, target, version);
+  const changed = below && rowBelow(context, below.row, { ...removal, wasNewest });
+  const batch = await editHistory(context, target, {
+    removed: isKept ? [] : [version],
+    replaced: [
+      ...(isKept ? [{ from: version, to: withdrawnRow(context, row) }] : []),
+      ...(below === undefined || changed === undefined ? [] : [{ from: below, to: changed }]),
+    ],
+    atHead:
+      by === 'site' && wasNewest
+        ? (head) => queueAgain(context, target, { row: head, isExposed: true })
+        : undefined,
+  });
+  return { ...batch, row, growth: isKept ? { bytes: 0, versions: 0 } : lessOf(row) };
+}
+
+/** Returns the new row of the version below a removed one, if it changes. */
+function rowBelow(
+  context: EngineContext,
+  below: VersionRow,
+  { version: { row }, by, wasNewest }: SharedRemoval & { readonly wasNewest: boolean },
+): VersionRow | undefined {
+  const isRevived = by === 'client' && wasNewest && below.deleteMarker !== true;
+  // Removing the cover is how a client takes back the other site's deletion.
+  if (below.withdrawn !== undefined)
+    return isRevived && isCover(row) ? revivedRow(below, revivalMs(context, below)) : undefined;
+  const { versionId, revivedMs } = row;
+  const isNoted = by !== 'store' && row.isExpiry !== true && versionId !== NULL_VERSION;
+  const added = [...(isNoted ? [{ versionId, ...given({ revivedMs }) }] : []), ...(row.removedAbove ?? [])];
+  const older = below.removedAbove?.filter((one) => one.versionId !== versionId) ?? [];
+  const noted =
+    added.length === 0 ? undefined : { ...below, removedAbove: [...added, ...older].slice(0, maxRemoved) };
+  return isRevived ? revivedRow(noted ?? below, revivalMs(context, below)) : noted;
 }
 
 /**

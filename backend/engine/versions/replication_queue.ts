@@ -9,6 +9,7 @@ import {
   rulesOf,
   type Route,
 } from '../../replication_configuration.ts';
+import { auditHaltedKey } from '../../state/lineage.ts';
 import type { EngineContext } from '../context.ts';
 import { comparisonRow } from '../rows/comparison_rows.ts';
 import {
@@ -55,6 +56,8 @@ export async function awaitsReplication(
   { bucket, key }: Target,
   row: VersionRow,
 ): Promise<boolean> {
+  // A restored site may have rules and markers that are long gone, and what it expires is hidden at both sites.
+  if (isPaired(bucket.row) && (await state.exists('state', auditHaltedKey))) return true;
   for (const route of routesOf(bucket.row)) {
     const [copy, rule] = [copyOn(route, row), ruleFor(rulesOf(bucket.row, route), { key, row })];
     if (holdsBackRules(copy)) return true;
@@ -98,6 +101,7 @@ export interface VersionToQueue {
   /** ID of a version at the destination that it may hide. */
   readonly mayCover?: string | undefined;
   readonly isCatchingUp?: boolean;
+  readonly isExposed?: boolean | undefined;
 }
 
 /** Queues a version on a route. An entry that it already has stays, with its age, unless the version is repeated. */
@@ -119,6 +123,7 @@ export function enqueue(
     queuedMs: Math.floor(context.clock()),
     ...(isRepeat ? { isRepeat } : {}),
     ...(version.isCatchingUp === true ? { isCatchingUp: true } : {}),
+    ...(version.isExposed === true ? { isExposed: true } : {}),
     ...(mayCover.length > 0 ? { mayCover } : {}),
   });
   return { row: withCopy(row, { route, status: 'PENDING', versionId: copyId }), operations: [put] };

@@ -77,6 +77,7 @@ async function applyStanding(
   target: Target,
   { standing, change }: { readonly standing: ForeignVersion['standing']; readonly change: NewHead },
 ): Promise<NewHead> {
+  if (change.row.withdrawn !== undefined) return change;
   if (standing === 'overtaken' && change.row.replication === 'REPLICA') {
     const [, below] = await someVersions(context, { bucket: target.bucket.row.name, key: target.key });
     const wasDeleted = below === undefined || below.row.deleteMarker === true;
@@ -84,7 +85,8 @@ async function applyStanding(
   }
   // An insertion below the head leaves both traces. Without them, each marker above the version has seen it.
   const mayBeUnseen = change.row.sequence !== undefined && change.head.insertions !== undefined;
-  return standing === 'current' && mayBeUnseen ? liftVersion(context, target, change) : change;
+  const isLifted = standing === 'current' && (mayBeUnseen || change.row.revivedMs !== undefined);
+  return isLifted ? liftVersion(context, target, change) : change;
 }
 
 async function readNewest(context: EngineContext, request: TargetName) {

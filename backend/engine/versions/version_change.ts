@@ -3,7 +3,7 @@ import type { Growth } from '../../object_changes.ts';
 import type { EngineContext } from '../context.ts';
 import { deletedKey, versionIdKey, versionKey } from '../rows/row_keys.ts';
 import { encodeDeleted } from '../rows/deleted_row.ts';
-import type { VersionRow } from '../rows/version_row.ts';
+import { encodeVersion, type VersionRow } from '../rows/version_row.ts';
 import { storedAt } from '../store_time.ts';
 import type { Target } from './targets.ts';
 
@@ -29,6 +29,16 @@ export interface NewHead extends VersionChange {
 export function removesCurrent({ current }: Target, change: VersionChange | NewHead): boolean {
   if (current === undefined) return false;
   return change.row.versionId === ('head' in change ? change.head : current.row).versionId;
+}
+
+/** Returns the operations that store a row of `versions`, and its entry in the index of IDs if it needs one. */
+export function putVersion(target: Target, row: VersionRow): Operation[] {
+  const bucket = target.bucket.row.name;
+  const name = { ...row, key: target.key };
+  const key = versionKey(bucket, name);
+  const put: Operation = { type: 'put', table: 'versions', key, value: encodeVersion(row) };
+  if (row.sequence === undefined) return [put];
+  return [put, { type: 'put', table: 'versions', key: versionIdKey(bucket, name), value: key }];
 }
 
 /** Returns the operations that delete a row of `versions`. The content that it references becomes garbage. */

@@ -1,5 +1,5 @@
 import type { Authorize } from '../../../backend/backend.ts';
-import { ACCESS_HEADER, accessDigest } from '../../../backend/replication/site_protocol.ts';
+import { ACCESS_HEADER, accessDigest, WITHDRAWN_HEADER } from '../../../backend/replication/site_protocol.ts';
 import { isOtherSite } from '../../access/paired_sites.ts';
 import { answeredBytes, isPartial, objectHeaders } from '../../request/object_headers.ts';
 import type { Operation } from '../../operation.ts';
@@ -20,6 +20,7 @@ export const headObject: Operation = {
       };
       return call.services.backend.headObject({ ...request, authorize });
     });
+    if (isOtherSite(call.caller) && object.isWithdrawn === true) access[WITHDRAWN_HEADER] = 'true';
     const headers = objectHeaders(object, {
       checksum: call.headers.get('x-amz-checksum-mode')?.toUpperCase() === 'ENABLED',
       part: call.query.has('partNumber'),
