@@ -1,4 +1,4 @@
-/** What the two sites must have. It knows only what clients have changed, and nothing of ledgers or stamps. */
+/** Which permits the two sites must have. It knows only what clients have changed, and nothing of ledgers or stamps. */
 import { Violation } from '../model.ts';
 import { opposite, sides, type Side } from './script.ts';
 import { idsIn, type View } from './view.ts';
@@ -11,13 +11,10 @@ interface Change {
 
 export class PairModel {
   readonly views: Record<Side, View>;
-  /** Versions that a client has deleted at either site. */
-  readonly deleted = new Set<string>();
   /** Revoked permits, with the sites that know of it. */
   readonly #revoked = new Map<string, Set<Side>>();
   readonly #given = new Set<string>();
-  /** Acknowledged versions, with their buckets. */
-  readonly #written = new Set<string>();
+  readonly #hasWritten: (bucket: string) => boolean;
   /** All names that an ID has had. */
   readonly #names = new Map<string, Set<string>>();
   /** The changes since the sites were last equal. */
@@ -27,7 +24,9 @@ export class PairModel {
   /** Whether an exchange has had a fault since then. What it has applied may arrive once more. */
   hasFailed = false;
 
-  constructor(views: Record<Side, View>) {
+  /** @param hasWritten returns whether a client has ever written to a bucket */
+  constructor(views: Record<Side, View>, hasWritten: (bucket: string) => boolean) {
+    this.#hasWritten = hasWritten;
     this.views = views;
     for (const permit of views.east.permits) this.#given.add(permit);
   }
@@ -54,8 +53,6 @@ export class PairModel {
       if (revokes && !mayFollow) this.#revoked.set(permit, new Set([at]));
       this.#recent.push({ at, permit, isGiven: false });
     }
-    for (const version of view.versions.difference(before.versions)) this.#written.add(version);
-    for (const version of before.versions.difference(view.versions)) this.deleted.add(version);
   }
 
   changedByPair(at: Side, view: View): void {
@@ -74,10 +71,6 @@ export class PairModel {
     }
     for (const permit of before.permits.difference(view.permits))
       if (idsIn(permit).every((id) => view.names.has(id))) this.#revoked.get(permit)?.add(at);
-    for (const version of view.versions.difference(this.#written))
-      this.#fail("no object reaches another account's bucket", at, version);
-    for (const version of before.versions.difference(view.versions).difference(this.deleted))
-      this.#fail('a version stays', at, version);
   }
 
   /** A restore or a destruction has taken a site back. */
@@ -87,6 +80,15 @@ export class PairModel {
     for (const [permit, knowing] of this.#revoked) {
       knowing.delete(at);
       if (knowing.size === 0) this.#revoked.delete(permit);
+    }
+  }
+
+  /** A new pairing is a union: what one site has deleted as a whole comes back, and all else counts as concurrent. */
+  unite(): void {
+    this.#hasLost = true;
+    for (const permit of this.#revoked.keys()) {
+      const isShared = idsIn(permit).every((id) => sides.every((at) => this.views[at].names.has(id)));
+      if (!isShared || permit.includes('/')) this.#revoked.delete(permit);
     }
   }
 
@@ -133,18 +135,13 @@ export class PairModel {
     [this.#recent, this.#hasLost, this.hasFailed] = [[], false, false];
   }
 
-  /** Returns the versions that only the other site has. */
-  lacks(at: Side): Set<string> {
-    return this.views[opposite(at)].versions.difference(this.views[at].versions).difference(this.deleted);
-  }
-
   /** Returns whether a permit is a setting of a deleted bucket's successor, which may get the old one's versions. */
   #mayBeGuarded(permit: string): boolean {
     const [id] = idsIn(permit);
     return (
       /> (?:allows|spares|expires) /.test(permit) &&
       this.#recent.some((one) => !one.isGiven && one.permit === `<${id}> exists`) &&
-      this.#written.values().some((version) => version.startsWith(`${id} `))
+      this.#hasWritten(id ?? '')
     );
   }
 

@@ -5,8 +5,12 @@ import type { Fault } from '../script.ts';
 export const sides = ['east', 'west'] as const;
 export type Side = (typeof sides)[number];
 
-/** The rights that policies give or deny, by the subresource that needs them. */
-export const rights = { versioning: 's3:GetBucketVersioning', location: 's3:GetBucketLocation' } as const;
+/** The rights that policies give or deny. A bucket's policy gives `read` to everybody. The others are subresources. */
+export const rights = {
+  versioning: 's3:GetBucketVersioning',
+  location: 's3:GetBucketLocation',
+  read: 's3:GetObject',
+} as const;
 export type Right = keyof typeof rights;
 
 /** The content of a policy. An empty one is removed, where that is possible. */
@@ -34,9 +38,18 @@ interface Arguments {
   /** Deletes its versions first. */
   'delete bucket': { bucket: string };
   'bucket policy': { bucket: string; says: Says };
-  lifecycle: { bucket: string; prefixes: readonly string[] };
-  put: { bucket: string };
-  delete: { bucket: string };
+  /** Current versions under `prefixes` expire after a day. So do noncurrent versions, if it `tidies` them. */
+  lifecycle: { bucket: string; prefixes: readonly string[]; tidies?: readonly ('noncurrent' | 'markers')[] };
+  /** The default key is `k`. */
+  put: { bucket: string; key?: string };
+  delete: { bucket: string; key?: string };
+  /** Deletes a version or marker by its ID. The index 0 is the newest, so that is an undelete. */
+  'delete version': { bucket: string; key?: string; index: number };
+  /** Deletes all identities and buckets. */
+  clear: object;
+  days: { count: number };
+  /** Runs the lifecycle rules. */
+  expire: object;
   exchange: object;
   replicate: object;
   status: object;
@@ -45,6 +58,10 @@ interface Arguments {
   partition: { unreachable: readonly Side[] };
   backup: object;
   restore: object;
+  /** Ends the halt after a restore. */
+  resume: object;
+  /** Starts a copy of the store, which runs its jobs after each of these, and is thrown away. */
+  copy: { acts: readonly ('put' | 'delete' | 'failover' | 'unpair')[] };
   /** Replaces the site by a new store with the same config. */
   destroy: object;
   pair: object;
@@ -73,14 +90,34 @@ export function opposite(side: Side): Side {
 
 type Draw = readonly [weight: number, draw: (at: Side) => Step | Step[]];
 
-function features(
-  random: Random,
-): Record<'identities' | 'buckets' | 'jobs' | 'outages' | 'losses' | 'orders', Draw[]> {
+type Feature =
+  | 'identities'
+  | 'buckets'
+  | 'objects'
+  | 'jobs'
+  | 'outages'
+  | 'losses'
+  | 'orders'
+  | 'rules'
+  | 'copies'
+  | 'pairings';
+
+function features(random: Random): Record<Feature, Draw[]> {
   const name = (...of: (keyof typeof names)[]): string => random.pick(names[random.pick(of)]);
   const some = (chance: number): Right[] =>
     (Object.keys(rights) as Right[]).filter(() => random.chance(chance));
   const says = (): Says => ({ allow: some(0.6), deny: some(0.2) });
   const bucket = (): string => random.pick(['one', 'one', 'two']);
+  const object = (): { bucket: string; key: string } => ({
+    bucket: random.pick(['one', 'one', 'one', 'one', 'two', 'fixed']),
+    key: random.pick(['a', 'a', 'a', 'b', 'k']),
+  });
+  const lifecycle = (at: Side, bucket: string): Step => ({
+    ...{ at, do: 'lifecycle', bucket },
+    prefixes: ['a', 'b'].filter(() => random.chance(0.4)),
+    tidies: (['noncurrent', 'markers'] as const).filter(() => random.chance(0.5)),
+  });
+  const maybe = (chance: number, ...steps: Step[]): Step[] => steps.filter(() => random.chance(chance));
   const force = (): boolean => random.chance(0.4);
   const keyChanges = ['add', 'add', 'disable', 'enable', 'remove', 'new secret'] as const;
   return {
@@ -125,18 +162,96 @@ function features(
       ],
       [2, (at) => ({ at, do: 'delete bucket', bucket: bucket() })],
       [3, (at) => ({ at, do: 'bucket policy', bucket: bucket(), says: says() })],
+      [2, (at) => lifecycle(at, bucket())],
+      [5, (at) => ({ at, do: 'put', ...object() })],
+      [1, (at) => ({ at, do: 'delete', ...object() })],
+      [4, (at) => ({ at, do: 'replicate' })],
+      [
+        1,
+        (at) => {
+          const [name, other] = [random.pick(['one', 'two', 'two']), opposite(at)];
+          return [
+            ...sides.map((side): Step => ({ at: side, do: 'make bucket', bucket: name, account: '1' })),
+            ...maybe(0.7, { at, do: 'bucket policy', bucket: name, says: says() }, lifecycle(at, name), {
+              at: other,
+              do: 'put',
+              bucket: name,
+              key: 'a',
+            }),
+          ];
+        },
+      ],
+    ],
+    objects: [
+      [8, (at) => ({ at, do: 'put', ...object() })],
+      [3, (at) => ({ at, do: 'delete', ...object() })],
+      [4, (at) => ({ at, do: 'delete version', ...object(), index: random.pick([0, 0, 0, 1, 2]) })],
+      [
+        2,
+        (at) => {
+          const target = object();
+          return [
+            { at, do: random.pick(['put', 'delete'] as const), ...target },
+            { at, do: random.pick(['replicate', 'sync'] as const) },
+            { at: random.chance(0.7) ? at : opposite(at), do: 'delete version', ...target, index: 0 },
+          ];
+        },
+      ],
       [
         2,
         (at) => ({
           at,
-          do: 'lifecycle',
-          bucket: bucket(),
-          prefixes: ['a', 'b'].filter(() => random.chance(0.5)),
+          do: 'bucket policy',
+          bucket: 'one',
+          says: { [random.pick(['allow', 'allow', 'deny'])]: ['read'] },
         }),
       ],
-      [7, (at) => ({ at, do: 'put', bucket: random.chance(0.3) ? 'fixed' : bucket() })],
-      [1, (at) => ({ at, do: 'delete', bucket: bucket() })],
-      [5, (at) => ({ at, do: 'replicate' })],
+      [1, (at) => ({ at, do: 'say', name: 'u1', says: { [random.pick(['allow', 'deny'])]: ['read'] } })],
+      [7, (at) => ({ at, do: 'replicate' })],
+    ],
+    rules: [
+      [2, (at) => lifecycle(at, bucket())],
+      [3, (at) => ({ at, do: 'expire' })],
+      [
+        3,
+        (at) => [
+          { at, do: 'days', count: random.between(1, 3) },
+          ...maybe(0.6, { at, do: 'expire' }, { at: opposite(at), do: 'expire' }),
+        ],
+      ],
+    ],
+    copies: [
+      [
+        2,
+        (at) => ({
+          ...{ at, do: 'copy' },
+          acts: (['put', 'delete', 'failover', 'unpair'] as const).filter(() => random.chance(0.5)),
+        }),
+      ],
+    ],
+    pairings: [
+      [
+        2,
+        (at) => {
+          const changed = random.pick(sides);
+          const changes: Step[] = [
+            { at: changed, do: 'remove', name: name('u', 'u', 'g', 'p') },
+            { at: changed, do: 'key', name: 'u1', index: 0, change: random.pick(keyChanges) },
+            { at: changed, do: 'delete bucket', bucket: bucket() },
+            { at: changed, do: 'delete version', ...object(), index: 0 },
+            { at: changed, do: 'put', ...object() },
+          ];
+          return [
+            ...maybe(0.7, { at, do: 'sync' }),
+            ...maybe(0.2, { at, do: 'partition', unreachable: sides }),
+            { at, do: 'unpair', force: random.chance(0.6) },
+            { at, do: 'partition', unreachable: [] },
+            ...sides.map((side): Step => ({ at: side, do: 'exchange' })),
+            ...(random.chance(0.3) ? [{ at: changed, do: 'clear' } as const] : maybe(0.3, ...changes)),
+            { at: random.pick(sides), do: 'pair' },
+          ];
+        },
+      ],
     ],
     jobs: [
       [12, (at) => ({ at, do: 'exchange' })],
@@ -147,12 +262,10 @@ function features(
     losses: [
       [
         3,
-        (at) => [
-          { at, do: 'backup' },
-          { at, do: random.pick(['sync', 'status'] as const) },
-        ],
+        (at) => [{ at, do: 'backup' }, ...maybe(0.7, { at, do: random.pick(['sync', 'status'] as const) })],
       ],
-      [2, (at) => ({ at, do: 'restore' })],
+      [2, (at) => [{ at, do: 'restore' }, ...maybe(0.5, { at, do: 'resume' })]],
+      [1, (at) => ({ at, do: 'resume' })],
       [
         1,
         (at) => [
@@ -172,8 +285,15 @@ function features(
 
 export function drawScript(seed: number): Script {
   const random = new Random(seed);
-  const { identities, buckets, jobs, ...others } = features(random);
-  const clients = random.pick([identities, buckets, [...identities, ...buckets]]);
+  const { identities, buckets, objects, jobs, rules, ...others } = features(random);
+  const clients = random.pick([
+    identities,
+    buckets,
+    objects,
+    objects,
+    [...buckets, ...objects],
+    [...identities, ...buckets, ...objects],
+  ]);
   const faultShare = random.pick([0, 0.1, 0.4]);
   const steps: Step[] = [];
   const add = (draws: readonly Draw[], { count, at }: { count: number; at?: Side }): void => {
@@ -190,17 +310,22 @@ export function drawScript(seed: number): Script {
   };
   if (clients !== buckets) {
     for (const name of ['u1', 'g1', 'p1'].filter(() => random.chance(0.8)))
-      steps.push({ at: 'east', do: 'create', name, says: { allow: ['versioning'] } });
+      steps.push({ at: 'east', do: 'create', name, says: { allow: ['versioning', 'read'] } });
     steps.push({ at: 'east', do: 'key', name: 'u1', index: 0, change: 'add' });
     for (const held of ['g1', 'p1'].filter(() => random.chance(0.5)))
       steps.push({ at: 'east', do: 'hold', name: 'u1', of: held, holds: true });
   }
-  if (clients !== identities && random.chance(0.7))
+  if (clients === objects || (clients !== identities && random.chance(0.7))) {
     steps.push({ at: 'east', do: 'make bucket', bucket: 'one', account: '1' });
+    if (random.chance(0.4))
+      steps.push({ at: 'east', do: 'bucket policy', bucket: 'one', says: { allow: ['read'] } });
+  }
+  const hasRules = clients !== identities && random.chance(0.5);
+  if (hasRules) add(rules.slice(0, 1), { count: 1, at: 'east' });
   add(clients, { count: random.below(10), at: 'east' });
   add(clients, { count: random.below(2), at: 'west' });
   steps.push({ at: 'east', do: 'pair' }, { at: 'east', do: 'sync' });
-  const chosen = Object.values(others).filter(() => random.chance(0.4));
+  const chosen = [...Object.values(others).filter(() => random.chance(0.3)), hasRules ? rules : []];
   add([...clients, ...jobs, ...chosen.flat()], { count: random.between(15, 40) });
   return { setup: { seed, sites: 'paired', deletions: random.chance(0.5) }, steps };
 }

@@ -6,12 +6,14 @@ import { openEngine, type Engine } from '../../../backend/engine/engine.ts';
 import { StoredRemotes } from '../../../backend/remotes/stored_remotes.ts';
 import { removalObserver } from '../../../backend/replication/removals.ts';
 import { Replicator } from '../../../backend/replication/replicator.ts';
+import { Lineage } from '../../../backend/state/lineage.ts';
 import { quietLogger } from '../../../base/testing/quiet_logger.ts';
 import { systemClock } from '../../../base/time/clock.ts';
 import type { NewKey } from '../../../iam/store/key_pair.ts';
 import { memoryDirectory } from '../../../iam/testing/memory_directory.ts';
 import { createS3App, type S3App } from '../../../s3/app.ts';
 import { signedHeaders } from '../../../s3/client/signing.ts';
+import { haltedBy } from '../../../s3db/backup/restore.ts';
 import { Machine, type Rows } from '../machine.ts';
 import type { Answer, Call } from '../store.ts';
 import { hourMs, injected, type World } from '../world.ts';
@@ -25,10 +27,16 @@ export function adminOf(accountId: string): Credential {
   };
 }
 
+export type Revisions = Readonly<Record<'users' | 'buckets' | 'objects', number>>;
+
 /** An s3d with identities and all that a pair needs, on a machine in memory. It keeps its address when it is replaced. */
 export class PairedSite implements AsyncDisposable {
   readonly endpoint: string;
+  /** Each rises with a write of its kind, and with a start. They spare observers the questions whose answers they have. */
+  revisions: Revisions = { users: 0, buckets: 0, objects: 0 };
   isReachable = true;
+  /** ID of its disk. A restart with another one starts a copy. */
+  disk = 'first';
   machine!: Machine;
   engine!: Engine;
   replicator!: Replicator;
@@ -62,13 +70,40 @@ export class PairedSite implements AsyncDisposable {
     await this.#start(new Machine(this.#world, rows, this.machine.contents));
   }
 
+  /** Starts a copy of the store's rows and contents on another disk. Nobody calls its address. */
+  async copy(): Promise<PairedSite> {
+    const copy = new PairedSite(this.#world, this.#region);
+    copy.disk = 'copy';
+    copy.#clusterSecret = this.#clusterSecret;
+    await copy.#start(new Machine(this.#world, this.machine.state.rows, this.machine.contents));
+    return copy;
+  }
+
+  /** `s3d admin db restore`, which takes a minute and halts deletion. */
+  async restore(rows: Rows): Promise<void> {
+    this.#world.nowMs += 60_000;
+    await this.restart(rows);
+    const { key, value } = haltedBy(this.#world.randomBytes(8).toString('hex'));
+    await this.machine.state.set('state', key, value);
+  }
+
+  /** `s3d admin audit resume`. */
+  resume(): Promise<void> {
+    const { clock: nowMs, randomBytes } = this.#world;
+    const { state } = this.machine;
+    return new Lineage({ state, clock: { nowMs }, randomBytes, logger: quietLogger }).resume([]);
+  }
+
   async replace(): Promise<void> {
     await this[Symbol.asyncDispose]();
     await this.#install();
   }
 
-  /** Sends a signed request, such as `PUT /bucket/key`. */
-  send(line: string, { key, body = '' }: { readonly key: NewKey; readonly body?: string }): Promise<Answer> {
+  /** Sends a request, such as `PUT /bucket/key`. Without a key, it is anonymous. */
+  send(
+    line: string,
+    { key, body = '' }: { readonly key: NewKey | undefined; readonly body?: string },
+  ): Promise<Answer> {
     const [method = '', target = ''] = line.split(' ');
     const plain = {
       host: 's3.test',
@@ -76,14 +111,19 @@ export class PairedSite implements AsyncDisposable {
       'content-md5': hash('md5', body, 'base64'),
       'x-amz-content-sha256': hash('sha256', body, 'hex'),
     };
-    const signer = { credential: key, region: this.#region, nowMs: Date.now() };
-    const headers = signedHeaders({ method, target, headers: plain }, signer);
+    const signer = key && { credential: key, region: this.#region, nowMs: Date.now() };
+    const headers = signer === undefined ? plain : signedHeaders({ method, target, headers: plain }, signer);
     return this.#answer({ method, target, headers, body: Buffer.from(body) });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.machine.crash();
     await this.engine.close();
+  }
+
+  #count(table: string): void {
+    const kind = table === 'users' || table === 'buckets' ? table : 'objects';
+    this.revisions = { ...this.revisions, [kind]: this.revisions[kind] + 1 };
   }
 
   async #answer({ method, target, headers, body }: Call): Promise<Answer> {
@@ -109,6 +149,12 @@ export class PairedSite implements AsyncDisposable {
     const [region, logger] = [this.#region, quietLogger];
     const configured = ['1', '2'].map(adminOf);
     this.machine = machine;
+    for (const table of ['users', 'buckets', 'objects']) this.#count(table);
+    const apply = state.batch.bind(state);
+    state.batch = (batch) => {
+      for (const { table } of batch.operations) if (table !== 'state') this.#count(table);
+      return apply(batch);
+    };
     this.iam = memoryDirectory({ state, configured, clock, randomBytes, clusterSecret: this.#clusterSecret });
     const { sealer, credentials } = this.iam;
     const stored = new StoredRemotes({

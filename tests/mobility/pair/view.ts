@@ -11,8 +11,6 @@ export interface View {
   readonly permits: ReadonlySet<string>;
   /** Names by their IDs. The ID of a bucket is `ACCOUNT/NAME`. */
   readonly names: ReadonlyMap<string, string>;
-  /** Each is `ACCOUNT/BUCKET VERSION`. */
-  readonly versions: ReadonlySet<string>;
 }
 
 export function idsIn(permit: string): string[] {
@@ -21,7 +19,7 @@ export function idsIn(permit: string): string[] {
 
 export async function look({ iam, engine }: PairedSite): Promise<View> {
   const { directory, sealer } = iam;
-  const view = { permits: new Set<string>(), names: new Map<string, string>(), versions: new Set<string>() };
+  const view = { permits: new Set<string>(), names: new Map<string, string>() };
   const add = (id: string, ...texts: string[]): void => {
     for (const text of texts) view.permits.add(`<${id}> ${text}`);
   };
@@ -53,9 +51,6 @@ export async function look({ iam, engine }: PairedSite): Promise<View> {
     const id = `${owner.id}/${name}`;
     enter({ id, name }, settings?.get('policy'));
     add(id, ...decodeLifecycle(settings?.get('lifecycle') ?? '[]').map((rule) => `expires ${rule.id}`));
-    const request = { bucket: name, authorize: () => undefined, prefix: '', maxKeys: 1000 };
-    for (const { versionId } of (await engine.listObjectVersions(request)).versions)
-      if (versionId !== 'null') view.versions.add(`${id} ${versionId}`);
   }
   return view;
 }

@@ -1,0 +1,83 @@
+/** The judge's third promise: who may come to read a version. */
+import { Violation } from '../model.ts';
+import { missingIn, type Change } from './history.ts';
+import { opposite, sides, type Side, type Step } from './script.ts';
+import type { Sight } from './sight.ts';
+
+interface Written {
+  /** The site that wrote it, or the other one if that site has lost it. */
+  home: Side;
+  /** Who could read it at its home, or was given it by a client of the other site. */
+  readonly readers: Set<string>;
+}
+
+export class Exposure {
+  /** The first read of a version whose home had hidden it before the grant came. It doesn't end the script. */
+  lateRead: Violation | undefined;
+  readonly #written = new Map<string, Written>();
+  /** The sites at which users may have rights that the other site has yet to learn. No version waits for those. */
+  readonly #granting = new Set<Side>();
+  readonly #grantingAtBackup = new Set<Side>();
+
+  changedByClient({ at, before, after }: Change, step: Step): void {
+    for (const { name } of missingIn(before, after))
+      this.#written.set(name, { home: at, readers: new Set() });
+    for (const [name, readers] of after.readers)
+      for (const reader of readers) this.#written.get(name)?.readers.add(reader);
+    if (mayGrant(step)) this.#granting.add(at);
+  }
+
+  check(sights: Readonly<Record<Side, Sight>>): void {
+    const reads = sides.flatMap((at) =>
+      [...sights[at].readers].flatMap(([name, readers]) => {
+        const written = this.#written.get(name);
+        return written === undefined ? [] : [...readers].map((reader) => ({ at, name, reader, written }));
+      }),
+    );
+    for (const { at, reader, written } of reads) if (written.home === at) written.readers.add(reader);
+    for (const { at, name, reader, written } of reads) {
+      const { readers, home } = written;
+      // The owner can read each version by its ID, and so tells only whether the bucket has a Deny.
+      if (reader === 'owner' || readers.has(reader) || readers.has('anonymous')) continue;
+      if (reader !== 'anonymous' && this.#granting.has(at) && readers.has('owner')) {
+        readers.add(reader);
+        continue;
+      }
+      const details = `${at}: ${reader} reads ${name}`;
+      if (sights[home].readers.has(name)) throw new Violation('nobody reads what was never open', details);
+      this.lateRead ??= new Violation(
+        'nobody reads what was replaced or deleted before it was open',
+        details,
+      );
+      readers.add(reader);
+    }
+  }
+
+  /** The status says that users and settings are equal. */
+  agree(): void {
+    this.#granting.clear();
+  }
+
+  backUp(at: Side): void {
+    if (this.#granting.has(at)) this.#grantingAtBackup.add(at);
+    else this.#grantingAtBackup.delete(at);
+  }
+
+  lose(at: Side, sight: Sight): void {
+    this.#granting.add(opposite(at));
+    if (this.#grantingAtBackup.has(at)) this.#granting.add(at);
+    for (const [name, written] of this.#written)
+      if (written.home === at && !sight.versions.has(name)) written.home = opposite(at);
+  }
+
+  /** A new pairing brings back the users that one site has deleted. */
+  unite(): void {
+    for (const at of sides) this.#granting.add(at);
+  }
+}
+
+function mayGrant(step: Step): boolean {
+  if (step.do === 'disable') return !step.disabled;
+  if (step.do === 'key') return step.change !== 'disable' && step.change !== 'remove';
+  return 'name' in step || step.do === 'bucket policy' || step.do === 'make bucket';
+}
