@@ -1,4 +1,4 @@
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { play } from './play.ts';
 import { drawScript, type Step } from './script.ts';
 
@@ -114,3 +114,63 @@ it('tries again if it is unknown whether a bucket has left the pair', () =>
     { at: 'west', do: 'unpair', force: true },
     { at: 'west', do: 'exchange', fault: { kind: 'lost answer', after: 2, strikesOther: false } },
   ));
+
+describe('what clients see', () => {
+  const bucket = 'one';
+  const make: Step = { at, do: 'make bucket', bucket, account: '1' };
+  const put: Step = { at, do: 'put', bucket, key: 'a' };
+  const publish: Step = { at, do: 'bucket policy', bucket, says: { allow: ['read'] } };
+  const expire: Step[] = [{ at, do: 'days', count: 2 }, inWest({ at, do: 'expire' }), { at, do: 'expire' }];
+  const exchanges: Step[] = [{ at, do: 'exchange' }, inWest({ at, do: 'exchange' })];
+
+  it.each(['delete', 'put'] as const)('has the same current version after a %s is undone', (mistake) =>
+    keepsAllPromises(
+      ...[make, ...pair, put, { ...put, do: mistake }, sync],
+      { at, do: 'delete version', bucket, key: 'a', index: 0 },
+      { at, do: 'lifecycle', bucket, prefixes: [], tidies: ['noncurrent'] },
+      { at, do: 'backup' },
+      ...[...exchanges, ...expire],
+      { at, do: 'restore' },
+    ),
+  );
+
+  it.each([
+    ['user', user],
+    ['bucket', [make]],
+  ])('deletes no %s when a cleared site is paired again', (_, steps) =>
+    keepsAllPromises(
+      ...[...steps, ...pair, sync],
+      { at, do: 'unpair', force: false },
+      ...exchanges,
+      { at: 'west', do: 'clear' },
+      ...pair,
+    ),
+  );
+
+  it.each(['put', 'unpair'] as const)("keeps a copy's %s from the other site", (act) =>
+    keepsAllPromises(...pair, { at, do: 'copy', acts: [act] }),
+  );
+
+  it.each<Step>([publish, { at, do: 'lifecycle', bucket, prefixes: ['a'] }])(
+    "keeps a bucket's $do from the objects of one that the other site has made",
+    (setting) => keepsAllPromises(...pair, make, inWest(make), inWest(put), setting, sync, ...expire),
+  );
+
+  it('revokes the policy of a bucket that is deleted right afterwards', () =>
+    keepsAllPromises(
+      ...[make, publish, put, ...pair, sync],
+      { ...publish, says: {} },
+      { at, do: 'delete bucket', bucket },
+    ));
+
+  it.each<[string, Step, Step]>([
+    ['bucket', publish, { ...publish, says: { allow: ['read'], deny: ['read'] } }],
+    [
+      'user',
+      { at, do: 'say', name: 'u1', says: { allow: ['read'] } },
+      { at, do: 'say', name: 'u1', says: { allow: ['read'], deny: ['read'] } },
+    ],
+  ])("sends no version ahead of a Deny in a %s's policy", (_, allow, deny) =>
+    keepsAllPromises(...user, make, allow, ...pair, sync, deny, put, { at, do: 'replicate' }),
+  );
+});
