@@ -9,7 +9,5 @@ export interface OtherSite extends Pick<Backend, 'getObject' | 'headObject'> {
 export interface Shipment {
   /** The bucket as it was read after the version. */
   readonly bucket: Bucket;
-  /** What the other site has said about the ID of its bucket. */
-  readonly destinationId: string | undefined;
   readonly queuedMs: number;
 }

@@ -1,5 +1,6 @@
 import { backoffMs } from '../../base/async/backoff.ts';
 import { essential } from '../../s3db/database.ts';
+import { termsOf } from '../engine/buckets/paired_buckets.ts';
 import { contentOf } from '../engine/content/find_content.ts';
 import type { EngineContext } from '../engine/context.ts';
 import { queueEntries, type Failure, type QueueEntry } from '../engine/rows/replication_rows.ts';
@@ -75,6 +76,7 @@ export async function attemptToSend(context: EngineContext, attempt: Attempt): P
       rules,
       rule: ruleFor(rules, { key, row }),
       isToSite: isPaired(local.bucket.row),
+      terms: termsOf(local.bucket.row),
       content,
       entry,
       remember,

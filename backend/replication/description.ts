@@ -2,7 +2,7 @@
 import { given } from '../../base/given.ts';
 import { messageOf } from '../../base/text/error_causes.ts';
 import type { LoadedBucket } from '../engine/bucket_settings.ts';
-import { pairBeganMs } from '../engine/buckets/paired_buckets.ts';
+import { pairBeganMs, termsOf } from '../engine/buckets/paired_buckets.ts';
 import { contentOf } from '../engine/content/find_content.ts';
 import type { EngineContext } from '../engine/context.ts';
 import { headObject } from '../engine/objects/get_object.ts';
@@ -21,7 +21,14 @@ import { copyOn, isWaiting, wasThere } from '../engine/versions/replication_queu
 import { existingObject, headOf, readTarget } from '../engine/versions/targets.ts';
 import { BackendError } from '../errors.ts';
 import { RemoteError, type RemoteBucket, type RemoteName } from '../remotes/remote.ts';
-import { mayDeleteVersions, routesOf, ruleFor, rulesOf, type Route } from '../replication_configuration.ts';
+import {
+  isPaired,
+  mayDeleteVersions,
+  routesOf,
+  ruleFor,
+  rulesOf,
+  type Route,
+} from '../replication_configuration.ts';
 import type { Bucket } from '../requests/buckets.ts';
 import type { DescribeVersionRequest } from '../requests/foreign.ts';
 import { boolean, mapOf, oneOf, optional, text } from '../state/fields.ts';
@@ -70,7 +77,11 @@ export async function askAbout(
   remote: RemoteBucket,
   { source, signal, ...name }: RemoteName & { readonly source: Bucket; readonly wantsObject?: boolean },
 ): Promise<Description | undefined> {
-  const question = encodeQuestion({ ...name, asker: { bucket: source.name, id: probeAnswer(source) } });
+  const terms = isPaired(source) ? termsOf(source) : undefined;
+  const question = encodeQuestion({
+    ...name,
+    asker: { bucket: source.name, id: probeAnswer(source), ...given({ terms }) },
+  });
   const answer = await remote.send({
     method: 'GET',
     query: { versioning: '' },
@@ -93,12 +104,15 @@ export async function describeVersion(
 ): Promise<string> {
   const { found, version } = await describe(context, request);
   // Rights are those of the moment after the reads, and may depend on the version's tags.
-  await readBucket(context, {
+  const { row } = await readBucket(context, {
     bucket: request.bucket,
     authorize: (bucket) => request.authorize(bucket, version && existingObject(version.key, version.row)),
   });
+  // The asker would answer a read by its own settings.
+  const { object: _, ...withoutObject } = found;
+  const isShown = (request.asker.terms ?? termsOf(row)) === termsOf(row);
   // The client of remotes takes an answer with `<Error>` in it for a failure.
-  return JSON.stringify(description.write(found)).replaceAll('<', '\\u003c');
+  return JSON.stringify(description.write(isShown ? found : withoutObject)).replaceAll('<', '\\u003c');
 }
 
 async function describe(

@@ -41,7 +41,7 @@ export function encodeQuestion({ key, versionId, asker, wantsObject }: VersionQu
   const fields = { key, bucket: asker.bucket, 'bucket-id': asker.id };
   return new URLSearchParams({
     ...fields,
-    ...given({ id: versionId, object: wantsObject === true ? 'true' : undefined }),
+    ...given({ id: versionId, terms: asker.terms, object: wantsObject === true ? 'true' : undefined }),
   }).toString();
 }
 
@@ -55,7 +55,11 @@ export function decodeQuestion(text: string): VersionQuestion {
   return {
     key: required('key'),
     versionId: fields.has('id') ? required('id') : undefined,
-    asker: { bucket: required('bucket'), id: required('bucket-id') },
+    asker: {
+      bucket: required('bucket'),
+      id: required('bucket-id'),
+      ...given({ terms: fields.get('terms') ?? undefined }),
+    },
     wantsObject: fields.get('object') === 'true',
   };
 }

@@ -50,8 +50,8 @@ async function createCopy(transfer: Transfer): Promise<void> {
     await updateCopy(transfer, 'overtaken');
 }
 
-function originalOf({ isToSite, row, bucketId }: Transfer): RemoteHeaders {
-  return isToSite ? encodeOriginal(row, bucketId) : {};
+function originalOf({ isToSite, row, terms }: Transfer): RemoteHeaders {
+  return isToSite ? encodeOriginal(row, terms) : {};
 }
 
 /** Sends what can change in a version. Returns false if the destination doesn't have the version. */

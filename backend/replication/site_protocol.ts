@@ -26,16 +26,15 @@ const original = mapOf<Sent>({
   acl: optional(text),
   aclWrites: optional(aclWritesField),
   isReplica: boolean,
-  destinationId: optional(text),
+  terms: optional(text),
   withdrawn: optional(withdrawnField),
   revivedMs: optional(integer),
 });
 
-/** @param probe the other site's `probeAnswer` */
-export function encodeOriginal(row: VersionRow, probe?: string): RemoteHeaders {
-  const destinationId = new URLSearchParams(probe).get('bucket') ?? undefined;
-  const isReplica = row.replication === 'REPLICA';
-  const json = JSON.stringify(original.write({ ...row, isReplica, ...given({ destinationId }) }));
+export function encodeOriginal(row: VersionRow, terms?: string): RemoteHeaders {
+  const json = JSON.stringify(
+    original.write({ ...row, isReplica: row.replication === 'REPLICA', ...given({ terms }) }),
+  );
   return { [ORIGINAL_HEADER]: deflateRawSync(json).toString('base64url') };
 }
 

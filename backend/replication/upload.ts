@@ -34,6 +34,8 @@ export interface Transfer extends KeyVersion, Destination {
   readonly rule: ReplicationRule | undefined;
   /** Whether the destination is the other site of a pair. */
   readonly isToSite: boolean;
+  /** `Original.terms` for that site. */
+  readonly terms?: string;
   /** Undefined for a delete marker. */
   readonly content: ContentRow | undefined;
   /** The entry as it was before this attempt. */

@@ -37,8 +37,8 @@ export interface Original {
   readonly aclWrites?: readonly AclWrite[];
   /** Whether the version is a replica there too. */
   readonly isReplica: boolean;
-  /** ID of the bucket that the version is meant for, in hex. */
-  readonly destinationId?: string;
+  /** Hash of the settings that decide about access to the bucket there. Absent before release 0.20. */
+  readonly terms?: string;
   readonly withdrawn?: Withdrawal;
   /** When a client last made the version current again. */
   readonly revivedMs?: number;
@@ -104,8 +104,8 @@ export interface VersionQuestion {
   readonly key: string;
   /** Absent: the key's newest version, which may be a delete marker. */
   readonly versionId?: string | undefined;
-  /** Name and ID of the bucket that asks. */
-  readonly asker: { readonly bucket: string; readonly id: string };
+  /** Name, ID and `Original.terms` of the bucket that asks. */
+  readonly asker: { readonly bucket: string; readonly id: string; readonly terms?: string };
   /** Whether it asks for all that it needs to answer a read. Default: false. */
   readonly wantsObject?: boolean;
 }

@@ -1,6 +1,7 @@
 /** The engine's view of a pair of sites. control/sites/README.md describes the pair, and FORMAT.md beside it the rows. */
+import { hash } from 'node:crypto';
 import { given } from '../../../base/given.ts';
-import type { BucketSetting } from '../../backend.ts';
+import type { Bucket, BucketSetting } from '../../backend.ts';
 import type { RemoteUses } from '../../remotes/remote.ts';
 import type { ReplicationConfiguration } from '../../replication_configuration.ts';
 import { boolean, integer, mapOf, number, oneOf, optional, text } from '../../state/fields.ts';
@@ -48,6 +49,18 @@ export const pairRow = defineRow<Pair>({
 
 export async function pairBeganMs(state: GlobalState): Promise<number> {
   return (await pairRow.read(state))?.beganMs ?? 0;
+}
+
+/** The settings that decide who may read a bucket's versions. */
+const accessSettings: readonly BucketSetting[] = ['policy', 'acl', 'public-access-block', 'ownership'];
+
+/** Returns a hash that two sites have in common if their buckets are open to the same callers. */
+export function accessTerms(textOf: (setting: BucketSetting) => unknown): string {
+  return hash('sha256', JSON.stringify(accessSettings.map(textOf)), 'base64url').slice(0, 22);
+}
+
+export function termsOf({ settings }: Pick<Bucket, 'settings'>): string {
+  return accessTerms((setting) => settings.get(setting));
 }
 
 export const pairUses: RemoteUses = async (state, remote) =>

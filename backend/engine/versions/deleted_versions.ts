@@ -170,12 +170,6 @@ export async function admitReplica(
 ): Promise<Batch> {
   const { bucket, key } = target;
   const { original } = replica;
-  // The sender has checked the settings of the bucket that it knows.
-  if (
-    original?.destinationId !== undefined &&
-    original.destinationId !== Buffer.from(bucket.row.id).toString('hex')
-  )
-    refuse('ServiceUnavailable', 'The bucket was created again since the other site last looked at it.');
   const mtimeMs = createdMs({ ...replica, ...given({ withdrawn: original?.withdrawn }) });
   const version = { ...replica, mtimeMs, etag: replica.etag ?? '', key };
   const places = deletingRoutes(bucket.row).map((route) => deletionRow(route, version));
