@@ -92,6 +92,11 @@ export interface Backend {
   updateObject(request: UpdateObjectRequest): Promise<ObjectUpdated>;
   /** Returns the text that tells another s3d about a version and its replication. */
   describeVersion?(request: DescribeVersionRequest): Promise<string>;
+  /**
+   * Comes before each request of a paired site.
+   * @throws BackendError ServiceUnavailable if this store is a copy, whose versions that site must not take for the original's
+   */
+  admitOtherSite?(): Promise<void>;
 
   listObjects(request: ListObjectsRequest): Promise<ObjectPage>;
   listObjectVersions(request: ListVersionsRequest): Promise<VersionPage>;

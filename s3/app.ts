@@ -18,6 +18,7 @@ import { hidingMissingBucket } from './access/missing_bucket.ts';
 import { CorsRules } from './cors/rules.ts';
 import type { Call, Exchange, S3Env, RequestLog, Services } from './exchange.ts';
 import { Query } from './http/query.ts';
+import { isOtherSite } from './access/paired_sites.ts';
 import { defaultLimits, type S3Limits } from './limits.ts';
 import { watchRoute } from './minio/listen/route.ts';
 import { defaultRequestLog, type RequestLogSettings } from './log_settings.ts';
@@ -200,6 +201,8 @@ export function createS3App(options: S3AppOptions): S3App {
     }
     await crossOrigin(exchange, services);
     await identifyCaller(exchange, c.env, services);
+    if (exchange.caller !== undefined && isOtherSite(exchange.caller))
+      await options.backend.admitOtherSite?.();
     if (options.rateLimiter !== undefined) {
       const refreshing = options.rateLimiter.refresh();
       if (refreshing !== undefined) await refreshing;

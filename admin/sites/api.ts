@@ -20,6 +20,14 @@ export const sites = {
     maxBodyBytes: 1024 ** 2,
     answer: named('SitePaired', { notes: z.array(text) }),
   },
+  'POST /site/confirm': {
+    id: 'confirmSite',
+    summary:
+      'Declares a copied, moved or restored store to be the real site, so that it sends to the other one again. Never call it in a drill.',
+    answer: named('SiteConfirmed', {
+      was_needed: z.boolean().describe('False if the store was the real site already.'),
+    }),
+  },
   'POST /site/failover': {
     id: 'failOverSite',
     summary:

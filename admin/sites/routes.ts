@@ -17,6 +17,7 @@ export function siteRoutes(sites: Sites): Hono<AdminEnv> {
     const note = `the administrator of ${body.name} has the account ${accountId}, and yours has ${own}; keys of the config aren't replicated, so neither owns the other's buckets`;
     return { notes: accountId === own ? [] : [note] };
   });
+  router.serve('POST /site/confirm', async () => ({ was_needed: await sites.confirm() }));
   for (const [line, method] of [
     ['POST /site/failover', 'failOver'],
     ['POST /site/failback', 'failBack'],

@@ -1,5 +1,6 @@
 import type { Dialect } from '../../base/dialect/dialect.ts';
 import type { LRUCache } from 'lru-cache';
+import type { Place } from './place.ts';
 import type { Logger } from '../../base/logger.ts';
 import { BackendError, type BackendErrorCode } from '../errors.ts';
 import type { ObjectCache } from '../content/cache/object_cache.ts';
@@ -77,6 +78,8 @@ export interface EngineContext {
   readonly holder: string;
   /** Returns IDs that differ in a copy of the store's directories. Absent unless this process has all of them. */
   readonly directoryIds?: (() => Promise<readonly string[]>) | undefined;
+  /** Tells a paired site from its copies. */
+  readonly place: Place;
   readonly logger: Logger;
   /** Returns milliseconds since 1970. */
   readonly clock: () => number;

@@ -40,6 +40,7 @@ import { ContentRowCache } from './rows/content_row_cache.ts';
 import type { RetainedBackups } from '../state/backup_rows.ts';
 import type { ReplicationReports } from '../replication_configuration.ts';
 import { refuse, type EngineContext } from './context.ts';
+import { holdTexts, Place, type DiskIds } from './place.ts';
 import type { OtherSite } from './other_site.ts';
 import { copyObject } from './objects/copy_object.ts';
 import { createMultipartUpload } from './uploads/create_upload.ts';
@@ -93,6 +94,8 @@ export interface EngineOptions {
   readonly requireFormat?: EngineContext['requireFormat'];
   /** See `EngineContext`. */
   readonly directoryIds?: EngineContext['directoryIds'];
+  /** Returns the IDs of the store's disks. Absent: a paired site isn't told from its copies. */
+  readonly place?: (() => Promise<DiskIds>) | undefined;
   readonly region: string;
   readonly logger: Logger;
   /** Minimum time between the deletion of content and the removal of its bytes. 0: remove them at once. */
@@ -215,6 +218,7 @@ export interface Engine extends api.Backend {
   /** Undefined if no worker replicates. */
   readonly replication: ReplicationReports | undefined;
   describeVersion(request: api.DescribeVersionRequest): Promise<string>;
+  admitOtherSite(): Promise<void>;
   /** Changes that any gateway commits. */
   readonly changes: ChangeFeed;
   /** Undefined if no worker delivers events. */
@@ -367,6 +371,7 @@ async function openContext(
     }),
     region: options.region,
     directoryIds: options.directoryIds,
+    place: new Place(state, options.place),
     holder: options.holder ?? 'gateway',
     logger: options.logger,
     clock: options.clock ?? Date.now,
@@ -596,6 +601,13 @@ class ObjectEngine implements Engine {
 
   async rotateKeys(): Promise<boolean> {
     return this.#rotation === undefined || this.#rotation.runNow();
+  }
+
+  admitOtherSite(): Promise<void> {
+    return translateErrors(this.#context, async () => {
+      const hold = await this.#context.place.holdOfCopy();
+      if (hold !== undefined) refuse('ServiceUnavailable', holdTexts[hold]);
+    });
   }
 
   keyProblems(): readonly string[] {

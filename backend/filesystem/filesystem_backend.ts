@@ -1,4 +1,4 @@
-import { directoryIds } from '../../base/files/directory_ids.ts';
+import { birthIds, directoryIds } from '../../base/files/directory_ids.ts';
 import { given } from '../../base/given.ts';
 import type { Logger } from '../../base/logger.ts';
 import { randomBytes } from 'node:crypto';
@@ -248,8 +248,10 @@ function watchDisks(
 
 /** Returns the options that the engines of all threads have in common. */
 function engineOptions(options: ServerOptions): Omit<EngineOptions, 'state' | 'data'> {
+  const idsOf = birthIds();
   return {
     type: 'filesystem',
+    place: () => idsOf({ files: join(options.basePath, 'fs') }),
     directoryIds: directoryIds([join(options.basePath, 'fs')]),
     region: options.region,
     logger: options.logger,

@@ -232,6 +232,10 @@ export class ServedBuckets implements Engine {
     return this.#engine.content;
   }
 
+  admitOtherSite(): Promise<void> {
+    return this.#engine.admitOtherSite();
+  }
+
   keyProblems(): readonly string[] {
     return this.#engine.keyProblems();
   }

@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { hasFormat, type EngineContext } from '../engine/context.ts';
+import { holdTexts } from '../engine/place.ts';
 import type { VersionRow } from '../engine/rows/version_row.ts';
 import { inForce } from '../engine/versions/object_lock.ts';
 import { copyOn } from '../engine/versions/replication_queue.ts';
@@ -16,7 +17,6 @@ import {
 import { isPaired, type Route } from '../replication_configuration.ts';
 import type { Bucket, Retention } from '../requests/buckets.ts';
 import type { ChangeTimes } from '../requests/foreign.ts';
-import { auditHaltedKey } from '../state/lineage.ts';
 import { DELETIONS_HEADER, NOTICES_HEADER, PROBE_HEADER, probeAnswer } from './protocol.ts';
 import { hasOtherAccess, WITHDRAWN_HEADER } from './site_protocol.ts';
 
@@ -63,11 +63,8 @@ export async function openDestination(
   }: { route: Route; source: Bucket; signal: AbortSignal | undefined; isUrgent?: boolean },
 ): Promise<Destination> {
   // The other site can't tell a drill from the original, and would never send the drill's writes back to that.
-  if (isPaired(source) && (await context.state.exists('state', auditHaltedKey))) {
-    const message =
-      "this store was restored, and sends nothing to its paired site before 's3d admin audit resume'";
-    throw new RemoteError(message, { code: 'Restored', isTransient: true });
-  }
+  const hold = isPaired(source) ? await context.place.hold() : undefined;
+  if (hold !== undefined) throw new RemoteError(holdTexts[hold], { code: 'Restored', isTransient: true });
   const remote = await bucketAt(context, { route, source, isUrgent });
   const { headers, text } = await remote
     .send({ method: 'GET', query: { versioning: '' }, headers: { [PROBE_HEADER]: '1' }, signal })

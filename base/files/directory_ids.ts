@@ -8,7 +8,7 @@ const waitMs = 5000;
  * because they change with a reboot. A disk that fails or hangs keeps its last ID, or has none. Each call asks all disks
  * again, because they can be late or replaced, but it waits for them only while no ID is known.
  */
-export function directoryIds(paths: readonly string[]): () => Promise<readonly string[]> {
+export function directoryIds(paths: readonly string[], idOf = pathId): () => Promise<readonly string[]> {
   const ids = new Map<string, string>();
   // A disk that hangs is not asked twice, because each question occupies a thread.
   const running = new Map<string, Promise<unknown>>();
@@ -28,6 +28,28 @@ export function directoryIds(paths: readonly string[]): () => Promise<readonly s
   };
 }
 
-async function idOf(path: string): Promise<string> {
+/**
+ * Returns a function that gives named directories IDs by inode and birth time. Unlike those of `directoryIds`, they
+ * survive a rename and another mount point. A directory that has never answered is left out.
+ */
+export function birthIds(): (paths: Readonly<Record<string, string>>) => Promise<Record<string, string>> {
+  const readers = new Map<string, ReturnType<typeof directoryIds>>();
+  return async (paths) => {
+    const named = Object.entries(paths).map(async ([name, path]) => {
+      const read = readers.get(path) ?? directoryIds([path], birthId);
+      readers.set(path, read);
+      return (await read()).map((id) => [name, id] as const);
+    });
+    return Object.fromEntries((await Promise.all(named)).flat());
+  };
+}
+
+async function birthId(path: string): Promise<string> {
+  const { ino, birthtimeNs, ctimeNs } = await stat(path, { bigint: true });
+  // Without the system call statx, Node.js gives the time of the last change as the birth time.
+  return `${ino} ${birthtimeNs === ctimeNs ? 0 : birthtimeNs}`;
+}
+
+async function pathId(path: string): Promise<string> {
   return `${(await stat(path, { bigint: true })).ino} ${await realpath(path)}`;
 }

@@ -62,6 +62,11 @@ function isAnswering(pair: SitePair): boolean {
 function writersOf(pair: SitePair): readonly [string, Tone] {
   const { name, here, there } = pair;
   if (pair.is_ending) return ['The pair is being taken apart.', 'warn'];
+  if (pair.needs_confirmation)
+    return [
+      `This store was copied, moved or restored. It sends nothing to ${name} until it is confirmed.`,
+      'bad',
+    ];
   if (here.writes === 'open' && there.writes === 'fenced' && here.is_confirmed && there.is_confirmed) {
     const arrival = here.has_caught_up
       ? 'This site has taken over, with every write'

@@ -13,7 +13,7 @@ import { asValues } from './entries.ts';
 import { OvertakenError } from './ledger.ts';
 import { follow, opened } from './orders.ts';
 import { agreeOn, hasCaughtUp, type Meeting, type OwnSite } from './own_site.ts';
-import { progressRow, readProgress, type Progress } from './progress.ts';
+import { isLifeOver, progressRow, readProgress, type Progress } from './progress.ts';
 import { subjectNames, type SubjectName } from './subject.ts';
 import { followDialect } from './dialect.ts';
 
@@ -41,6 +41,7 @@ export class Exchange {
   readonly #loop: LeasedLoop;
   readonly #outcomes = new Map<SubjectName | 'align' | 'dialect', Outcome>();
   #isPaired = false;
+  #markedMs = -Infinity;
 
   constructor(site: OwnSite) {
     const { engine } = site;
@@ -57,6 +58,7 @@ export class Exchange {
       turn: ({ keep, signal }) =>
         this.job.round(async () => {
           this.#isPaired = await engine.state.exists('state', pairRow.key);
+          await this.#markPlace(this.#isPaired);
           if (this.#isPaired && (await keep())) await this.round(signal);
         }),
       // With very many users or buckets, the rounds take at most a fifth of the time.
@@ -83,6 +85,7 @@ export class Exchange {
     const { state, clock, logger } = this.#site.engine;
     const pair = await pairRow.read(state);
     if (pair === undefined) return;
+    await this.#markPlace(true);
     if (pair.isEnding === true) return this.#end(pair);
     const run = { progress: await readProgress(state, pair) };
     let stored = run.progress;
@@ -130,6 +133,7 @@ export class Exchange {
       });
     };
     await obey(known);
+    await note(await this.#followOrigin(known, run.progress()));
     const scanning = { agreedMs: run.progress().agreedMs ?? 0, signal };
     // A change gets its time here, so this can't wait for the other site.
     for (const shared of Object.values(site.shared))
@@ -145,7 +149,9 @@ export class Exchange {
     const problems = await followDialect(site.engine, meeting);
     this.#outcomes.set('dialect', { state: '', atMs: clock(), problems });
     await note({ dialect: theirs.dialect.name });
-    await note(await this.#lives(meeting, run.progress()));
+    // The life that the other site knows of is that of the original.
+    if ((await site.engine.place.holdOfCopy()) === undefined)
+      await note(await this.#lives(meeting, run.progress()));
     if (theirs.queue !== undefined) await note({ theirs: { atMs: clock(), queue: theirs.queue } });
 
     for (const name of subjectNames) {
@@ -160,6 +166,31 @@ export class Exchange {
     if (pair.order.here === 'opening') await obey(await follow(site.engine, opened(site.engine, pair.order)));
   }
 
+  /** The mark outlasts the pair, so that a drill that has left it can't pair in the original's name. */
+  async #markPlace(isPaired: boolean): Promise<void> {
+    const { place, monotonicMs } = this.#site.engine;
+    if (monotonicMs() - this.#markedMs < slowMs || !(isPaired || (await place.isMarked()))) return;
+    await place.mark();
+    this.#markedMs = monotonicMs();
+  }
+
+  /** Begins a new life after a restore that the store itself knows of, and after a copy was confirmed. */
+  async #followOrigin(pair: Pair, progress: Progress): Promise<Partial<Progress>> {
+    const origin = await this.#site.engine.place.origin();
+    if (!isLifeOver(progress, origin)) return { origin };
+    return { origin, ...(await this.#beginLife(pair, progress.life.untilMs)) };
+  }
+
+  /** The walk comes first, so that a crash can't leave a new life without it. */
+  async #beginLife(pair: Pair, afterMs: number): Promise<Partial<Progress>> {
+    const { engine, buckets } = this.#site;
+    await buckets.recheck(pair);
+    const reason = 'this site was restored, moved or replaced; both sites check what the other one lacks';
+    engine.logger.warn({ site: pair.remote }, reason);
+    const sinceMs = Math.max(Math.floor(engine.clock()), afterMs + 1);
+    return { life: { sinceMs, untilMs: sinceMs }, isFilled: false, theirs: undefined };
+  }
+
   /** Notices a restore of either site. The queue of the other one knows nothing of the versions that it has lost. */
   async #lives({ pair, theirs }: Meeting, { life, otherLife }: Progress): Promise<Partial<Progress>> {
     const { engine, buckets } = this.#site;
@@ -169,9 +200,7 @@ export class Exchange {
     const untilMs = Math.max(Math.floor(engine.clock()), theirs.otherLife.untilMs + 1);
     if (theirs.otherLife.untilMs <= life.untilMs)
       return untilMs - life.untilMs > slowMs ? { ...heard, life: { ...life, untilMs } } : heard;
-    const reason = 'this site was restored or replaced; the other site sends what it lacks';
-    engine.logger.warn({ site: pair.remote }, reason);
-    return { ...heard, life: { sinceMs: untilMs, untilMs }, isFilled: false };
+    return { ...heard, ...(await this.#beginLife(pair, theirs.otherLife.untilMs)) };
   }
 
   /** Returns whether every bucket is as the pair wants it. */

@@ -1,6 +1,7 @@
 import { hash } from 'node:crypto';
 import type { Pair } from '../../backend/engine/buckets/paired_buckets.ts';
 import type { EngineContext } from '../../backend/engine/context.ts';
+import { holdTexts } from '../../backend/engine/place.ts';
 import type { BucketRow } from '../../backend/engine/rows/bucket_row.ts';
 import { identityRow } from '../../backend/engine/rows/replication_rows.ts';
 import type { RouteStatus } from '../../backend/replication/control.ts';
@@ -15,7 +16,7 @@ import { Buckets, type BucketsOptions } from './buckets.ts';
 import { Identities } from './identities.ts';
 import { Ledger } from './ledger.ts';
 import { follow, mirrored } from './orders.ts';
-import { readProgress } from './progress.ts';
+import { isLifeOver, readProgress } from './progress.ts';
 import { OtherSite, type Queue, type Report } from './protocol.ts';
 import { SharedSubject } from './shared_subject.ts';
 import type { Subject, SubjectName } from './subject.ts';
@@ -94,29 +95,38 @@ export class OwnSite {
   }
 
   async report(pair: Pair, { withQueue }: { readonly withQueue: boolean }): Promise<Report> {
-    const { followed, problems, conflicts, life, otherLife } = await readProgress(this.engine.state, pair);
+    const { state, place } = this.engine;
+    const hold = await place.hold();
+    const progress = await readProgress(state, pair);
+    const { followed, problems, conflicts, life, otherLife } = progress;
+    // No queue then tells what either site lacks. Each release concludes that from `bucketIds` and `isChecking`.
+    const isInDoubt = hold !== undefined || isLifeOver(progress, await place.origin());
     const followedMs = followed?.id === pair.order.id ? followed.atMs : undefined;
     const buckets = await this.buckets.ids();
     return {
       order: pair.order,
       followsOrder: followedMs !== undefined,
-      dialect: await readDialect(this.engine.state),
+      dialect: await readDialect(state),
       identities: await this.shared.identities.summary(),
       buckets: await this.shared.buckets.summary(),
-      bucketIds: digestOf(buckets.map((bucket) => [bucket.name, probeAnswer(bucket)])),
+      bucketIds: isInDoubt ? '' : digestOf(buckets.map((bucket) => [bucket.name, probeAnswer(bucket)])),
       life,
       otherLife,
-      problems,
+      problems: hold === undefined ? problems : [holdTexts[hold], ...problems],
       conflicts,
       queue: withQueue
-        ? { ...(await this.#queue(pair, { buckets, followedMs })), destinationLife: otherLife }
+        ? { ...(await this.#queue(pair, { buckets, followedMs, isInDoubt })), destinationLife: otherLife }
         : undefined,
     };
   }
 
   async #queue(
     { remote }: Pair,
-    { buckets, followedMs }: { buckets: readonly BucketRow[]; followedMs: number | undefined },
+    {
+      buckets,
+      followedMs,
+      isInDoubt,
+    }: { buckets: readonly BucketRow[]; followedMs: number | undefined; isInDoubt: boolean },
   ): Promise<Omit<Queue, 'destinationLife'>> {
     const { engine } = this;
     const routes = await mapConcurrently(buckets, routesAtOnce, async ({ name }) => {
@@ -133,6 +143,7 @@ export class OwnSite {
       routes.reduce((total, route) => total + Number(value(route)), 0);
     const withVerdict = (verdict: string): number => sum(({ comparison }) => comparison?.verdict === verdict);
     const isChecking =
+      isInDoubt ||
       routes.some((route) => route.isBackfilling || route.isUnconfirmed || route.isEstimate) ||
       // Objects that a migration has not copied yet are in no replication queue.
       buckets.some(({ settingPlaces }) => settingPlaces.has('migration'));

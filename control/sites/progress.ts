@@ -1,4 +1,5 @@
 import type { Pair } from '../../backend/engine/buckets/paired_buckets.ts';
+import type { Origin } from '../../backend/engine/place.ts';
 import { converted, text } from '../../backend/state/fields.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
 import { defineRow } from '../../backend/state/row.ts';
@@ -8,9 +9,11 @@ import type { Queue, Report } from './protocol.ts';
 export interface Progress {
   /** The pairing that this is about. */
   readonly pairedMs: number;
-  /** These two outlast a pairing, because a restored site may have to be paired again. */
+  /** These three outlast a pairing, because a restored site may have to be paired again. */
   readonly life: Report['life'];
   readonly otherLife: Report['life'];
+  /** The origin of the metadata when this life began. Absent before release 0.20. */
+  readonly origin?: Origin | undefined;
   /** The last order that every bucket follows, and since when. */
   readonly followed?: { readonly id: string; readonly atMs: number } | undefined;
   /** Whether this site has once had all that the other one had at the pairing. */
@@ -48,5 +51,14 @@ export async function readProgress(state: GlobalState, { pairedMs }: Pair): Prom
   return {
     ...(stored?.pairedMs === pairedMs ? stored : { pairedMs, problems: [], conflicts: [] }),
     ...lives,
+    origin: stored?.origin,
   };
+}
+
+/** Returns whether the store was restored, or confirmed as a copy, since its life began. */
+export function isLifeOver({ origin: known }: Progress, now: Origin): boolean {
+  if (known === undefined) return now.halt !== undefined;
+  return (
+    known.halt !== now.halt || known.decision !== now.decision || known.confirmation !== now.confirmation
+  );
 }

@@ -73,6 +73,9 @@ export const pair = named('SitePair', {
   endpoint: text,
   paired_at: time,
   is_ending: z.boolean(),
+  needs_confirmation: z
+    .boolean()
+    .describe('Whether this store was copied, moved or restored, and sends nothing until it is confirmed.'),
   delete_versions: z.boolean(),
   read_through: z.boolean(),
   compare_interval_seconds: z.int(),

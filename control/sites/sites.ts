@@ -1,9 +1,9 @@
 import { auditedAs } from '../../auth/policy/identity.ts';
 import type { SiteAnswer, SiteCall } from '../../auth/site_calls.ts';
-import type { Pair } from '../../backend/engine/buckets/paired_buckets.ts';
 import { findBucket } from '../../backend/engine/read_bucket.ts';
+import { pairRow, type Pair } from '../../backend/engine/buckets/paired_buckets.ts';
+import { holdTexts } from '../../backend/engine/place.ts';
 import { RemoteError } from '../../backend/remotes/remote.ts';
-import { auditHaltedKey } from '../../backend/state/lineage.ts';
 import { counted } from '../../base/text/counted.ts';
 import { readableDuration } from '../../base/text/durations.ts';
 import { answerOf } from '../error_answers.ts';
@@ -52,9 +52,24 @@ export class Sites {
 
   /** @returns the account of the other site's administrator */
   async pair(request: PairRequest, signal: AbortSignal): Promise<string> {
+    const { state, place } = this.own.engine;
+    // A halt of deletion says nothing against a store that was never paired.
+    if ((await place.isMarked()) || (await state.exists('state', pairRow.key))) await this.#refuseIfHeld();
     const accountId = await this.#pairing.pair(request, signal);
+    await place.mark();
     this.exchange.wake();
     return accountId;
+  }
+
+  /** Declares a copied, moved or restored store to be the real site. Returns false if nothing held it back. */
+  async confirm(): Promise<boolean> {
+    const { engine } = this.own;
+    if (!(await engine.place.isMarked())) await requirePair(engine);
+    if ((await engine.place.hold()) === undefined) return false;
+    if (!(await engine.place.confirm(Buffer.from(engine.randomBytes(8)).toString('hex'))))
+      throw refusal("the disks can't be recorded now; see 's3d admin health', and try again");
+    this.exchange.wake();
+    return true;
   }
 
   /** Fences the other site. If this one is fenced, it opens once it has all that the other one has accepted. */
@@ -92,11 +107,9 @@ export class Sites {
   /** Takes the pair apart at both sites. Each keeps all that it has. */
   async unpair({ force, signal }: Steering): Promise<void> {
     const pair = await requirePair(this.own.engine);
-    const isRestored = await this.own.engine.state.exists('state', auditHaltedKey);
-    if (isRestored && !force)
-      throw refusal(
-        'this store was restored, and may be a drill; -force unpairs it without telling the other site',
-      );
+    const hold = await this.own.engine.place.hold();
+    if (hold !== undefined && !force)
+      throw refusal(`${holdTexts[hold]}; in a drill, -force unpairs it without telling the other site`);
     if (!force && pair.isEnding !== true) {
       const { theirs } = await this.#meet(pair, signal, '-force unpairs this site alone');
       const ours = await this.own.report(pair, { withQueue: true });
@@ -108,7 +121,7 @@ export class Sites {
         throw refusal("not all is replicated yet; see 's3d admin site status', or use -force");
     }
     try {
-      if (pair.isEnding !== true && !isRestored) await this.own.other(pair, signal).call('leave', {});
+      if (pair.isEnding !== true && hold === undefined) await this.own.other(pair, signal).call('leave', {});
     } catch (error) {
       if (!force || !(error instanceof RemoteError)) throw error;
       this.own.engine.logger.warn(
@@ -139,7 +152,11 @@ export class Sites {
 
   readonly #handlers: Handlers = {
     join: async (body, { credential, client }) => {
+      const { place } = this.own.engine;
+      const hold = await place.holdOfCopy();
+      if (hold !== undefined) throw refusal(holdTexts[hold]);
       const dialect = await this.#pairing.join(body, AbortSignal.timeout(30_000));
+      await place.mark();
       const subject = { site: body.caller.name, endpoint: body.caller.endpoint };
       this.own.engine.logger.info({ audit: 'action', client, ...auditedAs(credential), subject }, 'paired');
       this.exchange.wake();
@@ -164,10 +181,18 @@ export class Sites {
       const pair = await requirePair(this.own.engine);
       // A drill has the other site's key, but not its address. So an order counts only in the answer to our own call.
       if (pair.order.id !== orderId) this.exchange.wake();
-      return this.own.report(pair, { withQueue: wantsQueue });
+      const report = await this.own.report(pair, { withQueue: wantsQueue });
+      if ((await this.own.engine.place.hold()) === undefined) return report;
+      // The other site must hear of the new life, to refill this one. But it follows no choice of the time 0.
+      const order = { ...report.order, atMs: 0 };
+      return { ...report, order, dialect: { ...report.dialect, changedMs: 0 } };
     },
-    index: ({ subject, after }) => this.own.shared[subject].ledger.index(after),
+    index: async ({ subject, after }) => {
+      await this.#refuseIfHeld();
+      return this.own.shared[subject].ledger.index(after);
+    },
     entries: async ({ subject, names }) => {
+      await this.#refuseIfHeld();
       const entries: Entry[] = [];
       for (let sizeBytes = 0; entries.length < names.length && sizeBytes < maxAnswerBytes;) {
         const entry = await this.own.shared[subject].ledger.entry(names[entries.length] ?? '');
@@ -183,7 +208,13 @@ export class Sites {
     },
   };
 
+  async #refuseIfHeld(): Promise<void> {
+    const hold = await this.own.engine.place.hold();
+    if (hold !== undefined) throw refusal(holdTexts[hold]);
+  }
+
   async #meet(pair: Pair, signal: AbortSignal, advice: string): Promise<Meeting> {
+    await this.#refuseIfHeld();
     try {
       return await this.own.meet(pair, { wantsQueue: true, signal });
     } catch (error) {

@@ -1,10 +1,12 @@
 /** What operators see of a pair. */
 import { pairRow } from '../../backend/engine/buckets/paired_buckets.ts';
 import type { EngineContext } from '../../backend/engine/context.ts';
+import { holdTexts } from '../../backend/engine/place.ts';
 import { RemoteError } from '../../backend/remotes/remote.ts';
 import { remoteRows } from '../../backend/remotes/remote_rows.ts';
 import { readableDuration } from '../../base/text/durations.ts';
 import { isoTime } from '../../base/time/iso_time.ts';
+import { ControlRefusedError } from '../refused_error.ts';
 import type { SitePair, SiteState } from './shapes.ts';
 import { agreeOn, hasCaughtUp, isQueueComplete, type OwnSite } from './own_site.ts';
 import { readProgress } from './progress.ts';
@@ -16,13 +18,16 @@ const silentMs = 60_000;
 const unequalMs = 5 * 60_000;
 
 export async function readPairStatus(site: OwnSite, signal: AbortSignal): Promise<SitePair | null> {
-  const { state, clock } = site.engine;
+  const { state, clock, place } = site.engine;
   const known = await pairRow.read(state);
   if (known === undefined) return null;
   const meeting = await site.meet(known, { wantsQueue: true, signal }).catch((error: unknown) => {
     if (error instanceof RemoteError) return error;
+    // The pair has ended during the call.
+    if (error instanceof ControlRefusedError && error.code === 'NotPaired') return null;
     throw error;
   });
+  if (meeting === null) return null;
   const { pair, theirs } = meeting instanceof RemoteError ? { pair: known, theirs: undefined } : meeting;
   const ours = await site.report(pair, { withQueue: true });
   const progress = await readProgress(state, pair);
@@ -43,6 +48,7 @@ export async function readPairStatus(site: OwnSite, signal: AbortSignal): Promis
     endpoint: (await remoteRows.at(pair.remote).read(state))?.endpoint ?? '',
     paired_at: isoTime(pair.pairedMs),
     is_ending: pair.isEnding === true,
+    needs_confirmation: (await place.hold()) !== undefined,
     delete_versions: pair.deleteVersions,
     read_through: pair.readThrough,
     compare_interval_seconds: (pair.comparison?.intervalMs ?? 0) / 1000,
@@ -83,7 +89,7 @@ function lackOf(said: { atMs: number; queue: Queue } | undefined, isComplete: bo
 }
 
 /** Returns the warnings for `/health`. They name no site, bucket or user, because they are public. */
-export async function pairWarnings({ state, clock }: EngineContext): Promise<string[]> {
+export async function pairWarnings({ state, clock, place }: EngineContext): Promise<string[]> {
   const pair = await pairRow.read(state);
   if (pair === undefined) return [];
   const {
@@ -96,7 +102,8 @@ export async function pairWarnings({ state, clock }: EngineContext): Promise<str
   } = await readProgress(state, pair);
   const hasOtherDialect = dialect !== undefined && dialect !== (await readDialect(state)).name;
   const [silent = 0, unequal = 0] = [exchangedMs, agreedMs].map((atMs = pair.pairedMs) => clock() - atMs);
-  return [
+  const hold = await place.hold();
+  const warnings = [
     ...(pair.order.here === 'open' ? [] : ['this site is fenced, and takes no writes']),
     ...(isFilled ? [] : ["this site doesn't yet have all that its paired site has"]),
     ...(hasOtherDialect ? ['the paired site has another dialect'] : []),
@@ -108,4 +115,5 @@ export async function pairWarnings({ state, clock }: EngineContext): Promise<str
         ? [`users or settings have differed from the paired site's for ${readableDuration(unequal / 1000)}`]
         : []),
   ].map((warning) => `${warning}; see 's3d admin site status'`);
+  return hold === undefined ? warnings : [holdTexts[hold], ...warnings];
 }

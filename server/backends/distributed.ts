@@ -62,6 +62,7 @@ import type { RunningStore } from './running_store.ts';
 import { OldStateWatch } from '../cluster/old_state/watch.ts';
 import { StateGate } from '../process/state_gate.ts';
 import { StoredDialect } from '../process/stored_dialect.ts';
+import { clusterDiskIds } from '../shard_host/disk_ids.ts';
 import { reachFormerFiles } from '../shard_host/former_files.ts';
 import { sendToHosts } from '../shard_host/minio_calls.ts';
 import { readExposure } from '../../backend/migration/disks/exposure.ts';
@@ -175,6 +176,7 @@ export async function openDistributed(
         data,
         ...garbage,
         directoryIds: roles.isWholeStore ? nodeDirectoryIds(roles) : undefined,
+        place: clusterDiskIds({ own: () => roles.nodes, peers: () => nodes.peers }),
         requireFormat: formatGate(state, clock),
         runsBackgroundJobs: context.mainThread === undefined,
       }),

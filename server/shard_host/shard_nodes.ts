@@ -30,6 +30,7 @@ import { sharedReading } from '../metrics/reading.ts';
 import { followMetadata } from './follow_metadata.ts';
 import { diskOf } from './node_positions.ts';
 import type { OwnNode } from './own_node.ts';
+import { diskIdHandlers } from './disk_ids.ts';
 import { formerFileHandlers } from './former_files.ts';
 import { minioHandlers } from './minio_calls.ts';
 
@@ -240,6 +241,7 @@ async function listen(
       clockHandlers(clock),
       scrubHandlers(served.scrubber),
       formerFileHandlers(node),
+      diskIdHandlers(node),
       minioHandlers(context.config, node),
     ],
     tracer: context.tracer,

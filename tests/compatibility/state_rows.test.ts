@@ -8,6 +8,7 @@ import { UsedKeys } from '../../control/apply/used_keys.ts';
 import type { Declaration } from '../../control/apply/declaration.ts';
 import { ControlRefusedError } from '../../control/refused_error.ts';
 import { progressRow as pairProgressRow } from '../../control/sites/progress.ts';
+import { placeRow } from '../../backend/engine/place.ts';
 import { pairRow } from '../../backend/engine/buckets/paired_buckets.ts';
 import { Checksums } from '../../backend/content/checksums/checksums.ts';
 import { KeyRegister } from '../../backend/content/encryption/key_register.ts';
@@ -881,6 +882,14 @@ describe('rows of paired sites', () => {
       ...pair,
       comparison: { intervalMs: 1000, sampleShare: 0.5 },
       isEnding: true,
+    },
+  });
+  testCodec(placeRow, {
+    'place of a site': { disks: { files: '1 2' } },
+    'place of a site with all fields': {
+      disks: {},
+      confirmation: 'c',
+      restore: { halt: 'h', decision: 'd' },
     },
   });
   const life = { sinceMs: timeMs, untilMs: timeMs };

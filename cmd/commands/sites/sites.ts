@@ -58,16 +58,29 @@ export async function siteStatus(call: Call): Promise<number> {
   return pair === null || troublesOf(pair).length === 0 ? exitCodes.ok : exitCodes.failure;
 }
 
+/** `s3d admin site confirm`. */
+export async function confirmSite(call: Call): Promise<void> {
+  const answer = await (await AdminClient.open(call)).call('POST /site/confirm');
+  call.output.result(
+    answer,
+    answer.was_needed
+      ? "this store is now the real site; 's3d admin site status -wait' waits until both sites have the same"
+      : 'this store is the real site already',
+  );
+}
+
 /** `s3d admin site failover`. */
 export function failOver(call: Call): Promise<number> {
   const force = call.has('force');
   return steer(call, 'POST /site/failover', {
     isDone: ({ here, there }) =>
       isOpen(here) && (force || (there.writes === 'fenced' && there.is_confirmed && here.has_caught_up)),
-    done: ({ name, there }) =>
-      there.is_confirmed
-        ? `this site has taken over, and ${name} is fenced`
-        : `this site has taken over; ${name} is fenced as soon as the two reach each other`,
+    done: ({ name, there, needs_confirmation: isHeld }) =>
+      isHeld
+        ? `this site takes writes; ${name} is fenced only after 's3d admin site confirm'`
+        : there.is_confirmed
+          ? `this site has taken over, and ${name} is fenced`
+          : `this site has taken over; ${name} is fenced as soon as the two reach each other`,
   });
 }
 

@@ -45,6 +45,14 @@ export const siteCommands: readonly Command[] = [
     load: () => import('./sites.ts').then(({ siteStatus }) => siteStatus),
   },
   {
+    name: 'admin site confirm',
+    summary: 'declare a copied, moved or restored store to be the real site',
+    details:
+      'Until then, it sends nothing to its paired site. Never run it in a drill, and never start the original of a confirmed copy again.',
+    shared: accessFlags,
+    load: () => import('./sites.ts').then(({ confirmSite }) => confirmSite),
+  },
+  {
     name: 'admin site failover',
     summary: 'let this site take over, and fence the other one against writes',
     details: 'It ends when this site has every write that the other one has accepted.',

@@ -1,4 +1,4 @@
-import { readFile, writeFile } from 'node:fs/promises';
+import { cp, readFile, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import * as aws from '@aws-sdk/client-s3';
 import type { Locator } from 'playwright-core';
@@ -154,6 +154,18 @@ test('two sites are paired, fail over and back, and are unpaired, with force onl
   await expect(west.s3.send(new aws.PutObjectCommand({ Bucket, Key: 'b', Body: 'b' }))).rejects.toThrow(
     'takes no writes',
   );
+
+  // A store that was moved to other disks asks whether it is the real site.
+  await east.stop();
+  const { basePath } = east.config;
+  await rename(basePath, `${basePath}.old`);
+  await cp(`${basePath}.old`, basePath, { recursive: true });
+  await east.start();
+  await sees('It sends nothing to west until it is confirmed.');
+  await button(page, 'Confirm as the real site').click();
+  await look('copy');
+  await dialog.getByRole('textbox').fill('west');
+  await confirm('Confirm');
 
   await east.admin('site', 'status', '-wait');
   await button(page, 'Unpair').click();

@@ -56,6 +56,10 @@ export class Site implements AsyncDisposable {
     });
   }
 
+  async stop(): Promise<void> {
+    await this.#server?.kill('SIGTERM');
+  }
+
   async kill(): Promise<void> {
     await this.#server?.kill('SIGKILL');
   }

@@ -165,6 +165,7 @@ export class PairedSite implements AsyncDisposable {
       ...{ type: 'filesystem', state, data, region, logger },
       ...{ clock, monotonicClock: clock, randomBytes, runsBackgroundJobs: false },
       remotes: () => stored,
+      place: () => Promise.resolve({ disk: this.disk }),
       gcDelayMs: hourMs,
       observers: [removalObserver],
       workers: [

@@ -1,0 +1,139 @@
+/** What operators do with a pair of real stores: drills, moves, restores and planned failovers. */
+import { execFile } from 'node:child_process';
+import { readFile, rename, rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import * as aws from '@aws-sdk/client-s3';
+import { expect, test } from 'vitest';
+import type { SitePair } from '../../admin/sites/api.ts';
+import { Cluster } from '../harness/cluster.ts';
+import { askAdmin } from '../harness/cluster_status.ts';
+import type { Endpoint } from '../harness/endpoint.ts';
+import { remoteFlags } from '../harness/remote_flags.ts';
+import { Site } from '../harness/replication/site.ts';
+import { runS3d, s3dOutput } from '../harness/run_s3d.ts';
+import { writeTestConfig } from '../harness/test_config.ts';
+
+const Bucket = 'photos';
+const filesystem = { nodes: 0, databases: 0 };
+const cluster = { nodes: 3, databases: 1, rs: { data: 2, parity: 1 } };
+
+const attempt = (site: Site, ...args: string[]) => runS3d(['admin', ...args, '-config', site.config.file]);
+const put = (site: Site, Key: string) => site.s3.send(new aws.PutObjectCommand({ Bucket, Key, Body: Key }));
+
+async function keysAt(site: Site): Promise<unknown[]> {
+  const { Contents = [] } = await site.s3.send(new aws.ListObjectsV2Command({ Bucket }));
+  return Contents.map(({ Key }) => Key);
+}
+
+async function pairAt({ endpoint }: { readonly endpoint: Endpoint }): Promise<SitePair> {
+  return ((await askAdmin(endpoint, { path: '/site' })).body as { pair: SitePair }).pair;
+}
+
+/** Pairs two stores, of which the first has one object, and waits until both have it. */
+async function pairUp(east: Site, west: Site, flags: string[] = []): Promise<void> {
+  await east.s3.send(new aws.CreateBucketCommand({ Bucket }));
+  await put(east, 'first');
+  await east.pair('east west', { there: west, flags });
+  await east.admin('site', 'status', '-wait');
+}
+
+/** Puts a copy in the place of a folder. Returns the new path of the original. */
+async function replaceByCopy(path: string): Promise<string> {
+  const original = `${path}.original`;
+  await rename(path, original);
+  await promisify(execFile)('cp', ['-a', original, path]);
+  return original;
+}
+
+test("a drill at the original's address changes nothing at the other site, and takes no version from it", async () => {
+  await using east = await Site.open({ ...filesystem, top: 'gateways = 2' });
+  await using west = await Site.open(filesystem);
+  await pairUp(east, west);
+  await east.stop();
+  const { basePath, file } = east.config;
+  const original = await replaceByCopy(basePath);
+  await east.start();
+
+  await Promise.all([put(east, 'of the drill'), put(west, 'of west')]);
+  await east.admin('user', 'add', 'driller', '-account', '111111111111');
+  await east.admin('site', 'failover', '-force');
+  for (const site of [east, west])
+    await expect.poll(async () => (await site.route(Bucket)).last_error ?? '').toMatch(/copy|503/);
+  expect(await attempt(east, 'health')).toMatchObject({
+    code: 1,
+    stdout: expect.stringContaining('site confirm'),
+  });
+  await east.admin('site', 'unpair', '-force');
+  await expect(east.pair('east west', { there: west })).rejects.toThrow('is a copy');
+  expect(await keysAt(west)).toEqual(['first', 'of west']);
+  expect(await west.admin('user', 'list')).not.toContain('driller');
+  expect(await pairAt(west)).toMatchObject({ here: { writes: 'open' } });
+
+  // The original needs no confirmation, also under another path.
+  await east.stop();
+  await writeFile(file, (await readFile(file, 'utf8')).replace(basePath, original));
+  await east.start();
+  await east.admin('site', 'status', '-wait');
+  expect(await keysAt(east)).toEqual(['first', 'of west']);
+});
+
+test('a store that was moved to other disks gets what it has missed, once it is confirmed', async () => {
+  await using east = await Site.open(cluster);
+  await using west = await Site.open(filesystem);
+  await pairUp(east, west);
+  await east.stop();
+  const { basePath } = east.config;
+  await promisify(execFile)('cp', ['-a', basePath, `${basePath}.copy`]);
+  await east.start();
+  await put(west, 'after the copy');
+  await west.admin('site', 'status', '-wait');
+  await east.stop();
+  await rm(basePath, { recursive: true });
+  await rename(`${basePath}.copy`, basePath);
+  await east.start();
+
+  await put(east, 'after the move');
+  expect(await pairAt(east)).toMatchObject({
+    needs_confirmation: true,
+    here: { has_caught_up: false },
+    there: { has_caught_up: false, lacks: { is_complete: false } },
+  });
+  expect(await east.admin('site', 'confirm')).toContain('now the real site');
+  await east.admin('site', 'status', '-wait');
+  for (const site of [east, west])
+    expect(await keysAt(site)).toEqual(['after the copy', 'after the move', 'first']);
+  await east.kill();
+  await east.start();
+  expect(await east.admin('site', 'confirm')).toContain('already');
+});
+
+test('a cluster is a copy only if the disks of all its processes are', async () => {
+  await using west = await Site.open(filesystem);
+  await using cleanUp = new AsyncDisposableStack();
+  const config = cleanUp.adopt(await writeTestConfig({ ...cluster, databases: 'postgres' }), (one) =>
+    one.remove(),
+  );
+  const east = cleanUp.adopt(await Cluster.start(config.file), (one) => one.killAll());
+  const admin = (...args: string[]) => s3dOutput(['admin', ...args, '-config', config.file]);
+  const place = await remoteFlags(config, west.endpoint);
+  await admin('site', 'pair', 'east', 'west', ...place, '-own-endpoint', east.endpoint(0).url);
+  const held = () =>
+    Promise.all(
+      [0, 1, 2].map(async (id) => (await pairAt({ endpoint: east.endpoint(id) })).needs_confirmation),
+    );
+  const restartWithCopies = async (ids: number[]): Promise<void> => {
+    await east.stop();
+    for (const id of ids)
+      await rm(await replaceByCopy(join(config.basePath, `shards/node-${id}`)), { recursive: true });
+    await east.startAll();
+  };
+
+  await restartWithCopies([0]);
+  await expect.poll(held).toEqual([false, false, false]);
+  await restartWithCopies([0, 1, 2]);
+  expect(await held()).toEqual([true, true, true]);
+  await admin('site', 'confirm');
+  await expect.poll(held).toEqual([false, false, false]);
+  await admin('site', 'status', '-wait');
+});
