@@ -5,6 +5,12 @@ import { named, outcome, text, type Routes } from '../http/route.ts';
 export type { PairRequest, SitePair, SiteState } from '../../control/sites/shapes.ts';
 
 const force = (effect: string) => z.strictObject({ force: z.boolean().optional().describe(effect) });
+const accept = z
+  .boolean()
+  .optional()
+  .describe(
+    "Goes on without what can't be sent, but waits for all the rest. `has_all_sendable` shows when that has arrived.",
+  );
 
 /** Two stores that have the same buckets, settings and identities. */
 export const sites = {
@@ -32,14 +38,14 @@ export const sites = {
     id: 'failOverSite',
     summary:
       'Lets this site take over, and fences the other one against writes. `GET /site` shows when that holds.',
-    body: force("Takes over at once, also if the other site can't be reached."),
+    body: force("Takes over at once, also if the other site can't be reached.").extend({ accept }),
     status: 202,
     answer: outcome,
   },
   'POST /site/failback': {
     id: 'failBackSite',
     summary: 'Lifts the fence as soon as the fenced site has caught up.',
-    body: force('Lifts it at once.'),
+    body: force('Lifts it at once.').extend({ accept }),
     status: 202,
     answer: outcome,
   },

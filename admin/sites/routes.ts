@@ -23,9 +23,13 @@ export function siteRoutes(sites: Sites): Hono<AdminEnv> {
     ['POST /site/failback', 'failBack'],
     ['POST /site/unpair', 'unpair'],
   ] as const) {
-    router.serve(line, async ({ body: { force = false } }, c) => {
-      c.set('subject', { force });
-      await sites[method]({ force, signal: c.req.raw.signal });
+    router.serve(line, async ({ body }, c) => {
+      const how = {
+        force: body.force === true,
+        ...('accept' in body && body.accept === true && { accept: true }),
+      };
+      c.set('subject', how);
+      await sites[method]({ ...how, signal: c.req.raw.signal });
       return { status: 'accepted' } as const;
     });
   }

@@ -3,6 +3,13 @@ import { readableBytes } from './byte_sizes.ts';
 import { counted } from './counted.ts';
 import { readableDuration } from './durations.ts';
 
+interface Failure {
+  readonly bucket: string;
+  readonly key: string;
+  readonly version_id: string;
+  readonly error: string;
+}
+
 interface Side {
   readonly writes: 'open' | 'fenced' | 'opening';
   readonly is_confirmed: boolean;
@@ -11,6 +18,8 @@ interface Side {
     readonly versions: number;
     readonly bytes: number;
     readonly failed: number;
+    /** A gateway before release 0.20 omits them. */
+    readonly failures?: readonly Failure[];
     readonly oldest_age_seconds: number;
     readonly is_complete: boolean;
   } | null;
@@ -65,6 +74,10 @@ export function lackText(pair: Pair, side: Side, { timeText = (at: string): stri
   return lacks.is_complete ? amount : `${amount} so far; more are being looked for`;
 }
 
+export function unsendableText({ bucket, key, version_id: id, error }: Failure): string {
+  return `${bucket}/${key} (version ${id}): ${error}`;
+}
+
 /** Returns what the operator must look at. `details` names where a site shows the state of each bucket. */
 export function troublesOf(
   pair: Pair,
@@ -75,6 +88,7 @@ export function troublesOf(
     ...(lacks !== null && lacks.failed > 0
       ? [
           `${counted(lacks.failed, 'version')} can't be sent to ${name}; ${details} at ${name === pair.name ? 'this site' : pair.name} says why`,
+          ...(lacks.failures ?? []).map(unsendableText),
         ]
       : []),
     ...(withComparisons && compared !== null && compared.different > 0

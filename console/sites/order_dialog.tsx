@@ -1,11 +1,11 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { SitePair, SiteState } from '../../admin/sites/api.ts';
-import { sidesOf } from '../../base/text/site_status.ts';
+import { sidesOf, troublesOf } from '../../base/text/site_status.ts';
 import { hasCode } from '../api/http.ts';
 import type { Session } from '../api/session.ts';
 import { DestroyForm, Dialog, Form } from '../ui/dialog.tsx';
-import { Sentence } from '../ui/parts.tsx';
+import { Name, Sentence } from '../ui/parts.tsx';
 import { lackOf } from './status.tsx';
 
 export type Order = 'Fail over' | 'Fail back' | 'Unpair';
@@ -75,9 +75,14 @@ export function OrderDialog(props: {
   const [isRefused, setRefused] = useState(false);
   const [isForcing, setForcing] = useState(false);
   const { path, question, effect, risks } = wordingOf(order, pair);
+  const [accept, setAccept] = useState(false);
+  const canAsk = order !== 'Unpair' && pair.error === null && !pair.needs_confirmation;
+  const unsendable = canAsk
+    ? troublesOf(pair, { withComparisons: false, details: 'page "Replication"' })
+    : [];
   const give = async (force: boolean): Promise<void> => {
     try {
-      await session.post(path, { force });
+      await session.post(path, { force, ...(accept && !force && { accept }) });
     } catch (error) {
       if (hasCode(error, 'InvalidPairState')) setRefused(true);
       throw error;
@@ -102,6 +107,25 @@ export function OrderDialog(props: {
     <Dialog title={question} onClose={onClose}>
       <Form verb={order} isDestructive={order !== 'Fail back'} onSubmit={() => give(false)}>
         <p>{effect}</p>
+        {unsendable.length > 0 && (
+          <>
+            <ul class="notice bad stack" aria-label="What can't be sent">
+              {unsendable.map((trouble) => (
+                <li>
+                  <Name text={trouble} />
+                </li>
+              ))}
+            </ul>
+            <label>
+              <input
+                type="checkbox"
+                checked={accept}
+                onChange={(event) => setAccept(event.currentTarget.checked)}
+              />
+              Go on without this, but wait for all the rest.
+            </label>
+          </>
+        )}
       </Form>
       {(isRefused || waiting.some(({ writes }) => writes === 'opening')) && (
         <button onClick={() => setForcing(true)}>Use force…</button>

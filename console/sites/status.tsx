@@ -70,7 +70,9 @@ function writersOf(pair: SitePair): readonly [string, Tone] {
   if (here.writes === 'open' && there.writes === 'fenced' && here.is_confirmed && there.is_confirmed) {
     const arrival = here.has_caught_up
       ? 'This site has taken over, with every write'
-      : 'This site may still lack writes';
+      : here.has_all_sendable
+        ? 'This site has taken over. Except for the problems below, it has every write'
+        : 'This site may still lack writes';
     return [`This site takes writes. ${name} is fenced. ${arrival} that ${name} had accepted.`, 'warn'];
   }
   const state = (site: string, { writes, is_confirmed: isConfirmed }: SiteState): string => {

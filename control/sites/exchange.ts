@@ -4,6 +4,7 @@ import { engineHolder } from '../../backend/engine/engine_job.ts';
 import { LeasedLoop } from '../../backend/jobs/leased_loop.ts';
 import { RemoteError } from '../../backend/remotes/remote.ts';
 import { remoteRows, sharerRows } from '../../backend/remotes/remote_rows.ts';
+import { probeAnswer } from '../../backend/replication/protocol.ts';
 import { stateKey } from '../../backend/state/keys.ts';
 import { tryBatch } from '../../backend/state/state_rows.ts';
 import { Job } from '../../base/async/job.ts';
@@ -12,8 +13,9 @@ import { essential } from '../../s3db/database.ts';
 import { asValues } from './entries.ts';
 import { OvertakenError } from './ledger.ts';
 import { follow, opened } from './orders.ts';
-import { agreeOn, hasCaughtUp, type Meeting, type OwnSite } from './own_site.ts';
+import { agreeOn, hasCaughtUp, isFilled, type Meeting, type OwnSite } from './own_site.ts';
 import { isLifeOver, progressRow, readProgress, type Progress } from './progress.ts';
+import { askForSendable } from './sendable.ts';
 import { subjectNames, type SubjectName } from './subject.ts';
 import { followDialect } from './dialect.ts';
 
@@ -21,6 +23,7 @@ const pauseMs = { paired: 1000, alone: 5000, most: 30_000 };
 /** Interval of what need not be done in every round: counting the queue, storing times, and trying refused changes again. */
 const slowMs = 10_000;
 const maxShown = 20;
+const maxDeleted = 100;
 
 /** Cached result of an alignment or a pull. It is valid while `state`, a fingerprint of its inputs, is unchanged. */
 interface Outcome {
@@ -40,6 +43,7 @@ export class Exchange {
   readonly #site: OwnSite;
   readonly #loop: LeasedLoop;
   readonly #outcomes = new Map<SubjectName | 'align' | 'dialect', Outcome>();
+  #buckets = { digest: '', ids: new Map<string, string>() };
   #isPaired = false;
   #markedMs = -Infinity;
 
@@ -139,8 +143,8 @@ export class Exchange {
     for (const shared of Object.values(site.shared))
       if (!(await shared.summary()).isCurrent) await shared.scan(scanning);
 
-    const { isFilled = false, theirs: heard } = run.progress();
-    const isWaiting = known.order.here === 'opening' || !isFilled;
+    const { isFilled: wasFilled = false, theirs: heard } = run.progress();
+    const isWaiting = known.order.here === 'opening' || !wasFilled;
     const wantsQueue = clock() - (heard?.atMs ?? 0) >= (isWaiting ? 0 : slowMs);
     const meeting = await site.meet(known, { wantsQueue, signal });
     const { pair, ours, theirs } = meeting;
@@ -152,18 +156,38 @@ export class Exchange {
     // The life that the other site knows of is that of the original.
     if ((await site.engine.place.holdOfCopy()) === undefined)
       await note(await this.#lives(meeting, run.progress()));
-    if (theirs.queue !== undefined) await note({ theirs: { atMs: clock(), queue: theirs.queue } });
+    if (theirs.queue !== undefined)
+      await note({ theirs: { atMs: clock(), queue: { ...theirs.queue, failures: undefined } } });
+    if (theirs.tried === undefined) await note(await this.#noteDeleted(meeting, run.progress()));
 
     for (const name of subjectNames) {
       const conflicts = (await this.#pull(name, meeting, scanning)).map((what) => ({ atMs: clock(), what }));
       for (const { what } of conflicts)
         logger.warn({ what }, 'both sites have changed this; where one has taken rights away, that holds');
-      await note({ conflicts: [...run.progress().conflicts, ...conflicts].slice(-maxShown) });
+      await note({
+        conflicts: [...run.progress().conflicts, ...conflicts].slice(-maxShown),
+        tried: { ...run.progress().tried, [name]: this.#outcomes.get(name)?.state },
+      });
     }
     if (subjectNames.every((name) => agreeOn(name, ours, theirs))) await note({ agreedMs: clock() });
-    if (!hasCaughtUp(ours, theirs)) return;
-    await note({ isFilled: true });
-    if (pair.order.here === 'opening') await obey(await follow(site.engine, opened(site.engine, pair.order)));
+    const { order } = pair;
+    const waiting = (['here', 'there'] as const).filter((side) => order[side] === 'opening');
+    // This site decides for the other one too, whose release may know no such order.
+    const hasArrived =
+      order.isAccepted === true && (waiting.length > 0 || !wasFilled)
+        ? (await askForSendable(site, meeting, signal)).hasArrived
+        : { here: hasCaughtUp(ours, theirs), there: false };
+    if (hasArrived.here || isFilled(ours, theirs)) await note({ isFilled: true });
+    const side = waiting.find((one) => hasArrived[one]);
+    if (side !== undefined) await obey(await follow(site.engine, opened(site.engine, order, side)));
+  }
+
+  async #noteDeleted({ ours }: Meeting, { deletedIds = [] }: Progress): Promise<Partial<Progress>> {
+    if (ours.bucketIds === this.#buckets.digest) return {};
+    const ids = new Map((await this.#site.buckets.ids()).map((row) => [row.name, probeAnswer(row)]));
+    const deleted = [...this.#buckets.ids].filter(([name]) => !ids.has(name));
+    this.#buckets = { digest: ours.bucketIds, ids };
+    return { deletedIds: [...deletedIds, ...deleted].slice(-maxDeleted) };
   }
 
   /** The mark outlasts the pair, so that a drill that has left it can't pair in the original's name. */

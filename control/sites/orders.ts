@@ -14,15 +14,21 @@ export function mirrored(order: Order): Order {
 /** Returns an operator's order. It leaves a millisecond for each site's `opened`, which must never win against it. */
 export function newOrder(
   { clock, randomBytes }: Pick<EngineContext, 'clock' | 'randomBytes'>,
-  { here, there, atMs }: Omit<Order, 'id'>,
+  { here, there, atMs, isAccepted }: Omit<Order, 'id'>,
 ): Order {
   const id = Buffer.from(randomBytes(8)).toString('hex');
-  return { atMs: Math.max(Math.floor(clock()), atMs + 3), id, here, there };
+  return {
+    atMs: Math.max(Math.floor(clock()), atMs + 3),
+    id,
+    here,
+    there,
+    ...(isAccepted === true && { isAccepted }),
+  };
 }
 
-/** Returns the order that follows when this site has caught up. */
-export function opened(engine: Parameters<typeof newOrder>[0], order: Order): Order {
-  return { ...newOrder(engine, order), atMs: order.atMs + 1, here: 'open' };
+/** Returns the order that follows when a site has caught up. */
+export function opened(engine: Parameters<typeof newOrder>[0], order: Order, site: 'here' | 'there'): Order {
+  return { ...newOrder(engine, order), atMs: order.atMs + 1, [site]: 'open' };
 }
 
 export async function requirePair({ state }: EngineContext): Promise<Pair> {

@@ -3,10 +3,16 @@ import type { Pair } from '../../backend/engine/buckets/paired_buckets.ts';
 import type { EngineContext } from '../../backend/engine/context.ts';
 import { holdTexts } from '../../backend/engine/place.ts';
 import type { BucketRow } from '../../backend/engine/rows/bucket_row.ts';
-import { identityRow } from '../../backend/engine/rows/replication_rows.ts';
+import {
+  identityRow,
+  progressRow,
+  queueEntries,
+  queuePrefix,
+} from '../../backend/engine/rows/replication_rows.ts';
 import type { RouteStatus } from '../../backend/replication/control.ts';
 import { probeAnswer } from '../../backend/replication/protocol.ts';
 import { readStatus } from '../../backend/replication/status.ts';
+import type { Route } from '../../backend/replication_configuration.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
 import { mapConcurrently } from '../../base/async/concurrently.ts';
 import type { SiteKeys } from '../../iam/credentials/site_keys.ts';
@@ -24,6 +30,9 @@ import { readDialect } from '../../backend/state/dialect_row.ts';
 import { rowKeys } from '../../iam/store/entity_rows.ts';
 
 const routesAtOnce = 8;
+const maxFailures = 20;
+/** Of a longer queue, it stays unknown whether all its versions were refused. */
+const maxRefused = 200_000;
 
 export interface SiteOptions extends BucketsOptions {
   /** Database of the users. On the filesystem backend, it is not the engine's. */
@@ -38,6 +47,12 @@ export interface Meeting {
   readonly pair: Pair;
   readonly ours: Report;
   readonly theirs: Report;
+}
+
+interface Wanted {
+  readonly withQueue: boolean;
+  /** As in the call `hello`. */
+  readonly sendableWithout?: readonly string[] | undefined;
 }
 
 /** This store as one site of a pair. */
@@ -94,15 +109,17 @@ export class OwnSite {
     return { pair, theirs, ours: await this.report(pair, { withQueue: false }) };
   }
 
-  async report(pair: Pair, { withQueue }: { readonly withQueue: boolean }): Promise<Report> {
+  async report(pair: Pair, { withQueue, sendableWithout }: Wanted): Promise<Report> {
     const { state, place } = this.engine;
     const hold = await place.hold();
     const progress = await readProgress(state, pair);
-    const { followed, problems, conflicts, life, otherLife } = progress;
+    const { followed, problems, conflicts, life, otherLife, tried = {} } = progress;
     // No queue then tells what either site lacks. Each release concludes that from `bucketIds` and `isChecking`.
     const isInDoubt = hold !== undefined || isLifeOver(progress, await place.origin());
     const followedMs = followed?.id === pair.order.id ? followed.atMs : undefined;
-    const buckets = await this.buckets.ids();
+    const leftOut = new Set(sendableWithout);
+    const buckets = (await this.buckets.ids()).filter(({ name }) => !leftOut.has(name));
+    const scope = { buckets, followedMs, isInDoubt, isSendableOnly: sendableWithout !== undefined };
     return {
       order: pair.order,
       followsOrder: followedMs !== undefined,
@@ -114,9 +131,8 @@ export class OwnSite {
       otherLife,
       problems: hold === undefined ? problems : [holdTexts[hold], ...problems],
       conflicts,
-      queue: withQueue
-        ? { ...(await this.#queue(pair, { buckets, followedMs, isInDoubt })), destinationLife: otherLife }
-        : undefined,
+      tried,
+      queue: withQueue ? { ...(await this.#queue(pair, scope)), destinationLife: otherLife } : undefined,
     };
   }
 
@@ -126,18 +142,26 @@ export class OwnSite {
       buckets,
       followedMs,
       isInDoubt,
-    }: { buckets: readonly BucketRow[]; followedMs: number | undefined; isInDoubt: boolean },
+      isSendableOnly,
+    }: {
+      buckets: readonly BucketRow[];
+      followedMs: number | undefined;
+      isInDoubt: boolean;
+      isSendableOnly: boolean;
+    },
   ): Promise<Omit<Queue, 'destinationLife'>> {
     const { engine } = this;
     const routes = await mapConcurrently(buckets, routesAtOnce, async ({ name }) => {
       const route = { bucket: name, remote, destination: name };
       // A new destination and the walk over it are stored together, so in this order the walk is never overlooked.
       const destinationId = (await identityRow(route).read(engine.state))?.bucketId;
-      const status = await readStatus(engine, route);
+      const whole = await readStatus(engine, route);
+      if (isSendableOnly && whole.failed > 0)
+        return { ...whole, destinationId, ...(await readSendable(engine, route, whole)) };
       // An entry has no age yet if the clock of its gateway is ahead.
-      const isIdle = status.oldestAgeMs === 0 && status.backlog <= status.failed;
-      const oldestMs = isIdle ? Infinity : engine.clock() - status.oldestAgeMs;
-      return { ...status, destinationId, oldestMs };
+      const isIdle = whole.oldestAgeMs === 0 && whole.backlog <= whole.failed;
+      const oldestMs = isIdle ? Infinity : engine.clock() - whole.oldestAgeMs;
+      return { ...whole, destinationId, oldestMs };
     });
     const sum = (value: (route: RouteStatus) => number | boolean): number =>
       routes.reduce((total, route) => total + Number(value(route)), 0);
@@ -154,6 +178,9 @@ export class OwnSite {
       versions: sum((route) => route.backlog),
       bytes: sum((route) => route.backlogBytes),
       failed: sum((route) => route.failed),
+      failures: routes
+        .flatMap(({ bucket, failures }) => failures.map((failure) => ({ bucket, ...failure })))
+        .slice(0, maxFailures),
       oldestAgeMs: routes.reduce((most, route) => Math.max(most, route.oldestAgeMs), 0),
       isChecking,
       isOlderSent: followedMs !== undefined && !isChecking && !routes.some(isOlder),
@@ -167,7 +194,27 @@ export class OwnSite {
   }
 }
 
-function digestOf(value: unknown): string {
+/** Returns what differs in a route's status if the refused versions don't count. A sample can't tell, so it reads the whole queue. */
+async function readSendable(
+  { state, clock }: EngineContext,
+  route: Route,
+  { isBackfilling }: RouteStatus,
+): Promise<
+  Pick<RouteStatus, 'oldestAgeMs' | 'isBackfilling' | 'isUnconfirmed' | 'isEstimate'> & { oldestMs: number }
+> {
+  const found = { oldestMs: Infinity, isBackfilling, isEstimate: false };
+  let count = 0;
+  for await (const { row } of queueEntries.withKey(queuePrefix(route)).scan(state)) {
+    if ((found.isEstimate = ++count > maxRefused)) break;
+    if (row.failure?.isRefusal === true) continue;
+    found.oldestMs = Math.min(found.oldestMs, row.queuedMs);
+    found.isBackfilling ||= row.isCatchingUp === true;
+  }
+  const { refusal = '' } = (await progressRow(route).read(state)) ?? {};
+  return { ...found, oldestAgeMs: Math.max(0, clock() - found.oldestMs), isUnconfirmed: refusal !== '' };
+}
+
+export function digestOf(value: unknown): string {
   return hash('sha256', JSON.stringify(value), 'base64url');
 }
 
@@ -183,14 +230,26 @@ export function isQueueComplete(receiver: Report, { queue }: Pick<Report, 'queue
   return sinceMs === receiver.life.sinceMs && untilMs <= receiver.life.untilMs;
 }
 
-/** Returns whether a site has all that the other one had accepted before their present order. */
-export function hasCaughtUp(receiver: Report, sender: Report): boolean {
+/** Returns whether nothing from before the present order is still on its way to a site. Failed versions may not count. */
+export function hasOlderVersions(receiver: Report, sender: Report): boolean {
   return (
     receiver.order.id === sender.order.id &&
     receiver.dialect.name === sender.dialect.name &&
     sender.queue?.isOlderSent === true &&
-    isQueueComplete(receiver, sender) &&
+    isQueueComplete(receiver, sender)
+  );
+}
+
+/** Like `hasOlderVersions`, but with users and settings. */
+export function isFilled(receiver: Report, sender: Report): boolean {
+  return (
+    hasOlderVersions(receiver, sender) &&
     agreeOn('identities', receiver, sender) &&
     agreeOn('buckets', receiver, sender)
   );
+}
+
+/** Returns whether a site has all that the other one had accepted before their present order. */
+export function hasCaughtUp(receiver: Report, sender: Report): boolean {
+  return isFilled(receiver, sender) && sender.queue?.failed === 0;
 }

@@ -26,6 +26,9 @@ export interface Progress {
   readonly dialect?: Report['dialect']['name'] | undefined;
   readonly error?: string | undefined;
   readonly problems: Report['problems'];
+  readonly tried?: Report['tried'];
+  /** Names and IDs of the last buckets that were deleted here. A release before 0.20 has them in its digests. */
+  readonly deletedIds?: readonly (readonly [string, string])[] | undefined;
   /** The last changes that both sites had made at the same time. */
   readonly conflicts: Report['conflicts'];
   /** The other site's last word on what it has yet to send. If it is destroyed, this tells what is lost. */

@@ -7,10 +7,19 @@ import { subjectNames } from './subject.ts';
 import { originalDialect } from '../../backend/state/dialect_row.ts';
 import { dialectName, effect } from '../dialect/shapes.ts';
 
+/** Maximum number of buckets that a site can be asked to leave out of its report. */
+export const maxLeftOut = 1000;
+
 const text = z.string();
 const standing = z.enum(['open', 'fenced', 'opening']);
 /** `here` is the site that sends it. */
-const order = z.object({ atMs: z.int(), id: text, here: standing, there: standing });
+const order = z.object({
+  atMs: z.int(),
+  id: text,
+  here: standing,
+  there: standing,
+  isAccepted: z.boolean().optional(),
+});
 const summary = z.object({ root: text, isCurrent: z.boolean() });
 const key = z.object({ accessKeyId: text, secretAccessKey: text });
 const dialect = z.object({ name: dialectName, changedMs: z.int() });
@@ -28,6 +37,8 @@ const queue = z.object({
   versions: z.int(),
   bytes: z.int(),
   failed: z.int(),
+  /** Some of the failed ones. Absent before release 0.20. */
+  failures: z.array(z.object({ bucket: text, key: text, versionId: text, error: text })).optional(),
   oldestAgeMs: z.number(),
   /** Whether more may have to be sent than is queued. */
   isChecking: z.boolean(),
@@ -54,6 +65,8 @@ const report = z.object({
   otherLife: life,
   problems: z.array(text).readonly(),
   conflicts: z.array(z.object({ atMs: z.number(), what: text })).readonly(),
+  /** The roots of this site's ledger and of the other one's, when it last took all that it could. Absent before release 0.20. */
+  tried: z.object({ identities: text.optional(), buckets: text.optional() }).optional(),
   queue: queue.optional(),
 });
 
@@ -105,7 +118,15 @@ export const calls = {
     answer: z.object({ isAdmitted: z.boolean() }),
   },
   ping: { body: z.object({}), answer: z.object({}) },
-  hello: { body: z.object({ orderId: text, wantsQueue: z.boolean() }), answer: report },
+  hello: {
+    body: z.object({
+      orderId: text,
+      wantsQueue: z.boolean(),
+      /** Leaves these buckets out of the report. The queue's ages and verdicts then ignore refused versions too. */
+      sendableWithout: z.array(text).max(maxLeftOut).optional(),
+    }),
+    answer: report,
+  },
   index: {
     body: z.object({ subject, after: text.optional() }),
     answer: z.object({ digests: z.array(z.tuple([text, text])), next: text.optional() }),

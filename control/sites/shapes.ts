@@ -46,6 +46,11 @@ const lack = named('SiteLack', {
     .describe('Versions and deletions that the other site has yet to send, with the failed ones.'),
   bytes: z.int(),
   failed: z.int(),
+  failures: z
+    .array(named('SiteFailure', { bucket: text, key: text, version_id: text, error: text }))
+    .describe(
+      "Up to 20 of the failed ones. Empty if their site doesn't answer, or has a release before 0.20.",
+    ),
   oldest_age_seconds: z.int(),
   is_complete: z.boolean().describe('False while the other site is still finding out what this one lacks.'),
 });
@@ -58,6 +63,9 @@ const side = named('SiteState', {
     .describe(
       'Whether it has all that the other site had accepted before the last pairing, failover or failback.',
     ),
+  has_all_sendable: z
+    .boolean()
+    .describe('The same, except for the failed versions and the `problems` of both sites.'),
   lacks: lack.nullable().describe('Null if the other site has never said.'),
   compared: named('SiteComparisons', { equal: z.int(), different: z.int(), unknown: z.int() })
     .nullable()

@@ -6,6 +6,7 @@ import { holdTexts } from '../../backend/engine/place.ts';
 import { RemoteError } from '../../backend/remotes/remote.ts';
 import { counted } from '../../base/text/counted.ts';
 import { readableDuration } from '../../base/text/durations.ts';
+import { unsendableText } from '../../base/text/site_status.ts';
 import { answerOf } from '../error_answers.ts';
 import { ControlRefusedError } from '../refused_error.ts';
 import type { PairRequest } from './shapes.ts';
@@ -16,18 +17,22 @@ import { Exchange } from './exchange.ts';
 import { changePair, follow, newOrder, requirePair, type Order } from './orders.ts';
 import { agreeOn, isQueueComplete, OwnSite, type Meeting, type SiteOptions } from './own_site.ts';
 import { Pairing, type PairingOptions } from './pairing.ts';
-import { calls, encodeJson, type AnswerOf, type BodyOf, type CallName } from './protocol.ts';
+import { calls, encodeJson, type AnswerOf, type BodyOf, type CallName, type Report } from './protocol.ts';
+import { askForSendable } from './sendable.ts';
 import { subjectNames } from './subject.ts';
 import { readDialect } from '../../backend/state/dialect_row.ts';
 import { reviewSite } from '../dialect/dialect_control.ts';
 
 /** A failover waits for the other site's queue, and neither site may take writes meanwhile. */
 const maxFailoverLagMs = 60_000;
+const maxListed = 5;
 const maxAnswerBytes = 4 * 1024 ** 2;
 
 interface Steering {
   /** Acts at once, whatever the other site has yet to send. */
   readonly force: boolean;
+  /** Lets a site open without what can't be sent to it. It still waits for all the rest. */
+  readonly accept?: boolean;
   readonly signal: AbortSignal;
 }
 
@@ -73,35 +78,37 @@ export class Sites {
   }
 
   /** Fences the other site. If this one is fenced, it opens once it has all that the other one has accepted. */
-  async failOver({ force, signal }: Steering): Promise<void> {
+  async failOver({ force, accept = false, signal }: Steering): Promise<void> {
     const pair = await requirePair(this.own.engine);
-    if (force) return this.#give({ ...pair.order, here: 'open', there: 'fenced' });
+    if (force) return this.#give({ ...pair.order, here: 'open', there: 'fenced' }, false);
     const meeting = await this.#meet(pair, signal, 'if it is lost, -force takes over without it');
-    const { ours, theirs } = meeting;
+    const { ours, theirs } = accept ? await askForSendable(this.own, meeting, signal) : meeting;
     if (ours.dialect.name !== theirs.dialect.name)
       throw refusal("the sites have different dialects; see 's3d admin site status', or use -force");
     const lagMs = theirs.queue?.oldestAgeMs ?? 0;
-    const failed = theirs.queue?.failed ?? 0;
-    const unsent = `${counted(failed, 'version')} can't be sent to this site; at ${pair.remote}, 's3d admin replication status' says why, and 'replication retry' tries again`;
-    const [problem] = [...ours.problems, ...theirs.problems, ...(failed > 0 ? [unsent] : [])];
-    if (problem !== undefined || !isQueueComplete(ours, theirs) || lagMs > maxFailoverLagMs) {
+    const problems = accept ? [] : [...ours.problems, ...theirs.problems, ...unsentOf(pair, theirs)];
+    if (problems.length > 0)
+      throw refusal(
+        `${problems.slice(0, maxListed).join('. ')}; see 's3d admin site status'. -accept fails over without what can't be sent, and waits for all the rest`,
+      );
+    if (!isQueueComplete(ours, theirs) || lagMs > maxFailoverLagMs) {
       const lag =
         lagMs > maxFailoverLagMs ? `is ${readableDuration(lagMs / 1000)} behind` : 'is still being filled';
-      throw refusal(`${problem ?? `this site ${lag}`}; see 's3d admin site status', or use -force`);
+      throw refusal(`this site ${lag}; see 's3d admin site status', or use -force`);
     }
     const { order } = meeting.pair;
-    await this.#give({ ...order, here: order.here === 'open' ? 'open' : 'opening', there: 'fenced' });
+    await this.#give({ ...order, here: order.here === 'open' ? 'open' : 'opening', there: 'fenced' }, accept);
   }
 
   /** Lifts the fence, once the fenced site has all that the other one has accepted so far. */
-  async failBack({ force, signal }: Steering): Promise<void> {
+  async failBack({ force, accept = false, signal }: Steering): Promise<void> {
     const pair = await requirePair(this.own.engine);
     const { order } = force
       ? pair
       : (await this.#meet(pair, signal, '-force lifts the fence without it')).pair;
     const lifted = (standing: Order['here']): Order['here'] =>
       force || standing === 'open' ? 'open' : 'opening';
-    await this.#give({ ...order, here: lifted(order.here), there: lifted(order.there) });
+    await this.#give({ ...order, here: lifted(order.here), there: lifted(order.there) }, accept);
   }
 
   /** Takes the pair apart at both sites. Each keeps all that it has. */
@@ -177,11 +184,11 @@ export class Sites {
       };
     },
     ping: () => Promise.resolve({}),
-    hello: async ({ orderId, wantsQueue }) => {
+    hello: async ({ orderId, wantsQueue, sendableWithout }) => {
       const pair = await requirePair(this.own.engine);
       // A drill has the other site's key, but not its address. So an order counts only in the answer to our own call.
       if (pair.order.id !== orderId) this.exchange.wake();
-      const report = await this.own.report(pair, { withQueue: wantsQueue });
+      const report = await this.own.report(pair, { withQueue: wantsQueue, sendableWithout });
       if ((await this.own.engine.place.hold()) === undefined) return report;
       // The other site must hear of the new life, to refill this one. But it follows no choice of the time 0.
       const order = { ...report.order, atMs: 0 };
@@ -222,8 +229,8 @@ export class Sites {
     }
   }
 
-  async #give(order: Order): Promise<void> {
-    await follow(this.own.engine, newOrder(this.own.engine, order));
+  async #give(order: Order, isAccepted: boolean): Promise<void> {
+    await follow(this.own.engine, newOrder(this.own.engine, { ...order, isAccepted }));
     this.exchange.wake();
   }
 
@@ -232,6 +239,16 @@ export class Sites {
     await this.own.keys.keep(() => false);
     this.exchange.wake();
   }
+}
+
+function unsentOf({ remote }: Pair, { queue }: Report): string[] {
+  if (queue === undefined || queue.failed === 0) return [];
+  return [
+    `${counted(queue.failed, 'version')} can't be sent to this site; at ${remote}, 's3d admin replication status' says why, and 'replication retry' tries again`,
+    ...(queue.failures ?? []).map(({ versionId, ...rest }) =>
+      unsendableText({ ...rest, version_id: versionId }),
+    ),
+  ];
 }
 
 function refusal(message: string): ControlRefusedError {

@@ -8,8 +8,9 @@ import { readableDuration } from '../../base/text/durations.ts';
 import { isoTime } from '../../base/time/iso_time.ts';
 import { ControlRefusedError } from '../refused_error.ts';
 import type { SitePair, SiteState } from './shapes.ts';
-import { agreeOn, hasCaughtUp, isQueueComplete, type OwnSite } from './own_site.ts';
+import { agreeOn, hasCaughtUp, isQueueComplete, type Meeting, type OwnSite } from './own_site.ts';
 import { readProgress } from './progress.ts';
+import { askForSendable, type Sendable } from './sendable.ts';
 import type { Queue, Report } from './protocol.ts';
 import { readDialect } from '../../backend/state/dialect_row.ts';
 
@@ -31,12 +32,13 @@ export async function readPairStatus(site: OwnSite, signal: AbortSignal): Promis
   const { pair, theirs } = meeting instanceof RemoteError ? { pair: known, theirs: undefined } : meeting;
   const ours = await site.report(pair, { withQueue: true });
   const progress = await readProgress(state, pair);
+  const hasArrived = theirs && (await readArrival(site, { pair, ours, theirs }, signal));
   const atMs = clock();
   const toHere = theirs?.queue === undefined ? progress.theirs : { atMs, queue: theirs.queue };
   const sideOf = (
     own: Report | undefined,
     other: Report | undefined,
-  ): Omit<SiteState, 'writes' | 'lacks'> => ({
+  ): Omit<SiteState, 'writes' | 'lacks' | 'has_all_sendable'> => ({
     is_confirmed: own?.followsOrder === true && own.order.id === pair.order.id,
     has_caught_up: own !== undefined && other !== undefined && hasCaughtUp(own, other),
     compared: own?.queue?.compared ?? null,
@@ -61,11 +63,13 @@ export async function readPairStatus(site: OwnSite, signal: AbortSignal): Promis
     here: {
       writes: pair.order.here,
       ...sideOf(ours, theirs),
+      has_all_sendable: hasArrived?.here === true,
       lacks: lackOf(toHere, toHere !== undefined && isQueueComplete(ours, toHere)),
     },
     there: {
       writes: pair.order.there,
       ...sideOf(theirs, ours),
+      has_all_sendable: hasArrived?.there === true,
       lacks: lackOf(
         ours.queue && { atMs, queue: ours.queue },
         theirs === undefined ? ours.queue?.isChecking === false : isQueueComplete(theirs, ours),
@@ -74,15 +78,33 @@ export async function readPairStatus(site: OwnSite, signal: AbortSignal): Promis
   };
 }
 
+/** Returns whether each site has all that can be sent to it. Undefined if the other one doesn't answer. */
+async function readArrival(
+  site: OwnSite,
+  meeting: Meeting,
+  signal: AbortSignal,
+): Promise<Sendable['hasArrived'] | undefined> {
+  const { ours, theirs } = meeting;
+  if ([ours, theirs].every(({ problems, queue }) => problems.length === 0 && queue?.failed === 0))
+    return { here: hasCaughtUp(ours, theirs), there: hasCaughtUp(theirs, ours) };
+  try {
+    return (await askForSendable(site, meeting, signal)).hasArrived;
+  } catch (error) {
+    if (error instanceof RemoteError) return undefined;
+    throw error;
+  }
+}
+
 function lackOf(said: { atMs: number; queue: Queue } | undefined, isComplete: boolean): SiteState['lacks'] {
   if (said === undefined) return null;
-  const { versions, bytes, failed, oldestAgeMs } = said.queue;
+  const { versions, bytes, failed, failures = [], oldestAgeMs } = said.queue;
   const oldest = Math.floor(oldestAgeMs / 1000);
   return {
     at: isoTime(said.atMs),
     versions,
     bytes,
     failed,
+    failures: failures.map(({ versionId, ...rest }) => ({ ...rest, version_id: versionId })),
     oldest_age_seconds: oldest,
     is_complete: isComplete,
   };

@@ -1,5 +1,6 @@
 /** What operators do with a pair of real stores: drills, moves, restores and planned failovers. */
 import { execFile } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
 import { readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -62,7 +63,7 @@ test("a drill at the original's address changes nothing at the other site, and t
     await expect.poll(async () => (await site.route(Bucket)).last_error ?? '').toMatch(/copy|503/);
   expect(await attempt(east, 'health')).toMatchObject({
     code: 1,
-    stdout: expect.stringContaining('site confirm'),
+    stdout: expect.stringContaining('site confirm') as unknown,
   });
   await east.admin('site', 'unpair', '-force');
   await expect(east.pair('east west', { there: west })).rejects.toThrow('is a copy');
@@ -136,4 +137,48 @@ test('a cluster is a copy only if the disks of all its processes are', async () 
   await admin('site', 'confirm');
   await expect.poll(held).toEqual([false, false, false]);
   await admin('site', 'status', '-wait');
+});
+
+test("a planned failover and failback accept what can't be sent, and wait for the rest", async () => {
+  await using east = await Site.open(filesystem);
+  await using west = await Site.open(filesystem);
+  await east.stop();
+  const [keyFile, secret] = [join(east.config.directory, 'keys'), () => randomBytes(32).toString('base64')];
+  const keys = `active = "a"\n[[keys]]\nid = "a"\nkey = "${secret()}"\n[[keys]]\nid = "team"\nkms = true\nkey = "${secret()}"`;
+  await writeFile(keyFile, keys, { mode: 0o600 });
+  await writeFile(east.config.file, `\n[encryption]\nkey_file = "${keyFile}"`, { flag: 'a' });
+  await east.start();
+  await east.s3.send(new aws.CreateBucketCommand({ Bucket: 'gone' }));
+  const gone = { Bucket: 'gone', Key: 'k' };
+  await east.s3.send(new aws.PutObjectCommand({ ...gone, Body: 'k' }));
+  await pairUp(east, west);
+  await east.s3.send(new aws.DeleteObjectCommand({ ...gone, VersionId: 'null' }));
+  await east.s3.send(new aws.DeleteBucketCommand({ Bucket: 'gone' }));
+  const encryption = { ServerSideEncryption: 'aws:kms', SSEKMSKeyId: 'team' } as const;
+  const { VersionId } = await east.s3.send(
+    new aws.PutObjectCommand({ Bucket, Key: 'secret', Body: 's', ...encryption }),
+  );
+  await expect
+    .poll(async () => (await pairAt(west)).here)
+    .toMatchObject({ problems: [expect.anything()], lacks: { failed: 1 } });
+  const listed = [`photos/secret (version ${VersionId}): `, 'bucket gone was deleted'];
+  const { stderr: refusal } = await attempt(west, 'site', 'failover');
+  for (const text of [...listed, '-accept']) expect(refusal).toContain(text);
+
+  await east.admin('jobs', 'pause', 'replication');
+  await put(east, 'late');
+  const failover = attempt(west, 'site', 'failover', '-accept');
+  await expect
+    .poll(async () => (await pairAt(west)).there)
+    .toMatchObject({ writes: 'fenced', is_confirmed: true });
+  expect((await pairAt(west)).here.has_all_sendable).toBe(false);
+  await east.admin('jobs', 'resume', 'replication');
+  const { code, stderr } = await failover;
+  expect([code, await keysAt(west)]).toEqual([0, ['first', 'late']]);
+  for (const text of listed) expect(stderr).toContain(text);
+  expect((await pairAt(west)).here.has_caught_up).toBe(false);
+
+  await put(west, 'of west');
+  expect(await west.admin('site', 'failback', '-accept')).toContain('both sites take writes');
+  expect(await keysAt(east)).toEqual(['first', 'late', 'of west', 'secret']);
 });

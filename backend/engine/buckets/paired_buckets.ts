@@ -26,6 +26,8 @@ export interface Pair {
     readonly id: string;
     readonly here: (typeof standings)[number];
     readonly there: (typeof standings)[number];
+    /** Whether a site opens without what can't be sent to it. */
+    readonly isAccepted?: boolean | undefined;
   };
   /** Whether the pair is being taken apart. */
   readonly isEnding?: boolean | undefined;
@@ -42,7 +44,13 @@ export const pairRow = defineRow<Pair>({
     deleteVersions: boolean,
     readThrough: boolean,
     comparison: optional(mapOf({ intervalMs: integer, sampleShare: number })),
-    order: mapOf({ atMs: integer, id: text, here: oneOf(standings), there: oneOf(standings) }),
+    order: mapOf({
+      atMs: integer,
+      id: text,
+      here: oneOf(standings),
+      there: oneOf(standings),
+      isAccepted: optional(boolean),
+    }),
     isEnding: optional(boolean),
   },
 });

@@ -72,9 +72,10 @@ export async function confirmSite(call: Call): Promise<void> {
 /** `s3d admin site failover`. */
 export function failOver(call: Call): Promise<number> {
   const force = call.has('force');
+  const arrival = call.has('accept') ? 'has_all_sendable' : 'has_caught_up';
   return steer(call, 'POST /site/failover', {
     isDone: ({ here, there }) =>
-      isOpen(here) && (force || (there.writes === 'fenced' && there.is_confirmed && here.has_caught_up)),
+      isOpen(here) && (force || (there.writes === 'fenced' && there.is_confirmed && here[arrival])),
     done: ({ name, there, needs_confirmation: isHeld }) =>
       isHeld
         ? `this site takes writes; ${name} is fenced only after 's3d admin site confirm'`
@@ -115,14 +116,18 @@ async function steer(
   line: 'POST /site/failover' | 'POST /site/failback',
   { isDone, done }: { isDone: (pair: SitePair) => boolean; done: (pair: SitePair) => string },
 ): Promise<number> {
+  const accept = call.has('accept');
+  if (accept && call.has('force')) throw call.mistake('give either -accept or -force');
   const client = await AdminClient.open(call);
-  await client.call(line, { body: { force: call.has('force') } });
+  // A gateway of an earlier release refuses the field.
+  await client.call(line, { body: { force: call.has('force'), ...(accept && { accept }) } });
   let last: SitePair | undefined;
   const left = await waitFor(call, client, (pair) => isDone((last = pair)));
   if (left !== undefined || last === undefined) return left ?? exitCodes.failure;
   call.output.listing({ pair: last }, done(last));
   if (call.has('force') && !last.here.has_caught_up)
     call.output.warn(`this site lacks ${lackText(last, last.here)}`);
+  for (const trouble of accept ? troublesOf(last, { withComparisons: false }) : []) call.output.warn(trouble);
   return exitCodes.ok;
 }
 
@@ -141,7 +146,21 @@ function waitFor(
       if (isDone(pair)) return { stage: 'done', text: '' };
       const [trouble] = troublesOf(pair, { withComparisons: false });
       const text = `this site lacks ${lackText(pair, pair.here)}; ${pair.name} lacks ${lackText(pair, pair.there)}`;
-      return trouble === undefined ? { stage: 'running', text } : { stage: 'unknown', text: trouble };
+      const isSending = [pair.here, pair.there].some(
+        ({ lacks }) => lacks !== null && (lacks.versions > lacks.failed || !lacks.is_complete),
+      );
+      if (trouble === undefined || (call.has('accept') && pair.error === null && isSending))
+        return { stage: 'running', text };
+      const isAcceptable = [pair.here, pair.there].some(
+        (side) => side.writes === 'opening' && side.has_all_sendable,
+      );
+      return {
+        stage: 'unknown',
+        text:
+          isAcceptable && !call.has('accept')
+            ? `${trouble}; to go on without what can't be sent, repeat the failover or failback with -accept`
+            : trouble,
+      };
     },
   });
 }

@@ -1,6 +1,8 @@
 import type { Command } from '../../cli/command.ts';
 import { accessFlags } from '../shared_flags.ts';
 
+const accept = { help: "go on without what can't be sent, but wait for all the rest" };
+
 /** Commands for a pair of sites. */
 export const siteCommands: readonly Command[] = [
   {
@@ -56,14 +58,14 @@ export const siteCommands: readonly Command[] = [
     name: 'admin site failover',
     summary: 'let this site take over, and fence the other one against writes',
     details: 'It ends when this site has every write that the other one has accepted.',
-    flags: { force: { help: 'take over at once; a site that is down is fenced when it returns' } },
+    flags: { accept, force: { help: 'take over at once; a site that is down is fenced when it returns' } },
     shared: accessFlags,
     load: () => import('./sites.ts').then(({ failOver }) => failOver),
   },
   {
     name: 'admin site failback',
     summary: 'wait until the fenced site has caught up, and let it take writes again',
-    flags: { force: { help: 'lift the fence at once' } },
+    flags: { accept, force: { help: 'lift the fence at once' } },
     shared: accessFlags,
     load: () => import('./sites.ts').then(({ failBack }) => failBack),
   },

@@ -82,6 +82,11 @@ test('two sites are paired, fail over and back, and are unpaired, with force onl
   await sees('3 of 6 buckets equal, 2 not known', card('This site'));
   expect(await page.locator('main .good').count()).toBe(0);
   await look('trouble');
+  await button(page, 'Fail over').click();
+  await sees("at west: bucket logs isn't empty", dialog);
+  await dialog.getByLabel('Go on without this').check();
+  await look('accept');
+  await page.keyboard.press('Escape');
   await page.unrouteAll({ behavior: 'wait' });
 
   // Pairing again keeps what the person doesn't change.
