@@ -550,7 +550,12 @@ export const health = {
     answer: readiness,
   },
   'GET /health/ready': { id: 'checkReady', summary: 'Succeeds if objects can be read.', ...probe },
-  'GET /health/write': { id: 'checkWritable', summary: 'Succeeds if objects can be stored.', ...probe },
+  'GET /health/write': {
+    id: 'checkWritable',
+    summary:
+      'Succeeds if objects can be stored. At a paired site, it also fails while clients should use the other one.',
+    ...probe,
+  },
   // The parameter isn't declared, because it would become the first argument of the generated `getMetrics(options)`.
   'GET /metrics': {
     id: 'getMetrics',

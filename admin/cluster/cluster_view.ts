@@ -26,6 +26,8 @@ export interface ClusterView {
   clockObstacles?(): readonly string[];
   /** Further reasons why new objects can't be stored now, one line each. Everybody may read them. */
   writeObstacles(): Promise<readonly Problem[]>;
+  /** Reasons why clients should use the paired site, although this one takes their writes. Everybody may read them. */
+  diversions?(): Promise<readonly Problem[]>;
   disks(): Promise<readonly DiskView[]>;
   /** Directories that hold data, as far as they are known. */
   directories?(): Promise<readonly DirectoryView[]>;

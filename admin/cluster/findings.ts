@@ -59,7 +59,7 @@ export function findingsOf(health: Health): Finding[] {
     ...placementFindings(health),
     ...withoutParityFindings(health),
     ...warnings
-      .filter((text) => health.unknown?.includes(text) !== true)
+      .filter((text) => health.unknown?.includes(text) !== true && !ofWrites.includes(text))
       .map((problem): Finding => ({ severity: 'warning', problem, commands: [] })),
     ...unreadFindings(health),
     ...uncheckedFindings(health),
@@ -145,6 +145,8 @@ function obstacle(effect: string, text: string): Finding {
       'start the databases that are down, and check the network to them; more than half must run';
     return { ...found, remedy, commands: [dbStatus] };
   }
+  // Its text says what to do.
+  if (text.startsWith('this site is fenced')) return { ...found, commands: [] };
   if (/shard nodes are up|erasure set/.test(text)) {
     return {
       ...found,

@@ -45,7 +45,7 @@ async function readiness(view: ClusterView, found: Promise<readonly Problem[]>):
 }
 
 async function writeObstacles(view: ClusterView): Promise<readonly Problem[]> {
-  return (await Promise.all([view.obstacles(), view.writeObstacles()])).flat();
+  return (await Promise.all([view.obstacles(), view.writeObstacles(), view.diversions?.() ?? []])).flat();
 }
 
 /** Wrong credentials are logged and slowed down as elsewhere, but must not make a load balancer drop the gateway. */

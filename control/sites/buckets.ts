@@ -85,6 +85,12 @@ export class Buckets implements Subject {
     return Object.keys(factsOf(bucket)).length === 1 && !(await this.#hasVersions(bucket.name));
   }
 
+  /** Returns whether no bucket has a version. */
+  async isEmpty(): Promise<boolean> {
+    for (const { name } of await this.ids()) if (await this.#hasVersions(name)) return false;
+    return true;
+  }
+
   /** Starts the walks that ask the other site for each version that it once had, and send what it lacks. */
   async recheck({ remote }: Pair): Promise<void> {
     for (const { name } of (await this.list()).filter((bucket) => isPaired(bucket))) {

@@ -152,7 +152,7 @@ export class Exchange {
     // This comes before the policies, whose meaning depends on it.
     const problems = await followDialect(site.engine, meeting);
     this.#outcomes.set('dialect', { state: '', atMs: clock(), problems });
-    await note({ dialect: theirs.dialect.name });
+    await note({ dialect: theirs.dialect.name, isOtherRefilling: theirs.isRefilling });
     // The life that the other site knows of is that of the original.
     if ((await site.engine.place.holdOfCopy()) === undefined)
       await note(await this.#lives(meeting, run.progress()));
@@ -177,7 +177,7 @@ export class Exchange {
       order.isAccepted === true && (waiting.length > 0 || !wasFilled)
         ? (await askForSendable(site, meeting, signal)).hasArrived
         : { here: hasCaughtUp(ours, theirs), there: false };
-    if (hasArrived.here || isFilled(ours, theirs)) await note({ isFilled: true });
+    if (hasArrived.here || isFilled(ours, theirs)) await note({ isFilled: true, isRefilling: false });
     const side = waiting.find((one) => hasArrived[one]);
     if (side !== undefined) await obey(await follow(site.engine, opened(site.engine, order, side)));
   }
@@ -202,7 +202,13 @@ export class Exchange {
   async #followOrigin(pair: Pair, progress: Progress): Promise<Partial<Progress>> {
     const origin = await this.#site.engine.place.origin();
     if (!isLifeOver(progress, origin)) return { origin };
-    return { origin, ...(await this.#beginLife(pair, progress.life.untilMs)) };
+    const life = await this.#beginLife(pair, progress.life.untilMs);
+    // If only the halt of a known restore ends, the site has lost nothing more, and keeps the clients that it has.
+    const isResumed =
+      progress.origin?.halt !== undefined &&
+      origin.halt === undefined &&
+      origin.confirmation === progress.origin.confirmation;
+    return { origin, ...life, ...(isResumed && { isRefilling: progress.isRefilling }) };
   }
 
   /** The walk comes first, so that a crash can't leave a new life without it. */
@@ -212,7 +218,7 @@ export class Exchange {
     const reason = 'this site was restored, moved or replaced; both sites check what the other one lacks';
     engine.logger.warn({ site: pair.remote }, reason);
     const sinceMs = Math.max(Math.floor(engine.clock()), afterMs + 1);
-    return { life: { sinceMs, untilMs: sinceMs }, isFilled: false, theirs: undefined };
+    return { life: { sinceMs, untilMs: sinceMs }, isFilled: false, isRefilling: true, theirs: undefined };
   }
 
   /** Notices a restore of either site. The queue of the other one knows nothing of the versions that it has lost. */

@@ -132,6 +132,7 @@ export class OwnSite {
       problems: hold === undefined ? problems : [holdTexts[hold], ...problems],
       conflicts,
       tried,
+      isRefilling: progress.isRefilling,
       queue: withQueue ? { ...(await this.#queue(pair, scope)), destinationLife: otherLife } : undefined,
     };
   }

@@ -9,11 +9,15 @@ import type { Queue, Report } from './protocol.ts';
 export interface Progress {
   /** The pairing that this is about. */
   readonly pairedMs: number;
-  /** These three outlast a pairing, because a restored site may have to be paired again. */
+  /** These four outlast a pairing, because a restored site may have to be paired again. */
   readonly life: Report['life'];
   readonly otherLife: Report['life'];
   /** The origin of the metadata when this life began. Absent before release 0.20. */
   readonly origin?: Origin | undefined;
+  /** Whether this site was empty at the pairing or has begun a new life, and isn't filled yet. Clients should use the other one. */
+  readonly isRefilling?: boolean | undefined;
+  /** The same of the other site, at the last exchange. */
+  readonly isOtherRefilling?: boolean | undefined;
   /** The last order that every bucket follows, and since when. */
   readonly followed?: { readonly id: string; readonly atMs: number } | undefined;
   /** Whether this site has once had all that the other one had at the pairing. */
@@ -47,14 +51,26 @@ export const progressRow = defineRow({
   },
 });
 
+const unborn = { sinceMs: 0, untilMs: 0 };
+
+/** Stores what is known of a store before it is paired. */
+export function beginProgress(
+  state: GlobalState,
+  known: Pick<Progress, 'origin' | 'isRefilling'>,
+): Promise<void> {
+  const json = { pairedMs: 0, life: unborn, otherLife: unborn, problems: [], conflicts: [], ...known };
+  return progressRow.write(state, { json });
+}
+
 export async function readProgress(state: GlobalState, { pairedMs }: Pair): Promise<Progress> {
   const stored = (await progressRow.read(state))?.json;
-  const unborn = { sinceMs: 0, untilMs: 0 };
   const lives = { life: stored?.life ?? unborn, otherLife: stored?.otherLife ?? unborn };
   return {
     ...(stored?.pairedMs === pairedMs ? stored : { pairedMs, problems: [], conflicts: [] }),
     ...lives,
     origin: stored?.origin,
+    // A gateway of an earlier release sets only `isFilled`.
+    isRefilling: stored?.isRefilling === true && stored.isFilled !== true,
   };
 }
 

@@ -67,6 +67,8 @@ const report = z.object({
   conflicts: z.array(z.object({ atMs: z.number(), what: text })).readonly(),
   /** The roots of this site's ledger and of the other one's, when it last took all that it could. Absent before release 0.20. */
   tried: z.object({ identities: text.optional(), buckets: text.optional() }).optional(),
+  /** Whether this site sends its clients to the other one until it is filled. Absent before release 0.20. */
+  isRefilling: z.boolean().optional(),
   queue: queue.optional(),
 });
 

@@ -18,6 +18,7 @@ import { changePair, follow, newOrder, requirePair, type Order } from './orders.
 import { agreeOn, isQueueComplete, OwnSite, type Meeting, type SiteOptions } from './own_site.ts';
 import { Pairing, type PairingOptions } from './pairing.ts';
 import { calls, encodeJson, type AnswerOf, type BodyOf, type CallName, type Report } from './protocol.ts';
+import { beginProgress } from './progress.ts';
 import { askForSendable } from './sendable.ts';
 import { subjectNames } from './subject.ts';
 import { readDialect } from '../../backend/state/dialect_row.ts';
@@ -60,6 +61,7 @@ export class Sites {
     const { state, place } = this.own.engine;
     // A halt of deletion says nothing against a store that was never paired.
     if ((await place.isMarked()) || (await state.exists('state', pairRow.key))) await this.#refuseIfHeld();
+    await this.#beginProgress({ mayOtherHaveData: true });
     const accountId = await this.#pairing.pair(request, signal);
     await place.mark();
     this.exchange.wake();
@@ -162,6 +164,7 @@ export class Sites {
       const { place } = this.own.engine;
       const hold = await place.holdOfCopy();
       if (hold !== undefined) throw refusal(holdTexts[hold]);
+      await this.#beginProgress({ mayOtherHaveData: body.buckets.some(({ isBlank }) => !isBlank) });
       const dialect = await this.#pairing.join(body, AbortSignal.timeout(30_000));
       await place.mark();
       const subject = { site: body.caller.name, endpoint: body.caller.endpoint };
@@ -214,6 +217,14 @@ export class Sites {
       return {};
     },
   };
+
+  /** A store with objects keeps its clients when it is paired. An empty one gets none until it is filled. */
+  async #beginProgress({ mayOtherHaveData }: { mayOtherHaveData: boolean }): Promise<void> {
+    const { engine, buckets } = this.own;
+    if (await engine.state.exists('state', pairRow.key)) return;
+    const isRefilling = mayOtherHaveData && (await buckets.isEmpty());
+    await beginProgress(engine.state, { origin: await engine.place.origin(), isRefilling });
+  }
 
   async #refuseIfHeld(): Promise<void> {
     const hold = await this.own.engine.place.hold();

@@ -18,6 +18,10 @@ import { readDialect } from '../../backend/state/dialect_row.ts';
 const silentMs = 60_000;
 const unequalMs = 5 * 60_000;
 
+const fenced = 'this site is fenced, and takes no writes';
+const unfilled = "this site doesn't yet have all that its paired site has";
+const advice = "; see 's3d admin site status'";
+
 export async function readPairStatus(site: OwnSite, signal: AbortSignal): Promise<SitePair | null> {
   const { state, clock, place } = site.engine;
   const known = await pairRow.read(state);
@@ -110,6 +114,30 @@ function lackOf(said: { atMs: number; queue: Queue } | undefined, isComplete: bo
   };
 }
 
+/** Returns why `/health/write` fails: `obstacles` if writes do, and `diversions` if clients should use the other site all the same. */
+export async function pairReadiness({
+  state,
+  place,
+}: EngineContext): Promise<Record<'obstacles' | 'diversions', string[]>> {
+  const pair = await pairRow.read(state);
+  if (pair === undefined) return { obstacles: [], diversions: [] };
+  const [hold, { isRefilling, isOtherRefilling }] = await Promise.all([
+    place.holdOfCopy(),
+    readProgress(state, pair),
+  ]);
+  // Clients must be left with one of the two sites.
+  const isOtherBetter = pair.order.there === 'open' && isOtherRefilling !== true;
+  return {
+    obstacles: pair.order.here === 'open' ? [] : [fenced + advice],
+    diversions:
+      hold === undefined
+        ? isRefilling === true && isOtherBetter
+          ? [unfilled + advice]
+          : []
+        : [holdTexts[hold]],
+  };
+}
+
 /** Returns the warnings for `/health`. They name no site, bucket or user, because they are public. */
 export async function pairWarnings({ state, clock, place }: EngineContext): Promise<string[]> {
   const pair = await pairRow.read(state);
@@ -126,8 +154,8 @@ export async function pairWarnings({ state, clock, place }: EngineContext): Prom
   const [silent = 0, unequal = 0] = [exchangedMs, agreedMs].map((atMs = pair.pairedMs) => clock() - atMs);
   const hold = await place.hold();
   const warnings = [
-    ...(pair.order.here === 'open' ? [] : ['this site is fenced, and takes no writes']),
-    ...(isFilled ? [] : ["this site doesn't yet have all that its paired site has"]),
+    ...(pair.order.here === 'open' ? [] : [fenced]),
+    ...(isFilled ? [] : [unfilled]),
     ...(hasOtherDialect ? ['the paired site has another dialect'] : []),
     ...(problems.length > 0 ? ["this site can't follow some changes of its paired site"] : []),
     // A short outage is no news, unless this site has taken over.
@@ -136,6 +164,6 @@ export async function pairWarnings({ state, clock, place }: EngineContext): Prom
       : unequal > unequalMs
         ? [`users or settings have differed from the paired site's for ${readableDuration(unequal / 1000)}`]
         : []),
-  ].map((warning) => `${warning}; see 's3d admin site status'`);
+  ].map((warning) => warning + advice);
   return hold === undefined ? warnings : [holdTexts[hold], ...warnings];
 }

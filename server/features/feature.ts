@@ -34,6 +34,8 @@ export interface Feature<Worker extends EngineWorker | undefined = undefined, Pa
   metrics?(gateway: FeatureGateway<Worker, Part>): void;
   /** Returns the function that reads the warnings for `/health`. Anybody can call that route, so they must be cheap and name no bucket. */
   warnings?(gateway: FeatureGateway<Worker, Part>): () => Promise<Problem[]>;
+  /** Returns the function that reads what `ClusterView` has as `writeObstacles` and `diversions`. Anybody can call it too. */
+  writeReadiness?(gateway: FeatureGateway<Worker, Part>): () => Promise<WriteReadiness>;
   /** Returns the problems of this process alone, which `/health` shows last. With an obstacle, the process isn't ready. */
   ownHealth?(gateway: FeatureGateway<Worker, Part>): { obstacles(): string[]; warnings(): string[] };
   /** Returns the function that reads what `health` suggests to administrators. Suggestions don't change its verdict. */
@@ -49,6 +51,8 @@ export interface Feature<Worker extends EngineWorker | undefined = undefined, Pa
   /** Finds what keeps a remote from being removed. */
   readonly remoteUses?: RemoteUses;
 }
+
+export type WriteReadiness = Readonly<Record<'obstacles' | 'diversions', readonly Problem[]>>;
 
 /** Parts of a thread that exist before its engine. */
 export interface FeatureThread {

@@ -2,14 +2,14 @@ import { unread } from '../../admin/cluster/verdict.ts';
 import type { SettingOfBucket } from '../../control/sites/buckets.ts';
 import { siteRoutes } from '../../admin/sites/routes.ts';
 import { Sites } from '../../control/sites/sites.ts';
-import { pairWarnings } from '../../control/sites/status.ts';
+import { pairReadiness, pairWarnings } from '../../control/sites/status.ts';
 import { parseBucketEncryption } from '../../backend/content/encryption/bucket_encryption.ts';
 import { pairUses } from '../../backend/engine/buckets/paired_buckets.ts';
 import { sseFor } from '../../backend/engine/content/protection.ts';
 import { refuse, type EngineContext } from '../../backend/engine/context.ts';
 import { destinationOfArn, notificationRulesOf } from '../../backend/notifications/configuration.ts';
 import { replicationUses } from '../../backend/replication/routes.ts';
-import { healthReading, type Feature } from './feature.ts';
+import { healthReading, type Feature, type WriteReadiness } from './feature.ts';
 import { sharedReading } from '../metrics/reading.ts';
 import type { ProcessContext } from '../process/context.ts';
 import { remoteControl } from './remotes.ts';
@@ -36,6 +36,12 @@ export const sites: Feature<undefined, Sites> = {
   warnings: ({ engine }) => {
     const read = sharedReading(() => pairWarnings(engine), { ...healthReading, keepMs: () => 1000 });
     return async () => (await read()) ?? [unread('the state of the paired site')];
+  },
+  writeReadiness: ({ engine }) => {
+    const read = sharedReading(() => pairReadiness(engine), { waitMs: healthReading.waitMs });
+    // One slow read of the metadata must not take a gateway out of its load balancer.
+    let last: WriteReadiness = { obstacles: [], diversions: [unread('the state of the paired site')] };
+    return async () => (last = (await read()) ?? last);
   },
   // The first round comes before the S3 port opens, so that a site that returns after a failover takes no write.
   prepare: async (_admin, { context, jobs, part: { exchange } }) => {

@@ -5,7 +5,7 @@ import type { AdminOptions } from '../../admin/options.ts';
 import type { EngineOptions, EngineWorker } from '../../backend/engine/engine.ts';
 import type { DiskSource } from '../../backend/migration/disks/source.ts';
 import type { StoredRemotes } from '../../backend/remotes/stored_remotes.ts';
-import type { Feature, FeatureThread, OpenBackend } from './feature.ts';
+import type { Feature, FeatureThread, OpenBackend, WriteReadiness } from './feature.ts';
 import { features } from './list.ts';
 import { openRemotes } from './remotes.ts';
 import type { S3Mounts } from '../process/threads/offers.ts';
@@ -13,6 +13,7 @@ import type { S3Mounts } from '../process/threads/offers.ts';
 /** The hooks of all features, joined in the order of the list. */
 interface StartedFeatures {
   readonly warnings: readonly (() => Promise<Problem[]>)[];
+  readonly writeReadiness: readonly (() => Promise<WriteReadiness>)[];
   readonly suggestions: readonly (() => Promise<readonly Suggestion[]>)[];
   readonly ownHealth: readonly ReturnType<NonNullable<Feature['ownHealth']>>[];
   readonly admin: Pick<AdminOptions, 'featureRoutes' | 'history' | 'eventTargets'>;
@@ -72,6 +73,7 @@ export class ThreadFeatures {
     });
     return {
       warnings: started.flatMap(({ warnings }) => warnings ?? []),
+      writeReadiness: started.flatMap(({ feature, gateway }) => feature.writeReadiness?.(gateway) ?? []),
       suggestions: started.flatMap(({ feature, gateway }) => feature.suggestions?.(gateway) ?? []),
       ownHealth: started.flatMap(({ feature, gateway }) => feature.ownHealth?.(gateway) ?? []),
       admin: { ...offers, featureRoutes },

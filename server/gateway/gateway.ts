@@ -3,6 +3,7 @@ import type { Registry } from 'prom-client';
 import { PolicySurvey } from '../../admin/access/policy_survey.ts';
 import type { AuditControl, ClusterControl } from '../../admin/cluster/cluster_control.ts';
 import { healthOf } from '../../admin/cluster/health_routes.ts';
+import type { Problem } from '../../admin/cluster/verdict.ts';
 import { administrators } from '../../admin/http/authenticate.ts';
 import { Sessions } from '../../admin/http/sessions.ts';
 import type { ClusterMaintenance, Scrubbing } from '../../admin/maintenance/ports.ts';
@@ -20,7 +21,7 @@ import { LockService } from '../../s3db/locks/lock_service.ts';
 import { listenAny } from '../../transport/listen_any.ts';
 import { expiryMetric, expiryWarnings } from '../certificates/expiry.ts';
 import { adminAddress, adminUsesTls, hostOf, servedBuckets } from '../config/roles.ts';
-import type { OpenBackend } from '../features/feature.ts';
+import type { OpenBackend, WriteReadiness } from '../features/feature.ts';
 import { idlePolicyLines, signInFacts } from '../features/policy_warnings.ts';
 import type { ThreadFeatures } from '../features/thread_features.ts';
 import { metadataMetrics } from '../metrics/backlogs.ts';
@@ -82,8 +83,13 @@ export async function startGateway(
   };
   const signIn = (): SignInFacts => signInFacts(context.settings);
   const policySurvey = new PolicySurvey({ engine, state, signIn });
+  const ofFeatures = async (kind: keyof WriteReadiness): Promise<Problem[]> =>
+    (await Promise.all(features.writeReadiness.map((read) => read()))).flatMap((found) => found[kind]);
   const view = {
     ...ofStore,
+    writeObstacles: async () =>
+      (await Promise.all([ofStore.writeObstacles(), ofFeatures('obstacles')])).flat(),
+    diversions: () => ofFeatures('diversions'),
     dialect: () => storedDialect.name,
     policies: idlePolicyLines(policySurvey),
     suggestions: async () =>

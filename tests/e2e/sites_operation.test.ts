@@ -182,3 +182,26 @@ test("a planned failover and failback accept what can't be sent, and wait for th
   expect(await west.admin('site', 'failback', '-accept')).toContain('both sites take writes');
   expect(await keysAt(east)).toEqual(['first', 'late', 'of west', 'secret']);
 });
+
+test('a load balancer can tell a site that is being filled or is fenced', async () => {
+  await using east = await Site.open(filesystem);
+  await using west = await Site.open(filesystem);
+  const probe = (path: string) =>
+    Promise.all(
+      [east, west].map(async ({ endpoint }) => (await askAdmin(endpoint, { path, auth: null })).status),
+    );
+  await east.admin('jobs', 'pause', 'replication');
+  await east.s3.send(new aws.CreateBucketCommand({ Bucket }));
+  await put(east, 'first');
+  await east.pair('east west', { there: west });
+  await expect.poll(() => probe('/health/write')).toEqual([200, 503]);
+  expect(await probe('/health/ready')).toEqual([200, 200]);
+  await east.admin('jobs', 'resume', 'replication');
+  await expect.poll(() => probe('/health/write')).toEqual([200, 200]);
+  expect(await keysAt(west)).toEqual(['first']);
+
+  await west.admin('site', 'failover');
+  await expect.poll(() => probe('/health/write')).toEqual([503, 200]);
+  expect(await probe('/health/ready')).toEqual([200, 200]);
+  expect((await askAdmin(east.endpoint, { path: '/health' })).body).toMatchObject({ writable: false });
+});

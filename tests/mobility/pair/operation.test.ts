@@ -4,7 +4,7 @@ import type { SitePair } from '../../../admin/sites/api.ts';
 import { recheckRow } from '../../../backend/engine/rows/replication_rows.ts';
 import { auditHaltedKey, Lineage } from '../../../backend/state/lineage.ts';
 import { quietLogger as logger } from '../../../base/testing/quiet_logger.ts';
-import { readPairStatus } from '../../../control/sites/status.ts';
+import { pairReadiness, readPairStatus } from '../../../control/sites/status.ts';
 import { calls } from '../../../control/sites/protocol.ts';
 import { World } from '../world.ts';
 import { changeIdentity } from './clients.ts';
@@ -233,4 +233,53 @@ it('accepts namesakes, but waits for a revocation', async () => {
   expect((await statusAt(east)).here.has_all_sendable).toBe(false);
   await sync();
   expect((await statusAt(east)).here.has_all_sendable).toBe(true);
+});
+
+/** Returns whether `/health/write` passes at each site. */
+const probe = (...sites: PairedSite[]) =>
+  Promise.all(
+    sites.map(async ({ sites }) => Object.values(await pairReadiness(sites.own.engine)).flat().length === 0),
+  );
+
+it.each([
+  { data: ['east'], ready: [true, false] },
+  { data: ['west'], ready: [false, true] },
+  { data: ['east', 'west'], ready: [true, true] },
+] as const)('sends clients only to $data while a new pair is filled', async ({ data, ready }) => {
+  const { pair, exchange, sync, ...stores } = await twoStores();
+  const { east, west } = stores;
+  for (const name of data) await stores[name].send(`PUT /fixed/${name}`, { key });
+  for (let time = 0; time < 2; time++) {
+    await pair();
+    expect(await probe(east, west)).toEqual(ready);
+    await exchange();
+    expect(await probe(east, west)).toEqual(ready);
+  }
+  await sync();
+  await sync();
+  expect(await probe(east, west)).toEqual([true, true]);
+  await pair();
+  expect(await probe(east, west)).toEqual([true, true]);
+});
+
+it('sends clients away from a restored site, unless the other one is no better', async () => {
+  const { east, west, exchange, sync, resume } = await twoSites();
+  await halt(east);
+  await exchange();
+  expect(await probe(east, west)).toEqual([false, true]);
+  await halt(west);
+  await exchange();
+  expect(await probe(east, west)).toEqual([true, true]);
+  for (const { sites } of [east, west]) await sites.confirm();
+  await sync();
+  await resume(east);
+  await exchange();
+  expect(await probe(east, west)).toEqual([true, true]);
+
+  west.isReachable = false;
+  await halt(east);
+  await east.sites.exchange.round(signal);
+  expect(await probe(east)).toEqual([false]);
+  await east.sites.failOver({ force: true, signal });
+  expect(await probe(east)).toEqual([true]);
 });
