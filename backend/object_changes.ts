@@ -33,7 +33,7 @@ export interface ObjectChange {
   readonly foreign?: ForeignVersion['kind'];
   /** Whether that store is the other site of a pair. */
   readonly isFromSite?: boolean;
-  /** For a deleted version: when a client last made it current again. */
+  /** For a deleted version: when a client last took back a deletion of it. */
   readonly revivedMs?: number;
   readonly origin?: RequestOrigin;
 }

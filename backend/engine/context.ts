@@ -17,7 +17,7 @@ import type { VersionCache } from './versions/version_cache.ts';
 import type { LifecycleRules } from '../lifecycle/rules.ts';
 import type { LockClock } from './lock_clock.ts';
 import type { MigrationSource } from './migration_source.ts';
-import type { Shipment } from './other_site.ts';
+import type { Admission, Shipment } from './other_site.ts';
 import type { ChangeObserver } from '../object_changes.ts';
 import type { Remotes } from '../remotes/remote.ts';
 
@@ -45,7 +45,7 @@ export interface EngineContext {
   /** `source` is set by the worker that has one, before the engine serves requests. */
   readonly migration: { source?: MigrationSource | undefined };
   /** `admits` is set in the thread that runs the jobs. It says whether the paired site's settings are ready for a version. */
-  readonly pair: { admits?: ((shipment: Shipment) => Promise<boolean>) | undefined };
+  readonly pair: { admits?: ((shipment: Shipment) => Promise<Admission | undefined>) | undefined };
   /**
    * Resolves if every process of the store can read this format version. 3 has foreign versions, remote content,
    * replication and transitions; 5 has what guards them against each other; 6 has blocked encryption types;

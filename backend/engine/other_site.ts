@@ -10,4 +10,11 @@ export interface Shipment {
   /** The bucket as it was read after the version. */
   readonly bucket: Bucket;
   readonly queuedMs: number;
+  readonly isCatchingUp: boolean;
+}
+
+/** Says that a shipment may go. */
+export interface Admission {
+  /** Hash of the settings for access that the other site had. It refuses the version if it has opened the bucket since. */
+  readonly terms?: string;
 }

@@ -3,6 +3,7 @@ import { essential } from '../../s3db/database.ts';
 import { termsOf } from '../engine/buckets/paired_buckets.ts';
 import { contentOf } from '../engine/content/find_content.ts';
 import type { EngineContext } from '../engine/context.ts';
+import type { Admission } from '../engine/other_site.ts';
 import { queueEntries, type Failure, type QueueEntry } from '../engine/rows/replication_rows.ts';
 import type { ContentRow } from '../engine/rows/content_row.ts';
 import type { VersionRow } from '../engine/rows/version_row.ts';
@@ -23,7 +24,7 @@ const afterOutage = { firstMs: 500, maxMs: 60_000 };
 const afterRefusal = { firstMs: 30_000, maxMs: 900_000 };
 const maxMessageLength = 500;
 
-export interface Attempt {
+export interface Attempt extends Admission {
   readonly route: Route;
   readonly stored: Row;
   readonly local: LocalVersion;
@@ -76,7 +77,7 @@ export async function attemptToSend(context: EngineContext, attempt: Attempt): P
       rules,
       rule: ruleFor(rules, { key, row }),
       isToSite: isPaired(local.bucket.row),
-      terms: termsOf(local.bucket.row),
+      terms: attempt.terms === undefined ? undefined : [attempt.terms, termsOf(local.bucket.row)],
       content,
       entry,
       remember,

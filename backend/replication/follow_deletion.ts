@@ -17,7 +17,7 @@ import type { Transfer } from './upload.ts';
  */
 export async function isUnwanted(transfer: Transfer, { bucket }: LocalVersion): Promise<boolean> {
   const { remote, key, row, entry, signal } = transfer;
-  const isExposed = entry.isExposed === true && (row.revivedMs ?? 0) < entry.queuedMs;
+  const isExposed = entry.isExposed === true && (row.uncoveredMs ?? 0) < entry.queuedMs;
   if (!isExposed && row.withdrawn === undefined) return false;
   const there = await askAbout(remote, { source: bucket.row, key, versionId: row.versionId, signal });
   return isExposed ? there?.removedBy === 'rule' : there?.removedBy !== undefined;

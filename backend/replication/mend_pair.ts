@@ -5,7 +5,7 @@ import { bucketUnchanged, findBucket } from '../engine/read_bucket.ts';
 import { deletionRow } from '../engine/rows/replication_rows.ts';
 import { queueNotice } from '../engine/versions/deleted_versions.ts';
 import { reviveVersion } from '../engine/versions/site_removals.ts';
-import { revivalMs } from '../engine/versions/withdrawn.ts';
+import { nextMs } from '../engine/versions/withdrawn.ts';
 import type { RemoteVersion } from '../remotes/remote.ts';
 import type { Route } from '../replication_configuration.ts';
 import { findLocal, noChange } from './local_versions.ts';
@@ -19,7 +19,7 @@ export function forceVersion(
     const local = await findLocal(context, name);
     if (local === undefined) return noChange;
     const { version } = local;
-    const revival = { version, revivedMs: revivalMs(context, version.row), isSent: true };
+    const revival = { version, revivedMs: nextMs(context, version.row), isSent: true };
     return { ...(await reviveVersion(context, local, revival)), result: undefined };
   });
 }

@@ -6,7 +6,6 @@ import { queueEntries, entryKey, identityRow } from '../engine/rows/replication_
 import type { Copy } from '../engine/rows/version_row.ts';
 import { sharedAcl } from '../engine/versions/acl_writes.ts';
 import { hasSameChanges } from '../engine/versions/attributes.ts';
-import { outlives } from '../engine/versions/deleted_versions.ts';
 import { copyOn, isWaiting, withCopy } from '../engine/versions/replication_queue.ts';
 import type { ObjectChange } from '../object_changes.ts';
 import { isPaired, ruleFor, rulesOf, type Route } from '../replication_configuration.ts';
@@ -88,7 +87,8 @@ async function propose(context: EngineContext, route: Route, result: Result): Pr
     return { conditions, operations: [removal], freesSpace: true, result: undefined };
   }
   if (result.unwanted !== undefined) {
-    if (outlives(local.version.row, result.unwanted)) return noChange;
+    // A client has made it current meanwhile.
+    if (local.version.row.uncoveredMs !== result.unwanted.uncoveredMs) return noChange;
     const change = await proposeWithdrawal(context, route, local);
     return {
       ...change,

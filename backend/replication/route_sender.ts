@@ -6,12 +6,15 @@ import type { EngineContext } from '../engine/context.ts';
 import {
   queueEntries,
   entriesOfKey,
+  entryKey,
   progressRow,
   queuePrefix,
   type QueueEntry,
   type RouteProgress,
 } from '../engine/rows/replication_rows.ts';
-import { headOf } from '../engine/versions/targets.ts';
+import type { Admission } from '../engine/other_site.ts';
+import { findBucket } from '../engine/read_bucket.ts';
+import { headOf, readTarget } from '../engine/versions/targets.ts';
 import { RemoteError } from '../remotes/remote.ts';
 import { isPaired, type Route } from '../replication_configuration.ts';
 import type { Bucket } from '../requests/buckets.ts';
@@ -20,6 +23,7 @@ import { attemptToSend, isDue, messageOf } from './attempt.ts';
 import { backfillKeyNow, backfillPage } from './backfill.ts';
 import type { ClientPriority } from './client_priority.ts';
 import { addWitness, recognizeDestination, type KnownDestination } from './identity.ts';
+import { asStore } from './local_versions.ts';
 import { recheckPage } from './recheck.ts';
 import { isWanted, Results, versionOfEntry } from './results.ts';
 import { handOver } from './newer_side.ts';
@@ -242,6 +246,10 @@ export class RouteSender {
         prefix,
         limit: pageRows,
       })) {
+        const newest: Row | undefined =
+          isFirst && items.length > 1 ? await this.#newestForSite(key) : undefined;
+        if (newest !== undefined && (await this.#sendEntry(newest, true)) === 'blocked') return;
+        isFirst &&= newest === undefined;
         for (const stored of items) {
           // Sending an older version can change the entries after it.
           const value = isFirst ? stored.value : await this.#context.state.get('state', stored.key);
@@ -255,6 +263,17 @@ export class RouteSender {
         }
       }
     }
+  }
+
+  /** A paired site gets the newest version first, so that it never shows one that was replaced long ago. */
+  async #newestForSite(key: string): Promise<Row | undefined> {
+    const [context, { route }] = [this.#context, this.#options];
+    const bucket = await findBucket(context, route.bucket);
+    if (bucket === undefined || !isPaired(bucket.row)) return undefined;
+    const row = headOf(await readTarget(context, { ...asStore, bucket: route.bucket, key }))?.row;
+    const rowKey = row && entryKey(route, { key, row });
+    const value = rowKey && (await context.state.get('state', rowKey));
+    return rowKey && value && { key: rowKey, value };
   }
 
   /** The sweep has already waited for the turn of a key's first entry. */
@@ -279,8 +298,17 @@ export class RouteSender {
     if (this.#outages > 0 && this.#isHalted()) return 'blocked';
     const destination = await this.#destination(local.bucket.row);
     if (destination instanceof RemoteError && destination.isTransient) return 'blocked';
-    if (!(await this.#isAdmitted(local.bucket.row, { destination, entry }))) return 'blocked';
-    const result = await attemptToSend(context, { route, stored, local, destination, epoch, signal });
+    const admission = await this.#admission(local.bucket.row, entry);
+    if (admission === undefined) return 'blocked';
+    const result = await attemptToSend(context, {
+      route,
+      stored,
+      local,
+      destination,
+      epoch,
+      signal,
+      ...admission,
+    });
     const { failure, sent } = result;
     if (sent !== undefined && sent.copyId !== entry.versionId) await handOver(context, route, result);
     const known = destination instanceof RemoteError ? undefined : destination;
@@ -310,7 +338,7 @@ export class RouteSender {
     const destination = await this.#destination(source);
     if (destination instanceof RemoteError && destination.isTransient) return 'blocked';
     // The removal of a marker shows an object.
-    if (!(await this.#isAdmitted(source, { destination, entry }))) return 'blocked';
+    if ((await this.#admission(source, entry)) === undefined) return 'blocked';
     const attempt = { route, stored, destination, epoch, signal: this.#stop.signal };
     const result = await attemptToDelete(context, { ...attempt, entry: asSent(entry, source, route) });
     this.#count(entry, result.failure);
@@ -319,13 +347,13 @@ export class RouteSender {
   }
 
   /** A paired site gets nothing while its settings would let more happen to a version than those here do. */
-  async #isAdmitted(
-    bucket: Bucket,
-    { destination, entry }: { destination: KnownDestination | RemoteError; entry: QueueEntry },
-  ): Promise<boolean> {
+  async #admission(bucket: Bucket, { queuedMs, isCatchingUp }: QueueEntry): Promise<Admission | undefined> {
     const { admits } = this.#context.pair;
-    if (admits === undefined || !isPaired(bucket) || destination instanceof RemoteError) return true;
-    if (await admits({ bucket, destinationId: destination.bucketId, queuedMs: entry.queuedMs })) return true;
+    const admission =
+      admits === undefined || !isPaired(bucket)
+        ? {}
+        : await admits({ bucket, queuedMs, isCatchingUp: isCatchingUp === true });
+    if (admission !== undefined) return admission;
     const message =
       "versions wait until the other site has the bucket's settings and this site's revocations";
     this.#unreported = {
@@ -333,7 +361,7 @@ export class RouteSender {
       lastError: { message, atMs: Math.floor(this.#context.clock()) },
     };
     this.#pause();
-    return false;
+    return undefined;
   }
 
   #count(entry: QueueEntry, failure: QueueEntry['failure']): void {

@@ -172,5 +172,5 @@ export async function proposeDeletionResult(
 async function offerAfter(context: EngineContext, { bucket }: Route, key: string): Promise<Batch> {
   const found = await findBucket(context, bucket);
   if (found === undefined || !isPaired(found.row)) return noChange;
-  return offerHead(context, await readTarget(context, { ...asStore, bucket, key }), { isRevival: true });
+  return offerHead(context, await readTarget(context, { ...asStore, bucket, key }), { isUncovered: true });
 }

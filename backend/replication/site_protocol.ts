@@ -6,7 +6,7 @@ import { aclWritesField, withdrawnField, type VersionRow } from '../engine/rows/
 import { BackendError } from '../errors.ts';
 import type { RemoteHeaders } from '../remotes/remote.ts';
 import type { Original } from '../requests/foreign.ts';
-import { boolean, integer, mapOf, optional, text } from '../state/fields.ts';
+import { arrayOf, boolean, integer, mapOf, optional, text } from '../state/fields.ts';
 
 /** Header beside `REPLICA_HEADER` with the owner and the ACL. It is compressed, because three long ACLs must fit in. */
 export const ORIGINAL_HEADER = 'x-amz-s3d-original';
@@ -26,12 +26,13 @@ const original = mapOf<Sent>({
   acl: optional(text),
   aclWrites: optional(aclWritesField),
   isReplica: boolean,
-  terms: optional(text),
+  terms: optional(arrayOf(text)),
   withdrawn: optional(withdrawnField),
+  uncoveredMs: optional(integer),
   revivedMs: optional(integer),
 });
 
-export function encodeOriginal(row: VersionRow, terms?: string): RemoteHeaders {
+export function encodeOriginal(row: VersionRow, terms?: readonly string[]): RemoteHeaders {
   const json = JSON.stringify(
     original.write({ ...row, isReplica: row.replication === 'REPLICA', ...given({ terms }) }),
   );

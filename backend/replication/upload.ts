@@ -35,7 +35,7 @@ export interface Transfer extends KeyVersion, Destination {
   /** Whether the destination is the other site of a pair. */
   readonly isToSite: boolean;
   /** `Original.terms` for that site. */
-  readonly terms?: string;
+  readonly terms?: readonly string[] | undefined;
   /** Undefined for a delete marker. */
   readonly content: ContentRow | undefined;
   /** The entry as it was before this attempt. */

@@ -37,10 +37,11 @@ export interface Original {
   readonly aclWrites?: readonly AclWrite[];
   /** Whether the version is a replica there too. */
   readonly isReplica: boolean;
-  /** Hash of the settings that decide about access to the bucket there. Absent before release 0.20. */
-  readonly terms?: string;
+  /** Hashes of the bucket's settings for access with which the version may be stored. Absent before release 0.20. */
+  readonly terms?: readonly string[];
   readonly withdrawn?: Withdrawal;
-  /** When a client last made the version current again. */
+  /** When a client last made the version current again, and when one last took back its deletion. */
+  readonly uncoveredMs?: number;
   readonly revivedMs?: number;
   /** Returns the ACL that grants only what each of these grants. Undefined stands for the default ACL. */
   readonly commonAcl: (acls: readonly (string | undefined)[], ownerId: string) => string | undefined;
@@ -104,7 +105,7 @@ export interface VersionQuestion {
   readonly key: string;
   /** Absent: the key's newest version, which may be a delete marker. */
   readonly versionId?: string | undefined;
-  /** Name, ID and `Original.terms` of the bucket that asks. */
+  /** Name and ID of the bucket that asks, and the hash of its settings for access. */
   readonly asker: { readonly bucket: string; readonly id: string; readonly terms?: string };
   /** Whether it asks for all that it needs to answer a read. Default: false. */
   readonly wantsObject?: boolean;

@@ -177,7 +177,7 @@ export class Buckets implements Subject {
     if (!('owner' in after) && 'owner' in before) return this.#applyDeletion(arrival);
     const theirs = recreated ?? twin;
     if (theirs === undefined || !('owner' in after) || !(await this.#hasVersions(bucketOf(name))))
-      return this.#apply(arrival);
+      return this.#applyInOrder(arrival);
     const stricter = protections.flatMap(({ fact }): [string, unknown][] => {
       // What only this site has set is for the other one to guard against, and it may have no versions.
       if (recreated === undefined && !(fact in theirs)) return [];
@@ -185,7 +185,7 @@ export class Buckets implements Subject {
       const value = earlier === later ? later : this.resolve({ fact, earlier, later }, undefined);
       return value === after[fact] ? [] : [[fact, value]];
     });
-    const refusal = await this.#apply({
+    const refusal = await this.#applyInOrder({
       ...arrival,
       after: asValues({ ...after, ...Object.fromEntries(stricter) }),
     });
@@ -196,6 +196,24 @@ export class Buckets implements Subject {
       ...refusal,
       conflict: `${this.describe(name)}, which ${recreated === undefined ? 'both sites have created' : 'was deleted and created again'}: ${facts}`,
     };
+  }
+
+  /** What a change revokes is applied at once. What it grants waits for the versions and deletions from before it. */
+  async #applyInOrder(arrival: Arrival): Promise<Refusal | undefined> {
+    const { name, before, after, isEarly } = arrival;
+    const grants = widerFacts(after, before).filter((fact) => fact !== 'lifecycle');
+    if (grants.length === 0 || !(await this.#hasVersions(bucketOf(name))) || (await isEarly?.()) !== true)
+      return this.#apply(arrival);
+    const stricter = Object.fromEntries(
+      grants.map((fact) => [
+        fact,
+        this.resolve({ fact, earlier: before[fact], later: after[fact] }, undefined),
+      ]),
+    );
+    const refusal = await this.#apply({ ...arrival, after: asValues({ ...after, ...stricter }) });
+    if (refusal !== undefined && refusal.facts === undefined) return refusal;
+    const narrowed = asValues({ ...before, ...refusal?.narrowed, ...stricter });
+    return { ...refusal, facts: [...(refusal?.facts ?? []), ...grants], narrowed, isWaiting: true };
   }
 
   /** A bucket that has versions here stays, but without the grants and lifecycle rules that have ended with it at the other site. */
@@ -286,7 +304,7 @@ export function entryNameOf({ owner, name }: Listed): string {
   return `${owner.id}/${name}`;
 }
 
-/** Returns the settings by which the other site would open or expire a version that those here don't. */
+/** Returns the settings by which `theirs` open or expire a version that `ours` don't. */
 export function widerFacts(theirs: Values, ours: Values): string[] {
   return aboutReplicas.flatMap(({ fact, stricter }) => {
     const [own, other] = [ours[fact], theirs[fact]] as (string | undefined)[];
@@ -322,7 +340,7 @@ function alignment(bucket: Listed, pair: Pair): Changes {
   );
 }
 
-function bucketOf(entryName: string): string {
+export function bucketOf(entryName: string): string {
   return entryName.slice(entryName.lastIndexOf('/') + 1);
 }
 

@@ -1,12 +1,18 @@
 /** Holds versions back while the other site would open them to somebody, or expire them, against the settings here. */
 import { isDeepStrictEqual } from 'node:util';
 import type { Bucket } from '../../backend/backend.ts';
-import { pairRow } from '../../backend/engine/buckets/paired_buckets.ts';
-import type { Shipment } from '../../backend/engine/other_site.ts';
+import {
+  accessSettings,
+  accessTerms,
+  pairRow,
+  type Pair,
+} from '../../backend/engine/buckets/paired_buckets.ts';
+import type { Admission, Shipment } from '../../backend/engine/other_site.ts';
 import { RemoteError } from '../../backend/remotes/remote.ts';
 import { readDialect } from '../../backend/state/dialect_row.ts';
 import { entryNameOf, factsOf, widerFacts } from './buckets.ts';
 import { hasSeen, isAbsent, valuesOf, type Entry } from './entries.ts';
+import { isRecovering } from './late_grants.ts';
 import type { OwnSite } from './own_site.ts';
 import type { OtherSite, Report } from './protocol.ts';
 
@@ -32,18 +38,24 @@ interface Look {
   readonly clearedMark: string | undefined;
 }
 
+/** Says of a bucket at the other site that it has the restrictions of this one. */
+interface Finding {
+  readonly pair: Pair;
+  readonly terms: string;
+  /** Whether it has a grant that is on its way here. */
+  readonly isMoreOpen: boolean;
+}
+
 interface BucketLook {
   readonly atMs: number;
-  /** The settings here, and the ID of the bucket there. */
+  /** The bucket's settings here. */
   readonly subject: string;
-  readonly isClear: Promise<boolean>;
+  readonly found: Promise<Finding | undefined>;
 }
 
 export class Clearance {
   readonly #site: OwnSite;
   readonly #buckets = new Map<string, BucketLook>();
-  /** The ID of each bucket at the other site whose ledger is known to be about it. */
-  readonly #knownIds = new Map<string, string | undefined>();
   #look: Look | undefined;
   #looking: Promise<Look | undefined> | undefined;
   /** With these two, older versions go on while the identities change all the time. */
@@ -54,12 +66,16 @@ export class Clearance {
     this.#site = site;
   }
 
-  /** Returns whether the other site may get a version now. False also if it doesn't answer. */
-  async admits(shipment: Shipment): Promise<boolean> {
+  /** Returns undefined if the other site may not get a version now, or doesn't answer. */
+  async admits({ bucket, queuedMs, isCatchingUp }: Shipment): Promise<Admission | undefined> {
     try {
-      return (await this.#clearIdentities(shipment.queuedMs)) && (await this.#clearBucket(shipment));
+      const found = (await this.#clearIdentities(queuedMs)) ? await this.#clearBucket(bucket) : undefined;
+      if (found?.isMoreOpen !== true) return found && { terms: found.terms };
+      // A restored site takes the grant only after it has checked its versions.
+      const isAwaited = isCatchingUp && (await isRecovering(this.#site.engine, found.pair, bucket.name));
+      return isAwaited ? { terms: found.terms } : undefined;
     } catch (error) {
-      if (error instanceof RemoteError) return false;
+      if (error instanceof RemoteError) return undefined;
       throw error;
     }
   }
@@ -104,47 +120,50 @@ export class Clearance {
     return { atMs, clearedMark: isCurrent && oldestMs === Infinity ? mark : undefined };
   }
 
-  async #clearBucket(shipment: Shipment): Promise<boolean> {
-    const { bucket, destinationId } = shipment;
+  async #clearBucket(bucket: Bucket): Promise<Finding | undefined> {
     const nowMs = this.#site.engine.monotonicMs();
-    const subject = JSON.stringify([factsOf(bucket), bucket.createdMs, destinationId]);
+    const subject = JSON.stringify([factsOf(bucket), bucket.createdMs]);
     const last = this.#buckets.get(bucket.name);
     if (last?.subject === subject) {
-      const isClear = await last.isClear.catch(() => false);
-      if (nowMs - last.atMs < (isClear ? trustMs : retryMs)) return isClear;
-      if (last !== this.#buckets.get(bucket.name)) return this.#clearBucket(shipment);
+      const found = await last.found.catch(() => undefined);
+      if (nowMs - last.atMs < (found?.isMoreOpen === false ? trustMs : retryMs)) return found;
+      if (last !== this.#buckets.get(bucket.name)) return this.#clearBucket(bucket);
     }
     // A map keeps the order of its insertions, so the oldest come first.
     for (const [name, { atMs }] of this.#buckets) {
       if (nowMs - atMs < trustMs) break;
       this.#buckets.delete(name);
     }
-    const isClear = this.#compareBucket(bucket, destinationId);
+    const found = this.#compareBucket(bucket);
     this.#buckets.delete(bucket.name);
-    this.#buckets.set(bucket.name, { atMs: nowMs, subject, isClear });
-    return isClear;
+    this.#buckets.set(bucket.name, { atMs: nowMs, subject, found });
+    return found;
   }
 
-  async #compareBucket(bucket: Bucket, destinationId: string | undefined): Promise<boolean> {
+  /** Returns undefined if the other site lacks a restriction of this one. */
+  async #compareBucket(bucket: Bucket): Promise<Finding | undefined> {
     const { engine, shared } = this.#site;
     const pair = await pairRow.read(engine.state);
     const name = entryNameOf(bucket);
     const { entry: ours, createdMs } = await shared.buckets.ledger.stored(name);
-    if (pair === undefined || createdMs !== bucket.createdMs) return false;
+    if (pair === undefined || createdMs !== bucket.createdMs) return undefined;
     const other = this.#site.other(pair, AbortSignal.timeout(timeoutMs));
-    if (this.#knownIds.get(bucket.name) !== destinationId) {
-      const { buckets } = await other.call('hello', { orderId: pair.order.id, wantsQueue: false });
-      if (!buckets.isCurrent) return false;
-      this.#knownIds.set(bucket.name, destinationId);
-    }
-    const [theirs = {}] = (await other.call('entries', { subject: 'buckets', names: [name] })).entries;
+    const [theirs = {}] = (await other.call('entries', { subject: 'buckets', names: [name], isLook: true }))
+      .entries;
     // Until then, one of the sites has yet to merge the settings of two buckets with this name.
-    if (ours['owner']?.stamp !== theirs['owner']?.stamp) return false;
-    const values = factsOf(bucket);
-    // What the other site has changed with knowledge of the setting here is on its way to this site too.
-    return widerFacts(valuesOf(theirs), values).every(
-      (fact) => isDeepStrictEqual(ours[fact]?.value, values[fact]) && hasSeen(theirs[fact], ours[fact]),
-    );
+    if (ours['owner']?.stamp !== theirs['owner']?.stamp) return undefined;
+    const [values, theirValues] = [factsOf(bucket), valuesOf(theirs)];
+    const isKnownThere = (fact: string): boolean =>
+      ours[fact]?.value === values[fact] && hasSeen(theirs[fact], ours[fact]);
+    const wider = widerFacts(theirValues, values);
+    if (!wider.every(isKnownThere)) return undefined;
+    return {
+      pair,
+      terms: accessTerms((setting) => theirValues[setting]),
+      // Lifecycle rules can differ for good, if they name a tier that one site lacks. And if both sites have made a grant, each
+      // waits for the other one's versions.
+      isMoreOpen: wider.some((fact) => fact !== 'lifecycle') && accessSettings.every(isKnownThere),
+    };
   }
 }
 
@@ -158,7 +177,7 @@ async function oldestNewsMs(
 ): Promise<number> {
   const view = await identities.ledger.read();
   let oldestMs = Infinity;
-  for await (const [name, sent] of identities.differing(view, other)) {
+  for await (const [name, sent] of identities.differing(view, { other, isLook: true })) {
     const values = valuesOf(sent);
     const ours: Entry = view.entries.get(name)?.entry ?? {};
     if (isAbsent(values)) continue;

@@ -10,7 +10,9 @@ import { tryBatch } from '../../backend/state/state_rows.ts';
 import { Job } from '../../base/async/job.ts';
 import { messageOf } from '../../base/text/error_causes.ts';
 import { essential } from '../../s3db/database.ts';
+import { bucketOf } from './buckets.ts';
 import { asValues } from './entries.ts';
+import { isEarly } from './late_grants.ts';
 import { OvertakenError } from './ledger.ts';
 import { follow, opened } from './orders.ts';
 import { agreeOn, hasCaughtUp, isFilled, type Meeting, type OwnSite } from './own_site.ts';
@@ -260,11 +262,12 @@ export class Exchange {
     const [last, atMs] = [this.#outcomes.get(name), site.engine.clock()];
     if (last?.state === state && atMs - last.atMs < slowMs) return [];
     const shared = site.shared[name];
-    const { problems, conflicts } = await shared.pull(
-      await shared.scan(scanning),
-      site.other(pair, scanning.signal),
-    );
-    this.#outcomes.set(name, { state, atMs, problems });
+    const other = site.other(pair, scanning.signal);
+    const { problems, conflicts, isWaiting } = await shared.pull(await shared.scan(scanning), {
+      other,
+      isEarly: (entry, beforeMs) => isEarly(site.engine, { pair, other, bucket: bucketOf(entry), beforeMs }),
+    });
+    this.#outcomes.set(name, { state: isWaiting ? '' : state, atMs, problems });
     return conflicts;
   }
 

@@ -24,6 +24,8 @@ const summary = z.object({ root: text, isCurrent: z.boolean() });
 const key = z.object({ accessKeyId: text, secretAccessKey: text });
 const dialect = z.object({ name: dialectName, changedMs: z.int() });
 const subject = z.enum(subjectNames);
+/** Whether the caller only compares, and takes nothing. A site that sends nothing answers only then. */
+const isLook = z.literal(true).optional();
 
 /** How far a site's metadata has come. It goes back only by a restore. */
 const life = z.object({
@@ -116,8 +118,13 @@ export const calls = {
   past: { body: z.object({}), answer: z.object({ hasEnded: z.boolean(), revoked }) },
   /** Asks whether the caller may show a version that it has yet to get. The S3 API of the callee passes this on. */
   admits: {
-    body: z.object({ bucket: text, destinationId: text }),
+    body: z.object({ bucket: text }),
     answer: z.object({ isAdmitted: z.boolean() }),
+  },
+  /** Asks whether anything of a bucket that was queued up to this time has yet to be sent. */
+  owes: {
+    body: z.object({ bucket: text, beforeMs: z.number() }),
+    answer: z.object({ isOwed: z.boolean(), lifeSinceMs: z.number() }),
   },
   ping: { body: z.object({}), answer: z.object({}) },
   hello: {
@@ -130,11 +137,11 @@ export const calls = {
     answer: report,
   },
   index: {
-    body: z.object({ subject, after: text.optional() }),
+    body: z.object({ subject, after: text.optional(), isLook }),
     answer: z.object({ digests: z.array(z.tuple([text, text])), next: text.optional() }),
   },
   entries: {
-    body: z.object({ subject, names: z.array(text).min(1).max(1000) }),
+    body: z.object({ subject, names: z.array(text).min(1).max(1000), isLook }),
     answer: z.object({ entries: z.array(entrySchema).min(1) }),
   },
   leave: { body: z.object({}), answer: z.object({}) },
@@ -152,6 +159,7 @@ const timeoutsMs: Readonly<Record<CallName, number>> = {
   dialect: 30_000,
   past: 30_000,
   admits: 5000,
+  owes: 10_000,
   ping: 5000,
   hello: 5000,
   index: 30_000,

@@ -25,6 +25,14 @@ interface Pulled {
   readonly problems: string[];
   /** The facts that both sites had changed. */
   readonly conflicts: string[];
+  /** Whether a change is held back for now. */
+  isWaiting: boolean;
+}
+
+interface Source {
+  readonly other: OtherSite;
+  /** Returns whether a grant of an entry with this date must wait. */
+  readonly isEarly: (name: string, atMs: number) => Promise<boolean>;
 }
 
 /** Keeps the ledger of a subject in step with this site, and this site in step with the other one's ledger. */
@@ -85,13 +93,13 @@ export class SharedSubject {
   }
 
   /** Fetches the entries that differ at the other site, merges them, and changes this site accordingly. */
-  async pull(view: LedgerView, other: OtherSite): Promise<Pulled> {
+  async pull(view: LedgerView, { other, isEarly }: Source): Promise<Pulled> {
     const { subject } = this;
-    const pulled: Pulled = { problems: [], conflicts: [] };
+    const pulled: Pulled = { problems: [], conflicts: [], isWaiting: false };
     const merged = new Map<string, Stored & { readonly incoming: Entry }>();
     const conflicts = new Map<string, string>();
     const twins = new Map<string, Values>();
-    for await (const [name, sent] of this.differing(view, other)) {
+    for await (const [name, sent] of this.differing(view, { other })) {
       const { entry = {}, createdMs } = view.entries.get(name) ?? {};
       const theirs = withoutOldRemovals(sent, this.#clock(), entry);
       const living = [entry, theirs].map(valuesOf).filter((values) => !isAbsent(values));
@@ -117,6 +125,7 @@ export class SharedSubject {
       after: valuesOf({ ...entry, ...incoming }),
       recreated: isRecreation(entry, incoming) ? valuesOf(incoming) : undefined,
       twin: twins.get(name),
+      isEarly: () => isEarly(name, Math.max(...Object.values(incoming).map(({ atMs }) => atMs))),
     }));
     const refusals = await subject.apply(
       arrivals.filter(
@@ -134,6 +143,7 @@ export class SharedSubject {
         return isKept ? [] : [[name, partOf(fact, narrowed[name])]];
       });
       applied.set(name, { entry: { ...entry, ...Object.fromEntries(taken) }, createdMs });
+      pulled.isWaiting ||= refusal?.isWaiting === true;
       if (refusal?.problem !== undefined) pulled.problems.push(refusal.problem);
       const conflict = refusal === undefined ? conflicts.get(name) : refusal.conflict;
       if (conflict !== undefined) pulled.conflicts.push(conflict);
@@ -157,19 +167,26 @@ export class SharedSubject {
   }
 
   /** Yields the other site's entries that aren't the same here. */
-  async *differing(view: LedgerView, other: OtherSite): AsyncGenerator<readonly [string, Entry]> {
+  async *differing(
+    view: LedgerView,
+    { other, isLook }: { other: OtherSite; isLook?: true },
+  ): AsyncGenerator<readonly [string, Entry]> {
     const subject = this.subject.name;
     const names: string[] = [];
     let [after, count]: [string | undefined, number] = [undefined, 0];
     do {
-      const page: AnswerOf<'index'> = await other.call('index', { subject, after });
+      const page: AnswerOf<'index'> = await other.call('index', { subject, after, isLook });
       for (const [name, digest] of page.digests)
         if (digest !== digestIfAny(name, view.entries.get(name)?.entry ?? {})) names.push(name);
       requireRoom((count += page.digests.length), this.subject);
       after = page.next;
     } while (after !== undefined);
     while (names.length > 0) {
-      const { entries } = await other.call('entries', { subject, names: names.slice(0, namesPerCall) });
+      const { entries } = await other.call('entries', {
+        subject,
+        names: names.slice(0, namesPerCall),
+        isLook,
+      });
       // An answer has at least one entry, and ends early if they are large.
       for (const entry of entries) yield [names.shift() ?? '', entry];
     }

@@ -11,6 +11,7 @@ import { answerOf } from '../error_answers.ts';
 import { ControlRefusedError } from '../refused_error.ts';
 import type { PairRequest } from './shapes.ts';
 import { Clearance } from './clearance.ts';
+import { readDebt } from './late_grants.ts';
 import { readPast } from './earlier_pair.ts';
 import type { Entry } from './entries.ts';
 import { Exchange } from './exchange.ts';
@@ -177,15 +178,13 @@ export class Sites {
         ? { dialect: await readDialect(this.own.engine.state), effects: [] }
         : reviewSite(this.own, { to, signal: AbortSignal.timeout(120_000) }),
     past: () => readPast(this.own),
-    admits: async ({ bucket: name, destinationId }) => {
-      const { clock } = this.own.engine;
-      const bucket = (await findBucket(this.own.engine, name))?.row;
-      return {
-        isAdmitted:
-          bucket !== undefined &&
-          (await this.#clearance.admits({ bucket, destinationId, queuedMs: clock() })),
-      };
+    admits: async ({ bucket: name }) => {
+      const { engine } = this.own;
+      const bucket = (await findBucket(engine, name))?.row;
+      const shipment = bucket && { bucket, queuedMs: engine.clock(), isCatchingUp: false };
+      return { isAdmitted: (shipment && (await this.#clearance.admits(shipment))) !== undefined };
     },
+    owes: async (asked) => readDebt(this.own.engine, await requirePair(this.own.engine), asked),
     ping: () => Promise.resolve({}),
     hello: async ({ orderId, wantsQueue, sendableWithout }) => {
       const pair = await requirePair(this.own.engine);
@@ -197,12 +196,12 @@ export class Sites {
       const order = { ...report.order, atMs: 0 };
       return { ...report, order, dialect: { ...report.dialect, changedMs: 0 } };
     },
-    index: async ({ subject, after }) => {
-      await this.#refuseIfHeld();
+    index: async ({ subject, after, isLook }) => {
+      if (isLook !== true) await this.#refuseIfHeld();
       return this.own.shared[subject].ledger.index(after);
     },
-    entries: async ({ subject, names }) => {
-      await this.#refuseIfHeld();
+    entries: async ({ subject, names, isLook }) => {
+      if (isLook !== true) await this.#refuseIfHeld();
       const entries: Entry[] = [];
       for (let sizeBytes = 0; entries.length < names.length && sizeBytes < maxAnswerBytes;) {
         const entry = await this.own.shared[subject].ledger.entry(names[entries.length] ?? '');

@@ -13,6 +13,8 @@ export interface Arrival {
   readonly recreated?: Values | undefined;
   /** Present if each site has made its own of this name: the values that only the other site has ever set. */
   readonly twin?: Values | undefined;
+  /** Returns whether versions from before the change are still on their way. */
+  readonly isEarly?: () => Promise<boolean>;
 }
 
 /** Something that exists at this site. */
@@ -32,6 +34,8 @@ export interface Refusal {
   readonly facts?: readonly string[];
   /** The values with what the change revokes, if that was applied all the same. */
   readonly narrowed?: Values;
+  /** Whether the facts only wait for versions. */
+  readonly isWaiting?: boolean;
 }
 
 /** One kind of things that the sites share. */

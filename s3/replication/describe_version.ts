@@ -1,4 +1,4 @@
-import type { DescribeVersionRequest, VersionQuestion } from '../../backend/requests/foreign.ts';
+import type { DescribeVersionRequest } from '../../backend/requests/foreign.ts';
 import { decodeQuestion, DESCRIBE_HEADER } from '../../backend/replication/protocol.ts';
 import { isOtherSite } from '../access/paired_sites.ts';
 import { authorize, signedOwner } from '../authorization.ts';
@@ -36,16 +36,16 @@ export async function describedVersion(call: Call): Promise<Reply | undefined> {
   };
   let body = await backend.describeVersion(asked);
   // In this order, the settings that are checked are at least as new as the version.
-  if (question.wantsObject === true && body.includes('"object":') && !(await mayShow(call, question)))
+  if (question.wantsObject === true && body.includes('"object":') && !(await mayShow(call)))
     body = await backend.describeVersion({ ...asked, wantsObject: false });
   const headers = { [DESCRIBE_HEADER]: '1', 'content-type': 'application/json', 'cache-control': 'no-store' };
   return { status: 200, headers, body };
 }
 
 /** The other site answers a read by its own settings, so it may do that only when it could also be sent the version. */
-async function mayShow({ services, caller, bucket }: Call, { asker }: VersionQuestion): Promise<boolean> {
+async function mayShow({ services, caller, bucket }: Call): Promise<boolean> {
   if (services.siteApi === undefined || caller.kind !== 'signed' || !isOtherSite(caller)) return true;
-  const body = JSON.stringify({ bucket, destinationId: asker.id });
+  const body = JSON.stringify({ bucket });
   const answer = await services.siteApi({
     name: 'admits',
     body,

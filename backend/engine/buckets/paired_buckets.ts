@@ -44,7 +44,7 @@ export const pairRow = defineRow<Pair>({
     deleteVersions: boolean,
     readThrough: boolean,
     comparison: optional(mapOf({ intervalMs: integer, sampleShare: number })),
-    order: mapOf({
+    order: mapOf<Pair['order']>({
       atMs: integer,
       id: text,
       here: oneOf(standings),
@@ -60,7 +60,7 @@ export async function pairBeganMs(state: GlobalState): Promise<number> {
 }
 
 /** The settings that decide who may read a bucket's versions. */
-const accessSettings: readonly BucketSetting[] = ['policy', 'acl', 'public-access-block', 'ownership'];
+export const accessSettings: readonly BucketSetting[] = ['policy', 'acl', 'public-access-block', 'ownership'];
 
 /** Returns a hash that two sites have in common if their buckets are open to the same callers. */
 export function accessTerms(textOf: (setting: BucketSetting) => unknown): string {

@@ -40,7 +40,7 @@ export async function updateObject(
   });
 }
 
-/** Gives a withdrawn version its place again if a client of the other site has made it current. */
+/** Gives a withdrawn version its place again if a client of the other site has taken back its deletion. */
 async function followRevival(context: EngineContext, request: UpdateObjectRequest): Promise<void> {
   const [{ versionId }, original] = [request, request.foreign?.original];
   if (versionId === undefined || original?.revivedMs === undefined || original.withdrawn !== undefined)
@@ -71,11 +71,11 @@ function merged(
   const { lock: _lock, tags: _tags, ...rest } = version.row;
   const row = { ...rest, ...attributes };
   if (foreign?.original === undefined) return row;
-  const isRevived = row.withdrawn === undefined && outlives(foreign.original, row);
-  return {
-    ...mergeAccess(row, foreign.original),
-    ...(isRevived && given({ revivedMs: foreign.original.revivedMs })),
-  };
+  const times = (['uncoveredMs', 'revivedMs'] as const).flatMap((field) => {
+    const theirs = foreign.original?.[field] ?? 0;
+    return row.withdrawn === undefined && theirs > (row[field] ?? 0) ? [[field, theirs] as const] : [];
+  });
+  return { ...mergeAccess(row, foreign.original), ...Object.fromEntries(times) };
 }
 
 function lockAfter(

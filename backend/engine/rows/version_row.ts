@@ -81,7 +81,9 @@ export interface VersionRow {
   readonly isOvertaken?: true;
   /** Present if the version is [withdrawn](../versions/withdrawn.ts). `mtimeMs` and `sequence` are then its place, and not its time. */
   readonly withdrawn?: Withdrawal;
-  /** When a client last made the version current again. It outranks the deletions and expiries that haven't seen this. */
+  /** When a client last made the version current again. It outranks the markers of rules from before then. */
+  readonly uncoveredMs?: number;
+  /** When a client last took back the version's deletion. It outranks the deletions that haven't seen this. */
   readonly revivedMs?: number;
   /** The last replicated versions that clients have deleted right above this one. No restore of a paired site brings them back. */
   readonly removedAbove?: readonly RemovedVersion[];
@@ -134,6 +136,7 @@ export function decodeVersion(bytes: Uint8Array): VersionRow {
       copies: fields.optionalArray('copies')?.map(copyOf),
       changedMs: changeTimesOf(fields.optionalMap('changedMs')),
       expired: identityOf(fields.optionalMap('expired')),
+      uncoveredMs: fields.optionalInteger('uncoveredMs'),
       revivedMs: fields.optionalInteger('revivedMs'),
       removedAbove: removedAbove && removedAboveField.read(removedAbove, { kind: 'version' }),
     }),

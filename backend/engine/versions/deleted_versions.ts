@@ -124,7 +124,7 @@ function isOfClient(deletion: Deletion | undefined): deletion is Deletion {
   return deletion !== undefined && (deletion.notice ?? 'withdrawn') === 'withdrawn';
 }
 
-/** Returns whether a client has made a version current again, and a deletion of it hasn't seen that. */
+/** Returns whether a client has taken back a version's deletion, and this deletion hasn't seen that. */
 export function outlives(
   version: { readonly revivedMs?: number | undefined },
   deletion: { readonly revivedMs?: number | undefined },

@@ -72,7 +72,7 @@ export async function checkForeign(
   checkIdentity(foreign, kind === 'replica' ? context.clock() + maxAheadMs : maxTimeMs);
   const bucket = target.bucket.row;
   if (versionId !== NULL_VERSION && versioningOf(bucket) === 'Never') refuseUnversioned();
-  if (foreign.original?.terms !== undefined && foreign.original.terms !== termsOf(bucket))
+  if (foreign.original?.terms?.includes(termsOf(bucket)) === false)
     refuse(
       'ServiceUnavailable',
       "The version waits until both sites have the same settings for the bucket's access.",
@@ -149,8 +149,8 @@ function rowOf(
     ...(kind === 'import' || foreign.isImported === true ? { isImported: true } : {}),
   };
   if (foreign.original !== undefined) {
-    const { owner, acl, aclWrites, withdrawn, revivedMs } = foreign.original;
-    return sharedAcl({ ...row, owner, ...given({ acl, aclWrites, withdrawn, revivedMs }) });
+    const { owner, acl, aclWrites, withdrawn, uncoveredMs, revivedMs } = foreign.original;
+    return sharedAcl({ ...row, owner, ...given({ acl, aclWrites, withdrawn, uncoveredMs, revivedMs }) });
   }
   // An imported version may be older than its bucket's default retention, which then never applied to it.
   if (kind !== 'replica' || fields.deleteMarker === true) return row;

@@ -35,7 +35,7 @@ export async function someVersions(
 
 /**
  * Extends a change that stores a foreign version: it also removes the markers right above it with which a rule expired
- * an older version, or this one before its revival. Had the version come in time, they would not exist.
+ * an older version, or this one before a client uncovered it. Had the version come in time, they would not exist.
  */
 export async function liftVersion(context: EngineContext, target: Target, change: NewHead): Promise<NewHead> {
   const { row } = change;
@@ -66,7 +66,7 @@ function yields(
   { marker, row }: { readonly marker: VersionRow; readonly row: VersionRow },
 ): boolean {
   if (marker.isExpiry !== true) return false;
-  if (marker.mtimeMs < (row.revivedMs ?? 0)) return true;
+  if (marker.mtimeMs < (row.uncoveredMs ?? 0)) return true;
   if (marker.expired !== undefined) return compareVersions(row, marker.expired) > 0;
   // Markers from before release 0.10 don't name their version. It can't be one that wasn't due at their time.
   const { expiration } = expirationField(context, bucket.row, { key, row });

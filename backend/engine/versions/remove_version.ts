@@ -10,7 +10,7 @@ import { decodeVersion, type VersionRow } from '../rows/version_row.ts';
 import { headOf, unchanged, type Target } from './targets.ts';
 import { rowUnchanged, type ReadRow } from '../read_bucket.ts';
 import { NULL_VERSION } from './versioning.ts';
-import { isCover, revivalMs, revivedRow, withdrawnRow } from './withdrawn.ts';
+import { isCover, nextMs, revivedRow, withdrawnRow } from './withdrawn.ts';
 
 /** Limit of `VersionRow.removedAbove`. */
 const maxRemoved = 16;
@@ -90,17 +90,17 @@ function rowBelow(
   below: VersionRow,
   { version: { row }, by, wasNewest }: SharedRemoval & { readonly wasNewest: boolean },
 ): VersionRow | undefined {
-  const isRevived = by === 'client' && wasNewest && below.deleteMarker !== true;
+  const isUncovered = by === 'client' && wasNewest && below.deleteMarker !== true;
   // Removing the cover is how a client takes back the other site's deletion.
   if (below.withdrawn !== undefined)
-    return isRevived && isCover(row) ? revivedRow(below, revivalMs(context, below)) : undefined;
+    return isUncovered && isCover(row) ? revivedRow(below, nextMs(context, below)) : undefined;
   const { versionId, revivedMs } = row;
   const isNoted = by !== 'store' && row.isExpiry !== true && versionId !== NULL_VERSION;
   const added = [...(isNoted ? [{ versionId, ...given({ revivedMs }) }] : []), ...(row.removedAbove ?? [])];
   const older = below.removedAbove?.filter((one) => one.versionId !== versionId) ?? [];
   const noted =
     added.length === 0 ? undefined : { ...below, removedAbove: [...added, ...older].slice(0, maxRemoved) };
-  return isRevived ? revivedRow(noted ?? below, revivalMs(context, below)) : noted;
+  return isUncovered ? { ...(noted ?? below), uncoveredMs: nextMs(context, below) } : noted;
 }
 
 /**

@@ -13,7 +13,7 @@ import { rewriteVersion } from './heads.ts';
 import { someVersions } from './late_versions.ts';
 import { headOf, unchanged, type Target } from './targets.ts';
 import type { NewHead } from './version_change.ts';
-import { isCover, revivalMs, revivedRow } from './withdrawn.ts';
+import { isCover, nextMs, revivedRow } from './withdrawn.ts';
 
 /** Returns the batch that offers a version to the other site once more. */
 export function offerVersion(context: EngineContext, target: Target, version: ReadRow<VersionRow>): Batch {
@@ -27,12 +27,13 @@ export function offerVersion(context: EngineContext, target: Target, version: Re
 /**
  * Returns the batch that makes sure of the key's newest version at the other site, whose rules may have removed or hidden
  * it while it was noncurrent there.
- * @param options.isRevival whether a client here has made it the newest one. It then outranks the markers that those rules have made so far.
+ * @param options.isUncovered whether a client here has made it the newest one. It then outranks the markers that those rules have made so far.
  */
-export function offerHead(context: EngineContext, target: Target, { isRevival = false } = {}): Batch {
+export function offerHead(context: EngineContext, target: Target, { isUncovered = false } = {}): Batch {
   const head = headOf(target)?.row;
   if (head === undefined) return { conditions: unchanged(target), operations: [] };
-  const row = isRevival && head.revivedMs !== undefined ? revivedRow(head, revivalMs(context, head)) : head;
+  const row =
+    isUncovered && head.uncoveredMs !== undefined ? { ...head, uncoveredMs: nextMs(context, head) } : head;
   const queued = queueAgain(context, target, { row });
   return {
     conditions: unchanged(target),
@@ -55,10 +56,11 @@ export async function followExpiry(
   const isNamed = row.versionId === expired.versionId;
   const { atMs = 0 } = expired;
   const stays =
-    atMs < (await pairBeganMs(context.state)) || (row.revivedMs ?? -1) >= (isNamed ? atMs : expired.mtimeMs);
+    atMs < (await pairBeganMs(context.state)) ||
+    (row.uncoveredMs ?? -1) >= (isNamed ? atMs : expired.mtimeMs);
   if (stays) {
-    const revived = revivedRow(row, Math.max(revivalMs(context, row), atMs + 1));
-    const queued = queueAgain(context, target, { row: revived });
+    const uncoveredMs = Math.max(nextMs(context, row), atMs + 1);
+    const queued = queueAgain(context, target, { row: { ...row, uncoveredMs } });
     const { operations } = rewriteVersion(target, queued.row);
     return { conditions: unchanged(target), operations: [...operations, ...queued.operations] };
   }

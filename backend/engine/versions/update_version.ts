@@ -85,7 +85,7 @@ async function applyStanding(
   }
   // An insertion below the head leaves both traces. Without them, each marker above the version has seen it.
   const mayBeUnseen = change.row.sequence !== undefined && change.head.insertions !== undefined;
-  const isLifted = standing === 'current' && (mayBeUnseen || change.row.revivedMs !== undefined);
+  const isLifted = standing === 'current' && (mayBeUnseen || change.row.uncoveredMs !== undefined);
   return isLifted ? liftVersion(context, target, change) : change;
 }
 

@@ -37,16 +37,16 @@ export function withdrawnRow({ clock, state }: EngineContext, row: VersionRow): 
   };
 }
 
-/** Returns the row of a version that a client has made current again. A withdrawn one gets its former place. */
+/** Returns the row of a version whose deletion a client has taken back. A withdrawn one gets its former place. */
 export function revivedRow(row: VersionRow, revivedMs: number): VersionRow {
   const { withdrawn, ...kept } = row;
   const place = withdrawn && { mtimeMs: createdMs(row), sequence: withdrawn.sequence ?? 0 };
-  return { ...kept, ...place, revivedMs };
+  return { ...kept, ...place, revivedMs, uncoveredMs: revivedMs };
 }
 
-/** Returns the `revivedMs` of a revival that happens now. */
-export function revivalMs({ clock }: EngineContext, row: VersionRow): number {
-  return Math.max(Math.floor(clock()), (row.revivedMs ?? 0) + 1);
+/** Returns the time for a change that must outrank the version's earlier ones, whatever the clocks say. */
+export function nextMs({ clock }: EngineContext, { uncoveredMs = 0, revivedMs = 0 }: VersionRow): number {
+  return Math.max(Math.floor(clock()), uncoveredMs + 1, revivedMs + 1);
 }
 
 /** Returns the delete marker that keeps a withdrawn version from being current. It yields to any version that arrives. */
