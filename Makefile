@@ -156,10 +156,13 @@ minio-full: $(WASM) ## move in from disks that MinIO has filled to 90%, under cl
 	node tests/campaign/minio_full.ts $(addprefix --disks ,$(DISKS)) $(addprefix --seed ,$(SEED))
 
 ##@ Check a release
-.PHONY: upgrade-check recipes conformance differential e2e-brokers e2e-large e2e-binary e2e-packaging stores
+.PHONY: upgrade-check upgrade-pair recipes conformance differential e2e-brokers e2e-large e2e-binary e2e-packaging stores
 
 upgrade-check: $(WASM) ## upgrade a cluster of an earlier version under load and roll it back: FROM=RELEASE, REVISION or FOLDER (minutes; not part of CI)
 	node tests/upgrade/run.ts --from '$(FROM)' --transport $(TRANSPORT)
+
+upgrade-pair: $(WASM) ## upgrade a pair of sites whose current versions differ, one site after the other: FROM=0.16.0 to 0.19.1 (minutes; not part of CI)
+	node tests/upgrade/pair.ts '$(FROM)'
 
 recipes: $(WASM) ## the recipes of the manual as printed; ONLY=restic,terraform selects (needs root; not part of CI)
 	node tests/recipes/run.ts --backend $(BACKEND) --only '$(ONLY)'

@@ -111,6 +111,7 @@ export const slices: Readonly<Record<string, readonly string[]>> = {
     'replication',
     'replication_keys',
     'sites',
+    'sites_equal',
     'sites_operation',
     'stand_ins',
     'tiers',

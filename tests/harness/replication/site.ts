@@ -13,13 +13,15 @@ import { askAdmin } from '../cluster_status.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { remoteFlags } from '../remote_flags.ts';
 import { s3dOutput } from '../run_s3d.ts';
-import { ServerProcess } from '../server_process.ts';
+import { binary, ServerProcess } from '../server_process.ts';
 import { writeTestConfig, type testKeys, type TestConfig, type TestConfigOptions } from '../test_config.ts';
 
 /** A whole store in one process, so that one signal takes the site down. */
 export class Site implements AsyncDisposable {
   readonly config: TestConfig;
   readonly endpoint: Endpoint;
+  /** Program for the next start, and for commands. */
+  command = binary;
   #server: ServerProcess | undefined;
   #s3: S3Client | undefined;
 
@@ -31,9 +33,10 @@ export class Site implements AsyncDisposable {
     };
   }
 
-  static async open(options: TestConfigOptions): Promise<Site> {
+  static async open(options: TestConfigOptions, command = binary): Promise<Site> {
     await using onFailure = new AsyncDisposableStack();
     const site = onFailure.use(new Site(await writeTestConfig(options)));
+    site.command = command;
     await site.start();
     onFailure.move();
     return site;
@@ -51,6 +54,7 @@ export class Site implements AsyncDisposable {
     const { file, directory } = this.config;
     this.#server = await ServerProcess.start({
       name: 'site',
+      command: this.command,
       args: ['-config', file],
       logFile: join(directory, 'server.log'),
     });
@@ -66,7 +70,7 @@ export class Site implements AsyncDisposable {
 
   /** Runs `s3d admin`, and returns its output. Throws if it fails. */
   admin(...args: string[]): Promise<string> {
-    return s3dOutput(['admin', ...args, '-config', this.config.file]);
+    return s3dOutput(['admin', ...args, '-config', this.config.file], { command: this.command });
   }
 
   /** Adds the remote with this name, or changes it. */
