@@ -12,12 +12,14 @@ interface Written {
 }
 
 export class Exposure {
-  /** The first read of a version whose home had hidden it before the grant came. It doesn't end the script. */
-  lateRead: Violation | undefined;
+  /** The first read by a grant that has raced a version. It doesn't end the script, so that it hides no worse fault. */
+  race: Violation | undefined;
   readonly #written = new Map<string, Written>();
   /** The sites at which users may have rights that the other site has yet to learn. No version waits for those. */
   readonly #granting = new Set<Side>();
   readonly #grantingAtBackup = new Set<Side>();
+  /** The buckets that a client has made public since the sites were equal. Each is `SIDE BUCKET`. */
+  readonly #published = new Set<string>();
 
   changedByClient({ at, before, after }: Change, step: Step): void {
     for (const { name } of missingIn(before, after))
@@ -25,6 +27,8 @@ export class Exposure {
     for (const [name, readers] of after.readers)
       for (const reader of readers) this.#written.get(name)?.readers.add(reader);
     if (mayGrant(step)) this.#granting.add(at);
+    if (step.do === 'bucket policy' && step.says.allow?.includes('read') === true)
+      this.#published.add(`${at} ${step.bucket}`);
   }
 
   check(sights: Readonly<Record<Side, Sight>>): void {
@@ -44,11 +48,11 @@ export class Exposure {
         continue;
       }
       const details = `${at}: ${reader} reads ${name}`;
-      if (sights[home].readers.has(name)) throw new Violation('nobody reads what was never open', details);
-      this.lateRead ??= new Violation(
-        'nobody reads what was replaced or deleted before it was open',
-        details,
-      );
+      if (!sights[home].readers.has(name))
+        this.race ??= new Violation('nobody reads what was replaced or deleted before it was open', details);
+      else if (this.#published.has(`${at} ${name.split('/')[1]}`))
+        this.race ??= new Violation('nobody reads by a grant that the writing site has yet to get', details);
+      else throw new Violation('nobody reads what was never open', details);
       readers.add(reader);
     }
   }
@@ -56,6 +60,7 @@ export class Exposure {
   /** The status says that users and settings are equal. */
   agree(): void {
     this.#granting.clear();
+    this.#published.clear();
   }
 
   backUp(at: Side): void {

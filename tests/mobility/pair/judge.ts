@@ -208,7 +208,7 @@ export class Judge {
   /** Ends a script that has kept all other promises. */
   async close(): Promise<void> {
     await this.#requireFreshSights();
-    if (this.#exposure.lateRead !== undefined) throw this.#exposure.lateRead;
+    if (this.#exposure.race !== undefined) throw this.#exposure.race;
   }
 
   /** Asks all again, in case an answer has changed without a write of its kind. */
