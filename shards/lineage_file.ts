@@ -1,6 +1,6 @@
 import { crc32 } from '@node-rs/crc32';
 import { readSmallFile, writeFileDurably, type FileSystem } from '../base/files/file_system.ts';
-import { jsonFields } from '../base/text/json_fields.ts';
+import { jsonFields } from '../base/parsing/json_fields.ts';
 import type { LineageMark, MarkChange } from './shard_storage.ts';
 import { hasCode } from '../base/system_errors.ts';
 

@@ -2,6 +2,7 @@
  * The method `shard.scrub`. The request is empty. The node reads the operators' order from the metadata, acts on it,
  * and answers with its `ScrubStatus` as JSON. Older nodes answer like to any unknown method.
  */
+import { parseJson } from '../base/parsing/json.ts';
 import { TransportError } from '../transport/errors.ts';
 import type { Handlers, Peer } from '../transport/transport.ts';
 import type { Scrubber, ScrubStatus } from './store/scrubber.ts';
@@ -24,7 +25,7 @@ export async function askScrub(peer: Peer): Promise<ScrubStatus | undefined> {
   try {
     const { header, body } = await peer.call(method, {}, { deadlineMs: callMs });
     for await (const _ of body);
-    return JSON.parse(Buffer.from(header).toString()) as ScrubStatus;
+    return parseJson(Buffer.from(header).toString()) as ScrubStatus;
   } catch (error) {
     if (error instanceof TransportError && error.code === 'protocol') return undefined;
     throw error;

@@ -8,6 +8,7 @@ import { actionMistake } from '../../auth/policy/vocabulary.ts';
 import { documentWarnings, type SignInFacts } from '../../auth/policy/warnings.ts';
 import { isTable } from '../../base/text/declaration_problems.ts';
 import { jsonMistake } from '../../base/text/json_mistake.ts';
+import { parseJson } from '../../base/parsing/json.ts';
 import { accessPolicies } from '../../s3/access/condition_keys.ts';
 import type { PolicyDraft, PolicyFinding } from './policy_api.ts';
 
@@ -28,7 +29,7 @@ export function policyFindings(draft: PolicyDraft, signIn?: SignInFacts): Policy
     return [{ severity: 'error', line, message: `This is not valid JSON in column ${column}: ${problem}` }];
   }
 
-  const { Version, Statement = [] } = (JSON.parse(document) ?? {}) as Fields;
+  const { Version, Statement = [] } = (parseJson(document) ?? {}) as Fields;
   const spans = statementSpans(document);
   const statements = [Statement].flat().filter(isTable);
   // One by one, each statement could use up the limit that bounds the work on a whole policy.

@@ -1,4 +1,5 @@
 /** A login at an OIDC provider, between its start and the browser's return. The page keeps it, so any gateway can finish it. */
+import { parseJson } from '../../base/parsing/json.ts';
 import type { PendingLogin } from '../../iam/providers/code_flow.ts';
 import { SealedSecretError } from '../../iam/store/sealed_secret.ts';
 import { isOwnOrigin } from '../http/csrf_guard.ts';
@@ -32,7 +33,7 @@ export async function beginFlow(
 export function openFlow(flow: string, { sealer, clock }: FlowOptions): PendingLogin | undefined {
   try {
     const text = sealer.open(Buffer.from(flow, 'base64url'), purpose);
-    const { pending, expiresMs } = JSON.parse(text) as { pending: PendingLogin; expiresMs: number };
+    const { pending, expiresMs } = parseJson(text) as { pending: PendingLogin; expiresMs: number };
     return expiresMs > clock() ? pending : undefined;
   } catch (error) {
     if (error instanceof SealedSecretError) return undefined;

@@ -2,6 +2,8 @@ import type { Context } from 'hono';
 import { bodyLimit } from 'hono/body-limit';
 import { z } from 'zod';
 import { decodeBody } from '../../base/files/text_file.ts';
+import { parseJson } from '../../base/parsing/json.ts';
+import { checkShape } from '../../base/parsing/check_shape.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
 import type { ConsoleOptions } from './options.ts';
 import { HttpError } from '../http/errors.ts';
@@ -59,9 +61,9 @@ export const origin = z.string().refine((text) => {
 
 /** Returns the input as the schema parses it, or throws InvalidArgument with the name of the wrong field. */
 export function validated<T>(input: unknown, schema: z.ZodType<T>): T {
-  const result = schema.safeParse(input);
-  if (result.success) return result.data;
-  const problems = result.error.issues.map(({ path, message }) => [...path, message].join(': '));
+  const { data, issues } = checkShape(schema, input);
+  if (issues === undefined) return data;
+  const problems = issues.map(({ path, message }) => [...path, message].join(': '));
   throw new ConsoleError('InvalidArgument', problems.join('; '));
 }
 
@@ -70,7 +72,7 @@ export async function jsonBody<T>(c: Context<AdminEnv>, schema: z.ZodType<T>): P
   const refusal = (message: string): Error => new ConsoleError('InvalidArgument', message);
   let input: unknown;
   try {
-    input = JSON.parse(decodeBody(new Uint8Array(await c.req.arrayBuffer()), refusal));
+    input = parseJson(decodeBody(new Uint8Array(await c.req.arrayBuffer()), refusal));
   } catch (error) {
     // The parser's message quotes the body, which may hold a secret.
     throw error instanceof ConsoleError ? error : refusal('the body is not valid JSON');

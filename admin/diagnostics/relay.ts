@@ -3,6 +3,7 @@ import type { IncomingMessage } from 'node:http';
 import { readLines } from '../../base/bytes/read_lines.ts';
 import { httpSender, type HttpRequest } from '../../base/http/http_sender.ts';
 import { messageOf } from '../../base/text/error_causes.ts';
+import { parseJson } from '../../base/parsing/json.ts';
 import { ageOf } from '../history/store_jobs.ts';
 import { claimsSession, sessionHeaders } from '../http/session_proof.ts';
 import { invalidParameter } from '../http/validation.ts';
@@ -89,7 +90,7 @@ export function followPeers(peers: readonly Peer[], signal: AbortSignal): () => 
   let queue = { lines: [] as StreamLine[], length: 0, dropped: 0 };
   const follow = async (peer: Peer): Promise<string> => {
     for await (const text of peer.ask(signal)) {
-      const line = JSON.parse(text) as StreamLine;
+      const line = parseJson(text) as StreamLine;
       if (line.type === 'end') return line.message;
       if (line.type === 'dropped') queue.dropped += line.count;
       if (line.type !== 'request' && line.type !== 'log') continue;

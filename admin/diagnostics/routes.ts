@@ -2,6 +2,7 @@ import { setMaxListeners } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RESPONSE_ALREADY_SENT } from '@hono/node-server/utils/response';
 import type { Context, Hono } from 'hono';
+import { parseJson } from '../../base/parsing/json.ts';
 import { awsActions } from '../../auth/policy/aws_actions.ts';
 import { BackendError } from '../../backend/errors.ts';
 import { preflight } from '../../s3/cors/preflight.ts';
@@ -140,7 +141,7 @@ export function diagnosticsRoutes(options: AdminOptions): Hono<AdminEnv> {
 /** Returns undefined for a gateway that fails or is late. The answer names it, and has the figures of the others. */
 async function totalsOf(peer: Peer, intervalMs: number): Promise<RequestTotals | undefined> {
   return Array.fromAsync(peer.ask(AbortSignal.timeout(intervalMs + relayMs)))
-    .then((lines) => JSON.parse(lines.join('')) as RequestTotals)
+    .then((lines) => parseJson(lines.join('')) as RequestTotals)
     .catch(() => undefined);
 }
 

@@ -5,6 +5,7 @@
 import type { IncomingMessage } from 'node:http';
 import { RESPONSE_ALREADY_SENT } from '@hono/node-server/utils/response';
 import type { MiddlewareHandler } from 'hono';
+import { parseJson } from '../../base/parsing/json.ts';
 import { SealedSecretError } from '../../iam/store/sealed_secret.ts';
 import type { RequestFilter } from '../../s3/watch/request_record.ts';
 import { ageOf } from '../history/store_jobs.ts';
@@ -93,7 +94,7 @@ export function hasTraceTicket({ headers }: IncomingMessage, options: AdminOptio
 function openTicket(text: string | undefined, { console: keys }: AdminOptions): RequestFilter | undefined {
   if (text === undefined || keys === undefined) return undefined;
   try {
-    const { filter, expiresMs } = JSON.parse(
+    const { filter, expiresMs } = parseJson(
       keys.sealer.open(Buffer.from(text, 'base64url'), purpose),
     ) as Ticket;
     return expiresMs > keys.clock() ? filter : undefined;

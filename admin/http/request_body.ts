@@ -3,6 +3,8 @@ import { decodePayload } from '../../auth/payload.ts';
 import { readableBytes } from '../../base/text/byte_sizes.ts';
 import { decodeBody } from '../../base/files/text_file.ts';
 import { repeatedName } from '../../base/text/repeated_name.ts';
+import { parseJson } from '../../base/parsing/json.ts';
+import { TooManyValuesError } from '../../base/parsing/limits.ts';
 import { ControlRefusedError, invalid } from '../../control/refused_error.ts';
 import type { AdminEnv } from '../options.ts';
 
@@ -28,8 +30,10 @@ export async function readJson(c: Context<AdminEnv>, maxBytes = maxJsonBytes): P
   if (text.trim() === '') return undefined;
   let body: unknown;
   try {
-    body = JSON.parse(text);
-  } catch {
+    body = parseJson(text);
+  } catch (error) {
+    if (error instanceof TooManyValuesError)
+      throw new ControlRefusedError('EntityTooLarge', `the request body is too large: ${error.message}`);
     throw invalid('the request body is not valid JSON');
   }
   const repeated = repeatedName(text);

@@ -5,6 +5,7 @@ import { equalInConstantTime } from '../../auth/signature.ts';
 import { BackendError } from '../../backend/errors.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
 import { ownText } from '../../base/files/text_file.ts';
+import { parseJson } from '../../base/parsing/json.ts';
 import { endSession, readEndedSessions, type EndedSessions } from '../../iam/store/ended_sessions.ts';
 import { UnavailableError, UnknownOutcomeError } from '../../s3db/errors.ts';
 
@@ -141,7 +142,7 @@ export class Sessions {
       const [text = '', mac = '', sessionToken] = cookie.split('.');
       if (!equalInConstantTime(mac, this.#mac('cookie', text))) continue;
       if (!equalInConstantTime(token, this.#mac(kind, text))) continue;
-      const claims = JSON.parse(ownText(Buffer.from(text, 'base64url'))) as Claims;
+      const claims = parseJson(ownText(Buffer.from(text, 'base64url'))) as Claims;
       return { ...claims, token: sessionToken };
     }
     return undefined;

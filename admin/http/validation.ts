@@ -3,6 +3,7 @@ import type { Context } from 'hono';
 import { z } from 'zod';
 import { BackendError } from '../../backend/errors.ts';
 import { expectedIfMissing } from '../../base/text/missing_field.ts';
+import { checkShape } from '../../base/parsing/check_shape.ts';
 import { listProblems } from '../../iam/store/user_refusals.ts';
 import { Query } from '../../s3/http/query.ts';
 import type { Route } from './route.ts';
@@ -20,11 +21,11 @@ export function validQuery(c: Context, { query, refusal }: Route): object {
 
 export function validBody(json: unknown, { body, refusal }: Route): unknown {
   if (body === undefined) return json;
-  const { success, data, error } = body.safeParse(json);
-  if (success) return data;
+  const { data, issues } = checkShape(body, json);
+  if (issues === undefined) return data;
   const describe = (issue: z.core.$ZodIssue): string =>
     `${issue.path.join('.') || 'body'}: ${problemOf(issue, json)}`;
-  throw new BackendError('InvalidArgument', refusal ?? listProblems(error.issues, describe));
+  throw new BackendError('InvalidArgument', refusal ?? listProblems(issues, describe));
 }
 
 export function invalidParameter(name: string, problem: string): BackendError {
@@ -57,10 +58,10 @@ function validParameters(
   }: { readonly texts: (name: string) => Texts | undefined; readonly refusal?: string | undefined },
 ): object {
   const entries = Object.entries<z.ZodType>(shape).map(([name, schema]) => {
-    const { success, data, error } = schema.safeParse(typed(texts(name), schema));
-    if (success) return [name, data] as const;
+    const { data, issues } = checkShape(schema, typed(texts(name), schema));
+    if (issues === undefined) return [name, data] as const;
     if (refusal !== undefined) throw new BackendError('InvalidArgument', refusal);
-    throw invalidParameter(name, error.issues[0]?.message ?? '');
+    throw invalidParameter(name, issues[0]?.message ?? '');
   });
   return Object.fromEntries(entries);
 }

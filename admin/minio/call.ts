@@ -4,6 +4,8 @@ import type { MinioAdminRequest } from '../../auth/minio_admin_api.ts';
 import { decodeBody } from '../../base/files/text_file.ts';
 import { whereJsonFails } from '../../base/text/json_mistake.ts';
 import { repeatedName } from '../../base/text/repeated_name.ts';
+import { parseJson } from '../../base/parsing/json.ts';
+import { checkShape } from '../../base/parsing/check_shape.ts';
 import { IamAccess } from '../../iam/api/access.ts';
 import type { SignedCall } from '../../iam/query/actions.ts';
 import { Query } from '../../s3/http/query.ts';
@@ -61,14 +63,14 @@ export class MinioCall {
     const text = this.text();
     let json: unknown;
     try {
-      json = JSON.parse(text);
+      json = parseJson(text);
     } catch {
       throw invalidArgument(`The body is not valid JSON${whereJsonFails(text)}`);
     }
     if (repeatedName(text) !== undefined) throw invalidArgument('The body has a field twice in one object');
-    const { data, error } = schema.safeParse(json);
-    if (error === undefined) return data;
-    const [issue] = error.issues;
+    const { data, issues } = checkShape(schema, json);
+    if (issues === undefined) return data;
+    const [issue] = issues;
     throw invalidArgument(`The body is wrong at '${issue?.path.join('.') ?? ''}': ${issue?.message ?? ''}`);
   }
 

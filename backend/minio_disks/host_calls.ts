@@ -2,11 +2,12 @@
  * Calls of functions on the host that has one of MinIO's disks. A request is CBOR. An answer is a row of frames, each a length
  * of 32 bits and CBOR. The caller supplies the connection, which must be authenticated.
  */
-import { decode, encode } from 'cborg';
+import { encode } from 'cborg';
 import { z } from 'zod';
 import { withTimeout } from '../../base/async/waiting.ts';
 import { messageOf } from '../../base/text/error_causes.ts';
 import { fieldsOf, type ErrorFields } from '../../base/threads/errors.ts';
+import { parseCbor } from '../../base/parsing/cbor.ts';
 import { RemoteError } from '../remotes/remote.ts';
 import { damaged, rebuiltError, UnreadableError } from './errors.ts';
 
@@ -36,6 +37,7 @@ type Frame = readonly ['value', unknown] | readonly ['error', ErrorFields] | rea
 
 const requestSchema = z.object({ path: z.string(), name: z.string(), args: z.array(z.unknown()) });
 const lengthBytes = 4;
+const maxFrameBytes = 256 * 1024 ** 2;
 /** A long call sends a frame at this interval, so that its connection does not count as stalled. */
 const waitMs = 2000;
 
@@ -103,7 +105,7 @@ async function* resultsOf(
   request: Uint8Array,
   functionsOf: (path: string) => Promise<object>,
 ): AsyncGenerator {
-  const { path, name, args } = requestSchema.parse(decode(request));
+  const { path, name, args } = requestSchema.parse(parseCbor(request));
   const functions = await functionsOf(path);
   if (!Object.hasOwn(functions, name))
     throw damaged(`${path} does not exist, or its host does not know the call ${name}`);
@@ -131,8 +133,9 @@ async function* framesIn(answer: AsyncIterable<Uint8Array>): AsyncGenerator<Fram
     let bytes = Buffer.concat(pieces);
     for (;;) {
       wanted = lengthBytes + (bytes.length < lengthBytes ? 0 : bytes.readUInt32LE());
+      if (wanted > maxFrameBytes) throw new Error(`a frame of its answer has ${wanted} bytes`);
       if (bytes.length < wanted) break;
-      yield decode(bytes.subarray(lengthBytes, wanted)) as Frame;
+      yield parseCbor(bytes.subarray(lengthBytes, wanted)) as Frame;
       bytes = bytes.subarray(wanted);
     }
     [pieces, have] = [[bytes], bytes.length];

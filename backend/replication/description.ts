@@ -1,6 +1,7 @@
 /** What one s3d tells another about a version, beyond what S3 can say. */
 import { given } from '../../base/given.ts';
 import { messageOf } from '../../base/text/error_causes.ts';
+import { parseJson } from '../../base/parsing/json.ts';
 import type { LoadedBucket } from '../engine/bucket_settings.ts';
 import { pairBeganMs, termsOf } from '../engine/buckets/paired_buckets.ts';
 import { contentOf } from '../engine/content/find_content.ts';
@@ -90,7 +91,7 @@ export async function askAbout(
   });
   if (answer.headers[DESCRIBE_HEADER] !== '1') return undefined;
   try {
-    return description.read(JSON.parse(answer.text), { kind: 'description' });
+    return description.read(parseJson(answer.text), { kind: 'description' });
   } catch (error) {
     const message = `the other site's description of a version is invalid: ${messageOf(error)}`;
     throw new RemoteError(message, { code: 'InvalidAnswer', isTransient: false });

@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto';
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import { given } from '../../base/given.ts';
 import { aclWritesField, withdrawnField, type VersionRow } from '../engine/rows/version_row.ts';
+import { parseJson } from '../../base/parsing/json.ts';
 import { BackendError } from '../errors.ts';
 import type { RemoteHeaders } from '../remotes/remote.ts';
 import type { Original } from '../requests/foreign.ts';
@@ -47,7 +48,7 @@ export function encodeOriginal(row: VersionRow, terms?: readonly string[]): Remo
 export function decodeOriginal(value: string, checkAcl: (acl: string | undefined) => unknown): Sent {
   try {
     const json = inflateRawSync(Buffer.from(value, 'base64url'), { maxOutputLength: maxJsonBytes });
-    const sent = original.read(JSON.parse(json.toString()), { kind: 'original' });
+    const sent = original.read(parseJson(json.toString()), { kind: 'original' });
     for (const { acl } of [sent, ...(sent.aclWrites ?? [])]) checkAcl(acl);
     return sent;
   } catch {

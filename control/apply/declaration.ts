@@ -19,6 +19,8 @@ import {
   type Problem,
   type Table,
 } from '../../base/text/declaration_problems.ts';
+import { checkShape } from '../../base/parsing/check_shape.ts';
+import { parseJson } from '../../base/parsing/json.ts';
 import { accountId, byteRate, keyId, keySecret, oneOf, requestRate, text } from '../schema.ts';
 
 const maxEntries = { buckets: 200, identities: 5000 } as const;
@@ -59,14 +61,16 @@ function policy(kind: 'identity' | 'session' | 'trust' | 'bucket') {
       if (isTable(value) && 'file' in value) return fail(namesFile);
       if (Array.isArray(value) || (isTable(value) && 'bucket' in value)) {
         if (kind === 'trust' || kind === 'bucket') return fail('expected a document with Statement');
-        const { data, error } = (
-          Array.isArray(value) ? z.array(shortForm).min(1).max(100) : shortForm
-        ).safeParse(value);
-        for (const issue of error?.issues ?? []) context.addIssue({ ...issue });
+        const { data, issues = [] } = checkShape(
+          Array.isArray(value) ? z.array(shortForm).min(1).max(100) : shortForm,
+          value,
+        );
+        // A declaration can have 100,000 policies, and all their problems would fill the memory.
+        for (const issue of issues.slice(0, 2)) context.addIssue({ ...issue });
         if (data === undefined) return z.NEVER;
         document = joined([data].flat().map((one) => prefixPolicy(one)));
       } else if (typeof value !== 'string' && !isTable(value)) return fail('expected a policy');
-      JSON.parse(document);
+      parseJson(document);
       if (kind !== 'bucket') checkDocument(document, kind);
       return document;
     } catch (error) {
@@ -86,7 +90,7 @@ const namesFile =
   'expected only { file = "PATH" }, which the command reads; a gateway reads no files for its callers';
 
 function joined(documents: readonly string[]): string {
-  const statements = documents.flatMap((one) => (JSON.parse(one) as { Statement: object[] }).Statement);
+  const statements = documents.flatMap((one) => (parseJson(one) as { Statement: object[] }).Statement);
   // Each short form has the same names for its statements, and a document may have a name only once.
   return JSON.stringify({
     Version: '2012-10-17',
@@ -244,9 +248,9 @@ export const ownPolicyName = 'declared';
 
 /** @throws DeclarationError, which quotes no secret */
 export function parseDeclaration(content: object): Declaration {
-  const { data, error } = schema.safeParse(content);
+  const { data, issues } = checkShape(schema, content);
   const problems =
-    data === undefined ? error.issues.flatMap((issue) => problemsOf(issue, content)) : [...repetitions(data)];
+    data === undefined ? issues.flatMap((issue) => problemsOf(issue, content)) : [...repetitions(data)];
   if (data === undefined || problems.length > 0) throw new DeclarationError(problems);
   const { policies, groups, roles, users } = content as Table;
   return { ...data, warnings: emptyPrefixes({ policies, groups, roles, users }, '') };

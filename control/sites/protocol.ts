@@ -1,5 +1,8 @@
 /** The calls between two sites. Each is a signed POST of JSON to the other one's S3 port. */
 import { z } from 'zod';
+import { parseJson } from '../../base/parsing/json.ts';
+import { checkShape } from '../../base/parsing/check_shape.ts';
+import { TooManyValuesError } from '../../base/parsing/limits.ts';
 import { siteBucket } from '../../auth/site_calls.ts';
 import { RemoteError, type Remotes } from '../../backend/remotes/remote.ts';
 import { entrySchema } from './entries.ts';
@@ -172,6 +175,17 @@ export function encodeJson(value: object): string {
   return JSON.stringify(value).replaceAll('<', '\\u003c');
 }
 
+/** Parses a call or an answer. Returns undefined if it is no JSON. */
+export function messageIn(json: string, refuse: (why: string) => Error): unknown {
+  try {
+    return parseJson(json);
+  } catch (error) {
+    if (error instanceof TooManyValuesError) throw refuse(`a message is too large: ${error.message}`);
+    if (error instanceof SyntaxError) return undefined;
+    throw error;
+  }
+}
+
 export class OtherSite {
   readonly #remotes: Remotes;
   readonly #remote: string;
@@ -200,10 +214,15 @@ export class OtherSite {
       .catch((error: unknown) => {
         throw error instanceof RemoteError ? this.#explained(error) : error;
       });
-    const answer = calls[name].answer.safeParse(
-      sent.text.startsWith('{') ? JSON.parse(sent.text) : undefined,
+    const answer = checkShape(
+      calls[name].answer,
+      messageIn(
+        sent.text,
+        (why) =>
+          new RemoteError(`site ${this.#remote}: ${why}`, { code: 'InvalidAnswer', isTransient: false }),
+      ),
     );
-    if (answer.success) return answer.data as AnswerOf<Name>;
+    if (answer.issues === undefined) return answer.data as AnswerOf<Name>;
     throw new RemoteError(`site ${this.#remote} doesn't answer as an s3d of release 0.16 or later does`, {
       code: 'InvalidAnswer',
       isTransient: false,

@@ -7,6 +7,7 @@ import { RemoteError } from '../../backend/remotes/remote.ts';
 import { counted } from '../../base/text/counted.ts';
 import { readableDuration } from '../../base/text/durations.ts';
 import { unsendableText } from '../../base/text/site_status.ts';
+import { checkShape } from '../../base/parsing/check_shape.ts';
 import { answerOf } from '../error_answers.ts';
 import { ControlRefusedError } from '../refused_error.ts';
 import type { PairRequest } from './shapes.ts';
@@ -18,7 +19,7 @@ import { Exchange } from './exchange.ts';
 import { changePair, follow, newOrder, requirePair, type Order } from './orders.ts';
 import { agreeOn, isQueueComplete, OwnSite, type Meeting, type SiteOptions } from './own_site.ts';
 import { Pairing, type PairingOptions } from './pairing.ts';
-import { calls, encodeJson, type AnswerOf, type BodyOf, type CallName, type Report } from './protocol.ts';
+import { calls, encodeJson, messageIn, type AnswerOf, type BodyOf, type CallName, type Report } from './protocol.ts';
 import { beginProgress } from './progress.ts';
 import { askForSendable } from './sendable.ts';
 import { subjectNames } from './subject.ts';
@@ -149,8 +150,9 @@ export class Sites {
       if (!Object.hasOwn(calls, name)) throw refusal('it has an older release, which lacks this call');
       if (name !== 'dialect' && (name === 'join' || name === 'past') === (call.credential.isSite === true))
         throw refusal('this key may not make this call');
-      const body = calls[name].body.safeParse(call.body.startsWith('{') ? JSON.parse(call.body) : undefined);
-      if (!body.success) throw refusal("it doesn't understand the request; give both sites the same release");
+      const body = checkShape(calls[name].body, messageIn(call.body, refusal));
+      if (body.issues !== undefined)
+        throw refusal("it doesn't understand the request; give both sites the same release");
       const handle = this.#handlers[name] as (body: unknown, call: SiteCall) => Promise<object>;
       return { json: encodeJson(await handle(body.data, call)) };
     } catch (error) {

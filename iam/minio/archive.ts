@@ -2,6 +2,9 @@
 import { crc32 } from 'node:zlib';
 import { z } from 'zod';
 import { decodeText, TextEncodingError } from '../../base/files/text_file.ts';
+import { parseJson } from '../../base/parsing/json.ts';
+import { TooManyValuesError, maxValues } from '../../base/parsing/limits.ts';
+import { checkShape } from '../../base/parsing/check_shape.ts';
 import { listProblems, UserRefusedError } from '../store/user_refusals.ts';
 
 const maxUnpackedBytes = 16 * 1024 * 1024;
@@ -58,14 +61,17 @@ export type ServiceAccount = z.output<typeof serviceAccount>;
  */
 export async function readExport(zip: Uint8Array): Promise<MinioExport> {
   const unpacked = await unpack(zip);
+  // All files are in memory together, so they share one limit.
+  const totalBytes = [...unpacked.values()].reduce((sum, bytes) => sum + bytes.length, 0);
   const contents = Object.keys(files.shape).map((name): [string, unknown] => {
     const bytes = unpacked.get(name);
     if (bytes === undefined) throw refusal(`it has no complete file ${folder}${name}`);
     if (!hasChecksumOf(zip, bytes)) throw refusal(`${name} is damaged`);
     try {
-      return [name, JSON.parse(decodeText(bytes, name))];
+      return [name, parseJson(decodeText(bytes, name), Math.ceil((maxValues * bytes.length) / totalBytes))];
     } catch (error) {
       if (error instanceof TextEncodingError) throw refusal(error.message);
+      if (error instanceof TooManyValuesError) throw refusal(`${name} is too large: ${error.message}`);
       // The parser's message can quote a secret.
       throw refusal(`${name} is not valid JSON`);
     }
@@ -81,9 +87,9 @@ export function checkExport(
   contents: Readonly<Record<string, unknown>>,
   refuse: (problem: string) => Error,
 ): MinioExport {
-  const parsed = files.safeParse(contents);
-  if (parsed.success) return parsed.data;
-  throw refuse(listProblems(parsed.error.issues, ({ path, message }) => `${path.join(' ')}: ${message}`));
+  const { data, issues } = checkShape(files, contents);
+  if (issues === undefined) return data;
+  throw refuse(listProblems(issues, ({ path, message }) => `${path.join(' ')}: ${message}`));
 }
 
 /** Counts the bytes as they appear, because the sizes that a zip states can be false. */

@@ -4,6 +4,7 @@ import type { Clock } from '../../base/time/clock.ts';
 import { causesOf, joinMessages } from '../../base/text/error_causes.ts';
 import { readTextFile } from '../../base/files/text_file.ts';
 import type { Logger } from '../../base/logger.ts';
+import { parseJson } from '../../base/parsing/json.ts';
 import { boundedFetch } from './bounded_fetch.ts';
 import { ProviderError } from './errors.ts';
 import type { IssuerOptions } from './options.ts';
@@ -177,7 +178,7 @@ export class Issuer {
     const { jwksFile, jwksUrl } = this.#options;
     const { createLocalJWKSet } = await import('jose');
     if (jwksFile !== undefined)
-      return createLocalJWKSet(JSON.parse(await readTextFile(jwksFile)) as JSONWebKeySet);
+      return createLocalJWKSet(parseJson(await readTextFile(jwksFile)) as JSONWebKeySet);
     const url = URL.parse(jwksUrl ?? (metadata ?? (await this.metadata())).jwks_uri ?? '');
     if (url === null) throw new Error('its discovery document has no jwks_uri');
     return createLocalJWKSet((await this.#getJson(url)) as JSONWebKeySet);
@@ -192,10 +193,13 @@ export class Issuer {
     const answer = await boundedFetch(url, { from: this.#options, clock: this.#ports.clock, headers });
     if (answer.status !== 200)
       throw new Error(`${url.origin}${url.pathname} answers with status ${answer.status}`);
-    return answer.json().catch(() => {
-      // The parser's error would quote the answer.
-      throw new Error(`${url.origin}${url.pathname} doesn't answer with JSON`);
-    });
+    return answer
+      .text()
+      .then(parseJson)
+      .catch(() => {
+        // The parser's error would quote the answer.
+        throw new Error(`${url.origin}${url.pathname} doesn't answer with JSON`);
+      });
   }
 }
 

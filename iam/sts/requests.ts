@@ -5,6 +5,7 @@ import { sessionId, withId } from '../../auth/policy/minio/documents.ts';
 import { checkStrictly } from '../../auth/policy/minio/strict_acceptance.ts';
 import { refuseAsMinio, usualText } from '../../auth/policy/new_policy.ts';
 import { given } from '../../base/given.ts';
+import { parseJson } from '../../base/parsing/json.ts';
 import { maxTokenLength, type Session, type SessionLimit } from '../credentials/tokens.ts';
 import type { UnsignedCall } from '../query/actions.ts';
 import { QueryError } from '../query/errors.ts';
@@ -75,7 +76,7 @@ function sessionPolicyOf(
     return sent;
   }
   try {
-    const json: unknown = JSON.parse(usualText(sent));
+    const json: unknown = parseJson(usualText(sent));
     const policy = withId(json, sessionId);
     // MinIO has no roles, so their sessions may also use what only AWS has.
     if (kind === 'key') {

@@ -1,8 +1,11 @@
 import type { RemotePage, RemoteVersion } from '../../backend/remotes/remote.ts';
 import { given } from '../../base/given.ts';
 import { decodeForm } from '../http/percent.ts';
-import { decodeText, withoutCdata } from '../xml/read.ts';
+import { boundedSource, decodeText } from '../xml/read.ts';
 import { unencodedMarker } from './listing_quirks.ts';
+
+/** A page of 1,000 versions has about 25,000 tags. */
+const maxTags = 400_000;
 
 /** Name of an element, and the XML inside it. */
 type Child = readonly [name: string, content: string];
@@ -13,7 +16,7 @@ type Child = readonly [name: string, content: string];
  * @throws Error unless the text is a whole listing, so that nothing else is taken for an empty bucket
  */
 export function readListing(text: string): RemotePage {
-  const [root] = childrenOf(withoutCdata(text).replace(/^\s*<\?xml[^>]*>/, ''));
+  const [root] = childrenOf(boundedSource(text, maxTags).replace(/^\s*<\?xml[^>]*>/, ''));
   const children = childrenOf(root?.[1] ?? '');
   const page = new Fields(children);
   // Some stores ignore `encoding-type`. Decoding their keys would name objects that don't exist.

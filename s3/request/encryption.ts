@@ -1,6 +1,7 @@
 import { withKeyArn } from '../../base/dialect/key_arn.ts';
 import { given } from '../../base/given.ts';
 import { repeatedName } from '../../base/text/repeated_name.ts';
+import { parseJson } from '../../base/parsing/json.ts';
 import { createHash, timingSafeEqual } from 'node:crypto';
 import type { Authorize, EncryptionRequest, ObjectEncryption } from '../../backend/backend.ts';
 import { authorize } from '../authorization.ts';
@@ -205,7 +206,7 @@ function withoutPadding(text: string): string {
 /** Parses the KMS encryption context: base64 of a JSON object whose values are strings. */
 function parseContext(text: string): Readonly<Record<string, string>> {
   const bytes = decodeBase64(text);
-  const value = bytes === undefined || bytes.length > maxContextBytes ? undefined : parseJson(bytes);
+  const value = bytes === undefined || bytes.length > maxContextBytes ? undefined : contextIn(bytes);
   if (typeof value !== 'object' || value === null || Array.isArray(value)) throw invalidContext();
   const context: [string, string][] = [];
   for (const [name, entry] of Object.entries(value)) {
@@ -215,12 +216,12 @@ function parseContext(text: string): Readonly<Record<string, string>> {
   return Object.fromEntries(context);
 }
 
-function parseJson(bytes: Uint8Array): unknown {
+function contextIn(bytes: Uint8Array): unknown {
   let text: string;
   let context: unknown;
   try {
     text = new TextDecoder('utf-8', { fatal: true }).decode(bytes);
-    context = JSON.parse(text);
+    context = parseJson(text);
   } catch {
     throw invalidContext();
   }

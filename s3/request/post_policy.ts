@@ -1,6 +1,7 @@
 import type { Dialect } from '../../base/dialect/dialect.ts';
 import { parseDate } from '../../base/time/parse_date.ts';
 import { repeatedName } from '../../base/text/repeated_name.ts';
+import { parseJson } from '../../base/parsing/json.ts';
 import { S3Error } from '../errors.ts';
 
 /** Fields of a form, by lower-case name, as the policy checks them. */
@@ -39,7 +40,7 @@ const uncovered: ReadonlySet<string> = new Set([
  * @throws S3Error InvalidPolicyDocument
  */
 export function parsePostPolicy(text: string): PostPolicy {
-  const document = parseJson(text);
+  const document = documentOf(text);
   if (typeof document !== 'object' || document === null || Array.isArray(document)) {
     throw invalid('Invalid JSON.');
   }
@@ -66,10 +67,10 @@ export function parsePostPolicy(text: string): PostPolicy {
   return { expiresMs, fields, minBytes, maxBytes };
 }
 
-function parseJson(text: string): unknown {
+function documentOf(text: string): unknown {
   let document: unknown;
   try {
-    document = JSON.parse(text);
+    document = parseJson(text);
   } catch {
     throw invalid('Invalid JSON.');
   }

@@ -1,5 +1,6 @@
 import { XMLParser, XMLValidator } from 'fast-xml-parser';
 import { strictUtf8 } from '../../base/text/strict_utf8.ts';
+import { maxXmlLength } from '../../base/parsing/limits.ts';
 import { S3Error } from '../errors.ts';
 
 /** A parsed element: its text, or its children by name. Repeated children are an array. */
@@ -48,8 +49,7 @@ export function readXml(
 ): XmlElement {
   const text = strictUtf8(bytes);
   if (text === undefined || /<!(?!--|\[CDATA\[)/.test(text)) throw new S3Error('MalformedXML');
-  const source = withoutCdata(text);
-  if (hasMoreTags(source, maxTags)) throw malformedXml(`it has more than ${maxTags} tags`);
+  const source = boundedSource(text, maxTags);
   const document = parse(source);
   const names = Object.keys(document).filter((name) => name !== '#text');
   const top = document[rootName] ?? document[otherRoot];
@@ -80,10 +80,22 @@ export class ElementError extends S3Error {
 }
 
 /**
+ * Returns a document without CDATA sections, if it is small enough to be parsed.
+ * @throws S3Error MalformedXML
+ */
+export function boundedSource(text: string, maxTags: number): string {
+  // Escaping can make a section five times as long.
+  const source = text.length > maxXmlLength ? text : withoutCdata(text);
+  if (source.length > maxXmlLength) throw malformedXml(`it has more than ${maxXmlLength} characters`);
+  if (hasMoreTags(source, maxTags)) throw malformedXml(`it has more than ${maxTags} tags`);
+  return source;
+}
+
+/**
  * Replaces CDATA sections by escaped text. The first section without an end stops the search: a regular expression would
  * look for that end again from every later beginning.
  */
-export function withoutCdata(text: string): string {
+function withoutCdata(text: string): string {
   const pieces: string[] = [];
   let at = 0;
   for (;;) {

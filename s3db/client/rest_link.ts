@@ -1,4 +1,4 @@
-import { jsonFields } from '../../base/text/json_fields.ts';
+import { jsonFields } from '../../base/parsing/json_fields.ts';
 import { asBuffer, toHex } from '../key_bytes.ts';
 import { ClientEndpoint, type Answer as HttpAnswer, type Call } from './client_endpoint.ts';
 import type { ScanRequest } from '../database.ts';

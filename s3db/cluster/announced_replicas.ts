@@ -1,4 +1,5 @@
 import { given } from '../../base/given.ts';
+import { parseJson } from '../../base/parsing/json.ts';
 import { essential, type Batch } from '../database.ts';
 import { InvalidRequestError } from '../errors.ts';
 import { asBuffer } from '../key_bytes.ts';
@@ -33,7 +34,7 @@ export function withdrawal(id: number): Batch {
 export async function announcedReplicas(state: StateMachine): Promise<DbAddress[]> {
   const request = { table: memberTable, prefix: new Uint8Array(0), limit: maxMembers };
   const { items } = await state.scan(request);
-  return items.map(({ value }) => checkAddress(JSON.parse(asBuffer(value).toString('utf8'))));
+  return items.map(({ value }) => checkAddress(parseJson(asBuffer(value).toString('utf8'))));
 }
 
 /**

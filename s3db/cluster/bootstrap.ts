@@ -1,4 +1,4 @@
-import { jsonFields } from '../../base/text/json_fields.ts';
+import { jsonFields } from '../../base/parsing/json_fields.ts';
 import { asBuffer } from '../key_bytes.ts';
 import { sleep } from '../../base/time/clock.ts';
 import { randomBytes } from 'node:crypto';

@@ -3,7 +3,8 @@
  * started from older copies of its disks, and has used the same indexes again. Raft would then overwrite the replica
  * that has the newer history, or stop it at a committed entry that conflicts.
  */
-import { jsonFields } from '../../base/text/json_fields.ts';
+import { jsonFields } from '../../base/parsing/json_fields.ts';
+import { parseJson } from '../../base/parsing/json.ts';
 import { discard } from '../../transport/bodies.ts';
 import { TransportError } from '../../transport/errors.ts';
 import type { Handler, Peer } from '../../transport/transport.ts';
@@ -109,7 +110,7 @@ export async function compareLogs(
       checks,
       terms = [],
       isGivenUp,
-    } = JSON.parse(asBuffer(reply.header).toString()) as Answer;
+    } = parseJson(asBuffer(reply.header).toString()) as Answer;
     const isDifferent = runsDiffer(own.terms, terms) || (await differs(log, checks));
     const found = isDifferent ? 'differs' : comparison;
     return isGivenUp && (found === 'differs' || found === 'lacks') ? 'givenUp' : found;

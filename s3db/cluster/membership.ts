@@ -6,6 +6,7 @@ import { commandsIn } from './bootstrap.ts';
 import { UnavailableError } from '../errors.ts';
 import type { RaftDriver } from '../driver/driver.ts';
 import type { Logger } from '../../base/logger.ts';
+import { parseJson } from '../../base/parsing/json.ts';
 import type { SlotHolders } from './peer_links.ts';
 import type { Configuration, ConfigurationChange, ReplicaId } from '../raft/types.ts';
 import { memberFromJson, memberToJson, type SlotHolder } from '../replica/replica_identity.ts';
@@ -63,7 +64,7 @@ export function nextJoinStep(
  */
 export function joinHandler(options: MembershipOptions, heard: (member: SlotHolder) => void): Handler {
   return async (call) => {
-    const json: unknown = JSON.parse(Buffer.from(call.header).toString('utf8'));
+    const json: unknown = parseJson(Buffer.from(call.header).toString('utf8'));
     const member = memberFromJson(json);
     if (member === undefined || call.from !== `db-${member.slot}`) {
       throw new TransportError('remote', 'not a member', { remoteCode: 'InvalidRequest' });

@@ -1,5 +1,5 @@
 import { given } from '../../base/given.ts';
-import { jsonFields } from '../../base/text/json_fields.ts';
+import { jsonFields } from '../../base/parsing/json_fields.ts';
 import { asBuffer } from '../key_bytes.ts';
 import { announcedAddress, type DbAddress } from './db_address.ts';
 

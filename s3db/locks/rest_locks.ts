@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { readAnswer, sendSigned } from '../../auth/signed_call.ts';
 import { given } from '../../base/given.ts';
+import { parseJson } from '../../base/parsing/json.ts';
 import { InvalidRequestError, UnavailableError, UnknownOutcomeError } from '../errors.ts';
 import type {
   AcquireRequest,
@@ -129,7 +130,7 @@ export class RestLocks implements LockApi {
     const request = { ...access, method, path, body, signal, silenceMs: null, keepAlive: true };
     const response = await sendSigned(request).catch(lost);
     const answer = await readAnswer(response)
-      .then((text): unknown => JSON.parse(text))
+      .then((text): unknown => parseJson(text))
       .catch(lost);
     if (response.statusCode !== 200) throw errorOfAnswer(response.statusCode ?? 0, answer ?? {});
     return answer;

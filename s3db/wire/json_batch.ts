@@ -1,3 +1,5 @@
+import { parseJson } from '../../base/parsing/json.ts';
+import { TooManyValuesError } from '../../base/parsing/limits.ts';
 import type { Batch, Condition, Operation, ScanPage } from '../database.ts';
 import { InvalidRequestError } from '../errors.ts';
 import { asBuffer, toHex } from '../key_bytes.ts';
@@ -6,8 +8,10 @@ import { asBuffer, toHex } from '../key_bytes.ts';
 export function batchFromJson(text: string): Batch {
   let json: unknown;
   try {
-    json = JSON.parse(text);
+    json = parseJson(text);
   } catch (error) {
+    if (error instanceof TooManyValuesError)
+      throw new InvalidRequestError(`the body is too large: ${error.message}`);
     throw new InvalidRequestError('the body must be JSON', { cause: error });
   }
   const object = asObject(json, 'the body');

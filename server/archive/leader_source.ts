@@ -4,7 +4,8 @@ import { abortable } from '../../base/async/waiting.ts';
 import { ownText } from '../../base/files/text_file.ts';
 import { hasCode } from '../../base/system_errors.ts';
 import { causesOf, messageOf } from '../../base/text/error_causes.ts';
-import { jsonFields } from '../../base/text/json_fields.ts';
+import { jsonFields } from '../../base/parsing/json_fields.ts';
+import { parseJson } from '../../base/parsing/json.ts';
 import { ArchiveUnavailableError } from '../../s3db/backup/archive/archive_store.ts';
 import type { ArchiveSource } from '../../s3db/backup/archive/archiver.ts';
 import type { LogPosition } from '../../s3db/backup/archive/feed_messages.ts';
@@ -49,7 +50,7 @@ export class LeaderSource implements ArchiveSource {
       local: async (feed) => [Buffer.from(JSON.stringify(await feed.begin()))],
       stallMs: this.#stallMs,
     });
-    return JSON.parse(ownText(await buffer(answer))) as LogPosition;
+    return parseJson(ownText(await buffer(answer))) as LogPosition;
   }
 
   page(after: number): AsyncIterable<Uint8Array> {

@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { hasCode } from '../../base/system_errors.ts';
 import { messageOf } from '../../base/text/error_causes.ts';
-import { jsonFields } from '../../base/text/json_fields.ts';
+import { jsonFields } from '../../base/parsing/json_fields.ts';
 import {
   ClientEndpoint,
   type Answer,
@@ -13,6 +13,7 @@ import { essential, type Operation, type ScanPage, type ScanRequest } from '../.
 import type { StatusInfo } from '../../s3db/server/database_service.ts';
 import { formatAddress } from '../../base/http/address.ts';
 import { ownText, readPemFile, TextEncodingError } from '../../base/files/text_file.ts';
+import { parseJson } from '../../base/parsing/json.ts';
 import type { Contact, ReplicaDiscovery } from '../../s3db/client/replica_discovery.ts';
 import { downloadBackup } from './backup_source.ts';
 import { endpointOptions, openDiscovery, type DatabaseAccess } from './discovery.ts';
@@ -114,7 +115,7 @@ export class DatabaseAdmin {
           const call = { method: 'GET', path: '/status', headers: {} } as const;
           const answer = await this.#endpoint(address).send(call, AbortSignal.timeout(statusMs));
           if (answer.status !== 200) return [address.id, reasonOf(answer)];
-          return [address.id, JSON.parse(ownText(answer.body)) as StatusInfo];
+          return [address.id, parseJson(ownText(answer.body)) as StatusInfo];
         } catch (error) {
           return [address.id, messageOf(error)];
         }
@@ -195,7 +196,7 @@ export class DatabaseAdmin {
       try {
         const call = { method: 'GET', path: '/v1/leader', headers: {} } as const;
         const answer = await this.#endpoint(address).send(call, AbortSignal.timeout(statusMs));
-        if (answer.status === 200) return JSON.parse(ownText(answer.body)) as Address;
+        if (answer.status === 200) return parseJson(ownText(answer.body)) as Address;
         reason = reasonOf(answer);
       } catch (error) {
         reason = messageOf(error);
@@ -268,7 +269,7 @@ function withTimeout(call: Call): Call {
 
 function okJson(answer: Answer): Readonly<Record<string, unknown>> {
   if (answer.status !== 200) throw new DatabaseRefusedError(reasonOf(answer));
-  return JSON.parse(ownText(answer.body)) as Readonly<Record<string, unknown>>;
+  return parseJson(ownText(answer.body)) as Readonly<Record<string, unknown>>;
 }
 
 function reasonOf(answer: Pick<Answer, 'status' | 'body'>): string {

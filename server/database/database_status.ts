@@ -4,6 +4,7 @@ import { ClientEndpoint, type EndpointOptions } from '../../s3db/client/client_e
 import type { StatusInfo } from '../../s3db/server/database_service.ts';
 import type { DbAddress } from '../../s3db/cluster/db_address.ts';
 import { formatAddress } from '../../base/http/address.ts';
+import { parseJson } from '../../base/parsing/json.ts';
 import type { DatabaseView } from '../../admin/cluster/cluster_view.ts';
 
 /** A replica that doesn't answer within this time is reported as down. */
@@ -90,7 +91,7 @@ export class DatabaseStatus {
       { method: 'GET', path: '/status', headers: {} },
       AbortSignal.timeout(known === undefined ? firstDeadlineMs : deadlineMs),
     );
-    return JSON.parse(ownText(answer.body)) as Partial<StatusInfo>;
+    return parseJson(ownText(answer.body)) as Partial<StatusInfo>;
   }
 
   async #closeExcept(kept: readonly string[]): Promise<void> {

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { given } from '../../base/given.ts';
-import { jsonFields } from '../../base/text/json_fields.ts';
+import { jsonFields } from '../../base/parsing/json_fields.ts';
 import { ClientEndpoint, type EndpointOptions } from '../../s3db/client/client_endpoint.ts';
 import { ReplicaDiscovery, type Contact } from '../../s3db/client/replica_discovery.ts';
 import { ReplicaListFile } from '../../s3db/client/replica_list_file.ts';

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { makeDirectory } from '../../base/files/durable_directories.ts';
 import { replaceFile } from '../../base/files/durable_files.ts';
 import { unlessMissing } from '../../base/system_errors.ts';
-import { jsonFields } from '../../base/text/json_fields.ts';
+import { jsonFields } from '../../base/parsing/json_fields.ts';
 import { isClusterId } from '../../s3db/replica/replica_identity.ts';
 import type { RecoveredCluster } from '../../s3db/server/server_options.ts';
 import type { Config } from '../config/config.ts';

@@ -4,7 +4,7 @@ import { readFile } from 'node:fs/promises';
 import { replaceFile } from '../../base/files/durable_files.ts';
 import { ownText } from '../../base/files/text_file.ts';
 import { unlessMissing } from '../../base/system_errors.ts';
-import { jsonFields } from '../../base/text/json_fields.ts';
+import { jsonFields } from '../../base/parsing/json_fields.ts';
 
 /** Returns the fields of the file, or undefined if there is none. */
 export async function readCheckedFile(

@@ -5,7 +5,7 @@ import { mountOf, readMounts } from '../../base/files/mount_table.ts';
 import { NodeFileSystem } from '../../base/files/node_file_system.ts';
 import { ownText } from '../../base/files/text_file.ts';
 import { unlessMissing } from '../../base/system_errors.ts';
-import { jsonFields } from '../../base/text/json_fields.ts';
+import { jsonFields } from '../../base/parsing/json_fields.ts';
 import { patientForegroundClock } from '../../base/time/patient_clock.ts';
 import { identityFile } from '../../s3db/replica/replica_identity.ts';
 import { readStamp } from '../../shards/store/stamp.ts';

@@ -1,7 +1,7 @@
 import { createHmac } from 'node:crypto';
 import { join } from 'node:path';
 import { z } from 'zod';
-import { jsonFields } from '../../base/text/json_fields.ts';
+import { jsonFields } from '../../base/parsing/json_fields.ts';
 import type { ClusterIdentity } from '../certificates/cluster_identity.ts';
 import type { Config } from '../config/config.ts';
 import { makeRecoveryKey } from './recovery_key.ts';

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { z } from 'zod';
 import { ownText } from '../../base/files/text_file.ts';
 import { unlessMissing } from '../../base/system_errors.ts';
-import { jsonFields } from '../../base/text/json_fields.ts';
+import { jsonFields } from '../../base/parsing/json_fields.ts';
 import { UsageError } from '../errors.ts';
 import { contentsSchema, type RecoveryContents } from './contents.ts';
 import { isMistypedKey, parseRecoveryKey } from './recovery_key.ts';

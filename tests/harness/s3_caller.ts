@@ -74,9 +74,9 @@ export class S3Caller {
         service: 's3',
         region,
         headers: {
+          'x-amz-content-sha256': 'UNSIGNED-PAYLOAD',
           ...call.headers,
           'X-Amz-Date': new Date(Date.now() + this.#skewMs).toISOString().replace(/[:-]|\.\d+/g, ''),
-          'x-amz-content-sha256': 'UNSIGNED-PAYLOAD',
           'content-length': String(body.length),
         },
       },

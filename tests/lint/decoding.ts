@@ -1,4 +1,7 @@
-/** A rule for oxlint. Node's decoders turn what isn't UTF-8 into U+FFFD without a word, which changes secrets and names. */
+/**
+ * Rules for oxlint about input. Node's decoders turn what isn't UTF-8 into U+FFFD without a word, which changes secrets and
+ * names. Parsers and schemas take a hundred times the memory of their input, which ends the process.
+ */
 
 interface Node {
   readonly type: string;
@@ -54,5 +57,30 @@ function create(context: Context): Record<string, (node: Call) => void> {
   return { CallExpression: check, NewExpression: check };
 }
 
+const unboundedMessage =
+  'A small document can fill the memory here. Use parseJson, parseCbor and checkShape (base/parsing), or readXml (s3/xml/read.ts).';
+
+function parsesUnbounded({ callee, arguments: args }: Call, { sourceCode }: Context): boolean {
+  const method = callee.property?.name;
+  if (method === 'json') return args.length === 0;
+  return method === 'safeParse' || (method === 'parse' && sourceCode.getText(callee) === 'JSON.parse');
+}
+
+function createBounded(context: Context): Record<string, (node: Call) => void> {
+  const report = (node: Node): void => context.report({ node, message: unboundedMessage });
+  return {
+    CallExpression(node) {
+      if (parsesUnbounded(node, context)) report(node);
+    },
+    ImportDeclaration(node) {
+      const parsers = /\bdecode\w*\b.*'(?:cborg|@msgpack\/msgpack)'|'fast-xml-parser'/is;
+      if (parsers.test(context.sourceCode.getText(node))) report(node);
+    },
+  };
+}
+
 // ts-unused-exports:disable-next-line
-export default { meta: { name: 's3d' }, rules: { 'decode-text': { create } } };
+export default {
+  meta: { name: 's3d' },
+  rules: { 'decode-text': { create }, 'bounded-parse': { create: createBounded } },
+};

@@ -1,6 +1,6 @@
 import { adminService } from '../../../admin/http/authenticate.ts';
 import { readAnswer, sendSigned } from '../../../auth/signed_call.ts';
-import { jsonFields } from '../../../base/text/json_fields.ts';
+import { jsonFields } from '../../../base/parsing/json_fields.ts';
 import { messageOf } from '../../../base/text/error_causes.ts';
 import { backUp } from '../../../provision/database/backup.ts';
 import type { EngineAdmin } from '../../../provision/database/engine.ts';

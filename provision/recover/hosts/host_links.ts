@@ -1,5 +1,6 @@
 import { readWhole } from '../../../base/bytes/read_whole.ts';
 import { ownText } from '../../../base/files/text_file.ts';
+import { parseJson } from '../../../base/parsing/json.ts';
 import type { Endpoint } from '../../../server/process/dial.ts';
 import { bodyOf } from '../../../transport/bodies.ts';
 import { TransportError } from '../../../transport/errors.ts';
@@ -97,5 +98,5 @@ function encode(message: object): AsyncIterable<Uint8Array> {
 }
 
 async function decode(body: AsyncIterable<Uint8Array>): Promise<unknown> {
-  return JSON.parse(ownText(await readWhole(body, limit)));
+  return parseJson(ownText(await readWhole(body, limit)));
 }

@@ -8,7 +8,7 @@ import { z } from 'zod';
 import type { HostPort } from '../../../base/http/address.ts';
 import { LoginThrottle } from '../../../base/http/login_throttle.ts';
 import { isPrivateAddress } from '../../../base/http/private_clients.ts';
-import { jsonFields } from '../../../base/text/json_fields.ts';
+import { jsonFields } from '../../../base/parsing/json_fields.ts';
 import { createAuthority } from '../../../server/certificates/authority.ts';
 import { hexBytes } from '../../../server/recovery_file/slots.ts';
 import { messageOf } from '../../../transport/errors.ts';

@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import type { IncomingBody } from '../../../backend/backend.ts';
 import { given } from '../../../base/given.ts';
+import { parseJson } from '../../../base/parsing/json.ts';
 import { authorize } from '../../authorization.ts';
 import { isRefusal, refusalMessage, S3Error } from '../../errors.ts';
 import type { Call } from '../../exchange.ts';
@@ -103,7 +104,7 @@ function readList(list: string): Entry[] {
     return z
       .array(entrySchema)
       .min(1)
-      .parse(JSON.parse(`[${separated}]`));
+      .parse(parseJson(`[${separated}]`));
   } catch {
     throw new S3Error('MalformedPOSTRequest', `${fanOutField} must have an object of JSON for each key.`);
   }

@@ -1,5 +1,6 @@
 import { crc32 } from 'node:zlib';
 import { ByteReader, ByteWriter } from '../../../base/bytes/byte_codec.ts';
+import { parseJson } from '../../../base/parsing/json.ts';
 import { readEntryHead, writeEntryHead } from '../../driver/log_record_codec.ts';
 import { asBuffer } from '../../key_bytes.ts';
 import type { Entry } from '../../raft/types.ts';
@@ -42,7 +43,7 @@ export function writeJson(out: ByteWriter, value: object): void {
 }
 
 export function readJson(input: ByteReader): unknown {
-  return JSON.parse(asBuffer(input.bytes()).toString());
+  return parseJson(asBuffer(input.bytes()).toString());
 }
 
 /** Returns a writer with room for these entries and a head, so that megabytes aren't copied again while it grows. */

@@ -1,7 +1,7 @@
 import type { HttpBindings } from '@hono/node-server';
 import { Hono } from 'hono';
 import { decodeBody } from '../../../base/files/text_file.ts';
-import { jsonFields } from '../../../base/text/json_fields.ts';
+import { jsonFields } from '../../../base/parsing/json_fields.ts';
 import { AuthError } from '../../../auth/errors.ts';
 import { MalformedBytesError } from '../../../base/bytes/byte_codec.ts';
 import { unmappedAddress } from '../../../base/http/client_network.ts';

@@ -5,6 +5,7 @@ import { given } from '../../../../base/given.ts';
 import { hasCode } from '../../../../base/system_errors.ts';
 import { isTable } from '../../../../base/text/declaration_problems.ts';
 import { messageOf } from '../../../../base/text/error_causes.ts';
+import { parseJson } from '../../../../base/parsing/json.ts';
 import { KeyServiceError } from '../errors.ts';
 import type { VaultSettings } from './settings.ts';
 
@@ -121,7 +122,7 @@ function answerOf(
 ): VaultAnswer {
   let body: Fields = {};
   try {
-    body = fieldsOf(JSON.parse(text));
+    body = fieldsOf(parseJson(text));
   } catch {
     // A proxy may answer with a page. Callers then miss their fields, and the parser's message would quote the text.
   }

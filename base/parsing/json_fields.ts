@@ -1,3 +1,5 @@
+import { parseJson } from './json.ts';
+
 /**
  * Parses a small file or message as a JSON object. Returns undefined if it is not one, for example because it is
  * damaged.
@@ -5,7 +7,7 @@
 export function jsonFields(bytes: Buffer): Readonly<Record<string, unknown>> | undefined {
   let parsed: unknown;
   try {
-    parsed = JSON.parse(bytes.toString());
+    parsed = parseJson(bytes.toString());
   } catch (error) {
     if (error instanceof SyntaxError) return undefined;
     throw error;
