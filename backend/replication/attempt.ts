@@ -19,6 +19,7 @@ import type { LocalVersion } from './local_versions.ts';
 import { sendToOther } from './send_to_other.ts';
 import { sendToS3d } from './send_to_s3d.ts';
 import { abortLeftover, type Transfer } from './upload.ts';
+import { checkTaken, CustomerKeyError } from './send_ciphertext.ts';
 
 const afterOutage = { firstMs: 500, maxMs: 60_000 };
 const afterRefusal = { firstMs: 30_000, maxMs: 900_000 };
@@ -34,14 +35,9 @@ export interface Attempt extends Admission {
   readonly signal: AbortSignal;
 }
 
-class CustomerKeyError extends Error {
-  override readonly message = "objects with SSE-C aren't replicated, because only their client has the key";
-}
-
 /** Returns whether the entry's backoff has ended. */
 export function isDue({ failure }: QueueEntry, now: { epoch: string; nowMs: number }): boolean {
   if (failure?.epoch !== now.epoch) return true;
-  if (failure.isPermanent) return false;
   const pauseMs = backoffMs(failure.attempts - 1, failure.isRefusal ? afterRefusal : afterOutage);
   // A clock that was set back must not prolong the pause.
   return Math.abs(now.nowMs - failure.atMs) >= pauseMs;
@@ -66,6 +62,7 @@ export async function attemptToSend(context: EngineContext, attempt: Attempt): P
   try {
     const content = await contentToSend(context, row);
     if (destination instanceof RemoteError) throw destination;
+    checkTaken(content, destination);
     const rules = rulesOf(local.bucket.row, route);
     const entry = queueEntries.decode(stored.value);
     const transfer: Transfer = {
@@ -105,7 +102,6 @@ async function contentToSend(context: EngineContext, row: VersionRow): Promise<C
   if (row.deleteMarker === true) return undefined;
   const content = await contentOf(context, row.contentId);
   if (content === undefined) throw new Error("the row of the version's content is missing");
-  if (content.row.sse?.type === 'customer') throw new CustomerKeyError();
   return content.row;
 }
 

@@ -4,6 +4,8 @@ import { BackendError } from '../errors.ts';
 import { RemoteError } from '../remotes/remote.ts';
 import { copyIdOf, findCopy, type Subject } from './destination.ts';
 import { readSection } from './upload.ts';
+import { keylessRead } from './ciphertext_protocol.ts';
+import { ciphertextToCompare } from './send_ciphertext.ts';
 
 const stepBytes = 8 * 1024 ** 2;
 
@@ -18,7 +20,8 @@ export async function compareBytes(sample: Sample): Promise<'same' | 'different'
   const { row } = sample;
   let ours: string;
   try {
-    ours = await digestOf(await readSection(sample, { offset: 0, sizeBytes: row.sizeBytes }), sample);
+    const whole = { offset: 0, sizeBytes: row.sizeBytes };
+    ours = await digestOf((await ciphertextToCompare(sample)) ?? (await readSection(sample, whole)), sample);
   } catch (error) {
     if (error instanceof BackendError && ['NoSuchVersion', 'PreconditionFailed'].includes(error.code))
       return 'changed';
@@ -37,7 +40,7 @@ async function digestThere(sample: Sample): Promise<string | undefined> {
   const { remote, key, signal } = sample;
   let hasBegun = false;
   try {
-    const { body } = await remote.get({ key, versionId: copyIdOf(sample), signal });
+    const { body } = await remote.get({ key, versionId: copyIdOf(sample), headers: keylessRead, signal });
     hasBegun = true;
     return await digestOf(body, sample);
   } catch (error) {

@@ -26,7 +26,7 @@ export interface RouteStatus extends Route {
   readonly backlog: number;
   readonly backlogBytes: number;
   readonly failed: number;
-  /** Time for which the oldest entry has waited, or 0. SSE-C, and deletions that a lock has stopped, don't count. */
+  /** Time for which the oldest entry has waited, or 0. SSE-C that the destination can't take, and deletions that a lock has stopped, don't count. */
   readonly oldestAgeMs: number;
   /** Whether the four numbers come from a sample, because the queue is long. */
   readonly isEstimate: boolean;

@@ -19,6 +19,7 @@ import type { Bucket, Retention } from '../requests/buckets.ts';
 import type { ChangeTimes } from '../requests/foreign.ts';
 import { DELETIONS_HEADER, NOTICES_HEADER, PROBE_HEADER, probeAnswer } from './protocol.ts';
 import { hasOtherAccess, WITHDRAWN_HEADER } from './site_protocol.ts';
+import { keylessRead, TAKES_CIPHERTEXT_HEADER } from './ciphertext_protocol.ts';
 
 const pageVersions = 250;
 
@@ -31,6 +32,8 @@ export interface Destination {
   readonly takesDeletions: boolean;
   /** Whether it is a paired site, and both sites know the notices by which they keep the same current versions. */
   readonly takesNotices: boolean;
+  /** Whether it is an s3d that takes objects with SSE-C. */
+  readonly takesCiphertext: boolean;
   /** The ID that another s3d tells of its bucket. */
   readonly bucketId: string | undefined;
   /** The store's program, if it is known to differ from S3. */
@@ -80,7 +83,8 @@ export async function openDestination(
   const isS3d = bucketId !== undefined;
   const takesDeletions = isS3d && headers[DELETIONS_HEADER] !== undefined;
   const takesNotices = isPaired(source) && NOTICES_HEADER in headers && (await hasFormat(context, 13));
-  return { remote, isS3d, takesDeletions, takesNotices, bucketId, product: productOf(headers) };
+  const takesCiphertext = isS3d && headers[TAKES_CIPHERTEXT_HEADER] !== undefined;
+  return { remote, isS3d, takesDeletions, takesNotices, takesCiphertext, bucketId, product: productOf(headers) };
 }
 
 /** Asks again whether the destination has versioning. Without it, a write would replace a key's `null` version. */
@@ -135,7 +139,7 @@ export async function lookAt(
   name: RemoteName,
 ): Promise<RemoteHead | 'marker' | undefined> {
   try {
-    return await remote.head(name);
+    return await remote.head({ ...name, headers: { ...name.headers, ...keylessRead } });
   } catch (error) {
     if (!(error instanceof RemoteError)) throw error;
     if (error.status === 405 || error.headers['x-amz-delete-marker'] === 'true') return 'marker';

@@ -91,7 +91,7 @@ export class ReadThrough implements OtherSite {
   /** @throws what `authorize` throws for the version */
   async #find(request: HeadObjectRequest): Promise<Owed | undefined> {
     const context = this.#context;
-    // Objects with SSE-C are never replicated.
+    // A client's key never leaves this site.
     if (request.customerKey !== undefined) return undefined;
     const before = await bucketThatLacks(context, request);
     const owed = before && (await this.#ask(before, request));

@@ -18,6 +18,8 @@ import type { ReplicationRule, Route } from '../replication_configuration.ts';
 import type { Destination, Subject } from './destination.ts';
 import { asStore, findLocal, type KeyVersion } from './local_versions.ts';
 import { maxSinglePutBytes } from '../write_limits.ts';
+import { keyCheckHeaders } from './ciphertext_protocol.ts';
+import { ciphertextToSend } from './send_ciphertext.ts';
 
 const partPauseMs = 200;
 const newPartBytes = 256 * 1024 ** 2;
@@ -50,9 +52,11 @@ interface Section {
   readonly sizeBytes: number;
   /** Base64. */
   readonly checksum?: string | undefined;
+  /** Present for a part as it is stored here. */
+  readonly contentId?: Uint8Array | undefined;
 }
 
-type Part = Omit<PartOfContent, 'contentId'>;
+type Part = Omit<PartOfContent, 'contentId'> & Pick<Section, 'contentId'>;
 
 /** Returns the parts that the version has here, or new ones if another kind of store might refuse their size. */
 export function partsToSend({
@@ -78,6 +82,7 @@ export async function upload(
   more: Pick<RemoteWrite, 'headers' | 'lock'>,
 ): Promise<RemoteWritten> {
   const { remote, key, row, rule, isToSite, content, signal } = transfer;
+  const headers = { ...more.headers, ...keyCheckHeaders(content) };
   const write: RemoteWrite = {
     key,
     signal,
@@ -88,10 +93,10 @@ export async function upload(
       // Each site has its own tiers, and moves versions there by its own rules.
       storageClass: isToSite && content?.tier === undefined ? row.storageClass : rule?.storageClass,
     }),
-    headers: { ...more.headers, ...encryptionHeaders(transfer) },
+    headers: { ...headers, ...encryptionHeaders(transfer) },
   };
   const parts = partsToSend(transfer);
-  if (parts !== undefined) return uploadParts(transfer, { write, parts, headers: more.headers ?? {} });
+  if (parts !== undefined) return uploadParts(transfer, { write, parts, headers });
   const body = await bodyOf(transfer, {
     offset: 0,
     sizeBytes: row.sizeBytes,
@@ -156,8 +161,13 @@ async function uploadParts(
   const sent: { partNumber: number; etag: string }[] = [];
   const pauses = { stepMs: partPauseMs, sleep: transfer.context.sleep, signal };
   let offset = 0;
-  for (const { partNumber, sizeBytes, checksum } of parts) {
-    const section = { offset, sizeBytes, checksum: checksum && Buffer.from(checksum).toString('base64') };
+  for (const { partNumber, sizeBytes, checksum, contentId } of parts) {
+    const section = {
+      offset,
+      sizeBytes,
+      contentId,
+      checksum: checksum && Buffer.from(checksum).toString('base64'),
+    };
     const etag = await retrying(pauses, async () => {
       const body = await bodyOf(transfer, section);
       return remote.uploadPart({
@@ -180,16 +190,18 @@ async function bodyOf(
   transfer: Transfer,
   section: Section,
 ): Promise<RemoteBody & Pick<RemoteWrite, 'headers'>> {
-  const { sizeBytes, checksum } = section;
+  const { checksum, contentId = transfer.row.contentId } = section;
+  const ciphertext = await ciphertextToSend(transfer, { contentId, checksum });
+  const open = ciphertext?.open ?? (() => readSection(transfer, section));
   const algorithm = transfer.content?.checksum?.algorithm;
   const digest =
-    transfer.isS3d && algorithm !== undefined && checksum !== undefined
+    transfer.isS3d && ciphertext === undefined && algorithm !== undefined && checksum !== undefined
       ? { headers: { [`x-amz-checksum-${algorithm.toLowerCase()}`]: checksum } }
-      : { contentMd5: await md5Of(await readSection(transfer, section)) };
-  const body = await readSection(transfer, section);
+      : { contentMd5: await md5Of(await open()), ...given({ headers: ciphertext?.headers }) };
+  const body = await open();
   return {
     ...digest,
-    sizeBytes,
+    sizeBytes: (ciphertext ?? section).sizeBytes,
     body: new OwnedStream(unlessDeleted(transfer, body), () => endStream(body)),
   };
 }
@@ -208,6 +220,7 @@ async function* unlessDeleted(
 
 function encryptionHeaders({ content, rule, isToSite }: Transfer): RemoteHeaders {
   const sse = content?.sse;
+  if (sse?.type === 'customer') return {};
   if (sse?.type !== 'aws:kms') return given({ 'x-amz-server-side-encryption': sse?.type });
   const hasContext = sse.context.length > '{}'.length;
   return given({

@@ -1,3 +1,4 @@
+import type { SealedRow } from '../content/frames/sealed_row.ts';
 import type {
   Owner,
   Bucket,
@@ -63,6 +64,17 @@ export interface IncomingBody {
   readonly checksum?: { readonly algorithm: ChecksumAlgorithm; readonly value: () => string | undefined };
 }
 
+/** Describes a body that is the stored form of an object or a part under a client's key (SSE-C) in another store. */
+export interface Ciphertext {
+  /** Salt and digest by which the client's key is recognized. */
+  readonly keyCheck: Uint8Array;
+  readonly sealed: SealedRow;
+  /** Size of the plaintext. */
+  readonly sizeBytes: number;
+  /** Checksum of the plaintext. A part must have one. */
+  readonly checksum?: Checksum;
+}
+
 /** Encryption that a client requests for an object. */
 export type EncryptionRequest =
   | { readonly type: 'AES256' }
@@ -113,6 +125,8 @@ export interface PutObjectRequest extends BucketRequest {
   readonly lock?: ObjectLock;
   /** Identity of the version, if another store created it. */
   readonly foreign?: ForeignVersion;
+  /** Only beside `foreign`, and in place of `encryption`. */
+  readonly ciphertext?: Ciphertext;
 }
 
 export interface StageContentRequest extends BucketRequest {
@@ -159,6 +173,11 @@ export interface HeadObjectRequest extends BucketRequest {
    * The client's own encryption key (SSE-C). Required if the object is encrypted with one, otherwise it must be absent.
    */
   readonly customerKey?: Uint8Array;
+  /**
+   * Is asked after `authorize` if the object needs a client's key and there is none. If true, the answer has no checksum,
+   * and a body is the whole ciphertext, whose length is then `sizeBytes`.
+   */
+  readonly mayReadKeyless?: () => boolean;
   /** Whether the other site of a paired bucket may answer with a version that it has yet to send here. Default: false. */
   readonly readsThrough?: boolean;
 }

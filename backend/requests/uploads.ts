@@ -5,6 +5,7 @@ import type {
   ChecksumAlgorithm,
   ChecksumType,
   Checksum,
+  Ciphertext,
   IncomingBody,
   EncryptionRequest,
   Preconditions,
@@ -26,6 +27,8 @@ export interface CreateUploadRequest extends BucketRequest {
   readonly lock?: ObjectLock;
   /** Version of another store that the upload will become. The completion names it again. */
   readonly foreign?: ForeignVersion;
+  /** Present if the parts of `foreign` will be `Ciphertext`. It stands in place of `encryption`. */
+  readonly keyCheck?: Uint8Array;
   /** Facts about this request that `authorize` gets again for each part and for the completion. */
   readonly accessFacts?: Readonly<Record<string, string>>;
 }
@@ -47,6 +50,7 @@ export interface UploadPartRequest extends UploadRequest {
   readonly body: IncomingBody;
   /** Whether the part belongs to another store's version, so that it may be larger than the dialect allows. */
   readonly isForeign?: boolean;
+  readonly ciphertext?: Ciphertext;
   /** The client's own encryption key (SSE-C). Required if the upload was started with one. */
   readonly customerKey?: Uint8Array;
 }
@@ -113,6 +117,8 @@ export interface CompleteUploadRequest extends UploadRequest {
   readonly foreign?: ForeignVersion;
   /** Whether an upload that is complete already counts as missing. Default: its answer is repeated. */
   readonly refusesRepeat?: boolean;
+  /** Stands in place of `customerKey` if the upload was begun with it. */
+  readonly keyCheck?: Uint8Array;
 }
 
 export interface ListUploadsRequest extends BucketRequest {

@@ -7,7 +7,8 @@ import { siteCallName } from '../replication/site_call.ts';
 
 const withheld = '[secret]';
 /** Names of headers and query parameters whose values give access, or might. */
-const secretName = /auth|cookie|signature|secret|passw|(?<!continuation-)token|jwt|customer-key|api-?key/i;
+const secretName =
+  /auth|cookie|signature|secret|passw|(?<!continuation-)token|jwt|customer-key|s3d-(?:key-check|seal)|api-?key/i;
 /** Names of those with an access key ID. Until the signature is verified, it may be a secret in the wrong field. */
 const keyIdName = /credential|accesskeyid/i;
 /** Query of a URL in a header such as Referer or X-Forwarded-Uri. It may be that of a presigned URL, or of a login at STS. */

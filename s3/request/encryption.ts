@@ -3,7 +3,12 @@ import { given } from '../../base/given.ts';
 import { repeatedName } from '../../base/text/repeated_name.ts';
 import { parseJson } from '../../base/parsing/json.ts';
 import { createHash, timingSafeEqual } from 'node:crypto';
-import type { Authorize, EncryptionRequest, ObjectEncryption } from '../../backend/backend.ts';
+import type {
+  Authorize,
+  EncryptionRequest,
+  HeadObjectRequest,
+  ObjectEncryption,
+} from '../../backend/backend.ts';
 import { authorize } from '../authorization.ts';
 import { invalidArgument, refusedArgument, S3Error } from '../errors.ts';
 import type { Call } from '../exchange.ts';
@@ -19,6 +24,9 @@ const customerKeyBytes = 32;
 const maxContextBytes = 8192;
 
 type Headers = Pick<RequestHeaders, 'get' | 'has'>;
+
+/** For a `headObject` whose answer tells nothing about the content. As in S3, tags, lock and ACL need no client's key. */
+export const keyless: Pick<HeadObjectRequest, 'mayReadKeyless'> = { mayReadKeyless: () => true };
 
 /** Properties of the connection that matter for the encryption headers. */
 interface Transport {

@@ -10,12 +10,13 @@ import { maxWriteBytes } from '../../backend/write_limits.ts';
 
 /**
  * Prepares the body of a PutObject or UploadPart for the backend, without reading it yet.
+ * @param plainBytes the size that the limit applies to, if the body is ciphertext
  * @throws S3Error MissingContentLength, EntityTooLarge, InvalidDigest, InvalidRequest; AuthError InvalidArgument
  */
-export function objectBody(call: Call): IncomingBody & { readonly sizeBytes: number } {
+export function objectBody(call: Call, plainBytes?: number): IncomingBody & { readonly sizeBytes: number } {
   checkFraming(call.headers.map, call.payload);
   const sizeBytes = declaredSize(call);
-  checkSize(sizeBytes, maxPutBytes(call));
+  checkSize(plainBytes ?? sizeBytes, maxPutBytes(call));
   const md5 = contentMd5(call.headers);
   const declared = declaredChecksum(call.headers);
   const payload = decodePayload(call.body, call.payload, { sizeBytes });

@@ -18,6 +18,7 @@ import { partNumber, versionId } from './parameters.ts';
 import { httpDate, readPreconditions } from './preconditions.ts';
 import { parseRange } from './range.ts';
 import { headerValue } from './header_text.ts';
+import { keylessRequest } from '../replication/ciphertext_request.ts';
 
 /**
  * Runs GetObject or HeadObject with all options of a read: version, part, range, conditions and encryption key. The
@@ -60,6 +61,7 @@ export async function readObject<T extends ObjectHead>(
       admit: (sizeBytes) => call.reserveMemory('download', sizeBytes),
       controlsAccess: controlsAccess(call),
       signal: call.signal,
+      ...keylessRequest(call, () => found),
       ...given({ versionId: version, partNumber: part, customerKey, preconditions }),
     };
     if (range === undefined) return readAnywhere(request);

@@ -1,5 +1,6 @@
 import { S3Error } from '../errors.ts';
 import type { Call } from '../exchange.ts';
+import { obeysCiphertextHeader } from '../replication/ciphertext_request.ts';
 
 /** Beginnings of the headers that protect data or decide what is stored. A write must not ignore any of them. */
 const guarded =
@@ -40,10 +41,12 @@ const neutralValues: ReadonlyMap<string, string> = new Map([
  * add their headers to every request.
  * @throws S3Error NotImplemented, naming the header or parameter.
  */
-export function refuseUnsupportedFeatures({ method, headers, query }: Call): void {
+export function refuseUnsupportedFeatures(call: Call): void {
+  const { method, headers, query } = call;
   if (method === 'GET' || method === 'HEAD' || method === 'OPTIONS') return;
   for (const name of headers.map.keys()) {
     if (!guarded.test(name) || supported.has(name) || isNeutral(name, headers.get(name))) continue;
+    if (obeysCiphertextHeader(call, name)) continue;
     throw new S3Error('NotImplemented', `s3d doesn't support ${name}. Leave it out.`, { Header: name });
   }
   // The parameters of a presigned URL have become headers by now. Nothing reads the remaining ones.

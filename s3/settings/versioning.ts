@@ -16,6 +16,7 @@ import { bucketRequest } from '../request/bucket_request.ts';
 import { isTable } from '../../base/text/declaration_problems.ts';
 import type { LocalSetting, ServedSetting, SettingOperation } from './setting.ts';
 import { exclusionsXml, readExclusions } from './unversioned.ts';
+import { TAKES_CIPHERTEXT_HEADER } from '../../backend/replication/ciphertext_protocol.ts';
 
 const document: XmlDocument = {
   root: 'VersioningConfiguration',
@@ -46,6 +47,7 @@ const getBucketVersioning: SettingOperation = {
         if (!call.headers.has(PROBE_HEADER)) return;
         headers[PROBE_HEADER] = probeAnswer(bucket);
         headers[DELETIONS_HEADER] = headers[NOTICES_HEADER] = '1';
+        headers[TAKES_CIPHERTEXT_HEADER] = '1';
       },
     });
     const more = element('MfaDelete', settings.get('no-mfa-delete')) + exclusionsXml({ settings });

@@ -113,6 +113,7 @@ export const slices: Readonly<Record<string, readonly string[]>> = {
     'sites',
     'sites_equal',
     'sites_operation',
+    'sites_sse_c',
     'stand_ins',
     'tiers',
   ],

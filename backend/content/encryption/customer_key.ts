@@ -15,8 +15,12 @@ export function checkOfCustomerKey(key: Uint8Array, salt: Uint8Array): Uint8Arra
   return new Uint8Array(Buffer.concat([salt, digest(key, salt)]));
 }
 
+export function isKeyCheck(check: Uint8Array): boolean {
+  return check.length === saltBytes + checkBytes;
+}
+
 export function isCustomerKey(key: Uint8Array, check: Uint8Array): boolean {
-  if (key.length !== keyBytes || check.length !== saltBytes + checkBytes) return false;
+  if (key.length !== keyBytes || !isKeyCheck(check)) return false;
   return timingSafeEqual(digest(key, check.subarray(0, saltBytes)), check.subarray(saltBytes));
 }
 

@@ -5,6 +5,7 @@ export const keyBytes = 32;
 const fingerprintBytes = 8;
 const nonceBytes = 12;
 const tagBytes = 16;
+export const wrappedBytes = nonceBytes + keyBytes + tagBytes;
 
 /**
  * Purpose of a wrapped (encrypted) data key. Unwrapping fails for any other purpose, so a wrapped key can't be moved to
@@ -42,10 +43,8 @@ export function unwrapDataKey(
   wrapped: Uint8Array,
   options: { readonly under: Uint8Array; readonly purpose: WrapPurpose },
 ): Uint8Array {
-  if (wrapped.length !== nonceBytes + keyBytes + tagBytes) {
-    throw new SealDamagedError(
-      `a wrapped key has ${nonceBytes + keyBytes + tagBytes} bytes, not ${wrapped.length}`,
-    );
+  if (wrapped.length !== wrappedBytes) {
+    throw new SealDamagedError(`a wrapped key has ${wrappedBytes} bytes, not ${wrapped.length}`);
   }
   const decipher = createDecipheriv(
     'aes-256-gcm',

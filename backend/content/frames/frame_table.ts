@@ -3,7 +3,7 @@ import { tagBytes } from '../encryption/frame_cipher.ts';
 import { frameCount, plainLength } from './geometry.ts';
 import type { SealedRow } from './sealed_row.ts';
 
-const entryBytes = 4;
+export const entryBytes = 4;
 /**
  * Maximum number of frames for which the table of frame lengths is stored in the content's row. This saves a separate
  * read of the table.

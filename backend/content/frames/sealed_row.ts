@@ -25,7 +25,7 @@ export type FrameTable = { readonly lengths: Uint8Array } | { readonly storedByt
 /** Encrypted data key. */
 export interface WrappedKey {
   readonly wrapped: Uint8Array;
-  /** ID to which the key and the frames are bound, if a transition has copied them to content with another ID. */
+  /** ID to which the key and the frames are bound, if a transition or replication has copied them to content with another ID. */
   readonly boundTo?: Uint8Array;
   /** Master key with which the data key is encrypted. Absent if it is encrypted with the client's own key (SSE-C). */
   readonly under?: {

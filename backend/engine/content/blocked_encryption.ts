@@ -1,13 +1,18 @@
-import type { Bucket, EncryptionRequest } from '../../backend.ts';
+import type { Bucket, EncryptionRequest, ForeignVersion } from '../../backend.ts';
 import { blocksCustomerKeys, parseBucketEncryption } from '../../content/encryption/bucket_encryption.ts';
 import { refuse, type EngineContext } from '../context.ts';
 
-/** @throws BackendError AccessDenied if the bucket takes no new content with this encryption */
+/**
+ * @param foreign a replica from the other site of a pair passes, because it may be older than the block
+ * @throws BackendError AccessDenied if the bucket takes no new content with this encryption
+ */
 export function checkNotBlocked(
   bucket: Bucket,
   encryption: Pick<EncryptionRequest, 'type'> | undefined,
+  foreign?: ForeignVersion,
 ): void {
-  if (encryption?.type !== 'customer' || !blocksCustomerKeys(bucket)) return;
+  if (encryption?.type !== 'customer' || foreign?.original !== undefined || !blocksCustomerKeys(bucket))
+    return;
   refuse(
     'AccessDenied',
     'This bucket blocks uploads with customer-provided keys (SSE-C). Upload without such a key, or set its BlockedEncryptionTypes to NONE.',

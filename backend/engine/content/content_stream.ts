@@ -75,6 +75,19 @@ export async function openContent(
   }
 }
 
+/** Returns the bytes of an object without parts, or of a part, still compressed and encrypted. */
+export async function openStoredBytes(
+  context: EngineContext,
+  content: OpenedContent,
+  options: Pick<OpenContentOptions, 'signal'>,
+): Promise<AsyncIterable<Uint8Array>> {
+  const stored = storedContent(content);
+  if (stored === undefined) throw new Error('content with parts has no bytes of its own');
+  const range = { offset: 0, lengthBytes: stored.sealed?.storedBytes ?? stored.sizeBytes };
+  if (range.lengthBytes === 0) return nothing();
+  return openStored(context, stored, { ...options, range, checksum: undefined, staysSealed: true });
+}
+
 /** Section of one part that a range covers. */
 interface Piece {
   readonly part: PartOfContent;
@@ -127,6 +140,8 @@ interface StoredRange extends Omit<OpenContentOptions, 'range'> {
   readonly checksum: ExpectedChecksum | undefined;
   /** Whether a read of the whole content verifies its checksum. Default: as configured. */
   readonly verifies?: boolean;
+  /** Whether range and result are stored bytes. Default: false. */
+  readonly staysSealed?: boolean;
   /** Called when the stream has ended. */
   readonly ended?: () => void;
 }
@@ -227,7 +242,8 @@ async function openWhereItIs(
         remote === undefined
           ? options
           : { ...options, source: remoteReader(context, remote, options.signal) };
-      return { content: place, stream: await context.vault.read(place, from) };
+      const read = options.staysSealed === true ? { ...place, sealed: undefined } : place;
+      return { content: place, stream: await context.vault.read(read, from) };
     } catch (error) {
       if (error instanceof ContentMismatchError)
         await reportMismatch(context, { ...options, error, content: place });

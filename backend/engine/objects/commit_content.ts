@@ -164,7 +164,7 @@ async function propose(
 ): Promise<ProposedWrite> {
   const { content, target } = request;
   // The block may have been set while the content arrived.
-  checkNotBlocked(target.bucket.row, content.sse);
+  checkNotBlocked(target.bucket.row, content.sse, request.foreign);
   checkWritePreconditions(request.preconditions, target.current?.row);
   const etag = request.foreign?.etag ?? Buffer.from(content.md5).toString('hex');
   const { sealed, conditions: keyConditions } = await sealContent(context, content, round);

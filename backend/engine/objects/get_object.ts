@@ -21,6 +21,7 @@ import type { ContentRow, PartOfContent } from '../rows/content_row.ts';
 import type { VersionRow } from '../rows/version_row.ts';
 import { createdMs } from '../versions/withdrawn.ts';
 import { versioningOf } from '../versions/versioning.ts';
+import { openCiphertext } from '../content/ciphertext.ts';
 
 const maxOpenAttempts = 4;
 
@@ -42,6 +43,8 @@ export interface FoundObject {
   readonly head: ObjectHead;
   readonly version: VersionRow;
   readonly content: OpenedContent;
+  /** Whether the content needs a client's key, and the reader may do without it. */
+  readonly isKeyless: boolean;
 }
 
 type CheckPreconditions = (conditions: HeadObjectRequest['preconditions'], object: ConditionedObject) => void;
@@ -65,6 +68,10 @@ export async function openObject(
     const { version } = found;
     const open = version.isAtSource === true ? openLink : openContent;
     try {
+      if (found.isKeyless) {
+        const { sizeBytes, body } = await openCiphertext(context, found.content, request.signal);
+        return { found: { ...found, head: { ...found.head, sizeBytes } }, body };
+      }
       const body = await open(context, found.content, {
         version,
         range: rangeBytes(range) === 0 ? undefined : range,
@@ -94,21 +101,35 @@ export async function findObject(
     checkPreconditions(request.preconditions, { etag: version.etag, mtimeMs: createdMs(version) });
     const content = await contentOf(context, version.contentId);
     if (content !== undefined) {
+      const isKeyless =
+        content.row.sse?.type === 'customer' &&
+        request.customerKey === undefined &&
+        request.mayReadKeyless?.() === true;
       const head = {
-        ...headOf(request, version, content.row),
+        ...headOf(request, version, isKeyless ? withoutChecksum(content.row) : content.row),
         ...(request.versionId === undefined
           ? expirationField(context, bucket.row, { key: request.key, row: version })
           : {}),
       };
-      checkReaderKey(content.row.sse, request.customerKey);
+      if (!isKeyless) checkReaderKey(content.row.sse, request.customerKey);
       const versioned = versioningOf(bucket.row) !== 'Never';
-      return { version, content, head: versioned ? { ...head, versionId: version.versionId } : head };
+      return {
+        version,
+        content,
+        isKeyless,
+        head: versioned ? { ...head, versionId: version.versionId } : head,
+      };
     }
     // The object was replaced and its old content removed between the two reads.
     if (attempt >= maxOpenAttempts) {
       throw new Error(`the row of content ${Buffer.from(version.contentId).toString('hex')} is missing`);
     }
   }
+}
+
+/** A checksum would let a reader without the key confirm a guess of the content. */
+function withoutChecksum({ checksum: _, ...content }: ContentRow): ContentRow {
+  return content;
 }
 
 function headOf(request: HeadObjectRequest, version: VersionRow, content: ContentRow): ObjectHead {

@@ -10,6 +10,8 @@ import { checkWritePreconditions } from './preconditions.ts';
 import { protectionOf } from '../content/protection.ts';
 import { storageClassOf } from './storage_classes.ts';
 import { readTarget } from '../versions/targets.ts';
+import { checkNotBlocked } from '../content/blocked_encryption.ts';
+import { ingestCiphertext } from '../content/ciphertext.ts';
 
 const defaultAlgorithm = 'CRC64NVME';
 
@@ -23,23 +25,30 @@ export async function putObject(context: EngineContext, request: PutObjectReques
   ownershipOf(request, target.bucket.row);
   checkLockAsked(context, request.lock, target.bucket.row);
   if (request.foreign !== undefined) await checkForeign(context, target, request.foreign);
-  const algorithm = request.body.checksum?.algorithm ?? defaultAlgorithm;
-  const content = await ingest(context, {
+  const { ciphertext, body, signal } = request;
+  if (ciphertext !== undefined) checkNotBlocked(target.bucket.row, { type: 'customer' }, request.foreign);
+  const algorithm = (ciphertext ?? body).checksum?.algorithm ?? defaultAlgorithm;
+  const incoming = {
     contentId: contentIdOf(request.bucket, request.key, mintId(context)),
-    body: request.body,
-    isForeign: request.foreign !== undefined,
-    algorithms: [algorithm],
+    body,
     storageClass,
-    protection: await protectionOf(context, {
-      asked: request.encryption,
-      writer: request.owner,
-      bucket: target.bucket.row,
-      storageClass,
-      metadata: request.metadata,
-      foreign: request.foreign,
-    }),
-    signal: request.signal,
-  });
+    signal,
+  };
+  const content = ciphertext
+    ? await ingestCiphertext(context, { ...incoming, ciphertext })
+    : await ingest(context, {
+        ...incoming,
+        isForeign: request.foreign !== undefined,
+        algorithms: [algorithm],
+        protection: await protectionOf(context, {
+          asked: request.encryption,
+          writer: request.owner,
+          bucket: target.bucket.row,
+          storageClass,
+          metadata: request.metadata,
+          foreign: request.foreign,
+        }),
+      });
   return commitContent(context, {
     ...request,
     event: request.isForm === true ? 'ObjectCreated:Post' : 'ObjectCreated:Put',

@@ -70,7 +70,7 @@ export interface Failure {
   readonly epoch: string;
   /** False for an outage. */
   readonly isRefusal: boolean;
-  /** Whether no destination could ever take the version. */
+  /** Whether the destination can't take the version until it is upgraded or replaced. */
   readonly isPermanent: boolean;
   /** Whether the key's newer versions wait for this one. */
   readonly blocksKey: boolean;

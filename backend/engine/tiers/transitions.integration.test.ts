@@ -169,6 +169,10 @@ describe('a transition', () => {
       const head = (): Promise<ObjectHead> => engine.headObject({ ...request, parts: { after: 0, max: 9 } });
       const before = await head();
       const other = await fixture.another();
+      // Replicas are compared by this, wherever each site keeps them.
+      const keyless = async (): Promise<Buffer> =>
+        buffer((await other.getObject({ ...named, mayReadKeyless: () => true })).body);
+      const stored = await keyless();
       for (const [step, storageClass, there] of [
         [moveTo, 'WIDE', 0],
         [moveTo, 'COLD', 2],
@@ -178,6 +182,7 @@ describe('a transition', () => {
         await collect();
         expect(await head()).toEqual({ ...before, storageClass, ...(there > 0 && { isInTier: true }) });
         expect((await buffer((await other.getObject(request)).body)).equals(whole)).toBe(true);
+        expect((await keyless()).equals(stored)).toBe(true);
         expect(await copies()).toEqual({ here: 2 - there, there });
       }
     },

@@ -19,6 +19,7 @@ import { headOf, readTarget, type Target } from '../versions/targets.ts';
 import { rowUnchanged, type ReadRow } from '../read_bucket.ts';
 import { endUpload, existingUpload, findUpload, refuseUpload } from './find_upload.ts';
 import { checkNotBlocked } from '../content/blocked_encryption.ts';
+import { checkUploadOfCiphertext } from '../content/ciphertext.ts';
 
 const minPartBytes = 5 * 1024 ** 2;
 
@@ -56,7 +57,8 @@ async function propose(
   // As in S3, the client's key is needed only if the answer has a checksum, which tells something about the content.
   const isKeyless =
     request.customerKey === undefined && !upload.row.checksumChosen && request.checksum === undefined;
-  if (!isKeyless) checkUploadKey(upload.row.sse, request.customerKey);
+  if (request.keyCheck !== undefined) checkUploadOfCiphertext(upload.row, request.keyCheck);
+  else if (!isKeyless) checkUploadKey(upload.row.sse, request.customerKey);
   const [target, parts] = await Promise.all([
     readTarget(context, {
       ...request,
@@ -64,7 +66,7 @@ async function propose(
     }),
     chooseParts(context, { request, uploadId, upload: upload.row }),
   ]);
-  checkNotBlocked(target.bucket.row, upload.row.sse);
+  checkNotBlocked(target.bucket.row, upload.row.sse, request.foreign);
   checkWritePreconditions(request.preconditions, target.current?.row);
   if (request.preconditions !== undefined && !context.dialect().completionConditions)
     checkSameSince(upload.row, target);

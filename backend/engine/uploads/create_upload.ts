@@ -16,6 +16,7 @@ import { storageClassOf } from '../objects/storage_classes.ts';
 import { headOf, readHead } from '../versions/targets.ts';
 import { bucketUnchanged, readBucket, sourceOf } from '../read_bucket.ts';
 import { checkNotBlocked } from '../content/blocked_encryption.ts';
+import { sseOfCheck } from '../content/ciphertext.ts';
 
 export async function createMultipartUpload(
   context: EngineContext,
@@ -32,14 +33,13 @@ export async function createMultipartUpload(
     checkLockAsked(context, request.lock, bucket.row);
     if (request.foreign?.original !== undefined && request.foreign.lock !== undefined)
       requireLockOf(bucket.row);
-    checkNotBlocked(bucket.row, request.encryption);
+    const ofCiphertext = request.keyCheck && sseOfCheck(request.keyCheck);
+    checkNotBlocked(bucket.row, ofCiphertext ?? request.encryption, request.foreign);
     checkKeySpelling(context, request.encryption, request.owner);
     const asked = request.encryption ?? defaultEncryption(context, bucket.row, request.foreign);
-    const { sse: encryption, conditions } = await protectUpload(
-      context,
-      { asked, writer: request.owner },
-      round,
-    );
+    const { sse: encryption, conditions } = ofCiphertext
+      ? { sse: ofCiphertext, conditions: [] }
+      : await protectUpload(context, { asked, writer: request.owner }, round);
     await sourceOf(context, bucket.row)?.admit(bucket.row, request);
     const newest = headOf(await readHead(context, request, Promise.resolve(bucket.row)));
     const value = encodeUpload({

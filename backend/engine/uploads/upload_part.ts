@@ -24,6 +24,7 @@ import { rowUnchanged } from '../read_bucket.ts';
 import { readUpload, uploadUnchanged, type UploadTarget } from './find_upload.ts';
 import { checkNotBlocked } from '../content/blocked_encryption.ts';
 import { maxWriteBytes } from '../../write_limits.ts';
+import { checkPartOfCiphertext, ingestCiphertext } from '../content/ciphertext.ts';
 
 const maxPartNumber = 10_000;
 
@@ -88,26 +89,29 @@ async function writePart(
 ): Promise<PartWritten> {
   const { uploadId, upload } = part.target;
   const algorithm = upload.row.checksum.algorithm;
-  const { sse, metadata } = upload.row;
-  checkNotBlocked(part.target.bucket.row, sse);
-  const content = await ingest(context, {
-    contentId: contentIdOf(request.bucket, request.key, mintId(context)),
-    body: part.body,
-    isForeign: request.isForeign,
-    algorithms: [algorithm],
-    storageClass: upload.row.storageClass,
-    protection: await protectionOfPart(context, {
-      place: { uploadId, partNumber: request.partNumber },
-      writer: upload.row.initiator ?? upload.row.owner,
-      bucket: request.bucket,
-      storageClass: upload.row.storageClass,
-      sse,
-      unshown: unshownEncryption(part.target.bucket.row),
-      metadata,
-      customerKey: request.customerKey,
-    }),
-    signal: request.signal,
-  });
+  const { sse, metadata, storageClass } = upload.row;
+  const { ciphertext, signal } = request;
+  if (ciphertext === undefined) checkNotBlocked(part.target.bucket.row, sse);
+  else checkPartOfCiphertext(upload.row, ciphertext);
+  const contentId = contentIdOf(request.bucket, request.key, mintId(context));
+  const incoming = { contentId, body: part.body, storageClass, signal };
+  const content = ciphertext
+    ? await ingestCiphertext(context, { ...incoming, ciphertext })
+    : await ingest(context, {
+        ...incoming,
+        isForeign: request.isForeign,
+        algorithms: [algorithm],
+        protection: await protectionOfPart(context, {
+          place: { uploadId, partNumber: request.partNumber },
+          writer: upload.row.initiator ?? upload.row.owner,
+          bucket: request.bucket,
+          storageClass,
+          sse,
+          unshown: unshownEncryption(part.target.bucket.row),
+          metadata,
+          customerKey: request.customerKey,
+        }),
+      });
   const key = partKey(uploadId, request.partNumber);
   try {
     request.signal?.throwIfAborted();

@@ -9,6 +9,7 @@ import { emptyReply, xmlReply } from '../../http/reply.ts';
 import type { Operation } from '../../operation.ts';
 import { versionId } from '../../request/parameters.ts';
 import { accessControlPolicy, readAskedAcl, idleAcl } from '../../request/access_control_policy.ts';
+import { keyless } from '../../request/encryption.ts';
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_GetObjectAcl.html */
 export const getObjectAcl: Operation = {
@@ -20,6 +21,7 @@ export const getObjectAcl: Operation = {
     let seen: { readonly bucket: Bucket; readonly object: ExistingObject | undefined } | undefined;
     const head = await readingObject(call, [action], (check) =>
       backend.headObject({
+        ...keyless,
         bucket: call.bucket,
         key: call.key,
         signal: call.signal,
@@ -58,7 +60,7 @@ export const putObjectAcl: Operation = {
     };
     // Checks the caller's permission before the body is read.
     await readingObject(call, [action], (authorizeRead) =>
-      backend.headObject({ ...where, authorize: authorizeRead }),
+      backend.headObject({ ...where, ...keyless, authorize: authorizeRead }),
     );
     const { asked, ownerId } = await readAskedAcl(call);
     const updated = await backend.updateObjectAcl({

@@ -13,6 +13,7 @@ import { readDocument } from '../../xml/documents.ts';
 import { malformedXml } from '../../xml/read.ts';
 import { element, root } from '../../xml/write.ts';
 import { noEventHolds } from '../../request/unsupported.ts';
+import { keyless } from '../../request/encryption.ts';
 
 const maxXmlBytes = 64 * 1024;
 
@@ -119,6 +120,7 @@ async function readLock(call: Call, action: string): Promise<ObjectLock> {
   let found: Bucket | undefined;
   const { lock = {} } = await readingObject(call, [action], (check) =>
     call.services.backend.headObject({
+      ...keyless,
       ...requestOf(call, action),
       authorize: (bucket, object) => {
         check(bucket, object);

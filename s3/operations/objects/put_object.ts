@@ -22,12 +22,13 @@ import { objectBody } from '../../request/object_body.ts';
 import { originOf } from '../../request/origin.ts';
 import { writePreconditions } from '../../request/preconditions.ts';
 import { historyRequest } from '../../request/history.ts';
+import { ciphertextOf } from '../../replication/ciphertext_request.ts';
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutObject.html */
 export const putObject: Operation = {
   name: 'PutObject',
   async handle(call) {
-    const { headers } = await storeObject(call, () => objectBody(call));
+    const { headers } = await storeObject(call, (plainBytes) => objectBody(call, plainBytes));
     return emptyReply(200, headers);
   },
 };
@@ -38,7 +39,7 @@ export const putObject: Operation = {
  */
 export async function storeObject(
   call: Call,
-  bodyOf: () => IncomingBody,
+  bodyOf: (plainBytes?: number) => IncomingBody,
 ): Promise<{
   readonly etag: string;
   readonly lastModifiedMs: number;
@@ -47,12 +48,13 @@ export async function storeObject(
   const preconditions = writePreconditions(call.headers);
   const marks = await objectMarks(call, { preconditions });
   const replica = replicaRequest(call, marks);
+  const ciphertext = ciphertextOf(call);
   const encryption = await refusedToTheAuthorized(call, marks.authorize, () =>
-    encryptionRequest(call.headers, transportOf(call)),
+    ciphertext ? undefined : encryptionRequest(call.headers, transportOf(call)),
   );
   const { metadata, body } = await withContentType(call, {
     metadata: newMetadata(call),
-    body: bodyOf(),
+    body: bodyOf(ciphertext?.sizeBytes),
     authorize: (replica ?? marks).authorize,
   });
   const written = await call.services.backend.putObject({
@@ -68,7 +70,12 @@ export async function storeObject(
     isForm: call.operation === 'PostObject',
     renewCaller: () => renewCaller(call),
     signal: call.signal,
-    ...given({ storageClass: call.headers.get('x-amz-storage-class'), preconditions, encryption }),
+    ...given({
+      storageClass: call.headers.get('x-amz-storage-class'),
+      preconditions,
+      encryption,
+      ciphertext,
+    }),
   });
   const headers: Record<string, string> = {
     etag: quoted(written.etag),

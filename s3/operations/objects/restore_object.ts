@@ -3,6 +3,7 @@ import { readingObject } from '../../authorization.ts';
 import { S3Error } from '../../errors.ts';
 import type { Operation } from '../../operation.ts';
 import { versionId } from '../../request/parameters.ts';
+import { keyless } from '../../request/encryption.ts';
 
 /**
  * Answers as S3 does for an object that isn't archived, because no object is: the storage classes for archives are
@@ -14,6 +15,7 @@ export const restoreObject: Operation = {
   async handle(call) {
     const { storageClass } = await readingObject(call, ['s3:RestoreObject'], (authorize) =>
       call.services.backend.headObject({
+        ...keyless,
         bucket: call.bucket,
         key: call.key,
         authorize,

@@ -27,6 +27,7 @@ import { readXmlBody } from '../../request/xml_body.ts';
 import { readDocument } from '../../xml/documents.ts';
 import { malformedXml, type XmlElement } from '../../xml/read.ts';
 import { element, root } from '../../xml/write.ts';
+import { keyCheckOf } from '../../replication/ciphertext_request.ts';
 
 /** Maximum size of the request's XML: enough for 10,000 parts with an ETag and a SHA-256 each, and some white space. */
 const maxXmlBytes = 4 * 1024 ** 2;
@@ -42,7 +43,10 @@ export const completeMultipartUpload: Operation = {
     uploaderOf(call);
     const upload = uploadId(call.query);
     const preconditions = writePreconditions(call.headers);
-    const customerKey = await refusedToTheAuthorized(call, 's3:PutObject', () => requestKey(call));
+    const keyCheck = keyCheckOf(call);
+    const customerKey = await refusedToTheAuthorized(call, 's3:PutObject', () =>
+      keyCheck ? undefined : requestKey(call),
+    );
     const expected = expectedChecksum(call);
     const sizeBytes = numberHeader(call.headers, 'x-amz-mp-object-size');
     const bytes = await readXmlBody(withoutObjectChecksum(call), { maxBytes: maxXmlBytes });
@@ -68,7 +72,14 @@ export const completeMultipartUpload: Operation = {
       renewCaller: () => renewCaller(call),
       origin: originOf(call),
       signal: call.signal,
-      ...given({ checksum: expected, sizeBytes, preconditions, customerKey, foreign: replica?.foreign }),
+      ...given({
+        checksum: expected,
+        sizeBytes,
+        preconditions,
+        customerKey,
+        keyCheck,
+        foreign: replica?.foreign,
+      }),
     });
     return keepAliveXmlReply(call, completing, (written) => ({
       headers: {

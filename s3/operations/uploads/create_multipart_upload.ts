@@ -19,6 +19,7 @@ import {
 import { newMetadata } from '../../request/metadata.ts';
 import { objectMarks } from '../../request/object_marks.ts';
 import { element, root } from '../../xml/write.ts';
+import { keyCheckOf } from '../../replication/ciphertext_request.ts';
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_CreateMultipartUpload.html */
 export const createMultipartUpload: Operation = {
@@ -26,8 +27,9 @@ export const createMultipartUpload: Operation = {
   async handle(call) {
     const owner = uploaderOf(call);
     const marks = await objectMarks(call, { preconditions: undefined });
+    const keyCheck = keyCheckOf(call);
     const encryption = await refusedToTheAuthorized(call, marks.authorize, () =>
-      encryptionRequest(call.headers, transportOf(call)),
+      keyCheck ? undefined : encryptionRequest(call.headers, transportOf(call)),
     );
     const metadata = newMetadata(call);
     const contentType = metadata.system.contentType ?? fallbackType(call);
@@ -45,6 +47,7 @@ export const createMultipartUpload: Operation = {
         storageClass: call.headers.get('x-amz-storage-class'),
         checksum: uploadChecksum(call),
         encryption,
+        keyCheck,
       }),
     });
     const headers: Record<string, string> = encryptionHeaders(upload.encryption, call);

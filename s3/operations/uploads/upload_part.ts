@@ -1,5 +1,5 @@
 import { given } from '../../../base/given.ts';
-import { authorize, renewCaller, uploaderOf } from '../../authorization.ts';
+import { renewCaller, uploaderOf } from '../../authorization.ts';
 import { quoted } from '../../request/object_headers.ts';
 import { emptyReply } from '../../http/reply.ts';
 import type { Operation } from '../../operation.ts';
@@ -8,6 +8,7 @@ import { encryptionHeaders, refusedToTheAuthorized, requestKey } from '../../req
 import { objectBody } from '../../request/object_body.ts';
 import { partNumber, uploadId } from '../../request/parameters.ts';
 import { REPLICA_HEADER } from '../../../backend/replication/protocol.ts';
+import { authorizePart, ciphertextOf } from '../../replication/ciphertext_request.ts';
 
 /**
  * Uploads one part. The encryption was chosen when the upload began, so only the customer-provided key is read here.
@@ -18,18 +19,21 @@ export const uploadPart: Operation = {
   name: 'UploadPart',
   async handle(call) {
     uploaderOf(call);
-    const customerKey = await refusedToTheAuthorized(call, 's3:PutObject', () => requestKey(call));
+    const ciphertext = ciphertextOf(call);
+    const customerKey = await refusedToTheAuthorized(call, 's3:PutObject', () =>
+      ciphertext ? undefined : requestKey(call),
+    );
     const part = await call.services.backend.uploadPart({
       bucket: call.bucket,
       key: call.key,
       uploadId: uploadId(call.query),
       partNumber: partNumber(call.query),
-      body: objectBody(call),
+      body: objectBody(call, ciphertext?.sizeBytes),
       isForeign: call.headers.has(REPLICA_HEADER),
-      authorize: authorize(call, 's3:PutObject'),
+      authorize: authorizePart(call),
       renewCaller: () => renewCaller(call),
       signal: call.signal,
-      ...given({ customerKey }),
+      ...given({ customerKey, ciphertext }),
     });
     const headers: Record<string, string> = {
       etag: quoted(part.etag),
