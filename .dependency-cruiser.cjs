@@ -6,7 +6,18 @@
  */
 const floors = {
   // The file system opens LevelDB databases, and those use it.
-  base: ['runtime', 'dialect', 'text', 'bytes', 'time', 'async', 'threads', '(files|level)', 'http'],
+  base: [
+    'runtime',
+    'dialect',
+    'text',
+    'bytes',
+    'parsing',
+    'time',
+    'async',
+    'threads',
+    '(files|level)',
+    'http',
+  ],
   backend: [
     ...['state', 'jobs', 'rate_limits', 'requests', 'remotes', 'content', 'lifecycle', 'engine'],
     ...['distributed', 'minio_disks', 'filesystem', 'notifications', 'quotas', 'replication', 'migration'],
