@@ -1,4 +1,3 @@
-import type { SealedRow } from '../content/frames/sealed_row.ts';
 import type {
   Owner,
   Bucket,
@@ -12,6 +11,7 @@ import type {
   BucketRequest,
 } from './buckets.ts';
 import type { DeletedVersion, ForeignVersion } from './foreign.ts';
+import type { SealedRow } from './sealed.ts';
 
 /** Headers that are stored and returned unchanged. */
 export interface SystemMetadata {
