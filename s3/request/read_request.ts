@@ -18,7 +18,7 @@ import { partNumber, versionId } from './parameters.ts';
 import { httpDate, readPreconditions } from './preconditions.ts';
 import { parseRange } from './range.ts';
 import { headerValue } from './header_text.ts';
-import { keylessRequest } from '../replication/ciphertext_request.ts';
+import { keylessRequest } from './ciphertext.ts';
 
 /**
  * Runs GetObject or HeadObject with all options of a read: version, part, range, conditions and encryption key. The

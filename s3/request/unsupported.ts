@@ -1,6 +1,6 @@
 import { S3Error } from '../errors.ts';
 import type { Call } from '../exchange.ts';
-import { obeysCiphertextHeader } from '../replication/ciphertext_request.ts';
+import { obeysCiphertextHeader } from './ciphertext.ts';
 
 /** Beginnings of the headers that protect data or decide what is stored. A write must not ignore any of them. */
 const guarded =

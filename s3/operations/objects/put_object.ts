@@ -22,7 +22,7 @@ import { objectBody } from '../../request/object_body.ts';
 import { originOf } from '../../request/origin.ts';
 import { writePreconditions } from '../../request/preconditions.ts';
 import { historyRequest } from '../../request/history.ts';
-import { ciphertextOf } from '../../replication/ciphertext_request.ts';
+import { ciphertextOf } from '../../request/ciphertext.ts';
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutObject.html */
 export const putObject: Operation = {

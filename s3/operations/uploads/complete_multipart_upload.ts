@@ -27,7 +27,7 @@ import { readXmlBody } from '../../request/xml_body.ts';
 import { readDocument } from '../../xml/documents.ts';
 import { malformedXml, type XmlElement } from '../../xml/read.ts';
 import { element, root } from '../../xml/write.ts';
-import { keyCheckOf } from '../../replication/ciphertext_request.ts';
+import { keyCheckOf } from '../../request/ciphertext.ts';
 
 /** Maximum size of the request's XML: enough for 10,000 parts with an ETag and a SHA-256 each, and some white space. */
 const maxXmlBytes = 4 * 1024 ** 2;

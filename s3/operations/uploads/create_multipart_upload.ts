@@ -19,7 +19,7 @@ import {
 import { newMetadata } from '../../request/metadata.ts';
 import { objectMarks } from '../../request/object_marks.ts';
 import { element, root } from '../../xml/write.ts';
-import { keyCheckOf } from '../../replication/ciphertext_request.ts';
+import { keyCheckOf } from '../../request/ciphertext.ts';
 
 /** https://docs.aws.amazon.com/AmazonS3/latest/API/API_CreateMultipartUpload.html */
 export const createMultipartUpload: Operation = {

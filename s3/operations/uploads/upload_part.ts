@@ -8,7 +8,7 @@ import { encryptionHeaders, refusedToTheAuthorized, requestKey } from '../../req
 import { objectBody } from '../../request/object_body.ts';
 import { partNumber, uploadId } from '../../request/parameters.ts';
 import { REPLICA_HEADER } from '../../../backend/replication/protocol.ts';
-import { authorizePart, ciphertextOf } from '../../replication/ciphertext_request.ts';
+import { authorizePart, ciphertextOf } from '../../request/ciphertext.ts';
 
 /**
  * Uploads one part. The encryption was chosen when the upload began, so only the customer-provided key is read here.
