@@ -84,7 +84,15 @@ export async function openDestination(
   const takesDeletions = isS3d && headers[DELETIONS_HEADER] !== undefined;
   const takesNotices = isPaired(source) && NOTICES_HEADER in headers && (await hasFormat(context, 13));
   const takesCiphertext = isS3d && headers[TAKES_CIPHERTEXT_HEADER] !== undefined;
-  return { remote, isS3d, takesDeletions, takesNotices, takesCiphertext, bucketId, product: productOf(headers) };
+  return {
+    remote,
+    isS3d,
+    takesDeletions,
+    takesNotices,
+    takesCiphertext,
+    bucketId,
+    product: productOf(headers),
+  };
 }
 
 /** Asks again whether the destination has versioning. Without it, a write would replace a key's `null` version. */

@@ -19,7 +19,15 @@ import { Exchange } from './exchange.ts';
 import { changePair, follow, newOrder, requirePair, type Order } from './orders.ts';
 import { agreeOn, isQueueComplete, OwnSite, type Meeting, type SiteOptions } from './own_site.ts';
 import { Pairing, type PairingOptions } from './pairing.ts';
-import { calls, encodeJson, messageIn, type AnswerOf, type BodyOf, type CallName, type Report } from './protocol.ts';
+import {
+  calls,
+  encodeJson,
+  messageIn,
+  type AnswerOf,
+  type BodyOf,
+  type CallName,
+  type Report,
+} from './protocol.ts';
 import { beginProgress } from './progress.ts';
 import { askForSendable } from './sendable.ts';
 import { subjectNames } from './subject.ts';
