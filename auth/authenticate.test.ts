@@ -468,6 +468,36 @@ describe('the Authorization header', () => {
   );
 });
 
+describe.each([false, true])('a signed header that a proxy has removed, presigned: %s', (signQuery) => {
+  function without(name: string, value: string): SignedRequest {
+    const { path = '', headers } = aws4.sign(
+      {
+        ...{ service: 's3', region: 'us-east-1', signQuery, extraHeadersToInclude: { [name]: true } },
+        path: signQuery ? '/k?X-Amz-Date=20130524T000000Z' : '/k',
+        headers: { Host: host, ...(!signQuery && { 'X-Amz-Date': '20130524T000000Z' }), [name]: value },
+      },
+      exampleCredential,
+    );
+    expect(JSON.stringify([path, headers?.['Authorization']])).toContain(name);
+    return withHeader(requestOf('GET', path, headers as Record<string, string>), name, undefined);
+  }
+
+  test.each([
+    ['content-length', '0', '5'],
+    ['expect', '100-continue', 'other'],
+    ['transfer-encoding', 'chunked', 'gzip, chunked'],
+  ])('%s counts as %s, and as nothing else', async (name, usual, other) => {
+    expect((await authenticate(without(name, usual), exampleOptions)).kind).toBe('signed');
+    await expectRefusal(without(name, other), 'SignatureDoesNotMatch');
+    await expectRefusal(withHeader(without(name, usual), name, other), 'SignatureDoesNotMatch');
+  });
+
+  test('a chunked body has not the length 0', async () => {
+    const request = withHeader(without('content-length', '0'), 'transfer-encoding', 'chunked');
+    await expectRefusal(request, 'SignatureDoesNotMatch', /content-length is missing/);
+  });
+});
+
 describe('canonical form', () => {
   test.each([
     ['/bucket//k', '/bucket//k'],

@@ -11,6 +11,7 @@ import {
 import { canonicalHeader, canonicalPath, canonicalQuery, queryParameters, wireBytes } from './canonical.ts';
 import { currentCredentials, type Credential, type CredentialStore } from './credentials.ts';
 import { AuthError, missingDate, wrongSignature } from './errors.ts';
+import { impliedHeader } from './implied_headers.ts';
 import { payloadCheck } from './payload_check.ts';
 import type { Authenticated, SignedRequest } from './request.ts';
 import {
@@ -53,6 +54,11 @@ export interface AuthenticateOptions {
    * `x-amz-content-sha256` header, which is required only for `s3`, and `UNSIGNED-PAYLOAD` in a presigned URL.
    */
   readonly bodySha256?: string;
+  /**
+   * Returns the parameter of a presigned URL that the service takes for a header. The request then needn't have that header,
+   * even if it is signed.
+   */
+  readonly headerInQuery?: (name: string) => readonly string[] | undefined;
   /**
    * Accepts signature version 2 in presigned URLs, and with `inHeader` also in the `Authorization` header. `hostedBucket`
    * is the bucket that the Host header names, if any. Absent: that version is refused.
@@ -176,6 +182,7 @@ async function authenticatePresigned(
     credential,
     timestamp: claim.date,
     contentSha256: signedSha256 ?? options.bodySha256 ?? 'UNSIGNED-PAYLOAD',
+    headerInQuery: options.headerInQuery,
   });
   return {
     kind: 'signed',
@@ -355,7 +362,12 @@ const queryLine = 2;
 function checkSignature(
   request: SignedRequest,
   claim: SignatureClaim,
-  signed: { credential: Credential; timestamp: string; contentSha256: string },
+  signed: {
+    credential: Credential;
+    timestamp: string;
+    contentSha256: string;
+    headerInQuery?: AuthenticateOptions['headerInQuery'];
+  },
 ): SigningKey {
   const lines = [
     request.method,
@@ -363,7 +375,8 @@ function checkSignature(
     canonicalQuery(request.rawQuery, { omitSignature: claim.form === 'query' }),
   ];
   for (const name of claim.signedHeaders) {
-    const values = request.headers.get(name);
+    const values =
+      request.headers.get(name) ?? impliedHeader(name, request.headers) ?? signed.headerInQuery?.(name);
     if (values === undefined) {
       throw new AuthError('SignatureDoesNotMatch', `The signed header ${name} is missing from the request.`);
     }

@@ -28,10 +28,11 @@ interface Presign {
   readonly method?: string;
   readonly path: string;
   readonly expiresS?: number;
+  readonly headers?: Record<string, string>;
 }
 
 /** Returns the request target of a presigned URL. */
-function presign({ method = 'GET', path, expiresS = 60 }: Presign): string {
+function presign({ method = 'GET', path, expiresS = 60, headers = {} }: Presign): string {
   const separator = path.includes('?') ? '&' : '?';
   const signed = aws4.sign(
     {
@@ -40,6 +41,7 @@ function presign({ method = 'GET', path, expiresS = 60 }: Presign): string {
       path: `${path}${separator}X-Amz-Expires=${expiresS}`,
       service: 's3',
       region,
+      headers,
       signQuery: true,
       doNotEncodePath: true,
     },
@@ -90,6 +92,18 @@ describe('presigned URLs', () => {
     s3 = await openHarness({ clock: () => Date.now() + 61_000 });
     const response = await send(presign({ path: '/b/k' }));
     expect([response.status, textOf(await response.text(), 'Message')]).toEqual([403, 'Request has expired']);
+  });
+
+  it('need not send a signed header again that counts in their query', async () => {
+    const put = async (name: string, value: string): Promise<number> => {
+      const target = presign({ method: 'PUT', path: `/b/k?${name}=blue`, headers: { [name]: value } });
+      return (await send(target, { method: 'PUT', body: 'x' })).status;
+    };
+    expect(await put('x-amz-meta-color', 'blue')).toBe(200);
+    expect((s3.backend.calls.at(-1)?.request as PutObjectRequest).metadata.user).toEqual({ color: 'blue' });
+    expect(await put('x-amz-meta-color', 'red')).toBe(403);
+    // These have no effect in the query, so the holder would get rid of them.
+    for (const name of ['x-amz-checksum-crc32', 'content-md5']) expect(await put(name, 'blue')).toBe(403);
   });
 
   it('carry x-amz headers in their query, but no checksum', async () => {

@@ -46,6 +46,7 @@ export async function identifyCaller(
       anyRegion: options.anyRegion === true || asksForRegion(exchange),
       service: 's3',
       older: olderOptions(exchange, options),
+      headerInQuery: (name) => exchange.query && hoistedHeaders(exchange.query, undefined).get(name),
     },
   );
   exchange.payload = authenticated.payload;

@@ -6,17 +6,19 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { signedHeaders } from '../../s3/client/signing.ts';
 import { createAuthority, issueCertificate } from '../../server/certificates/authority.ts';
 import { logLines } from '../harness/log_lines.ts';
 import { rawRequest, readPolicy, type RawAnswer, type RawRequest } from '../harness/raw_request.ts';
 import { ServerProcess } from '../harness/server_process.ts';
-import { writeTestConfig, type TestConfig } from '../harness/test_config.ts';
+import { testKeys, testRegion, writeTestConfig, type TestConfig } from '../harness/test_config.ts';
 import { installConda, installDebian } from './programs.ts';
 
 const page = await readFile(new URL('../../docs/deploy/network.md', import.meta.url), 'utf8');
 const domain = 's3.example.com';
 /** Addresses of two clients. The proxy has 127.0.0.1. */
 const [office, stranger] = ['127.0.0.5', '127.0.0.6'];
+const credential = { ...testKeys, accountId: '', displayName: '', admin: true, policy: [] };
 const patience = { timeout: 60_000 };
 
 /** Returns the code block of the page that begins with this comment. */
@@ -169,6 +171,43 @@ describe.each(recipes)('behind $name', (recipe) => {
     const put = await send({ method: 'PUT', target: '/photos/large', unsigned, body });
     expect([put.status, put.continued]).toEqual([200, true]);
     expect((await send({ target: '/photos/large' })).bytes.equals(body)).toBe(true);
+  });
+
+  test('signed headers that the proxy removes still count', async () => {
+    const target = '/photos/signed';
+    const [expecting, empty] = [{ expect: '100-continue' }, { 'content-length': '0' }];
+    const framed = {
+      'transfer-encoding': 'chunked',
+      'x-amz-content-sha256': 'STREAMING-UNSIGNED-PAYLOAD-TRAILER',
+      'x-amz-decoded-content-length': '4',
+    };
+    const statuses = [];
+    for (const request of [
+      { method: 'PUT', headers: empty },
+      { method: 'PUT', headers: expecting, unsigned: expecting, body: 'text' },
+      { method: 'PUT', headers: framed, body: '4\r\ntext\r\n0\r\n\r\n' },
+      { method: 'GET', headers: empty },
+      { method: 'HEAD', headers: empty },
+      { method: 'DELETE', headers: empty },
+    ])
+      statuses.push((await send({ target, ...request })).status);
+    expect(statuses).toEqual([200, 200, 200, 200, 200, 204]);
+  });
+
+  test('a request that signs the length 0 gets no body', async () => {
+    const [target, signer] = ['/photos?tagging', { credential, region: testRegion, nowMs: Date.now() }];
+    const body = '<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>';
+    const digest = { 'content-md5': createHash('md5').update(body).digest('base64') };
+    const headers = { host: `${domain}:${port()}`, 'content-length': '0', ...digest };
+    const { 'content-length': _length, ...signed } = signedHeaders(
+      { method: 'PUT', target, headers },
+      signer,
+    );
+    for (const framing of [{}, { 'transfer-encoding': 'chunked' }]) {
+      const unsigned = { ...signed, ...framing };
+      const { text } = await send({ method: 'PUT', target, isAnonymous: true, unsigned, body });
+      expect(text).toContain('SignatureDoesNotMatch');
+    }
   });
 
   test('an object with Content-Encoding is not unpacked', async () => {

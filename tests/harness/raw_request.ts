@@ -37,9 +37,10 @@ export function rawRequest(connection: RequestOptions, sent: RawRequest): Promis
   const { method = 'GET', target, body = '' } = sent;
   const plain = { host: `127.0.0.1:${String(connection.port)}`, ...sent.headers };
   const signer = { credential, region: testRegion, nowMs: Date.now() };
+  const isChunked = 'transfer-encoding' in { ...sent.headers, ...sent.unsigned };
   const headers = {
     ...(sent.isAnonymous === true ? plain : signedHeaders({ method, target, headers: plain }, signer)),
-    ...(method === 'GET' ? {} : { 'content-length': String(Buffer.byteLength(body)) }),
+    ...(method === 'GET' || isChunked ? {} : { 'content-length': String(Buffer.byteLength(body)) }),
     ...sent.unsigned,
   };
   const request = connection.ca === undefined ? requestHttp : requestHttps;
