@@ -173,9 +173,19 @@ export const conditionKeys: readonly ConditionKey[] = [
       "the caller's ARN, or its role's",
       (f) => f.credential && callerArn(f.credential),
     ],
-    ['aws:PrincipalAccount', 'String', "the caller's account", (f) => f.credential?.accountId],
+    [
+      'aws:PrincipalAccount',
+      'String',
+      "the caller's account, or `anonymous`",
+      (f) => f.credential?.accountId ?? anonymousName(f),
+    ],
     ['aws:PrincipalType', 'String', 'the kind of caller, or `Anonymous`', principalType],
-    ['aws:userid', 'String', "the caller's ID", (f) => f.credential && principalId(f.credential)],
+    [
+      'aws:userid',
+      'String',
+      "the caller's ID, or `anonymous`",
+      (f) => (f.credential ? principalId(f.credential) : anonymousName(f)),
+    ],
     ['aws:username', 'String', 'the name of a user', userName],
     ['aws:PrincipalTag/KEY', 'String', 'a tag of the user, role or session', fromContext],
     [
@@ -428,6 +438,9 @@ export function choicesOfKey(key: string): readonly string[] | undefined {
 /** The keys that tell a direct request from that of a service. For an anonymous caller, only a Deny sees their values. */
 export const serviceFlags: ReadonlySet<string> = new Set(['aws:viaawsservice', 'aws:principalisawsservice']);
 
+/** The keys that are `anonymous` for an anonymous caller. That value can keep such a caller out, but never lets one in. */
+export const callerNames: ReadonlySet<string> = new Set(['aws:userid', 'aws:principalaccount']);
+
 /** The placeholders keep their case, so that no key of a policy is taken for one. */
 const byName: ReadonlyMap<string, ConditionKey> = new Map(
   conditionKeys.map((key) => [
@@ -534,6 +547,10 @@ function callerArn(credential: Credential): string {
   const { accountId, principal } = credential;
   if (principal?.kind !== 'role') return principalArn(credential);
   return `arn:aws:iam::${accountId}:role${principal.path}${principal.name}`;
+}
+
+function anonymousName({ isAnonymous }: KeyFacts): string | undefined {
+  return isAnonymous === true ? 'anonymous' : undefined;
 }
 
 function principalType({ credential, isAnonymous }: KeyFacts): string | undefined {

@@ -1,6 +1,6 @@
 import { makeRoom } from '../../base/make_room.ts';
 import { StepBudget } from '../step_budget.ts';
-import { serviceFlags } from './condition_keys.ts';
+import { callerNames, serviceFlags } from './condition_keys.ts';
 import type { Condition, ConditionValues } from './conditions.ts';
 import type { Policy, Statement } from './document.ts';
 import type { Principal, PrincipalMatch } from './principal.ts';
@@ -65,8 +65,9 @@ export function evaluatePolicy(policy: Policy, question: PolicyQuestion): Policy
 }
 
 function evaluateOnce(policy: Policy, question: PolicyQuestion): PolicyAnswer {
-  // Policies tell anonymous callers by the lack of these keys, but a network fence needs their values. A Deny gets both.
-  const isHidden = (key: string): boolean => question.principal.kind === 'anonymous' && serviceFlags.has(key);
+  // Policies tell anonymous callers by the lack of these keys, but others need their values. A Deny gets both.
+  const isHidden = (key: string): boolean =>
+    question.principal.kind === 'anonymous' && (serviceFlags.has(key) || callerNames.has(key));
   const values = readOnce((key) => (isHidden(key) ? undefined : question.values(key)));
   const resolve = (name: string): string | undefined => {
     const found = values(name);
@@ -82,9 +83,13 @@ function evaluateOnce(policy: Policy, question: PolicyQuestion): PolicyAnswer {
     if (match === 0 || (statement.effect === 'Allow' && match <= allowed)) continue;
     const inside = statement.resources.some((test) => test(question.resource, context));
     if (inside === statement.notResources) continue;
-    const isMet = ({ key, holds }: Condition): boolean =>
-      holds(values, context) ||
-      (statement.effect === 'Deny' && isHidden(key) && holds(question.values, context));
+    const isMet = ({ key, operator, holds }: Condition): boolean => {
+      const without = holds(values, context);
+      if (!isHidden(key) || (operator === 'Null' && callerNames.has(key))) return without;
+      if (statement.effect === 'Deny') return without || holds(question.values, context);
+      // An Allow for everybody but `anonymous` must leave that caller out.
+      return without && (!callerNames.has(key) || holds(question.values, context));
+    };
     if (!statement.conditions.every(isMet)) continue;
     if (statement.effect === 'Deny') return { denied: true, allowed: 'none', statement };
     allowed = match;

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { credentialValues } from './condition_keys.ts';
 import { parsePolicy, type Policy } from './document.ts';
 import { PolicyError } from '../errors.ts';
 import { evaluatePolicy, type PolicyAnswer } from './evaluate.ts';
@@ -169,5 +170,33 @@ describe('bucket policies', () => {
     expect(bound({ StringLike: { 'aws:PrincipalAccount': '1*' } })).toBe(true);
     expect(bound({ 'ForAllValues:StringEquals': { 'aws:PrincipalAccount': '111' } })).toBe(true);
     expect(bound({ StringEquals: { 's3:prefix': 'x' } })).toBe(true);
+  });
+});
+
+describe.each(['aws:userid', 'aws:PrincipalAccount'])('%s of an anonymous caller', (key) => {
+  const question = {
+    principal: anonymous,
+    action: 's3:getobject',
+    resource: 'arn:aws:s3:::photos/anonymous/a',
+    values: credentialValues(undefined),
+  };
+
+  it.each([
+    ['StringEquals', 'anonymous', { denies: true, allows: false }],
+    ['StringLike', '*', { denies: true, allows: false }],
+    ['StringNotEquals', 'anonymous', { denies: true, allows: false }],
+    ['StringNotEquals', 'ann', { denies: true, allows: true }],
+    ['StringEquals', 'ann', { denies: false, allows: false }],
+    ['Null', 'true', { denies: true, allows: true }],
+    ['Null', 'false', { denies: false, allows: false }],
+  ])('%s %s: %j', (operator, value, expected) => {
+    const answer = (Effect: string): PolicyAnswer =>
+      evaluatePolicy(policyOf({ ...plain, Effect, Condition: { [operator]: { [key]: value } } }), question);
+    expect({ denies: answer('Deny').denied, allows: answer('Allow').allowed !== 'none' }).toEqual(expected);
+  });
+
+  it('opens no folder', () => {
+    const policy = policyOf({ ...plain, Resource: `arn:aws:s3:::photos/\${${key}}/*` });
+    expect(evaluatePolicy(policy, question).allowed).toBe('none');
   });
 });

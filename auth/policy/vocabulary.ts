@@ -44,7 +44,7 @@ function isOfOtherService(name: string, own: readonly string[]): boolean {
 }
 
 /** Returns whether two words differ by at most one wrong, missing or added letter, or by two swapped ones. */
-function isWithinOneSlip(one: string, other: string): boolean {
+export function isWithinOneSlip(one: string, other: string): boolean {
   let [a, b] = [one, other];
   while (a !== '' && a[0] === b[0]) [a, b] = [a.slice(1), b.slice(1)];
   while (a !== '' && a.at(-1) === b.at(-1)) [a, b] = [a.slice(0, -1), b.slice(0, -1)];

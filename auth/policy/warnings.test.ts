@@ -1,4 +1,6 @@
 import { expect, test } from 'vitest';
+import { dialects } from '../../base/dialect/dialect.ts';
+import { keepPolicy } from './minio/documents.ts';
 import { idleParts, type PolicyUse } from './warnings.ts';
 
 const signIn = { providers: ['company'], claims: ['sub', 'email'] };
@@ -106,6 +108,14 @@ test.each<[object, string, Kind?]>([
   [{ Action: 'sts:AssumeRole' }, 'needs the action', 'trust'],
   [when('StringEquals', 'other.example:sub'), "'idp.example:'", 'trust'],
   [when('StringEquals', 'aws:username'), 'test a claim', 'trust'],
+  [{ Action: 'admin:DeleteUsers' }, "did you mean 'admin:DeleteUser'"],
+  [{ Action: ['admin:GetUser', 'amdin:DeleteUser'] }, "did you mean 'admin:DeleteUser'"],
+  [{ Action: 'admin:Delte*' }, 'not an action of MinIO'],
+  [{ ...allow, ...when('StringNotEquals', 'idp.example:emial') }, "did you mean 'email'", 'trust'],
+  [{ ...allow, ...when('StringNotLike', 'idp.example:sbu') }, "did you mean 'sub'", 'trust'],
+  [{ ...allow, ...when('StringNotEquals', 'idp.example:departmnet') }, '"Null"', 'trust'],
+  [{ ...allow, ...when('ForAllValues:StringEquals', 'idp.example:taems') }, '"Null"', 'trust'],
+  [when('ForAnyValue:StringEquals', 'idp.example:gruops'), "did you mean 'groups'", 'trust'],
 ])('%j opens access: %s', (fields, words, kind) => {
   expect(found(fields, kind)).toEqual(one('open', words));
 });
@@ -168,6 +178,18 @@ test.each<[object, Kind?]>([
   [{ ...service('logging.s3'), Action: 's3:GetBucketAcl', Resource: 'arn:aws:s3:::payroll' }, 'bucket'],
   [{ ...service('ec2'), Action: 'sts:AssumeRole' }, 'trust'],
   [when('StringLike', 'idp.example:email'), 'trust'],
+  [{ ...allow, ...when('StringNotEquals', 'idp.example:email') }, 'trust'],
+  [{ ...allow, ...when('StringEquals', 'idp.example:team') }, 'trust'],
+  [when('StringEquals', 'idp.example:gid'), 'trust'],
+  [
+    {
+      ...allow,
+      Condition: { StringNotEquals: { 'idp.example:team': 'a' }, Null: { 'idp.example:team': 'false' } },
+    },
+    'trust',
+  ],
+  [{ Action: ['admin:deleteuser', 'admin:List*', 'admin:AccountInfo'] }],
+  [when('StringEquals', 'aws:userid', 'anonymous'), 'bucket'],
   [when('NumericGreaterThan', 'sts:DurationSeconds', '900'), 'trust'],
 ])('%j gets no warning', (fields, kind) => {
   expect(found(fields, kind)).toEqual([]);
@@ -205,4 +227,21 @@ test('warns that a Deny with U+FFFD opens access', () => {
   ];
   const [part] = idleParts(JSON.stringify({ Version: '2012-10-17', Statement }), { kind: 'identity' });
   expect([part?.opensAccess, part?.message]).toEqual([true, expect.stringContaining('U+FFFD')]);
+});
+
+test('a misspelt admin: action is found in each form in which a policy of MinIO is stored', () => {
+  const Statement = [{ Effect: 'Deny', Action: ['admin:deleteUser', 'admin:GetUser'] }];
+  const json = { Version: '2012-10-17', Statement };
+  const { document } = keepPolicy(json, { problemOf: () => undefined });
+  for (const text of [JSON.stringify(json), document])
+    for (const dialect of [dialects.aws, dialects.minio])
+      expect(idleParts(text, { kind: 'identity', signIn: { ...signIn, dialect } })).toEqual([
+        { opensAccess: true, message: expect.stringContaining("did you mean 'admin:DeleteUser'") as string },
+      ]);
+  expect(found({ ...allow, Action: 'admin:GetUsers' })).toEqual(one('harmless', 'admin:GetUser'));
+});
+
+test("the name 'anonymous' lets nobody in", () => {
+  const allowing = { ...allow, ...when('StringEquals', 'aws:userid', 'anonymous') };
+  expect(found(allowing, 'bucket')).toEqual(one('harmless', 'aws:PrincipalType'));
 });

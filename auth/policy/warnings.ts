@@ -5,11 +5,13 @@ import { keyActions, knownActions, knownObjectActions } from '../actions.ts';
 import { PolicyError } from '../errors.ts';
 import { StepBudget } from '../step_budget.ts';
 import { awsActions } from './aws_actions.ts';
-import { serviceFlags } from './condition_keys.ts';
+import { callerNames, serviceFlags } from './condition_keys.ts';
 import type { Condition } from './conditions.ts';
 import { parsePolicy, type DocumentKind, type Policy, type Statement, policyJson } from './document.ts';
 import { wildcardMatcher } from './grants.ts';
 import { idleActionsOf } from './idle_actions.ts';
+import { idleAdminActions } from './idle_admin_actions.ts';
+import { unusualClaim } from './idle_claims.ts';
 import {
   whyAbsent,
   whyNoMatch,
@@ -43,6 +45,8 @@ export interface IdlePart {
 }
 
 const maxParts = 20;
+/** The advice for each misspelt action takes time. */
+const maxAdminActions = 50;
 /**
  * A wider pattern, such as `iam:*e*`, is judged by itself only if it is a whole service.
  * Any key can have a policy checked, so the work must be small.
@@ -65,6 +69,7 @@ const serviceKey =
 export function idleParts(text: string, { kind, bucket = '', signIn }: PolicyUse): IdlePart[] {
   const rules = { bucket, actions: knownActions, objectActions: knownObjectActions, knownKey: isBucketKey };
   let policy: Policy;
+  let ofAdmin: IdlePart[] = [];
   try {
     const dialect = signIn?.dialect;
     if (kind === 'trust') policy = parsePolicy(text, kind);
@@ -72,9 +77,13 @@ export function idleParts(text: string, { kind, bucket = '', signIn }: PolicyUse
       policy = policyInForce(text, { rules: kind === 'bucket' ? rules : 'identity', dialect });
       if (kind === 'bucket' && dialect?.bucketPolicies === true)
         return [...garbledParts(text, policy), ...partsForUsers(policy)];
+      if (kind !== 'bucket')
+        ofAdmin = idleAdminActions(text, { mindsCase: policy.asAws === null })
+          .take(maxAdminActions)
+          .toArray();
       // The analysis knows only AWS's meaning.
       if (policy.asAws === null || (dialect?.policyMeaning === true && isForMinio(policyJson(text))))
-        return garbledParts(text, policy);
+        return firstParts([...garbledParts(text, policy), ...ofAdmin]);
       policy = policy.asAws ?? policy;
     }
   } catch (error) {
@@ -82,23 +91,25 @@ export function idleParts(text: string, { kind, bucket = '', signIn }: PolicyUse
     const message = `this release can't read it, so it denies everything; replace it (${error.message})`;
     return [{ message, opensAccess: false }];
   }
-  return policy.statements
-    .flatMap((statement) => {
-      const { namedActions, notPrincipals, notResources, resourcePatterns, place } = statement;
-      const covered =
-        namedActions.length === 0
-          ? ownActions.filter(statement.coversAction)
-          : [...new Set(namedActions.flatMap(expand))];
-      const fitting = notResources ? covered : covered.filter(actionFilter(resourcePatterns));
-      // If none fits, other warnings say so.
-      const actions = fitting.length === 0 ? covered : fitting;
-      const principals = notPrincipals ? [] : statement.principals.written;
-      return [
-        ...partsOf(statement, { kind, signIn, actions, covered, principals, variables: policy.variables }),
-      ].map((part) => ({ ...part, message: `${describePlace(place)} ${part.message}` }));
-    })
-    .sort((a, b) => Number(b.opensAccess) - Number(a.opensAccess))
-    .slice(0, maxParts);
+  const parts = policy.statements.flatMap((statement) => {
+    const { namedActions, notPrincipals, notResources, resourcePatterns, place } = statement;
+    const covered =
+      namedActions.length === 0
+        ? ownActions.filter(statement.coversAction)
+        : [...new Set(namedActions.flatMap(expand))];
+    const fitting = notResources ? covered : covered.filter(actionFilter(resourcePatterns));
+    // If none fits, other warnings say so.
+    const actions = fitting.length === 0 ? covered : fitting;
+    const principals = notPrincipals ? [] : statement.principals.written;
+    return [
+      ...partsOf(statement, { kind, signIn, actions, covered, principals, variables: policy.variables }),
+    ].map((part) => ({ ...part, message: `${describePlace(place)} ${part.message}` }));
+  });
+  return firstParts([...parts, ...ofAdmin]);
+}
+
+function firstParts(parts: IdlePart[]): IdlePart[] {
+  return parts.sort((a, b) => Number(b.opensAccess) - Number(a.opensAccess)).slice(0, maxParts);
 }
 
 function isForMinio(json: Readonly<Record<string, unknown>>): boolean {
@@ -199,8 +210,32 @@ function* partsOf(statement: Statement, use: StatementUse): Generator<IdlePart> 
         whyGarbled(value) ?? whyNoMatch(value, condition, use),
         isNegated,
       );
+    if (callerNames.has(key) && values.includes('anonymous') && isDeny === isNegated)
+      yield* entry(
+        "the value 'anonymous'",
+        "it only keeps anonymous callers out; test aws:PrincipalType for 'Anonymous'",
+        isNegated,
+      );
     if (isDeny && !holdsWithoutValue(condition)) yield* sparedActions(statement, key, use);
+    if (use.kind === 'trust') yield* doubtfulClaim(condition, statement, use);
   }
+}
+
+/** Yields a claim that looks misspelt, or an unusual one whose misspelling would let everybody in unnoticed. */
+function* doubtfulClaim(
+  condition: Condition,
+  { effect, conditions }: Statement,
+  use: StatementUse,
+): Generator<IdlePart> {
+  const claim = unusualClaim(condition, use);
+  if (claim === undefined) return;
+  const holds = holdsWithoutValue(condition);
+  if (holds && conditions.some((other) => other.key === condition.key && !holdsWithoutValue(other))) return;
+  const opensAccess = (effect === 'Deny') !== holds;
+  const start = `has a condition that ${holds ? 'holds' : 'fails'} for every token without ${claim.words}`;
+  if (claim.meant !== undefined) yield { message: `${start}; did you mean '${claim.meant}'?`, opensAccess };
+  else if (holds && opensAccess && condition.operator !== 'Null')
+    yield { message: `${start}; check its spelling, and require it by "Null" with "false"`, opensAccess };
 }
 
 /** Yields the named actions that a Deny spares, because they lack a key that its other actions have. */
