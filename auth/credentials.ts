@@ -128,3 +128,22 @@ export function currentCredentials(store: CredentialStore): CredentialStore {
     noteUse: (...use) => store.noteUse?.(...use),
   };
 }
+
+/**
+ * Returns the limits of a key or token that has a policy of its own. If there are any, show the caller only these: such a key
+ * is made to be handed to others, who must not learn what else its user can reach.
+ */
+export function ownLimits({ limits = [] }: Credential): Limit[] {
+  return limits.filter(({ kind }) => kind !== 'boundary');
+}
+
+/** Returns the grants and policies that a caller may be shown as its own. */
+export function shownRights(credential: Credential): Required<Pick<Credential, 'policy' | 'policies'>> {
+  const limits = ownLimits(credential);
+  if (limits.length === 0) return { policy: credential.policy, policies: credential.policies ?? [] };
+  const own = limits.flatMap(({ policies }) => policies);
+  return {
+    policy: own.flatMap(({ rights }) => (typeof rights === 'string' ? [] : rights)),
+    policies: own.filter(({ rights }) => typeof rights === 'string'),
+  };
+}

@@ -1,5 +1,5 @@
 import type { Hono } from 'hono';
-import type { Limit, NamedPolicy } from '../../auth/credentials.ts';
+import { ownLimits, type Limit, type NamedPolicy } from '../../auth/credentials.ts';
 import { PolicyError } from '../../auth/errors.ts';
 import { prefixPolicy } from '../../auth/policy/prefix_policy.ts';
 import { invalid } from '../../control/refused_error.ts';
@@ -22,8 +22,7 @@ export function clientRoutes({ clientTrust }: AdminOptions): Hono<AdminEnv> {
   });
   router.serve('GET /account/rights', (_, c) => {
     const { policy, policies = [], limits = [] } = c.var.credential;
-    const own = limits.filter(({ kind }) => kind !== 'boundary');
-    // Such a key is made to be handed to others, who must not learn what else its user can reach.
+    const own = ownLimits(c.var.credential);
     if (own.length > 0) return { limits: own.map(describeLimit) };
     const grants = policy.length === 0 ? [] : [{ source: 'grants', rights: policy }];
     return {

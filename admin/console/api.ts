@@ -22,7 +22,7 @@ export interface Person extends Pick<User, 'name' | 'account_id' | 'admin' | 'po
   readonly login: 'key' | 'password' | 'oidc' | 'ldap';
   /** ARN by which policies name the person. */
   readonly arn: string;
-  /** Names of the IAM policies that apply beside the grants in `policy`. */
+  /** Names of the IAM policies that apply beside the grants in `policy`. A key with a policy of its own has only that in both. */
   readonly policies: readonly string[];
   /** Whether the person may list the account's users, groups, roles or policies. */
   readonly may_list_identities?: boolean;

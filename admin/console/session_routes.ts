@@ -1,6 +1,6 @@
 import { Hono } from 'hono';
 import { z } from 'zod';
-import type { Credential } from '../../auth/credentials.ts';
+import { shownRights, type Credential } from '../../auth/credentials.ts';
 import { StepsExceededError } from '../../auth/errors.ts';
 import { evaluateAccess, principalArn } from '../../auth/policy/access.ts';
 import { auditedAs } from '../../auth/policy/identity.ts';
@@ -66,6 +66,7 @@ export function sessionRoutes(options: RouteOptions, throttle: LoginThrottle): H
 }
 
 function describe({ credential, expiresMs, keyless }: Session, options: RouteOptions): Person {
+  const { policy, policies } = shownRights(credential);
   return {
     access_key_id: credential.accessKeyId,
     login: keyless?.kind ?? 'key',
@@ -73,8 +74,8 @@ function describe({ credential, expiresMs, keyless }: Session, options: RouteOpt
     name: credential.displayName,
     account_id: credential.accountId,
     admin: credential.admin,
-    policy: credential.policy,
-    policies: (credential.policies ?? []).map(({ source }) => source),
+    policy,
+    policies: policies.map(({ source }) => source),
     may_list_identities: mayListIdentities(credential),
     expires: new Date(expiresMs).toISOString(),
     region: options.region,

@@ -1,5 +1,5 @@
 import { setImmediate } from 'node:timers/promises';
-import type { Credential } from '../../../auth/credentials.ts';
+import { shownRights, type Credential } from '../../../auth/credentials.ts';
 import { ownKeysPolicyName } from '../../../iam/minio/own_keys.ts';
 import { allBuckets, amountReader } from '../../account/bucket_routes.ts';
 import { CallerRights } from '../../account/caller_rights.ts';
@@ -49,7 +49,7 @@ async function accountInfo({ options, request, credential, query }: MinioCall): 
   );
   return {
     AccountName: isOfConfig === true ? credential.accessKeyId : credential.displayName,
-    Policy: effectivePolicy(credential),
+    Policy: effectivePolicy(shownRights(credential)),
     Buckets: unlessEmpty(buckets) ?? null,
   };
 }

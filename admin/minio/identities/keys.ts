@@ -1,5 +1,6 @@
 /** MinIO's service accounts and access keys are all keys of a user but the one with the user's name. */
 import { z } from 'zod';
+import { ownLimits } from '../../../auth/credentials.ts';
 import { isOwnUser, refuseProtectedUser, refuseWidening } from '../../../iam/api/escalation.ts';
 import { rightsOfUser } from '../../../iam/credentials/rights.ts';
 import { ownDeletionRefusal } from '../../../iam/minio/own_keys.ts';
@@ -167,9 +168,10 @@ async function keyInfo(call: MinioCall): Promise<object> {
   const scope = new Scope(call.iam());
   const { user, key } = await findKey(call, { scope, action: 'ListAccessKeys' });
   const own = key.terms?.policy;
+  const hasUsersRights = isOwnUser(call.credential, user) && ownLimits(call.credential).length === 0;
   let policy: object | undefined;
   if (own !== undefined) policy = joinedPolicy([own]);
-  else if (isOwnUser(call.credential, user) || scope.iam.allows('*', 'GetAccountAuthorizationDetails'))
+  else if (hasUsersRights || scope.iam.allows('*', 'GetAccountAuthorizationDetails'))
     policy = effectivePolicy(
       (await rightsOfUser(scope.view, { ...user, disabled: false })) ?? { policy: [] },
     );
