@@ -46,8 +46,8 @@ export interface ClusterView {
   recoveryFiles?(): Promise<Health['recovery_files']>;
   /** The archives of the metadata that are turned on; undefined if unknown. */
   archives?(): Promise<readonly MetadataArchive[] | undefined>;
-  /** Lines about policies with parts that never apply; undefined if unknown. They have names, so only administrators see them. */
-  policies?(): Promise<Readonly<Record<'warnings' | 'notes', readonly string[]>> | undefined>;
+  /** Notes about policies with parts that never apply. They have names, so only administrators see them. */
+  policies?(): Promise<readonly string[]>;
   /** What may fail now. Absent for the filesystem backend, like `protectionOf`. */
   protection?(): Promise<ProtectionView>;
   /** What may fail for some content, of whose shards those with the indexes `usable` were found. */

@@ -61,7 +61,7 @@ async function examineOnce(
     failed = [],
     notes,
     directories = [],
-    policies = { warnings: [], notes: [] },
+    policies = [],
     recoveryFiles,
     suggestions = [],
     archives,
@@ -90,7 +90,7 @@ async function examineOnce(
   const isReady = obstacles?.length === 0;
   const isFailing = obstacles !== undefined && !isReady;
   // Clients before 0.9.0 ignore `unknown`, and would say that nothing is wrong.
-  const warnings = isFailing ? [] : [...known(problems), ...changes, ...policies.warnings, ...unknown];
+  const warnings = isFailing ? [] : [...known(problems), ...changes, ...unknown];
   const sizes = new Map(directories.map((one) => [diskNameOf(one), one.sizeBytes]));
   const found: Health = {
     status: isReady ? 'ok' : 'unavailable',
@@ -105,7 +105,7 @@ async function examineOnce(
     repair: repair === undefined ? null : describeRepair(repair),
     failed_disks: view.failedDisks && failed.map(describeFailedDisk),
     protection: view.protection && (protection === undefined ? null : describeProtection(protection)),
-    notes: policies.notes.length === 0 ? notes : [...(notes ?? []), ...policies.notes],
+    notes: policies.length === 0 ? notes : [...(notes ?? []), ...policies],
     archives,
     recovery_files: recoveryFiles,
     suggestions: suggestions.length === 0 ? undefined : suggestions,

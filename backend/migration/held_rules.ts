@@ -19,6 +19,9 @@ export async function readHeldRules(state: GlobalState, bucket: Bucket): Promise
   };
 }
 
-export function idleRulesWarning(buckets: string): string {
-  return `the lifecycle rules of ${buckets} delete nothing until 's3d admin migrate finish'`;
+export function idleRulesNote(buckets: string): { readonly problem: string; readonly remedy: string } {
+  return {
+    problem: `the lifecycle rules of ${buckets} delete nothing`,
+    remedy: "they begin with 's3d admin migrate finish'",
+  };
 }

@@ -20,7 +20,7 @@ import type { MinioDisksView } from './shapes.ts';
 import type { MigrationPorts } from './ports.ts';
 import { userLosses } from './user_losses.ts';
 import { decodeBucket } from '../../backend/engine/rows/bucket_row.ts';
-import { idleRulesWarning } from '../../backend/migration/held_rules.ts';
+import { idleRulesNote } from '../../backend/migration/held_rules.ts';
 import { bucketKey } from '../../backend/engine/rows/row_keys.ts';
 
 interface ViewPorts extends Pick<MigrationPorts, 'control'> {
@@ -93,10 +93,6 @@ export async function viewDisks(ports: ViewPorts): Promise<MinioDisksView | unde
       (count) => `the verification of ${count} from MinIO's disks has failed; ${status}`,
     ),
     ...some(
-      open.filter(({ lifecycle, showsIdleRules }) => lifecycle !== undefined || showsIdleRules),
-      (count) => idleRulesWarning(`${count} from MinIO`),
-    ),
-    ...some(
       await withLostEvents(state, moves),
       (count) =>
         `the event rules of ${count} from MinIO were not carried over, so no events are sent; see 's3d admin migrate report', and add them again`,
@@ -115,6 +111,7 @@ export async function viewDisks(ports: ViewPorts): Promise<MinioDisksView | unde
         )
       : await sourceWarnings(source, { usedMs: store.usedMs, moves })),
   ];
+  const withRules = open.filter(({ lifecycle, showsIdleRules }) => lifecycle !== undefined || showsIdleRules);
   const steps = [
     ...returned.map((problem) => ({
       problem,
@@ -144,6 +141,7 @@ export async function viewDisks(ports: ViewPorts): Promise<MinioDisksView | unde
       problem,
       remedy: 'set up what you need of it before you rely on this store',
     })),
+    ...some(withRules, (count) => `${count} from MinIO`).map(idleRulesNote),
     ...weakerCodeSteps(moves, ports.parity),
     ...(await largeKeySteps(inState('copying'), ports)),
     ...(isOrdered

@@ -32,7 +32,7 @@ export interface Feature<Worker extends EngineWorker | undefined = undefined, Pa
   /** Creates the part that the hooks below share. */
   open?(gateway: FeatureGateway<Worker>): Part;
   metrics?(gateway: FeatureGateway<Worker, Part>): void;
-  /** Returns the function that reads the warnings for `/health`. Anybody can call that route, so they must be cheap and name no bucket. */
+  /** Returns the function that reads the warnings for `/health`. Anybody can call that route, so they must be cheap and name no bucket. What a tenant's settings cause belongs in `suggestions`. */
   warnings?(gateway: FeatureGateway<Worker, Part>): () => Promise<Problem[]>;
   /** Returns the function that reads what `ClusterView` has as `writeObstacles` and `diversions`. Anybody can call it too. */
   writeReadiness?(gateway: FeatureGateway<Worker, Part>): () => Promise<WriteReadiness>;

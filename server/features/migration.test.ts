@@ -11,7 +11,7 @@ import { migration } from './migration.ts';
 const hourMs = 3_600_000;
 const warned = [expect.stringContaining("'s3d admin access check -mend'")];
 
-/** Starts a migration with a policy. `health` returns the warnings after some time. */
+/** Starts a migration with a policy. `health` returns the notes after some time. */
 async function moved(policy: string) {
   let nowMs = 0;
   const clock = vi.spyOn(performance, 'now').mockImplementation(() => nowMs);
@@ -20,16 +20,19 @@ async function moved(policy: string) {
   await stores.start({ settings: new Map([['policy', policy]]) });
   const context = { config: { backend: 'filesystem' } };
   const gateway = { context, worker: stores.worker, engine: stores.context, remotes: {}, identities: {} };
-  const read = migration.warnings!(gateway as FeatureGateway<MigrationWorker, undefined>);
-  const health = (afterMs = 1000): Promise<unknown[]> => {
+  const warnings = migration.warnings!(gateway as FeatureGateway<MigrationWorker, undefined>);
+  const notes = migration.suggestions!(gateway as FeatureGateway<MigrationWorker, undefined>);
+  const health = async (afterMs = 1000): Promise<string[]> => {
     nowMs += afterMs;
-    return read();
+    // A bucket's settings never fail the store's health.
+    expect(JSON.stringify(await warnings())).not.toMatch(/polic|lifecycle/);
+    return (await notes()).map(({ problem, remedy }) => `${problem}; ${remedy}`);
   };
   return { ...stores, health };
 }
 
 test.each(['finish', 'cancel'] as const)(
-  'health warns of an edited policy until it is mended, after %s',
+  'health notes an edited policy until it is mended, after %s',
   async (end) => {
     const { here, worker, run, verify, health } = await moved(editedByMc);
     await run();
@@ -62,14 +65,14 @@ test('health reads only migrated buckets, and searches again after an hour', asy
 test('policies are unknown only until the first search has ended', async () => {
   const { fixture, health } = await moved(editedByMc);
   const scan = vi.spyOn(fixture.state, 'scan').mockRejectedValue(new Error('away'));
-  expect(JSON.stringify(await health())).toMatch(/"unknown":"[^"]*policies/);
+  expect(String(await health())).toMatch(/policies .* not checked yet/);
   scan.mockRestore();
   await expect.poll(() => health()).toEqual(warned);
   vi.spyOn(fixture.state, 'scan').mockReturnValue(new Promise(() => undefined));
   expect(await health(hourMs)).toEqual(expect.arrayContaining(warned));
 });
 
-test('health warns of lifecycle rules that clients see, and that wait for the finish', async () => {
+test('health notes lifecycle rules that clients see, and that wait for the finish', async () => {
   const { here, context, health } = await moved(movedByEarlierRelease);
   vi.spyOn(context, 'dialect').mockReturnValue(dialects.minio);
   await here.updateBucketSettings({ ...inBucket, change: () => ({ lifecycle: '[]' }) });

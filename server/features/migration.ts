@@ -5,7 +5,7 @@ import { formerFilesRow } from '../../backend/distributed/former_files.ts';
 import { sseFor } from '../../backend/engine/content/protection.ts';
 import { migrationUses, type MigrationStatus } from '../../backend/migration/control.ts';
 import type { Freeing } from '../../backend/migration/disks/freeing.ts';
-import { idleRulesWarning } from '../../backend/migration/held_rules.ts';
+import { idleRulesNote } from '../../backend/migration/held_rules.ts';
 import { recordChange } from '../../backend/migration/tombstones.ts';
 import { MigrationWorker } from '../../backend/migration/worker.ts';
 import { disksRemote } from '../../backend/remotes/remote.ts';
@@ -14,7 +14,7 @@ import { counted } from '../../base/text/counted.ts';
 import { sharedReading } from '../metrics/reading.ts';
 import { healthReading, type Feature, type FeatureGateway } from './feature.ts';
 import { diskPartsOf, disksViewOf, exposureWarnings, moveInAtStart, openFreeing } from './minio_disks.ts';
-import { policyWarnings } from './policy_warnings.ts';
+import { movedPolicyNotes } from './policy_warnings.ts';
 
 /** Moves buckets in from other stores. */
 export const migration: Feature<MigrationWorker, Freeing | undefined> = {
@@ -33,10 +33,7 @@ export const migration: Feature<MigrationWorker, Freeing | undefined> = {
     const ofProgress = async (): Promise<readonly Problem[]> => {
       const [statuses, disks, formerFiles] = (await read()) ?? [];
       if (statuses === undefined) return [unread('the state of migrations')];
-      const idle = statuses.filter(({ remote, showsIdleRules }) => showsIdleRules && remote !== disksRemote);
       const others = [...(disks?.warnings ?? [])];
-      if (idle.length > 0 && engine.dialect().rulesOfMovingBucket)
-        others.push(idleRulesWarning(counted(idle.length, 'bucket')));
       if (formerFiles !== undefined && gateway.context.settings.code.parity > 0)
         others.push(...recodeWarnings(statuses));
       const stuck = statuses.filter(({ error, isPaused }) => error !== undefined && !isPaused);
@@ -46,7 +43,6 @@ export const migration: Feature<MigrationWorker, Freeing | undefined> = {
         ...others,
       ];
     };
-    const ofPolicies = policyWarnings(engine);
     // Good news about shards must not be old.
     const readShards = sharedReading(() => exposureWarnings(gateway), {
       ...healthReading,
@@ -54,11 +50,26 @@ export const migration: Feature<MigrationWorker, Freeing | undefined> = {
     });
     const ofShards = async (): Promise<Problem[]> =>
       (await readShards()) ?? [unread("the state of MinIO's shards")];
-    return async () => (await Promise.all([ofProgress(), ofShards(), ofPolicies()])).flat();
+    return async () => (await Promise.all([ofProgress(), ofShards()])).flat();
   },
   suggestions: (gateway) => {
-    const read = sharedReading(() => disksViewOf(gateway), { waitMs: 1000 });
-    return async () => ((await read())?.steps ?? []).map(({ problem, remedy }) => ({ problem, remedy }));
+    const { worker, engine } = gateway;
+    const readDisks = sharedReading(() => disksViewOf(gateway), { waitMs: 1000 });
+    const readStatuses = sharedReading(() => worker.control.list(), healthReading);
+    const ofPolicies = movedPolicyNotes(engine);
+    return async () => {
+      const [disks, statuses = [], policies] = await Promise.all([
+        readDisks(),
+        engine.dialect().rulesOfMovingBucket ? readStatuses() : [],
+        ofPolicies(),
+      ]);
+      const idle = statuses.filter(({ remote, showsIdleRules }) => showsIdleRules && remote !== disksRemote);
+      return [
+        ...(disks?.steps ?? []).map(({ problem, remedy }) => ({ problem, remedy })),
+        ...(idle.length === 0 ? [] : [idleRulesNote(counted(idle.length, 'bucket'))]),
+        ...policies,
+      ];
+    };
   },
   prepare: ({ s3 }, gateway) =>
     moveInAtStart(gateway, { s3, directory: gateway.identities.directory, ...portsOf(gateway) }),

@@ -34,7 +34,7 @@ test('users are read by pages, and not again until they or the claims change', a
   const { state, signIn, survey } = await storeWith(250);
   const [get, scan] = [vi.spyOn(state, 'get'), vi.spyOn(state, 'scan')];
   expect((await survey.run()).open).toMatchObject({ count: 250, listed: { length: 200 } });
-  expect((await idlePolicyLines(survey)())?.warnings).toEqual([
+  expect(await idlePolicyLines(survey)()).toEqual([
     expect.stringMatching(/policy 'fence' of user 'u0' .* and 247 more; see 's3d admin access check'$/),
   ]);
   expect([get.mock.calls.length, scan.mock.calls.length]).toEqual([2, 5]);
@@ -51,7 +51,7 @@ test('a user that an earlier version has removed is not named', async () => {
   expect((await survey.run()).open.count).toBe(1);
 });
 
-test("policies that can't be read are unknown", async () => {
+test("policies that can't be read get a note, because a tenant can store very many", async () => {
   const { state, survey } = await storeWith(0);
   vi.spyOn(state, 'get').mockRejectedValue(new Error('away'));
   const none = (): Promise<never[]> => Promise.resolve([]);
@@ -64,7 +64,7 @@ test("policies that can't be read are unknown", async () => {
     repair: () => undefined,
   };
   const { health } = await examine({ ...view, policies: idlePolicyLines(survey) } as unknown as ClusterView);
-  expect(health).toMatchObject({ verdict: 'unknown', unknown: ['the policies could not be read in time'] });
+  expect(health).toMatchObject({ unknown: undefined, notes: [expect.stringContaining('not checked yet')] });
 });
 
 test("AWS's built-in policies have no warnings", () => {
@@ -80,7 +80,7 @@ test('health and the preview of a dialect name a translation that may be too wid
     await here.updateBucketSettings({ ...inBucket, change: () => ({ policy }) });
     const effects = await findEffects(store, { to: 'minio', signal: new AbortController().signal });
     return [
-      ...((await idlePolicyLines(survey)())?.warnings ?? []),
+      ...(await idlePolicyLines(survey)()).filter((line) => line.includes('wider')),
       ...(effects.find(({ what }) => what.includes('more than in MinIO'))?.examples ?? []),
     ];
   };

@@ -1,6 +1,6 @@
 import type { PolicySurvey, Survey } from '../../admin/access/policy_survey.ts';
+import type { Suggestion } from '../../admin/cluster/api.ts';
 import type { ClusterView } from '../../admin/cluster/cluster_view.ts';
-import { unread, type Problem } from '../../admin/cluster/verdict.ts';
 import { findMisedited } from '../../auth/policy/anonymous_only.ts';
 import type { SignInFacts } from '../../auth/policy/warnings.ts';
 import type { EngineContext } from '../../backend/engine/context.ts';
@@ -37,7 +37,7 @@ export function signInFacts(settings: { readonly current: Config; readonly diale
   };
 }
 
-/** Returns the function that names the policies with parts that never apply. */
+/** Returns the function that names the policies with parts that never apply. Any tenant can store one, so these are only notes. */
 export function idlePolicyLines(survey: PolicySurvey): NonNullable<ClusterView['policies']> {
   const read = sharedReading(() => survey.run(), surveyReading);
   const line = ({ count, listed }: Survey['open'], problem: string): string[] => {
@@ -50,26 +50,30 @@ export function idlePolicyLines(survey: PolicySurvey): NonNullable<ClusterView['
   };
   return async () => {
     const found = await read();
-    return (
-      found && {
-        warnings: line(found.open, 'access may be wider than meant, because a restriction never applies'),
-        notes: [
-          ...line(found.harmless, 'a part has no effect, which opens no access but may deny too much,'),
-          ...(found.needsProxy === true ? [proxyNote] : []),
-        ],
-      }
-    );
+    if (found === undefined)
+      return ["the policies are not checked yet; ask again, or run 's3d admin access check'"];
+    return [
+      ...line(found.open, 'access may be wider than meant, because a restriction never applies'),
+      ...line(found.harmless, 'a part has no effect, which opens no access but may deny too much,'),
+      ...(found.needsProxy === true ? [proxyNote] : []),
+    ];
   };
 }
 
-/** It is public, so it names neither the bucket nor what its policy allows. */
-const warning = "a migrated bucket's policy was edited wrongly; run 's3d admin access check -mend'";
+const misedited = {
+  problem: "a migrated bucket's policy was edited wrongly",
+  remedy: "run 's3d admin access check -mend'",
+};
+const unchecked = {
+  problem: 'the policies of migrated buckets are not checked yet',
+  remedy: 'ask again in a moment',
+};
 
-/** Returns the function that warns of moved policies that mc has edited wrongly. Without any, it reads once an hour. */
-export function policyWarnings(context: EngineContext): () => Promise<Problem[]> {
+/** Returns the function that notes moved policies that mc has edited wrongly. Without any, it reads once an hour. */
+export function movedPolicyNotes(context: EngineContext): () => Promise<Suggestion[]> {
   let suspects = new Set<string>();
   let searchedMs = -Infinity;
-  let known: Problem[] = [unread('the policies of migrated buckets')];
+  let known: Suggestion[] = [unchecked];
   const update = async (): Promise<void> => {
     if (context.monotonicMs() - searchedMs >= searchMs) {
       suspects = await search(context);
@@ -79,7 +83,7 @@ export function policyWarnings(context: EngineContext): () => Promise<Problem[]>
       if (await isMisedited(context, bucket)) break;
       suspects.delete(bucket);
     }
-    known = suspects.size === 0 ? [] : [warning];
+    known = suspects.size === 0 ? [] : [misedited];
   };
   const read = sharedReading(update, { ...healthReading, keepMs: () => recheckMs });
   // The last result holds during a long search. Other checks tell if the metadata can't be read.
