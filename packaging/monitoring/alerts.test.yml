@@ -409,6 +409,17 @@ tests:
         eval_time: 2m
         exp_samples: [{ labels: '{alertname="S3dVaultUnusable"}', value: 1 }]
 
+  - name: a token for Vault ends
+    interval: 1m
+    input_series:
+      - { series: 's3d_vault_token_ending{job="s3d", instance="a"}', values: 1+0x5 }
+      - { series: 's3d_vault_token_ending{job="s3d", instance="b"}', values: 0+0x5 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 1m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 2m
+        exp_samples: [{ labels: '{alertname="S3dVaultTokenEnding"}', value: 1 }]
+
   - name: another store owns a tier
     interval: 1m
     input_series:

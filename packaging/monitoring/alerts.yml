@@ -271,6 +271,14 @@ groups:
           summary: A gateway can't use Vault, or one of its keys.
           action: Run "s3d admin encryption" for the reason.
 
+      - alert: S3dVaultTokenEnding
+        expr: max by (job) (s3d_vault_token_ending) == 1
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: A gateway's token for Vault ends soon, and nothing replaces it.
+          action: Run "s3d admin health -all" for the time and the reason.
+
       - alert: S3dJobLate
         expr: >-
           (max by (job, name, node) (s3d_job_overrun_ratio)

@@ -1,8 +1,9 @@
 import type { Registry } from 'prom-client';
+import type { Suggestion } from '../../admin/cluster/api.ts';
 import type { Problem } from '../../admin/cluster/verdict.ts';
 import { encryptionRoutes } from '../../admin/encryption/routes.ts';
 import { readKeyStatus } from '../../backend/content/encryption/key_status.ts';
-import { problemsOf } from '../../backend/content/encryption/vault_keys.ts';
+import { problemsOf, type VaultState } from '../../backend/content/encryption/vault_keys.ts';
 import { refuse } from '../../backend/engine/context.ts';
 import { VaultCheck } from '../../backend/engine/key_rotation/vault_check.ts';
 import { counted } from '../../base/text/counted.ts';
@@ -20,10 +21,7 @@ export const encryption: Feature<VaultCheck> = {
   suggestions:
     ({ worker }) =>
     async () =>
-      problemsOf(worker.state === 'unknown' ? undefined : worker.state).map((problem) => ({
-        problem,
-        remedy: 'correct this in Vault, or in the key file and send SIGHUP',
-      })),
+      vaultNotes(worker.state === 'unknown' ? undefined : worker.state),
   routes: (_admin, { engine }) =>
     encryptionRoutes({
       // A server always has the key from its cluster secret.
@@ -38,7 +36,22 @@ function vaultWarnings(state: VaultCheck['state']): Problem[] {
   if (state === 'unknown') return [{ unknown: 'the keys in Vault have not been checked' }];
   if (state.outage !== undefined) return ["Vault can't be used, so requests that need its keys fail"];
   const refused = state.keys.filter(({ problem }) => problem !== undefined).length;
-  return refused === 0 ? [] : [`${counted(refused, 'key')} in Vault can't be used for all content`];
+  return [
+    ...(refused === 0 ? [] : [`${counted(refused, 'key')} in Vault can't be used for all content`]),
+    ...(state.endingToken?.isSoon === true
+      ? ['the token for Vault ends soon, and requests that need its keys will then fail']
+      : []),
+  ];
+}
+
+function vaultNotes(state: VaultState | undefined): Suggestion[] {
+  const notes = problemsOf(state).map((problem) => ({
+    problem,
+    remedy: 'correct this in Vault, or in the key file and send SIGHUP',
+  }));
+  if (state?.endingToken === undefined) return notes;
+  const remedy = 'put a periodic token, or a valid secret for the login, into the file that [vault] names';
+  return [...notes, { problem: state.endingToken.problem, remedy }];
 }
 
 function vaultMetrics(registry: Registry, check: Pick<VaultCheck, 'state'>): void {
@@ -48,6 +61,16 @@ function vaultMetrics(registry: Registry, check: Pick<VaultCheck, 'state'>): voi
     read: () => {
       const { state } = check;
       return state === undefined ? [] : [[{}, Number(state !== 'unknown' && state.outage === undefined)]];
+    },
+  });
+  readGauge(registry, {
+    name: 's3d_vault_token_ending',
+    help: "1 if this gateway's token for Vault ends soon, and can be neither extended nor replaced, else 0; absent without keys in Vault",
+    read: () => {
+      const { state } = check;
+      return state === undefined
+        ? []
+        : [[{}, Number(state !== 'unknown' && state.endingToken?.isSoon === true)]];
     },
   });
   readGauge(registry, {

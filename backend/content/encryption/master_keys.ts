@@ -283,6 +283,7 @@ export class MasterKeys {
 
   /** Requests that are under way may still need several calls on the old connections. */
   #closeLater(transit: Transit): void {
+    transit.retire();
     const close = (): void => {
       this.#closing.delete(transit);
       transit.close().catch((error: unknown) => {

@@ -1,10 +1,12 @@
 import { mapConcurrently } from '../../../base/async/concurrently.ts';
+import { given } from '../../../base/given.ts';
 import type { Logger } from '../../../base/logger.ts';
 import { messageOf } from '../../../base/text/error_causes.ts';
 import { toHex } from '../../../s3db/key_bytes.ts';
 import { KeyRefusedError, KeyServiceError } from './errors.ts';
 import type { KeyRecords, KeyRegister, KeyUse, UsedKey } from './key_register.ts';
 import type { VaultEntry } from './keyring.ts';
+import type { EndingToken } from './transit/session.ts';
 import type { VaultSettings } from './transit/settings.ts';
 import { Transit, type LatestKey, type ProbedKey } from './transit/transit.ts';
 import { versionOf } from './transit/wrapped_key.ts';
@@ -21,6 +23,8 @@ export interface VaultVersion extends ProbedKey {
 export interface VaultState {
   /** Why no key can be used. Absent if Vault answers. */
   readonly outage?: string;
+  /** Present if there will be an outage unless somebody acts. */
+  readonly endingToken?: EndingToken;
   /** The keys that Vault was asked about. `problem` says why some content under one can't be read or written. */
   readonly keys: readonly { readonly name: string; readonly problem?: string }[];
 }
@@ -93,7 +97,8 @@ export class VaultKeys {
       }
     };
     try {
-      return { keys: await mapConcurrently(keys.names, keysAtOnce, checkOne) };
+      const checked = await mapConcurrently(keys.names, keysAtOnce, checkOne);
+      return { keys: checked, ...given({ endingToken: this.transit.endingToken }) };
     } catch (error) {
       if (error instanceof KeyServiceError) return { outage: messageOf(error), keys: [] };
       throw error;

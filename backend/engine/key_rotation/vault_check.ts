@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import { WorkLoop } from '../../../base/async/work_loop.ts';
 import { builtInKeyId } from '../../content/encryption/built_in_key.ts';
 import type { Keyring } from '../../content/encryption/keyring.ts';
@@ -55,6 +56,9 @@ export class VaultCheck {
     await protection.start.passed();
     const state = await keys.checkVault();
     const pauseMs = Math.max(transit.refreshMs, pausePerKeyMs * ring.vaultKeys.length);
+    const ending = state?.endingToken;
+    if (ending !== undefined && !isDeepStrictEqual(ending, this.#last?.state?.endingToken))
+      logger.warn({ isSoon: ending.isSoon }, ending.problem);
     this.#last = { ring, state, dueMs: monotonicMs() + pauseMs };
     const problems = problemsOf(state);
     for (const problem of problems) if (!this.#logged.includes(problem)) logger.error({}, problem);

@@ -4,7 +4,7 @@ import { once as onceEvent } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import { createServer, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { json } from 'node:stream/consumers';
+import { json, text as textOf } from 'node:stream/consumers';
 import { inspect } from 'node:util';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { EncryptionRequest } from '../../../backend/backend.ts';
@@ -173,6 +173,39 @@ test('the cache serves reads during an outage, and holds no more keys than it ma
   ]);
   vault.signal('SIGCONT');
   await expect.poll(() => read(engine, 'a')).toBe('ok');
+});
+
+test("a call that Vault's rate limit refuses is repeated", async () => {
+  const table = vault.table({ cache_ttl: '1h' });
+  const { engine } = await open(keyFile('main', { main: [(await newKey()).entry] }), { table });
+  await put(engine, 'a', content);
+  await vault.call('sys/quotas/rate-limit/slow', { path: 'transit/', rate: 2, interval: '1s' });
+  onTestFinished(async () => {
+    await vault.call('sys/quotas/rate-limit/slow', undefined, 'DELETE');
+  });
+  for (const key of ['a', 'b', 'c']) expect(await outcome(put(engine, key, content))).toBe('ok');
+});
+
+// Only the standby nodes of the Enterprise edition answer so.
+test('a call that gets 412 is repeated, but not for ever', async () => {
+  const seen = { calls: 0, passesEvery: 2 };
+  const address = await serve((request, response) => {
+    if (++seen.calls % seen.passesEvery !== 0) {
+      response.writeHead(412).end('{"errors":["required index state not present"]}');
+      return;
+    }
+    void textOf(request).then(async (body) => {
+      const path = request.url?.slice('/v1/'.length) ?? '';
+      response.end(
+        JSON.stringify(await vault.call(path, body === '' ? undefined : (JSON.parse(body) as object))),
+      );
+    });
+  });
+  const table = vault.table({ address, cache_ttl: '1h' });
+  const { engine } = await open(keyFile('main', { main: [(await newKey()).entry] }), { table });
+  expect([await outcome(put(engine, 'a', content)), await read(engine, 'a')]).toEqual(['ok', 'ok']);
+  seen.passesEvery = Infinity;
+  expect(await outcome(put(engine, 'b', content))).toBe(unavailable);
 });
 
 describe('a revoked key', () => {

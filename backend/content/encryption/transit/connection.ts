@@ -1,4 +1,5 @@
 import type { Pool } from 'undici';
+import { backoffMs } from '../../../../base/async/backoff.ts';
 import { abortable } from '../../../../base/async/waiting.ts';
 import { readPemFile } from '../../../../base/files/text_file.ts';
 import { given } from '../../../../base/given.ts';
@@ -6,12 +7,18 @@ import { hasCode } from '../../../../base/system_errors.ts';
 import { isTable } from '../../../../base/text/declaration_problems.ts';
 import { messageOf } from '../../../../base/text/error_causes.ts';
 import { parseJson } from '../../../../base/parsing/json.ts';
+import { sleep } from '../../../../base/time/clock.ts';
 import { KeyServiceError } from '../errors.ts';
 import type { VaultSettings } from './settings.ts';
 
 const deadlineMs = 5000;
 /** After a call without an answer, others fail at once for this time, so that requests don't pile up. */
 const pauseMs = 1000;
+/** 412: a standby node hasn't caught up yet. 429: a rate limit. In both cases, Vault has done nothing. */
+const retriedStatuses: ReadonlySet<number> = new Set([412, 429]);
+const retryPauses = { firstMs: 100, maxMs: 1000 };
+/** No retry begins later, so that the last one can end before the deadline. */
+const retryWindowMs = 3000;
 const connections = 16;
 const maxWaitingCalls = 4096;
 const maxAnswerBytes = 1024 * 1024;
@@ -37,7 +44,7 @@ export class VaultConnection {
   }
 
   /**
-   * Sends a POST, or a GET if there is no body.
+   * Sends a POST, or a GET if there is no body. It is repeated for a few seconds while Vault asks for that.
    * @param request.secret a value of the body that must not appear in messages
    * @throws KeyServiceError if there is no answer
    */
@@ -67,15 +74,22 @@ export class VaultConnection {
       });
       return answerOf(answer.statusCode, { text: await answer.body.text(), secret });
     };
+    const lastRetryMs = performance.now() + retryWindowMs;
     this.#waitingCalls++;
     try {
-      return await abortable(signal, () =>
-        exchange().catch((error: unknown) => {
-          // Vault may have closed an idle connection just now. Every call can be repeated.
-          if (hasCode(error, 'UND_ERR_SOCKET') || hasCode(error, 'ECONNRESET')) return exchange();
-          throw error;
-        }),
-      );
+      for (let retries = 0; ; retries++) {
+        const answer = await abortable(signal, () =>
+          exchange().catch((error: unknown) => {
+            // Vault may have closed an idle connection just now. Every call can be repeated.
+            if (hasCode(error, 'UND_ERR_SOCKET') || hasCode(error, 'ECONNRESET')) return exchange();
+            throw error;
+          }),
+        );
+        if (!retriedStatuses.has(answer.status)) return answer;
+        const waitMs = backoffMs(retries, retryPauses) * (0.5 + Math.random() / 2);
+        if (performance.now() + waitMs > lastRetryMs) return answer;
+        await sleep(waitMs);
+      }
     } catch (cause) {
       const reason = signal.aborted ? `no answer within ${deadlineMs / 1000} s` : messageOf(cause);
       const error = new KeyServiceError(`Vault can't be reached: ${reason}`);
@@ -109,6 +123,11 @@ export class VaultConnection {
       throw error;
     }));
   }
+}
+
+/** Returns whether an answer says only that Vault can't serve now, and nothing about the token or the key. */
+export function isTemporary({ status }: VaultAnswer): boolean {
+  return status >= 500 || retriedStatuses.has(status);
 }
 
 /** Returns the fields of a JSON object, and none for any other value. */

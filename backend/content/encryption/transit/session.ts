@@ -5,35 +5,66 @@ import { messageOf } from '../../../../base/text/error_causes.ts';
 import { systemClock } from '../../../../base/time/clock.ts';
 import { KeyringError, KeyServiceError } from '../errors.ts';
 import { readPrivateFile } from '../key_source.ts';
-import { fieldsOf, VaultConnection, type Fields, type VaultAnswer } from './connection.ts';
+import { fieldsOf, isTemporary, VaultConnection, type Fields, type VaultAnswer } from './connection.ts';
+import { LockoutGuard } from './lockout_guard.ts';
 import type { Login, VaultSettings } from './settings.ts';
 
 /** Time for which the outcome of a login is reused, so that many requests don't cause many logins. */
 const loginPauseMs = 1000;
 const retryMs = 5000;
 const longestWaitMs = 3_600_000;
+const roundingMs = 2000;
+/** Vault Agent replaces a token in the last third or so of its lifetime. For a long one, that is before this time. */
+const longestWarningMs = 3 * 86_400_000;
 
 interface Token {
   readonly value: string;
-  /** Lifetime when it was obtained; 0 if it has no end, or none is known. */
+  /** Its full lifetime; 0 if it has no end, or none is known. */
   readonly ttlMs: number;
   readonly isRenewable: boolean;
+  /** End of its lease, in milliseconds since 1970. */
+  endsMs: number;
+  /** Time of the next renewal, on the monotonic clock. */
+  renewalMs: number;
+  /** True once Vault has stopped extending it. */
+  isLast?: boolean;
+  /** Why no other token has taken the place of a last one. */
+  whyKept?: string | undefined;
+}
+
+/** A token that works, but can be neither extended nor replaced. */
+export interface EndingToken {
+  /** Says when it ends, and why. */
+  readonly problem: string;
+  readonly isSoon: boolean;
 }
 
 /** Calls Vault with a token. Logs in at the first call, renews the token, and logs in again when it is no longer valid. */
 export class VaultSession {
   readonly #connection: VaultConnection;
-  readonly #login: Login;
+  readonly #settings: VaultSettings;
   readonly #logger: Logger;
+  readonly #guard: LockoutGuard;
   #token: Token | undefined;
   #attempt: { readonly token: Promise<Token>; untilMs: number } | undefined;
   #cancelRenewal: (() => void) | undefined;
-  #isClosed = false;
+  #isRetired = false;
+  #loggedFailure: string | undefined;
 
   constructor(settings: VaultSettings, logger: Logger) {
     this.#connection = new VaultConnection(settings);
-    this.#login = settings.login;
+    this.#settings = settings;
     this.#logger = logger;
+    this.#guard = new LockoutGuard(logger);
+  }
+
+  get ending(): EndingToken | undefined {
+    if (this.#token?.whyKept === undefined) return undefined;
+    const { endsMs, ttlMs, whyKept } = this.#token;
+    return {
+      problem: `the token for Vault ends at ${new Date(endsMs).toISOString()} and can't be extended, and ${whyKept}`,
+      isSoon: endsMs - Date.now() <= Math.min(ttlMs / 2, longestWarningMs),
+    };
   }
 
   /**
@@ -43,16 +74,27 @@ export class VaultSession {
   async call(path: string, body?: Fields): Promise<VaultAnswer> {
     const token = this.#token ?? (await this.#logIn());
     const answer = await this.#connection.send(path, { token: token.value, body });
-    if (answer.status !== 403 || (await this.#lookUp(token.value)).status === 200) return answer;
+    if (answer.status !== 403) return answer;
+    const lookup = await this.#lookUp(token.value);
+    if (lookup.status === 200) return answer;
+    if (isTemporary(lookup)) return lookup;
     if (this.#token === token) this.#token = undefined;
     const next = this.#token ?? (await this.#logIn());
     return this.#connection.send(path, { token: next.value, body });
   }
 
-  close(): Promise<void> {
-    this.#isClosed = true;
+  /** Ends the renewals, and lets the next session try a refused secret again. Calls still work. */
+  retire(): void {
+    this.#isRetired = true;
     this.#cancelRenewal?.();
-    return this.#connection.close();
+    this.#guard.release();
+  }
+
+  async close(): Promise<void> {
+    this.retire();
+    await this.#connection.close();
+    // A login that was under way may have been refused.
+    this.#guard.release();
   }
 
   #logIn(): Promise<Token> {
@@ -62,7 +104,7 @@ export class VaultSession {
       token: this.#obtain()
         .then((token) => {
           this.#token = token;
-          if (token.ttlMs > 0) this.#renewIn(token.ttlMs / 2, token);
+          if (token.ttlMs > 0) this.#keepUpIn(token.renewalMs - performance.now(), token);
           return token;
         })
         .finally(() => {
@@ -74,55 +116,90 @@ export class VaultSession {
   }
 
   async #obtain(): Promise<Token> {
-    const login = this.#login;
+    const { login, origin, namespace } = this.#settings;
     const secret = await readSecret(login);
     if (login.method === 'token') {
       const { data } = accepted(await this.#lookUp(secret)).body;
-      const { ttl, renewable } = fieldsOf(data);
-      return { value: secret, ttlMs: msOf(ttl), isRenewable: renewable === true };
+      const { ttl, creation_ttl: fullTtl, renewable } = fieldsOf(data);
+      const ttlMs = msOf(ttl) === 0 ? 0 : Math.max(msOf(ttl), msOf(fullTtl));
+      // Only a renewal tells whether the token is in its last lifetime, so the first one is due at once.
+      return {
+        value: secret,
+        ttlMs,
+        isRenewable: renewable === true,
+        endsMs: Date.now() + msOf(ttl),
+        renewalMs: 0,
+      };
     }
+    const path = `auth/${login.mount}/login`;
     const body =
       login.method === 'approle'
         ? { role_id: login.roleId, secret_id: secret }
         : { role: login.role, jwt: secret };
-    const { auth } = accepted(
-      await this.#connection.send(`auth/${login.mount}/login`, { body, secret }),
-    ).body;
-    const { client_token: value, lease_duration: ttl, renewable } = fieldsOf(auth);
+    const send = (): Promise<VaultAnswer> => this.#connection.send(path, { body, secret });
+    // Of these methods, Vault's user lockout applies only to AppRole.
+    const answer = await (login.method === 'approle'
+      ? this.#guard.send({ origin, namespace, path, body }, send)
+      : send());
+    const { client_token: value, lease_duration: ttl, renewable } = fieldsOf(accepted(answer).body['auth']);
     if (typeof value !== 'string') throw new KeyServiceError('the login at Vault gave no token');
-    return { value, ttlMs: msOf(ttl), isRenewable: renewable === true };
+    return { value, ttlMs: msOf(ttl), isRenewable: renewable === true, ...leaseOf(msOf(ttl)) };
   }
 
   #lookUp(token: string): Promise<VaultAnswer> {
     return this.#connection.send('auth/token/lookup-self', { token });
   }
 
-  #renewIn(ms: number, token: Token): void {
+  #keepUpIn(ms: number, token: Token): void {
     this.#cancelRenewal?.();
-    if (this.#isClosed) return;
+    if (this.#isRetired) return;
     this.#cancelRenewal = systemClock.after(Math.min(Math.max(ms, loginPauseMs), longestWaitMs), () => {
-      this.#renew(token).catch((error: unknown) => {
-        if (this.#isClosed || this.#token !== token) return;
-        this.#logger.warn({ reason: messageOf(error) }, 'could not renew the token for Vault; will retry');
-        this.#renewIn(retryMs, token);
+      this.#keepUp(token).catch((error: unknown) => {
+        if (this.#isRetired || this.#token !== token) return;
+        const reason = messageOf(error);
+        if (token.isLast === true) token.whyKept = reason;
+        if (reason !== this.#loggedFailure)
+          this.#logger.warn({ reason }, 'could not renew the token for Vault; will retry');
+        this.#loggedFailure = reason;
+        this.#keepUpIn(retryMs, token);
       });
     });
   }
 
-  /** Extends the token's life. Near its maximum lifetime, gets another one while this one still works. */
-  async #renew(token: Token): Promise<void> {
+  /** Extends the token's life. In its last lifetime, gets another one while this one still works. */
+  async #keepUp(token: Token): Promise<void> {
     if (this.#token !== token) return;
-    if (token.isRenewable) {
-      const answer = await this.#connection.send('auth/token/renew-self', { token: token.value, body: {} });
-      const ttlMs = msOf(fieldsOf(answer.body['auth'])['lease_duration']);
-      if (this.#token !== token) return;
-      if (ttlMs > token.ttlMs / 2) {
-        this.#renewIn(ttlMs / 2, token);
-        return;
-      }
-    }
-    await this.#logIn();
+    if (!token.isRenewable) token.isLast = true;
+    else if (token.isLast !== true || performance.now() >= token.renewalMs) await this.#renew(token);
+    if (this.#token !== token) return;
+    const { login } = this.#settings;
+    if (token.isLast !== true) {
+      token.whyKept = undefined;
+    } else if (login.method === 'token' && (await readSecret(login)) === token.value) {
+      token.whyKept = `${login.file} has no other token`;
+    } else await this.#logIn();
+    this.#loggedFailure = undefined;
+    if (this.#token === token)
+      this.#keepUpIn(token.isLast === true ? retryMs : token.renewalMs - performance.now(), token);
   }
+
+  async #renew(token: Token): Promise<void> {
+    const answer = await this.#connection.send('auth/token/renew-self', { token: token.value, body: {} });
+    if (isTemporary(answer)) throw new KeyServiceError(`Vault can't be used: ${answer.complaint}`);
+    const leaseMs = msOf(fieldsOf(answer.body['auth'])['lease_duration']);
+    // A login can wait until half of the last lifetime is over. Somebody who must replace a file needs to know earlier.
+    const isCapped =
+      this.#settings.login.method === 'token' && String(answer.body['warnings']).includes('capped');
+    token.isLast = isCapped || leaseMs <= token.ttlMs / 2;
+    const lease = leaseOf(leaseMs || token.endsMs - Date.now());
+    token.renewalMs = lease.renewalMs;
+    // Vault rounds to seconds, which must not make each renewal look like news.
+    if (Math.abs(lease.endsMs - token.endsMs) > roundingMs) token.endsMs = lease.endsMs;
+  }
+}
+
+function leaseOf(leaseMs: number): Pick<Token, 'endsMs' | 'renewalMs'> {
+  return { endsMs: Date.now() + leaseMs, renewalMs: performance.now() + leaseMs / 2 };
 }
 
 /** Reads the file at each login, because an agent or the kubelet replaces it. */

@@ -4,7 +4,7 @@ import type { Logger } from '../../../../base/logger.ts';
 import { KeyRefusedError, KeyServiceError } from '../errors.ts';
 import { keyBytes, type WrapPurpose } from '../wrapping.ts';
 import { fieldsOf, type Fields } from './connection.ts';
-import { VaultSession } from './session.ts';
+import { VaultSession, type EndingToken } from './session.ts';
 import type { VaultSettings } from './settings.ts';
 import { encodeWrapped, versionOf } from './wrapped_key.ts';
 
@@ -57,6 +57,10 @@ export class Transit {
     this.#dataKeys = new LRUCache({ maxSize: settings.cacheKeys, sizeCalculation: () => 1 });
     // Keys that nobody asks for again must leave the memory too.
     this.#sweeping = setInterval(() => this.#sweep(), settings.cacheTtlMs).unref();
+  }
+
+  get endingToken(): EndingToken | undefined {
+    return this.#session.ending;
   }
 
   /** Returns the newest version of a key, as it was at most `refreshMs` ago. It could then encrypt and decrypt. */
@@ -156,6 +160,11 @@ export class Transit {
     const { hmac } = await this.#callVersion('hmac', key, { input: Buffer.from(bytes).toString('base64') });
     const digest = Buffer.from(textOf(hmac).split(':')[2] ?? '', 'base64');
     return digest.length === keyBytes ? new Uint8Array(digest) : refuseAnswer();
+  }
+
+  /** Prepares for another client to take over. Calls still work. */
+  retire(): void {
+    this.#session.retire();
   }
 
   close(): Promise<void> {
