@@ -29,6 +29,8 @@ export class LockoutGuard {
    * @throws KeyServiceError if Vault refuses the secret, or has lately done so
    */
   async send(login: object, send: () => Promise<VaultAnswer>): Promise<VaultAnswer> {
+    // A program that embeds s3d may run on a Node.js before 24.5.
+    if ((navigator as Partial<typeof navigator>).locks === undefined) return send();
     const name = `s3d Vault login ${hash('sha256', JSON.stringify(login))}`;
     const refused = `${name} refused`;
     const attempt = async (): Promise<VaultAnswer> => {
