@@ -6,7 +6,6 @@ import { shownPolicy } from './minio/documents.ts';
 import { serviceActions } from './minio/vocabulary.ts';
 import { describePlace, statementSpans } from './places.ts';
 import { isWithinOneSlip } from './vocabulary.ts';
-import type { IdlePart } from './warnings.ts';
 
 /** MinIO has no action for the route `accountinfo`, but a Deny of this name closes it here. */
 const adminActions = [...serviceActions, 'admin:AccountInfo'].filter((name) => /^admin:\w/.test(name));
@@ -15,7 +14,7 @@ const adminActions = [...serviceActions, 'admin:AccountInfo'].filter((name) => /
 export function* idleAdminActions(
   text: string,
   options: { readonly mindsCase: boolean },
-): Generator<IdlePart> {
+): Generator<{ readonly message: string; readonly opensAccess: boolean }> {
   const { Statement, Id } = shownPolicy(text) as { readonly Statement?: unknown; readonly Id?: unknown };
   // The original of a translation stands in its `Id`, and has no lines.
   const isOriginal = Id !== (JSON.parse(text) as { readonly Id?: unknown }).Id;
