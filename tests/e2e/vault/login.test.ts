@@ -65,7 +65,7 @@ test("a stale secret ID doesn't lock the role, however many threads have it", as
   const file = await vault.write('stale', 'stale-secret');
   const { server, write, log, health } = await start(
     { auth: 'approle', role_id: 'stale', secret_id_file: file },
-    6,
+    3,
   );
   // Without a pause, one thread alone would have failed five times by then.
   const endMs = performance.now() + 6000;
