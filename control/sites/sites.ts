@@ -98,7 +98,13 @@ export class Sites {
     if (ours.dialect.name !== theirs.dialect.name)
       throw refusal("the sites have different dialects; see 's3d admin site status', or use -force");
     const lagMs = theirs.queue?.oldestAgeMs ?? 0;
-    const problems = accept ? [] : [...ours.problems, ...theirs.problems, ...unsentOf(pair, theirs)];
+    const problems = accept
+      ? []
+      : [
+          ...ours.problems,
+          ...theirs.problems.map((problem) => `at ${pair.remote}: ${problem}`),
+          ...unsentOf(pair, theirs),
+        ];
     if (problems.length > 0)
       throw refusal(
         `${problems.slice(0, maxListed).join('. ')}; see 's3d admin site status'. -accept fails over without what can't be sent, and waits for all the rest`,

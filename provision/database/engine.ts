@@ -1,3 +1,4 @@
+import type { Operation } from '../../s3db/database.ts';
 import type { Reporter } from '../reporter.ts';
 import { backUp, recordOf, restore, type CheckedBackup } from './backup.ts';
 import type { DatabaseAdmin } from '../../server/database/database_admin.ts';
@@ -20,6 +21,8 @@ export interface EngineAdmin {
   noteBackup(backup: CheckedBackup): Promise<void>;
   /** Loads a backup into the empty database, and verifies the number and the digest of its rows there. */
   restore(file: string, reporter: Reporter): Promise<CheckedBackup>;
+  /** Changes restored metadata. */
+  write(operations: readonly Operation[]): Promise<void>;
 }
 
 export function s3dbAdmin(database: DatabaseAdmin): EngineAdmin {
@@ -29,5 +32,6 @@ export function s3dbAdmin(database: DatabaseAdmin): EngineAdmin {
     // The record releases what was kept for the backup before, so a nearly full database must accept it.
     noteBackup: async (backup) => database.writeEssential(await recordOf(database, backup)),
     restore: (file, reporter) => restore(database, file, reporter),
+    write: (operations) => database.writeEssential(operations),
   };
 }

@@ -1,5 +1,5 @@
 import { createReadStream } from 'node:fs';
-import { essential } from '../../s3db/database.ts';
+import { essential, type Operation } from '../../s3db/database.ts';
 import { readableBytes } from '../../base/text/byte_sizes.ts';
 import { UnavailableError, UnknownOutcomeError } from '../../s3db/errors.ts';
 import { dumpRows, loadRows } from '../../s3db/postgres/backup.ts';
@@ -17,7 +17,7 @@ import { loadClusterSecret } from '../../server/certificates/cluster_secret.ts';
 import type { Config } from '../../server/config/config.ts';
 import { postgresLogin } from '../../server/config/postgres.ts';
 import { openLogger } from '../../server/process/logger.ts';
-import { backUp, readBackup, rowProgress, recordOf, type CheckedBackup } from './backup.ts';
+import { backUp, readBackup, rowProgress, recordOf } from './backup.ts';
 import { DatabaseRefusedError } from '../../server/database/database_admin.ts';
 import type { EngineAdmin } from './engine.ts';
 
@@ -34,7 +34,8 @@ export async function postgresAdmin(config: Config): Promise<EngineAdmin> {
   return {
     status: () => postgresStatus(options),
     backUp: (file) => connected(options, (server) => backUp(dumpRows(server, clusterId), file)),
-    noteBackup: (backup) => noteBackup(options, backup).catch(refuse),
+    noteBackup: (backup) => write(options, (database) => recordOf(database, backup)).catch(refuse),
+    write: (operations) => write(options, () => Promise.resolve(operations)).catch(refuse),
     restore: async (file, reporter) => {
       const backup = await readBackup(file);
       await connected({ ...options, mayCreate: true, isRestore: true }, (server) =>
@@ -101,10 +102,13 @@ function writeProblems(options: ServersOptions, blocked: readonly ServerStatus[]
   }).catch((error: unknown) => [messageOf(error)]);
 }
 
-async function noteBackup(options: ServersOptions, backup: CheckedBackup): Promise<void> {
+async function write(
+  options: ServersOptions,
+  make: (database: PostgresDatabase) => Promise<readonly Operation[]>,
+): Promise<void> {
   const database = await PostgresDatabase.open(options);
   try {
-    await database.batch({ conditions: [essential], operations: await recordOf(database, backup) });
+    await database.batch({ conditions: [essential], operations: await make(database) });
   } finally {
     await database.close();
   }

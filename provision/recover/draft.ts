@@ -119,7 +119,10 @@ export async function buildDraft(options: RecoverOptions, inputs: DraftInputs): 
     // A majority goes on without the draft's corrections.
     if (!isNew && counts.moved > 0)
       warnings.push('some objects can be read only when repair has found their shards on other disks');
-    const followUp = isNew ? await followUpOf(state, released) : { warnings: [], steps: [] };
+    const followUp = isNew
+      ? await followUpOf(state, { released, wanted: options.wanted })
+      : { warnings: [], steps: [], operations: [] };
+    if (followUp.operations.length > 0) await writeOffline(state, followUp.operations);
     const lacksRows = await isMigrating(state, { move, freed });
     const hasUnchecked = counts.remote > 0 || lacksRows;
     const saveUnreadable = async (): Promise<string | null> => {

@@ -1,31 +1,48 @@
 import { decodeMembers, membersKey } from '../../backend/distributed/members/members.ts';
+import { pairRow } from '../../backend/engine/buckets/paired_buckets.ts';
 import { routeOfKey, routeProgress } from '../../backend/engine/rows/replication_rows.ts';
 import { tierRows } from '../../backend/engine/rows/tier_rows.ts';
 import type { FreedSince, Move } from '../../backend/migration/disks/before_freeing.ts';
 import { migrationRows, type MigrationRow } from '../../backend/migration/rows.ts';
+import type { Operation } from '../../s3db/database.ts';
+import { restoredPair } from '../database/restored_pair.ts';
 import type { Rows } from './check_content.ts';
+import type { Wanted } from './options.ts';
 
 /** Warnings and steps for the operator, because the state is older than the disks and remotes that it names. */
 interface FollowUp {
   readonly warnings: readonly string[];
   /** The operator's steps once s3d runs, in this order. */
   readonly steps: readonly string[];
+  /** To be written to the state. */
+  readonly operations: readonly Operation[];
 }
 
 /**
  * Returns what follows from a new database with this state.
- * @param released the shard nodes whose disks `s3d disk remove` has let go
+ * @param options.released the shard nodes whose disks `s3d disk remove` has let go
  */
-export async function followUpOf(state: Rows, released: readonly number[]): Promise<FollowUp> {
+export async function followUpOf(
+  state: Rows,
+  { released, wanted }: { readonly released: readonly number[]; readonly wanted: Wanted },
+): Promise<FollowUp> {
+  const pair = await pairRow.read(state);
+  const ofPair = restoredPair(pair, wanted);
+  // Whoever recovers the newest state wants the later changes back.
+  const undoes = wanted.backup !== undefined || typeof wanted.moment?.to === 'number';
   const members = await state.get('state', membersKey);
   const gone = (members === undefined ? [] : decodeMembers(members).members).filter(
     (member) => member.state !== 'removed' && released.includes(member.id),
   );
   const tiers = await Array.fromAsync(tierRows.scan(state), ({ row }) => row.name);
-  const replicated = await Array.fromAsync(routeProgress.scan(state), ({ key }) => routeOfKey(key).bucket);
+  const routes = await Array.fromAsync(routeProgress.scan(state), ({ key }) => routeOfKey(key));
+  // A pair compares its buckets by itself.
+  const replicated = routes.filter(({ remote }) => remote !== pair?.remote).map(({ bucket }) => bucket);
   const migrations = await Array.fromAsync(migrationRows.scan(state), ({ row }) => row);
   return {
+    operations: ofPair.operations,
     warnings: [
+      ...(undoes ? ofPair.warnings : []),
       ...gone.map(
         ({ id }) =>
           `this state still has shard node ${id}, whose disk was removed later; it will be down, and objects will lack its shards until it is removed again`,
@@ -38,6 +55,7 @@ export async function followUpOf(state: Rows, released: readonly number[]): Prom
         ),
     ],
     steps: [
+      ...ofPair.steps,
       ...tiers.map(
         (name) =>
           `Run 's3d admin tier check ${name}'. Unless this is a drill, also run 's3d admin tier take-over ${name}'.`,

@@ -8,6 +8,8 @@ export interface Wanted {
   /** Directory or bucket that replaces the config's external archive. More than one is refused. */
   readonly archives: readonly string[];
   readonly database: string | undefined;
+  /** Whether the store leaves its pair of sites. Only with a backup or a time. */
+  readonly unpairs: boolean;
   /** All of it as the operator wrote it, which the hosts of a cluster compare. Empty if nothing is set. */
   readonly text: string;
 }

@@ -205,3 +205,39 @@ test('a load balancer can tell a site that is being filled or is fenced', async 
   expect(await probe('/health/ready')).toEqual([200, 200]);
   expect((await askAdmin(east.endpoint, { path: '/health' })).body).toMatchObject({ writable: false });
 });
+
+test.each([
+  { command: 'recover -to', store: filesystem },
+  { command: 'recover -backup', store: cluster },
+  { command: 'admin db restore', store: { ...cluster, databases: 'postgres' } },
+] as const)('$command warns of the pair, and undoes a mistake with -unpair', async ({ command, store }) => {
+  await using east = await Site.open(store);
+  await using west = await Site.open(filesystem);
+  await pairUp(east, west);
+  const { directory, file, postgres } = east.config;
+  const backup = join(directory, 'metadata.backup');
+  await east.admin('db', 'backup', backup);
+  const time = new Date().toISOString();
+  await west.s3.send(new aws.DeleteObjectCommand({ Bucket, Key: 'first' }));
+  await west.admin('user', 'add', 'mistake', '-account', '111111111111');
+  await west.admin('site', 'status', '-wait');
+  await east.stop();
+
+  const restore = async (...flags: string[]) => {
+    if (postgres !== undefined) {
+      const { url } = await postgres.createDatabase();
+      await writeFile(file, (await readFile(file, 'utf8')).replace(/postgres:[^"]+/, url));
+    }
+    const args = [...command.split(' '), command.endsWith('-to') ? time : backup, '-config', file];
+    const { code, stdout, stderr } = await runS3d([...args, ...flags]);
+    return { code, text: stdout + stderr };
+  };
+  expect((await restore()).text).toMatch(/paired with west, which will bring back.*-unpair/);
+  const { code, text } = await restore('-unpair', '-yes');
+  expect([code, text]).toEqual([0, expect.stringContaining('`s3d admin site unpair -force` at west')]);
+  await east.start();
+  await expect.poll(() => pairAt(east)).toBeNull();
+  expect(await keysAt(east)).toEqual(['first']);
+  expect(await east.admin('user', 'list')).not.toContain('mistake');
+  expect(await pairAt(west)).toMatchObject({ is_ending: false, identities_equal: null });
+});

@@ -93,7 +93,8 @@ assert.match(found.stdout, /ambiguous: photos\/unrecorded/);
 await east.admin('jobs', 'run', 'comparison');
 await until('the scheduled comparison mends', async () => (await expiringAtWest.get('expired')) === 'good');
 for (const site of [east, west]) await compare(site, 'photos', '-mend');
-await settle();
+// The ambiguous key makes this command fail.
+await runS3d(['admin', 'site', 'status', '-wait', '-config', east.config.file]);
 for (const key of ['deleted', 'spoiled', 'while mixed', 'unrecorded'])
   assert.equal(await atEast.get(key), 'good', key);
 for (const key of ['deleted', 'spoiled', 'while mixed']) assert.equal(await atWest.get(key), 'good', key);

@@ -4,7 +4,7 @@ import { readBackup } from '../../../provision/database/backup.ts';
 import { describeKeys } from '../../../provision/database/backup_keys.ts';
 import { DatabaseRefusedError } from '../../../server/database/database_admin.ts';
 import { backupJson } from './backup_json.ts';
-import { confirmRestore } from './confirm_restore.ts';
+import { confirmRestore, finishPair } from './confirm_restore.ts';
 import { hasNoReplicas, withEngine } from './open.ts';
 
 export function backup(call: Call): Promise<number> {
@@ -34,8 +34,9 @@ export async function restore(call: Call): Promise<void> {
   const file = fileOf(call);
   const restored = await withEngine(call, async (engine, config) => {
     // The filesystem backend refuses the command, so there is nothing to ask.
-    if (!hasNoReplicas(config)) await confirmRestore(call, { file, config });
+    const pair = hasNoReplicas(config) ? undefined : await confirmRestore(call, { file, config });
     const loaded = await engine.restore(file, call.output);
+    if (pair !== undefined) await finishPair(call, { pair, write: (operations) => engine.write(operations) });
     // A backup doesn't contain its own record, and may be needed once more.
     await engine.noteBackup(loaded).catch((error: unknown) => {
       if (!(error instanceof DatabaseRefusedError)) throw error;

@@ -13,7 +13,7 @@ import { AnsweredError, failedCall } from '../client/https_call.ts';
 import { readStoreAccess, type StoreAccess } from '../client/store_access.ts';
 
 /** Returns `s3d admin db` for the filesystem backend. Only its own process can open the metadata, so this asks it. */
-export function folderAdmin(call: Call, config: Config): Omit<EngineAdmin, 'restore'> {
+export function folderAdmin(call: Call, config: Config): Omit<EngineAdmin, 'restore' | 'write'> {
   const connect = async (): Promise<AdminClient> =>
     new AdminClient(await readStoreAccess(call, 'admin', config.file));
   return {

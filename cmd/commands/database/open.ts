@@ -71,7 +71,8 @@ export async function withEngine<T>(
   const config = await databaseConfig(call);
   if (hasNoReplicas(config)) {
     const admin = await import('./one_folder.ts').then(({ folderAdmin }) => folderAdmin(call, config));
-    return use({ ...admin, restore: () => Promise.reject(withoutReplicas(call)) }, config);
+    const refuse = (): Promise<never> => Promise.reject(withoutReplicas(call));
+    return use({ ...admin, restore: refuse, write: refuse }, config);
   }
   if (usesPostgres(config))
     return use(await (await import('../../../provision/database/postgres.ts')).postgresAdmin(config), config);

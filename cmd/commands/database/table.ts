@@ -92,7 +92,8 @@ export const databaseCommands: readonly Command[] = [
     flags: {
       ...pointInTime,
       again: { help: 'restore from an archive although that was done before' },
-      yes: { help: "don't ask if the metadata needs files of MinIO that were freed" },
+      unpair: { help: 'leave the pair of sites, which would bring the later changes back' },
+      yes: { help: "don't ask if the metadata needs files of MinIO that were freed, or is of a paired site" },
     },
     load: () => import('./backup_commands.ts').then(({ restore }) => restore),
   },

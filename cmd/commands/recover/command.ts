@@ -89,6 +89,8 @@ function optionsOf(call: Call): Recovery {
   const other = ['to', 'archive', 'database'].find((flag) => call.has(flag));
   if (call.has('backup') && other !== undefined) throw call.mistake(`give either -backup or -${other}`);
   if (call.has('chain') && !call.has('to')) throw call.mistake('-chain needs -to');
+  const undoes = call.has('backup') || (call.text('to') ?? 'latest') !== 'latest';
+  if (call.has('unpair') && !undoes) throw call.mistake('-unpair needs -backup, or -to with a time');
   const given = ['backup', 'to', 'archive', 'chain', 'database'].filter((flag) => call.has(flag));
   const disks = call.text('disks');
   return {
@@ -97,7 +99,11 @@ function optionsOf(call: Call): Recovery {
       moment: call.has('to') ? requestOf(call) : undefined,
       archives: call.list('archive'),
       database: call.text('database'),
-      text: given.map((flag) => `-${flag} ${String(call.text(flag))}`).join(' '),
+      unpairs: call.has('unpair'),
+      text: [
+        ...given.map((flag) => `-${flag} ${String(call.text(flag))}`),
+        ...(call.has('unpair') ? ['-unpair'] : []),
+      ].join(' '),
     },
     configFile: givenConfig(call),
     basePath: givenBasePath(call),

@@ -26,6 +26,9 @@ export const recoverCommands: readonly Command[] = [
         help: 'directory or bucket of an external archive (default: [archive] target)',
       },
       chain: { value: 'N', help: 'with -to: the chain to use, if the time is in several' },
+      unpair: {
+        help: 'with -to or -backup: leave the pair of sites, which would bring the later changes back',
+      },
       database: { value: 'ID', help: 'go on from this database, if the disks have several' },
       'read-shards': { help: 'read every shard, so that objects with damaged ones are named too' },
       'work-dir': {

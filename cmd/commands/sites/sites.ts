@@ -147,7 +147,7 @@ function waitFor(
       const [trouble] = troublesOf(pair, { withComparisons: false });
       const text = `this site lacks ${lackText(pair, pair.here)}; ${pair.name} lacks ${lackText(pair, pair.there)}`;
       const isSending = [pair.here, pair.there].some(
-        ({ lacks }) => lacks !== null && (lacks.versions > lacks.failed || !lacks.is_complete),
+        ({ lacks }) => lacks !== null && lacks.versions > lacks.failed,
       );
       if (trouble === undefined || (call.has('accept') && pair.error === null && isSending))
         return { stage: 'running', text };

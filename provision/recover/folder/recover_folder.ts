@@ -112,7 +112,10 @@ async function replaceDatabases(
   const checked = await checkObjects(options, { config, rows, list, backup });
   const origins = [state, users].flatMap(({ replacement }) => replacement?.origin ?? []);
   const isRestore = backup !== undefined || typeof wanted.moment?.to === 'number';
-  const followUp = origins.some(({ loss }) => loss !== undefined) ? await followUpOf(rows, []) : undefined;
+  const followUp = origins.some(({ loss }) => loss !== undefined)
+    ? await followUpOf(rows, { released: [], wanted })
+    : undefined;
+  await state.replacement?.draft.apply((followUp?.operations ?? []).map(toLevelOperation));
   const plan: FolderPlan = {
     ...checked,
     lines: [state, users].map(

@@ -1352,19 +1352,35 @@ class Client(Transport):
             },
         )
 
-    def fail_over_site(self, *, force: bool | None = None) -> models.Outcome:
+    def confirm_site(self) -> models.SiteConfirmed:
+        """Declares a copied, moved or restored store to be the real site, so that it sends to the other one again. Never call it in a drill."""
+        return self._json("POST", "/site/confirm")
+
+    def fail_over_site(
+        self,
+        *,
+        force: bool | None = None,
+        accept: bool | None = None,
+    ) -> models.Outcome:
         """Lets this site take over, and fences the other one against writes. `GET /site` shows when that holds.
 
         :param force: Takes over at once, also if the other site can't be reached.
+        :param accept: Goes on without what can't be sent, but waits for all the rest. `has_all_sendable` shows when that has arrived.
         """
-        return self._json("POST", "/site/failover", fields={"force": force})
+        return self._json("POST", "/site/failover", fields={"force": force, "accept": accept})
 
-    def fail_back_site(self, *, force: bool | None = None) -> models.Outcome:
+    def fail_back_site(
+        self,
+        *,
+        force: bool | None = None,
+        accept: bool | None = None,
+    ) -> models.Outcome:
         """Lifts the fence as soon as the fenced site has caught up.
 
         :param force: Lifts it at once.
+        :param accept: Goes on without what can't be sent, but waits for all the rest. `has_all_sendable` shows when that has arrived.
         """
-        return self._json("POST", "/site/failback", fields={"force": force})
+        return self._json("POST", "/site/failback", fields={"force": force, "accept": accept})
 
     def unpair_site(self, *, force: bool | None = None) -> models.Outcome:
         """Takes the pair apart. Both sites keep what they have.
@@ -1433,7 +1449,7 @@ class Client(Transport):
         return self._json("GET", "/health/ready")
 
     def check_writable(self) -> models.Readiness:
-        """Succeeds if objects can be stored."""
+        """Succeeds if objects can be stored. At a paired site, it also fails while clients should use the other one."""
         return self._json("GET", "/health/write")
 
     def get_metrics(self) -> str:

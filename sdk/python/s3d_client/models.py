@@ -1585,9 +1585,21 @@ SiteComparisons = TypedDict("SiteComparisons", {
     "unknown": int,
 })
 
+SiteConfirmed = TypedDict("SiteConfirmed", {
+    # False if the store was the real site already.
+    "was_needed": bool,
+})
+
 SiteConflict = TypedDict("SiteConflict", {
     "at": str,
     "what": str,
+})
+
+SiteFailure = TypedDict("SiteFailure", {
+    "bucket": str,
+    "key": str,
+    "version_id": str,
+    "error": str,
 })
 
 SiteLack = TypedDict("SiteLack", {
@@ -1597,6 +1609,8 @@ SiteLack = TypedDict("SiteLack", {
     "versions": int,
     "bytes": int,
     "failed": int,
+    # Up to 20 of the failed ones. Empty if their site doesn't answer, or has a release before 0.20.
+    "failures": "list[SiteFailure]",
     "oldest_age_seconds": int,
     # False while the other site is still finding out what this one lacks.
     "is_complete": bool,
@@ -1608,6 +1622,8 @@ SitePair = TypedDict("SitePair", {
     "endpoint": str,
     "paired_at": str,
     "is_ending": bool,
+    # Whether this store was copied, moved or restored, and sends nothing until it is confirmed.
+    "needs_confirmation": bool,
     "delete_versions": bool,
     "read_through": bool,
     "compare_interval_seconds": int,
@@ -1636,6 +1652,8 @@ SiteState = TypedDict("SiteState", {
     "is_confirmed": bool,
     # Whether it has all that the other site had accepted before the last pairing, failover or failback.
     "has_caught_up": bool,
+    # The same, except for the failed versions and the `problems` of both sites.
+    "has_all_sendable": bool,
     # Null if the other site has never said.
     "lacks": "SiteLack | None",
     # Numbers of its buckets by their last comparison with the other site.

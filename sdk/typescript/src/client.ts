@@ -1610,9 +1610,21 @@ export interface SiteComparisons {
   unknown: number;
 }
 
+export interface SiteConfirmed {
+  /** False if the store was the real site already. */
+  was_needed: boolean;
+}
+
 export interface SiteConflict {
   at: string;
   what: string;
+}
+
+export interface SiteFailure {
+  bucket: string;
+  key: string;
+  version_id: string;
+  error: string;
 }
 
 export interface SiteLack {
@@ -1622,6 +1634,8 @@ export interface SiteLack {
   versions: number;
   bytes: number;
   failed: number;
+  /** Up to 20 of the failed ones. Empty if their site doesn't answer, or has a release before 0.20. */
+  failures: SiteFailure[];
   oldest_age_seconds: number;
   /** False while the other site is still finding out what this one lacks. */
   is_complete: boolean;
@@ -1633,6 +1647,8 @@ export interface SitePair {
   endpoint: string;
   paired_at: string;
   is_ending: boolean;
+  /** Whether this store was copied, moved or restored, and sends nothing until it is confirmed. */
+  needs_confirmation: boolean;
   delete_versions: boolean;
   read_through: boolean;
   compare_interval_seconds: number;
@@ -1661,6 +1677,8 @@ export interface SiteState {
   is_confirmed: boolean;
   /** Whether it has all that the other site had accepted before the last pairing, failover or failback. */
   has_caught_up: boolean;
+  /** The same, except for the failed versions and the `problems` of both sites. */
+  has_all_sendable: boolean;
   /** Null if the other site has never said. */
   lacks: SiteLack | null;
   /** Numbers of its buckets by their last comparison with the other site. */
@@ -3767,18 +3785,25 @@ export class Client {
     });
   }
 
+  /** Declares a copied, moved or restored store to be the real site, so that it sends to the other one again. Never call it in a drill. */
+  confirmSite(options?: CallOptions): Promise<SiteConfirmed> {
+    return this.#transport.json({ method: 'POST', route: '/site/confirm', options });
+  }
+
   /** Lets this site take over, and fences the other one against writes. `GET /site` shows when that holds. */
   failOverSite(
     request: {
       /** Takes over at once, also if the other site can't be reached. */
       force?: boolean | undefined;
+      /** Goes on without what can't be sent, but waits for all the rest. `has_all_sendable` shows when that has arrived. */
+      accept?: boolean | undefined;
     } = {},
     options?: CallOptions,
   ): Promise<Outcome> {
     return this.#transport.json({
       method: 'POST',
       route: '/site/failover',
-      fields: { force: request.force },
+      fields: { force: request.force, accept: request.accept },
       options,
     });
   }
@@ -3788,13 +3813,15 @@ export class Client {
     request: {
       /** Lifts it at once. */
       force?: boolean | undefined;
+      /** Goes on without what can't be sent, but waits for all the rest. `has_all_sendable` shows when that has arrived. */
+      accept?: boolean | undefined;
     } = {},
     options?: CallOptions,
   ): Promise<Outcome> {
     return this.#transport.json({
       method: 'POST',
       route: '/site/failback',
-      fields: { force: request.force },
+      fields: { force: request.force, accept: request.accept },
       options,
     });
   }
@@ -3918,7 +3945,7 @@ export class Client {
     return this.#transport.json({ method: 'GET', route: '/health/ready', options });
   }
 
-  /** Succeeds if objects can be stored. */
+  /** Succeeds if objects can be stored. At a paired site, it also fails while clients should use the other one. */
   checkWritable(options?: CallOptions): Promise<Readiness> {
     return this.#transport.json({ method: 'GET', route: '/health/write', options });
   }

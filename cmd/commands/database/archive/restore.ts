@@ -5,7 +5,7 @@ import { recordRestore, replay } from '../../../../provision/database/replay.ts'
 import type { RestoreRequest } from '../../../../s3db/backup/archive/restore_plan.ts';
 import type { Call } from '../../../cli/call.ts';
 import { backupJson } from '../backup_json.ts';
-import { confirmRestore } from '../confirm_restore.ts';
+import { confirmRestore, finishPair } from '../confirm_restore.ts';
 import { databaseConfig, s3dbConfig, withReplicas } from '../open.ts';
 import { openFiles } from '../../../../provision/database/archive_target.ts';
 
@@ -20,8 +20,10 @@ export async function restoreTo(call: Call): Promise<void> {
   await withReplicas({ call, config }, async (database) => {
     const files = await openFiles(config, call.args);
     const backup = await replay({ config, files, request, reporter: output }, async (file) => {
-      await confirmRestore(call, { file, config });
-      return restore(database, file, output);
+      const pair = await confirmRestore(call, { file, config });
+      const loaded = await restore(database, file, output);
+      await finishPair(call, { pair, write: (operations) => database.writeEssential(operations) });
+      return loaded;
     });
     output.result(backupJson(backup), describe(backup, 'are restored and checked'));
     await recordRestore(files, output);
