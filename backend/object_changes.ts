@@ -35,6 +35,8 @@ export interface ObjectChange {
   readonly isFromSite?: boolean;
   /** For a deleted version: when a client last took back a deletion of it. */
   readonly revivedMs?: number;
+  /** Whether the rule of a pair removes an old version. No event tells of it, because clients would take the object for deleted. */
+  readonly isDiscard?: boolean;
   readonly origin?: RequestOrigin;
 }
 

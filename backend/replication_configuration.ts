@@ -17,6 +17,8 @@ export interface ReplicationConfiguration {
    * bytes are compared too. Only pairing sets it.
    */
   readonly comparison?: { readonly intervalMs: number; readonly sampleShare: number };
+  /** Days after which old versions go if the bucket `isVersionedByPair`. Only pairing sets it. Format 13. */
+  readonly expireVersionsDays?: number;
 }
 
 export interface ReplicationRule {

@@ -10,12 +10,12 @@ export function siteRoutes(sites: Sites): Hono<AdminEnv> {
 
   router.serve('GET /site', async (_, c) => ({ pair: await readPairStatus(sites.own, c.req.raw.signal) }));
   router.serve('POST /site/pair', async ({ body }, c) => {
-    const accountId = await sites.pair(body, c.req.raw.signal);
+    const { accountId, notes } = await sites.pair(body, c.req.raw.signal);
     // Only now, because an endpoint that is refused may contain a password.
     c.set('subject', { site: body.name, endpoint: body.endpoint });
     const own = c.var.owner.id;
     const note = `the administrator of ${body.name} has the account ${accountId}, and yours has ${own}; keys of the config aren't replicated, so neither owns the other's buckets`;
-    return { notes: accountId === own ? [] : [note] };
+    return { notes: accountId === own ? notes : [note, ...notes] };
   });
   router.serve('POST /site/confirm', async () => ({ was_needed: await sites.confirm() }));
   for (const [line, method] of [

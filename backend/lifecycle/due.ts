@@ -30,6 +30,8 @@ export interface RuledVersion extends MakingTime {
   readonly sizeBytes: number;
   readonly deleteMarker: boolean;
   readonly tags?: Tags | undefined;
+  /** Whether the rule of a pair may remove it. */
+  readonly isDisposable?: boolean;
 }
 
 /** Position of a version among those of its key. */
@@ -47,9 +49,9 @@ export type Position =
 
 /**
  * `hide`: delete like a request without a version ID. `remove`: delete exactly this version permanently. `purge`: the same,
- * because all versions of the key are due with its newest one.
+ * because all versions of the key are due with its newest one. `discard`: the same, by the rule of a pair alone.
  */
-export type LifecycleAction = 'hide' | 'remove' | 'purge';
+export type LifecycleAction = 'hide' | 'remove' | 'purge' | 'discard';
 
 /**
  * Returns when an action is due that a rule requires `days` days after `fromMs`: at the next midnight (UTC), as in S3.
@@ -230,7 +232,7 @@ export function expirationOf(
  * Returns whether the filter matches. Delete markers have no tags or size, so filters by tag or size never match them,
  * except that MinIO leaves out the size.
  */
-function matches({ filter, isMinio }: LifecycleRule, version: RuledVersion): boolean {
+export function matches({ filter, isMinio }: LifecycleRule, version: RuledVersion): boolean {
   const { prefix = '', tags = [], largerThan, smallerThan } = filter;
   if (!version.key.startsWith(prefix)) return false;
   if (version.deleteMarker && isMinio === true) return tags.length === 0;

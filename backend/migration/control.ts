@@ -4,6 +4,7 @@ import { bytesEqual } from '../../s3db/key_bytes.ts';
 import type { Owner } from '../backend.ts';
 import { changeSettings, type LoadedBucket } from '../engine/bucket_settings.ts';
 import { newBucket, noPairing, nothingThere, pairingOfNewBucket } from '../engine/buckets/buckets.ts';
+import { versionedByPairAfter } from '../engine/buckets/pair_versioning.ts';
 import { checkRouteToSource } from './route_to_source.ts';
 import { checkTransitions } from '../engine/buckets/check_transitions.ts';
 import { commit } from '../engine/commit.ts';
@@ -142,6 +143,7 @@ export class MigrationControl {
       };
       const ofDisks = remote === disksRemote ? diskBuckets.at(name) : undefined;
       const marks = bucket === undefined ? await marksOfNewBucket(context, base, round) : undefined;
+      const isVersionedByPair = versionedByPairAfter(base, pairing.settings, request.settings);
       const guard = { table: 'buckets', key: bucketKey(name) };
       const isEmpty = { table: 'versions', prefix: orderedPrefix(name, ''), empty: true, guard } as const;
       return {
@@ -154,7 +156,7 @@ export class MigrationControl {
           ...pairing.conditions,
         ],
         operations: [
-          ...storeBucket({ ...base, hasForeignIds: true }, [
+          ...storeBucket({ ...base, hasForeignIds: true, isVersionedByPair }, [
             ...settings,
             ...pairing.settings,
             ...(marks === undefined ? [] : [marks.setting]),

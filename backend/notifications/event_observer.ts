@@ -11,6 +11,7 @@ import {
   type NotificationRule,
 } from './configuration.ts';
 import { eventJson } from './event_json.ts';
+import { eventForIndex } from './index_events.ts';
 import { minioEventJson, type MinioSite } from './minio_event.ts';
 import { QueueOrder } from './queue_order.ts';
 import { queuedEvents } from './queue_rows.ts';
@@ -25,6 +26,8 @@ interface EventObserverOptions {
   /** Type of each destination that this thread has heard of, by its name. */
   readonly types?: ReadonlyMap<string, string>;
   readonly hasDestination: (name: string) => Promise<boolean>;
+  /** Returns whether a rule's destination has the format `namespace`. Default: none has. */
+  readonly isIndex?: (rule: NotificationRule) => boolean;
   readonly randomBytes: (length: number) => Uint8Array;
   readonly logger: Pick<Logger, 'warn'>;
 }
@@ -41,11 +44,12 @@ export function eventObserver(options: EventObserverOptions): (change: ReportedE
     // The source of a migration has told of its objects when they were written.
     if (change.foreign === 'import' || change.foreign === 'content') return { operations: [] };
     // Both sites of a pair have the same rules, and the one that took the write has told of it.
-    if (change.isFromSite === true) return { operations: [] };
+    if (change.isFromSite === true || change.isDiscard === true) return { operations: [] };
     const operations: Operation[] = [];
     const told = new Set<string>();
     for (const rule of notificationRulesOf(setting)) {
-      if (!ruleMatches(rule, change)) continue;
+      const event = options.isIndex?.(rule) === true ? eventForIndex(change) : change;
+      if (event === undefined || !ruleMatches(rule, event)) continue;
       const destination = await destinationOf(rule, options);
       if (destination === undefined) {
         // The destination was removed from the configuration after the bucket's owner had chosen it.
@@ -62,7 +66,7 @@ export function eventObserver(options: EventObserverOptions): (change: ReportedE
       const context = { rule, region: options.region, source: options.source, site: options.site };
       const body = (
         rule.isMinio === true || brokerTypes.includes(destination.type) ? minioEventJson : eventJson
-      )(change, context);
+      )(event, context);
       operations.push(queuedEvents.withKey(key).put({ body }));
     }
     return { operations };

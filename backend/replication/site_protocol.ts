@@ -31,6 +31,8 @@ const original = mapOf<Sent>({
   withdrawn: optional(withdrawnField),
   uncoveredMs: optional(integer),
   revivedMs: optional(integer),
+  replaces: optional(mapOf({ versionId: text, etag: text })),
+  isReplaced: optional(boolean),
 });
 
 export function encodeOriginal(row: VersionRow, terms?: readonly string[]): RemoteHeaders {

@@ -47,6 +47,8 @@ export interface Bucket extends BucketInfo {
   readonly settings: ReadonlyMap<BucketSetting, string>;
   /** Set by `headBucket` if new objects get SSE-S3 even if nobody asks for it. */
   readonly isEncryptedAtRest?: boolean;
+  /** Whether a pair of sites has turned versioning on, and the owner has never asked for it. */
+  readonly isVersionedByPair?: boolean;
 }
 
 /** Object that a request reads or replaces, with the fields on which access decisions can depend. */

@@ -30,11 +30,20 @@ export interface Withdrawal {
   readonly sequence?: number;
 }
 
+/** Version that a write has replaced. The ETag tells apart the `null` versions of two sites. */
+export interface ReplacedVersion {
+  readonly versionId: string;
+  readonly etag: string;
+}
+
 /** What only the other site of a pair says of a version. */
 export interface Original {
   readonly owner: Owner;
   readonly acl?: string;
   readonly aclWrites?: readonly AclWrite[];
+  /** These two are as in the version's row. Releases before 0.20 neither send nor read them. */
+  readonly replaces?: ReplacedVersion;
+  readonly isReplaced?: boolean;
   /** Whether the version is a replica there too. */
   readonly isReplica: boolean;
   /** Hashes of the bucket's settings for access with which the version may be stored. Absent before release 0.20. */

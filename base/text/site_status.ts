@@ -99,3 +99,18 @@ export function troublesOf(
   ]);
   return pair.error === null ? ofSides : [pair.error, ...ofSides];
 }
+
+export function oldVersionsText({
+  expire_versions_days: days,
+}: {
+  readonly expire_versions_days: number;
+}): string {
+  return days > 0
+    ? `go after ${counted(days, 'day')} in buckets whose owner never turned versioning on`
+    : 'stay until a lifecycle rule expires them';
+}
+
+/** Parses the age for old versions, such as `7d`. Returns 0 for `off`, and NaN for a mistake. */
+export function parseExpiryDays(text: string): number {
+  return text === 'off' ? 0 : Number(/^([1-9]\d{0,4}) ?d$/.exec(text)?.[1]);
+}

@@ -37,14 +37,17 @@ export function Editor({ target, setting }: Props): VNode {
       <When loaded={loaded} needs={setting.rights[0]}>
         {([text, isPaired]) =>
           isPaired ? (
-            <p class="notice quiet">
-              {setting.whenPaired}{' '}
-              {session.person.admin && (
-                <a class="link" href={hrefOf('remotes/site')}>
-                  See the pair
-                </a>
-              )}
-            </p>
+            <>
+              <p class="notice quiet">
+                {setting.whenPaired}{' '}
+                {session.person.admin && (
+                  <a class="link" href={hrefOf('remotes/site')}>
+                    See the pair
+                  </a>
+                )}
+              </p>
+              {setting.PairedForm && <setting.PairedForm onSave={(next) => setting.save(target, next)} />}
+            </>
           ) : (
             <Draft target={target} setting={setting} loaded={text} />
           )

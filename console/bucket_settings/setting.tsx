@@ -37,6 +37,8 @@ export interface Setting {
   readonly format?: 'XML' | 'JSON';
   /** Shown instead of the form if the bucket is paired, because the pair then owns the setting. */
   readonly whenPaired?: string;
+  /** What the owner can still do then. */
+  readonly PairedForm?: (props: { readonly onSave: (text: string) => Promise<unknown> }) => VNode;
   readonly blank: string;
   /** Whether a setting can be made blank again. */
   readonly isRemovable: boolean;
@@ -53,7 +55,10 @@ export interface Setting {
   readonly review?: (change: Change) => VNode | undefined;
 }
 
-interface XmlDescription extends Pick<Setting, 'title' | 'hint' | 'rights' | 'review' | 'whenPaired'> {
+interface XmlDescription extends Pick<
+  Setting,
+  'title' | 'hint' | 'rights' | 'review' | 'whenPaired' | 'PairedForm'
+> {
   readonly subresource: string;
   readonly root: string;
   /** Error code of a bucket without the setting, if S3 doesn't answer with an empty document. */

@@ -1,12 +1,23 @@
 /** Versioning and object lock. */
 import type { VNode } from 'preact';
-import { DestroyForm, Dialog } from '../ui/dialog.tsx';
+import { useState } from 'preact/hooks';
+import { DestroyForm, Dialog, Form } from '../ui/dialog.tsx';
 import { counted } from '../ui/format.ts';
 import { hrefOf } from '../ui/route.ts';
 import { Choice, Either, inside, Text } from './fields.tsx';
 import { Checkbox, Select } from './inputs.tsx';
 import { xmlSetting, type Change, type FormProps } from './setting.tsx';
-import { childrenOf, element, find, parseXml, textAt, withAt, withChildren, type Xml } from '../api/xml.ts';
+import {
+  childrenOf,
+  element,
+  find,
+  parseXml,
+  textAt,
+  withAt,
+  withChildren,
+  xmlOf,
+  type Xml,
+} from '../api/xml.ts';
 
 const states = new Map([
   ['Enabled', 'On: old versions are kept'],
@@ -18,6 +29,7 @@ export const versioning = xmlSetting({
   hint: 'Keeps the old content when an object is overwritten or deleted, so that you can restore it.',
   rights: ['s3:GetBucketVersioning', 's3:PutBucketVersioning'],
   whenPaired: "Versioning is on, and can't be suspended while this store is paired with another site.",
+  PairedForm: KeepVersions,
   subresource: 'versioning',
   root: 'VersioningConfiguration',
   summary: (root) =>
@@ -61,6 +73,24 @@ export const versioning = xmlSetting({
     );
   },
 });
+
+/** Lets the owner of a paired bucket ask for versioning, although it is on already. */
+function KeepVersions({ onSave }: { readonly onSave: (text: string) => Promise<unknown> }): VNode {
+  const [isKept, setKept] = useState(false);
+  const keep = async (): Promise<void> => {
+    await onSave(xmlOf('VersioningConfiguration', { Status: 'Enabled' }));
+    setKept(true);
+  };
+  return (
+    <Form verb="Keep old versions" onSubmit={keep}>
+      <p role="status">
+        {isKept
+          ? 'Old versions now stay until you or a lifecycle rule delete them.'
+          : "If you have never turned it on yourself, the pair can let old versions expire. Keeping them can't be undone."}
+      </p>
+    </Form>
+  );
+}
 
 function exclusionsOf(root: Xml): string {
   const prefixes = childrenOf(root, 'ExcludedPrefixes').map((one) => `${textAt(one, 'Prefix')}*`);

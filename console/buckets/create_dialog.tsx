@@ -95,15 +95,16 @@ export function CreateDialog(props: {
             <input
               type="checkbox"
               name="versioning"
-              checked={isVersioned || isLocked || isPaired}
-              disabled={isLocked || isPaired}
+              checked={isVersioned || isLocked}
+              disabled={isLocked}
               onChange={(event) => setVersioned(event.currentTarget.checked)}
             />
             Keep old versions (versioning)
           </label>
           <small>
             Replaced and deleted files can be restored. Their old versions take space.
-            {isPaired && ' Every bucket of a paired store has it.'}
+            {isPaired &&
+              ' Every bucket of a paired store has it. Unless you check this, the pair can let old versions expire.'}
           </small>
         </div>
         <div class="bucket-option">

@@ -2,6 +2,7 @@ import type { VNode } from 'preact';
 import type { PairRequest, SitePair } from '../../admin/sites/api.ts';
 import { parseBytes } from '../../base/text/byte_sizes.ts';
 import { durationText, unitsMs } from '../../base/text/durations.ts';
+import { parseExpiryDays } from '../../base/text/site_status.ts';
 import type { Session } from '../api/session.ts';
 import { exactSize, More } from '../bucket_settings/inputs.tsx';
 import { Inputs } from '../connections/connection_dialog.tsx';
@@ -40,6 +41,13 @@ const otherFields: readonly Field[] = [
   { key: 'secret_access_key', label: 'Secret access key', type: 'secret', isRequired: true },
 ];
 
+const expiryField: Field = {
+  key: 'expire_versions',
+  label: 'Expire old versions after',
+  example: 'off',
+  hint: 'Such as 7d. Only in buckets whose owner never turned versioning on, and never unsent or conflicting versions.',
+};
+
 const moreFields: readonly Field[] = [
   { key: 'compare', label: 'Compare each bucket every', example: '7d', hint: 'Such as 12h or 7d, or off.' },
   { key: 'sample', label: 'Share of versions whose bytes are compared', example: '1%' },
@@ -72,6 +80,7 @@ export function PairDialog(props: {
     props.onPaired((await session.post<{ notes: string[] }>('/site/pair', request)).notes);
   };
   const terms = pair && {
+    expire_versions: pair.expire_versions_days > 0 ? `${pair.expire_versions_days}d` : '',
     compare: pair.compare_interval_seconds === 0 ? 'off' : durationText(pair.compare_interval_seconds * 1000),
     sample:
       pair.compare_interval_seconds === 0 ? '' : `${Number((pair.compare_sample * 100).toPrecision(12))}%`,
@@ -120,6 +129,7 @@ export function PairDialog(props: {
               <input type="checkbox" name="read_through" defaultChecked={pair?.read_through === true} />
               Read what hasn't arrived yet from the other site.
             </label>
+            <Inputs fields={[expiryField]} table={{ ...terms }} prefix="" />
             <More label="Comparisons, bandwidth and TLS" isUsed={false}>
               <Inputs
                 fields={moreFields}
@@ -142,6 +152,9 @@ function requestOf(field: (name: string) => string): PairRequest {
   const typed = (key: string): string => field(key).trim();
   const bandwidth = typed('bandwidth') === '' ? null : parseBytes(typed('bandwidth').replace(/\/s$/, ''));
   if (bandwidth === undefined) throw new Error('The limit must be a size such as 50 MB.');
+  const expiryDays = parseExpiryDays(typed('expire_versions') || 'off');
+  if (Number.isNaN(expiryDays))
+    throw new Error('The age of old versions must be whole days such as 7d, or off.');
   return {
     own_name: typed('own_name'),
     own_endpoint: typed('own_endpoint'),
@@ -156,6 +169,7 @@ function requestOf(field: (name: string) => string): PairRequest {
     read_through: field('read_through') !== '',
     compare_interval_seconds: secondsOf(typed('compare')),
     compare_sample: shareOf(typed('sample')),
+    expire_versions_days: expiryDays,
     bandwidth,
   };
 }

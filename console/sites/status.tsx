@@ -5,6 +5,7 @@ import {
   comparedText,
   equalityText,
   lackText,
+  oldVersionsText,
   sidesOf,
   troublesOf,
   writesText,
@@ -134,6 +135,7 @@ function pairRows(pair: SitePair): (readonly [string, string])[] {
     ['Users, policies', equalityText(pair.identities_equal)],
     ['Buckets, settings', equalityText(pair.settings_equal)],
     ['Deleted versions', pair.delete_versions ? 'are deleted at both sites' : 'stay at the other site'],
+    ['Old versions', oldVersionsText(pair)],
     [
       'Reads',
       pair.read_through ? "get what hasn't arrived from the other site" : 'see only what has arrived',

@@ -176,7 +176,9 @@ class BucketPlan {
       if (setting.key === 'policy' && put?.body !== undefined && isSameDocument(before, put.body)) return;
       const headers = { ...wanted.headers, ...(this.#options.prune && setting.merging?.replacing) };
       const request = { ...wanted, headers, bucket, subresource: setting.subresource };
-      const shownBefore = before === undefined ? undefined : setting.show(before, found);
+      // A declaration asks for versioning, which a bucket that has it only from a pair has yet to record.
+      const isUnasked = setting.stored === 'versioning' && found?.isVersionedByPair === true;
+      const shownBefore = before === undefined || isUnasked ? undefined : setting.show(before, found);
       await run(this.#call, request).catch((error: unknown) => {
         throw withPlace(error, { ...setting, place });
       });

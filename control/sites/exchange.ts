@@ -14,6 +14,7 @@ import { bucketOf } from './buckets.ts';
 import { asValues } from './entries.ts';
 import { isEarly } from './late_grants.ts';
 import { OvertakenError } from './ledger.ts';
+import { followOwnersVersioning } from './old_versions.ts';
 import { follow, opened } from './orders.ts';
 import { agreeOn, hasCaughtUp, isFilled, type Meeting, type OwnSite } from './own_site.ts';
 import { isLifeOver, progressRow, readProgress, type Progress } from './progress.ts';
@@ -171,6 +172,7 @@ export class Exchange {
         tried: { ...run.progress().tried, [name]: this.#outcomes.get(name)?.state },
       });
     }
+    if (!agreeOn('buckets', ours, theirs)) await followOwnersVersioning(site, site.other(pair, signal));
     if (subjectNames.every((name) => agreeOn(name, ours, theirs))) await note({ agreedMs: clock() });
     const { order } = pair;
     const waiting = (['here', 'there'] as const).filter((side) => order[side] === 'opening');

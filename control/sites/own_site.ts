@@ -21,6 +21,7 @@ import type { SecretSealer } from '../../iam/store/sealed_secret.ts';
 import { Buckets, type BucketsOptions } from './buckets.ts';
 import { Identities } from './identities.ts';
 import { Ledger } from './ledger.ts';
+import { versionedByPairDigest } from './old_versions.ts';
 import { follow, mirrored } from './orders.ts';
 import { isLifeOver, readProgress } from './progress.ts';
 import { OtherSite, type Queue, type Report } from './protocol.ts';
@@ -127,6 +128,7 @@ export class OwnSite {
       identities: await this.shared.identities.summary(),
       buckets: await this.shared.buckets.summary(),
       bucketIds: isInDoubt ? '' : digestOf(buckets.map((bucket) => [bucket.name, probeAnswer(bucket)])),
+      versionedByPair: versionedByPairDigest(buckets),
       life,
       otherLife,
       problems: hold === undefined ? problems : [holdTexts[hold], ...problems],
@@ -221,6 +223,7 @@ export function digestOf(value: unknown): string {
 
 /** Returns whether the two sites have the same of a subject, including their latest changes. */
 export function agreeOn(subject: SubjectName, one: Report, other: Report): boolean {
+  if (subject === 'buckets' && one.versionedByPair !== other.versionedByPair) return false;
   return one[subject].isCurrent && other[subject].isCurrent && one[subject].root === other[subject].root;
 }
 

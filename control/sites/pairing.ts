@@ -13,6 +13,7 @@ import type { RemoteControl } from '../remotes/remote_control.ts';
 import type { PairRequest } from './shapes.ts';
 import { factsOf, ruleObstacle } from './buckets.ts';
 import { forgetPast, readPast, stillGranted } from './earlier_pair.ts';
+import { prepareExpiry } from './old_versions.ts';
 import { mirrored, newOrder } from './orders.ts';
 import type { OwnSite } from './own_site.ts';
 import { OtherSite, type BodyOf } from './protocol.ts';
@@ -29,6 +30,12 @@ export interface PairingOptions {
   readonly otherUses: (remote: string) => Promise<readonly string[]>;
   /** Returns the CA that a client of this host name needs, if any. */
   readonly ownAuthority: (host: string) => Promise<string | undefined>;
+}
+
+export interface Paired {
+  /** Account of the other site's administrator. */
+  readonly accountId: string;
+  readonly notes: readonly string[];
 }
 
 type Join = BodyOf<'join'>;
@@ -52,9 +59,8 @@ export class Pairing {
 
   /**
    * Pairs this store, or pairs it again with new keys. The administrator's key of the other site isn't stored.
-   * @returns the account of that administrator
    */
-  async pair(request: PairRequest, signal: AbortSignal): Promise<string> {
+  async pair(request: PairRequest, signal: AbortSignal): Promise<Paired> {
     const { engine, keys } = this.#site;
     const { name, own_name: ownName } = request;
     const [endpoint, ownEndpoint] = [request.endpoint, request.own_endpoint].map((text) =>
@@ -93,6 +99,7 @@ export class Pairing {
     // A release without dialects would join all the same, but it refuses this call.
     if (dialect.name !== originalDialect.name) await other.call('dialect', {});
     const past = await this.#settlePast(other, { before, signal });
+    const notes = await prepareExpiry(this.#site, { other, name, days: terms.expireVersionsDays });
     await keys.add(incoming);
     const { accountId, dialect: agreed } = await other
       .call('join', {
@@ -112,7 +119,7 @@ export class Pairing {
     await takeDialect(engine, { own: dialect, name: agreed });
     const beganMs = await this.#begin(before, past.isNew);
     await this.#store({ remote, incoming, pair: { remote: name, ...terms, beganMs, order } });
-    return accountId;
+    return { accountId, notes };
   }
 
   /** @returns the dialect of the pair */
@@ -282,6 +289,7 @@ function termsOf(request: PairRequest, before: Pair | undefined): Omit<Join['ter
     deleteVersions: request.delete_versions ?? before?.deleteVersions ?? false,
     readThrough: request.read_through ?? before?.readThrough ?? false,
     comparison: seconds === 0 ? undefined : { intervalMs: seconds * 1000, sampleShare },
+    expireVersionsDays: (request.expire_versions_days ?? before?.expireVersionsDays) || undefined,
   };
 }
 

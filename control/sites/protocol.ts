@@ -65,6 +65,8 @@ const report = z.object({
   identities: summary,
   buckets: summary,
   bucketIds: text,
+  /** Digest of the buckets that only the pair has versioned. */
+  versionedByPair: text.default(''),
   life,
   /** The latest life of the other site that this one has heard of. */
   otherLife: life,
@@ -90,6 +92,7 @@ const join = z.object({
     deleteVersions: z.boolean(),
     readThrough: z.boolean(),
     comparison: z.object({ intervalMs: z.int(), sampleShare: z.number() }).optional(),
+    expireVersionsDays: z.int().min(1).optional(),
   }),
   bytesPerSecond: z.int().optional(),
   order,
@@ -129,6 +132,16 @@ export const calls = {
     body: z.object({ bucket: text, beforeMs: z.number() }),
     answer: z.object({ isOwed: z.boolean(), lifeSinceMs: z.number() }),
   },
+  /** An administrator signs it before `join`. The answer has the buckets whose expiry would free nothing. */
+  expiry: {
+    body: z.object({ isWanted: z.boolean() }),
+    answer: z.object({ buckets: z.array(z.object({ name: text, isCovered: z.boolean() })) }),
+  },
+  /** The answer has those of the buckets whose versioning isn't the pair's alone. */
+  versioning: {
+    body: z.object({ buckets: z.array(text).max(1000) }),
+    answer: z.object({ ofOwners: z.array(text) }),
+  },
   ping: { body: z.object({}), answer: z.object({}) },
   hello: {
     body: z.object({
@@ -163,6 +176,8 @@ const timeoutsMs: Readonly<Record<CallName, number>> = {
   past: 30_000,
   admits: 5000,
   owes: 10_000,
+  expiry: 30_000,
+  versioning: 30_000,
   ping: 5000,
   hello: 5000,
   index: 30_000,

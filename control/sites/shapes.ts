@@ -37,6 +37,14 @@ export const pairRequest = z.strictObject({
     .max(1)
     .optional()
     .describe(`Share of the versions whose bytes are compared. ${kept} 0.01.`),
+  expire_versions_days: z
+    .int()
+    .min(0)
+    .max(36_500)
+    .optional()
+    .describe(
+      `Days after which old versions go in buckets whose owner never asked for versioning, or 0 for never. ${kept} 0.`,
+    ),
 });
 
 const lack = named('SiteLack', {
@@ -88,6 +96,7 @@ export const pair = named('SitePair', {
   read_through: z.boolean(),
   compare_interval_seconds: z.int(),
   compare_sample: z.number(),
+  expire_versions_days: z.int(),
   error: text
     .nullable()
     .describe("Why the other site can't be asked now, or why the last exchange has failed."),

@@ -16,9 +16,9 @@ import { readDebt } from './late_grants.ts';
 import { readPast } from './earlier_pair.ts';
 import type { Entry } from './entries.ts';
 import { Exchange } from './exchange.ts';
+import { ownersVersioning, reviewExpiry } from './old_versions.ts';
 import { changePair, follow, newOrder, requirePair, type Order } from './orders.ts';
 import { agreeOn, isQueueComplete, OwnSite, type Meeting, type SiteOptions } from './own_site.ts';
-import { Pairing, type PairingOptions } from './pairing.ts';
 import {
   calls,
   encodeJson,
@@ -30,6 +30,7 @@ import {
 } from './protocol.ts';
 import { beginProgress } from './progress.ts';
 import { askForSendable } from './sendable.ts';
+import { Pairing, type Paired, type PairingOptions } from './pairing.ts';
 import { subjectNames } from './subject.ts';
 import { readDialect } from '../../backend/state/dialect_row.ts';
 import { reviewSite } from '../dialect/dialect_control.ts';
@@ -37,6 +38,8 @@ import { reviewSite } from '../dialect/dialect_control.ts';
 /** A failover waits for the other site's queue, and neither site may take writes meanwhile. */
 const maxFailoverLagMs = 60_000;
 const maxListed = 5;
+/** The calls that an administrator of this site signs. */
+const beforePairing: readonly CallName[] = ['past', 'expiry', 'join'];
 const maxAnswerBytes = 4 * 1024 ** 2;
 
 interface Steering {
@@ -66,16 +69,15 @@ export class Sites {
     options.engine.pair.admits = (shipment) => this.#clearance.admits(shipment);
   }
 
-  /** @returns the account of the other site's administrator */
-  async pair(request: PairRequest, signal: AbortSignal): Promise<string> {
+  async pair(request: PairRequest, signal: AbortSignal): Promise<Paired> {
     const { state, place } = this.own.engine;
     // A halt of deletion says nothing against a store that was never paired.
     if ((await place.isMarked()) || (await state.exists('state', pairRow.key))) await this.#refuseIfHeld();
     await this.#beginProgress({ mayOtherHaveData: true });
-    const accountId = await this.#pairing.pair(request, signal);
+    const paired = await this.#pairing.pair(request, signal);
     await place.mark();
     this.exchange.wake();
-    return accountId;
+    return paired;
   }
 
   /** Declares a copied, moved or restored store to be the real site. Returns false if nothing held it back. */
@@ -162,7 +164,7 @@ export class Sites {
     try {
       const name = call.name as CallName;
       if (!Object.hasOwn(calls, name)) throw refusal('it has an older release, which lacks this call');
-      if (name !== 'dialect' && (name === 'join' || name === 'past') === (call.credential.isSite === true))
+      if (name !== 'dialect' && beforePairing.includes(name) === (call.credential.isSite === true))
         throw refusal('this key may not make this call');
       const body = checkShape(calls[name].body, messageIn(call.body, refusal));
       if (body.issues !== undefined)
@@ -201,6 +203,8 @@ export class Sites {
       return { isAdmitted: (shipment && (await this.#clearance.admits(shipment))) !== undefined };
     },
     owes: async (asked) => readDebt(this.own.engine, await requirePair(this.own.engine), asked),
+    expiry: (body) => reviewExpiry(this.own, body),
+    versioning: (body) => ownersVersioning(this.own, body),
     ping: () => Promise.resolve({}),
     hello: async ({ orderId, wantsQueue, sendableWithout }) => {
       const pair = await requirePair(this.own.engine);

@@ -59,6 +59,7 @@ export async function readPairStatus(site: OwnSite, signal: AbortSignal): Promis
     read_through: pair.readThrough,
     compare_interval_seconds: (pair.comparison?.intervalMs ?? 0) / 1000,
     compare_sample: pair.comparison?.sampleShare ?? 0,
+    expire_versions_days: pair.expireVersionsDays ?? 0,
     error: meeting instanceof RemoteError ? meeting.message : (progress.error ?? null),
     last_exchange_at: isoTime(progress.exchangedMs) ?? null,
     identities_equal: theirs === undefined ? null : agreeOn('identities', ours, theirs),

@@ -12,6 +12,7 @@ type Decided<Stored extends Names[keyof Names], Names> = Stored;
 
 interface OfBucket {
   readonly shared: 'name' | 'owner' | 'settings' | 'settingPlaces';
+  readonly keptOnlyIfBothHaveIt: 'isVersionedByPair';
   readonly setByEachConfig: 'region' | 'public' | 'isEncryptedAtRest';
   readonly recordedByEachSite: 'id' | 'createdMs' | 'showsAtRest' | 'hasForeignIds' | 'sendsDeletions';
 }

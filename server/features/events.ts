@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { Counter, Gauge, type Registry } from 'prom-client';
 import { unread, type Problem } from '../../admin/cluster/verdict.ts';
 import type { EnginePorts } from '../../backend/engine/engine.ts';
+import { findDestination } from '../../backend/notifications/configuration.ts';
 import { DeliveryWorker } from '../../backend/notifications/delivery_worker.ts';
 import type { QueueObservation } from '../../backend/notifications/destination_queue.ts';
 import { missingNatsPackages } from '../../backend/notifications/destinations/nats.ts';
@@ -114,6 +115,7 @@ function observerOf(
   { settings, identity }: ProcessContext,
 ): ReturnType<typeof eventObserver> {
   const config = settings.fromFile;
+  const types = notificationTypes(settings);
   return eventObserver({
     ...{ state, clock, randomBytes, logger },
     region: config.region,
@@ -123,7 +125,13 @@ function observerOf(
       deploymentId: identity.clusterId,
       endpoint: config.proxy.s3_url ?? `${config.tls ? 'https' : 'http'}://${formatAddress(config)}`,
     },
-    types: notificationTypes(settings),
+    types,
+    isIndex: (rule) => {
+      const name = findDestination(rule, types);
+      return settings.current.notifications.some(
+        (one) => one.name === name && 'format' in one && one.format === 'namespace',
+      );
+    },
     hasDestination: (name) => hasDestination(name, { settings, state }),
   });
 }

@@ -1,6 +1,7 @@
 import { unread } from '../../admin/cluster/verdict.ts';
 import type { SettingOfBucket } from '../../control/sites/buckets.ts';
 import { siteRoutes } from '../../admin/sites/routes.ts';
+import { expiryNotes } from '../../control/sites/old_versions.ts';
 import { Sites } from '../../control/sites/sites.ts';
 import { pairReadiness, pairWarnings } from '../../control/sites/status.ts';
 import { parseBucketEncryption } from '../../backend/content/encryption/bucket_encryption.ts';
@@ -17,6 +18,10 @@ import { servedBuckets } from '../config/roles.ts';
 
 /** A start waits this long for the other site's fence and revocations. */
 const firstRoundMs = 15_000;
+const uncheckedRules = {
+  problem: "the buckets' lifecycle rules are not checked yet",
+  remedy: 'ask again in a moment',
+};
 
 /** Pairs this store with a second site. */
 export const sites: Feature<undefined, Sites> = {
@@ -42,6 +47,10 @@ export const sites: Feature<undefined, Sites> = {
     // One slow read of the metadata must not take a gateway out of its load balancer.
     let last: WriteReadiness = { obstacles: [], diversions: [unread('the state of the paired site')] };
     return async () => (last = (await read()) ?? last);
+  },
+  suggestions: ({ part }) => {
+    const read = sharedReading(() => expiryNotes(part.own), { keepMs: () => 1000, waitMs: 1000 });
+    return async () => (await read()) ?? [uncheckedRules];
   },
   // The first round comes before the S3 port opens, so that a site that returns after a failover takes no write.
   prepare: async (_admin, { context, jobs, part: { exchange } }) => {

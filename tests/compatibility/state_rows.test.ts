@@ -878,6 +878,7 @@ describe('rows of paired sites', () => {
   const pair = { remote: 'west', pairedMs: timeMs, deleteVersions: true, readThrough: false, order };
   testCodec(pairRow, {
     'pair of sites': pair,
+    'pair of sites whose old versions expire': { ...pair, expireVersionsDays: 7 },
     'pair of sites with all fields': {
       ...pair,
       comparison: { intervalMs: 1000, sampleShare: 0.5 },

@@ -114,6 +114,7 @@ export const slices: Readonly<Record<string, readonly string[]>> = {
     'sites_equal',
     'sites_operation',
     'sites_sse_c',
+    'sites_expiry',
     'stand_ins',
     'tiers',
   ],

@@ -13,6 +13,7 @@ import type { Batch, Condition } from '../../../s3db/database.ts';
 import { changeSettings, loadSettings } from '../bucket_settings.ts';
 import { isEncryptedAtRest } from '../content/protection.ts';
 import { checkBucketName } from './bucket_names.ts';
+import { versionedByPairAfter } from './pair_versioning.ts';
 import { pairRow, settingsOfPair } from './paired_buckets.ts';
 import { routesOf } from '../../replication_configuration.ts';
 import { progressRow } from '../rows/replication_rows.ts';
@@ -67,7 +68,13 @@ export async function createBucket(
       ...pairing.settings,
       marks.setting,
     ]);
-    const row = { ...empty, settingPlaces: places, sendsDeletions: pairing.sendsDeletions };
+    const isVersionedByPair = versionedByPairAfter(empty, pairing.settings, request.settings ?? []);
+    const row = {
+      ...empty,
+      settingPlaces: places,
+      sendsDeletions: pairing.sendsDeletions,
+      isVersionedByPair,
+    };
     const key = bucketKey(request.bucket);
     return {
       conditions: [
@@ -146,7 +153,12 @@ export async function ensureBucket(context: EngineContext, configured: Configure
       const pairing =
         configured.pathname === undefined ? await pairingOfNewBucket(context, empty.name) : noPairing;
       const { places, operations } = changeSettings(empty, [...pairing.settings, marks.setting]);
-      const value = encodeBucket({ ...empty, settingPlaces: places, sendsDeletions: pairing.sendsDeletions });
+      const value = encodeBucket({
+        ...empty,
+        settingPlaces: places,
+        sendsDeletions: pairing.sendsDeletions,
+        isVersionedByPair: versionedByPairAfter(empty, pairing.settings),
+      });
       return {
         conditions: [
           ...(await nothingThere(context, configured.name)),
@@ -243,7 +255,11 @@ export function newBucket(
 
 export async function headBucket(context: EngineContext, request: BucketRequest): Promise<Bucket> {
   const { row } = await readBucket(context, request);
-  const bucket = { ...infoOf(row), settings: row.settings };
+  const bucket = {
+    ...infoOf(row),
+    settings: row.settings,
+    ...given({ isVersionedByPair: row.isVersionedByPair }),
+  };
   return row.showsAtRest === true && isEncryptedAtRest(context, row.name)
     ? { ...bucket, isEncryptedAtRest: true }
     : bucket;

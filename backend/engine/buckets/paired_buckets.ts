@@ -20,6 +20,8 @@ export interface Pair {
   readonly deleteVersions: boolean;
   readonly readThrough: boolean;
   readonly comparison?: ReplicationConfiguration['comparison'] | undefined;
+  /** See `ReplicationConfiguration`. */
+  readonly expireVersionsDays?: number | undefined;
   /** The operator's last word on which site takes writes. Both sites follow the latest one that they know. */
   readonly order: {
     readonly atMs: number;
@@ -52,6 +54,7 @@ export const pairRow = defineRow<Pair>({
       isAccepted: optional(boolean),
     }),
     isEnding: optional(boolean),
+    expireVersionsDays: optional(integer),
   },
 });
 
@@ -80,7 +83,7 @@ export function settingsOfPair(pair: Pair, bucket: string): [BucketSetting, stri
     remote: pair.remote,
     pairedMs: pair.pairedMs,
     ...(pair.readThrough && { readThrough: true }),
-    ...given({ comparison: pair.comparison }),
+    ...given({ comparison: pair.comparison, expireVersionsDays: pair.expireVersionsDays }),
     rules: [
       {
         id: 'paired-site',

@@ -13,6 +13,7 @@ import { checkEncryptionFormat } from '../content/blocked_encryption.ts';
 import { checkKeySpelling } from '../content/protection.ts';
 import { parseBucketEncryption } from '../../content/encryption/bucket_encryption.ts';
 import { checkTransitions, resolveAliases } from './check_transitions.ts';
+import { versionedByPairAfter } from './pair_versioning.ts';
 
 /** Finds a rule of events for a broker. Gateways before format 9 have no brokers, and would drop its events. */
 const brokerArn = /:(?:kafka|amqp|mqtt|redis|postgresql)"/;
@@ -73,7 +74,8 @@ export async function updateBucketSettings(context: EngineContext, request: Requ
     const routes = changes.flatMap(([name, text]) =>
       name === 'replication' ? restartRoutes(context, bucket.row, text) : [],
     );
-    const value = encodeBucket({ ...bucket.row, settingPlaces: places, sendsDeletions });
+    const isVersionedByPair = versionedByPairAfter(bucket.row, texts);
+    const value = encodeBucket({ ...bucket.row, settingPlaces: places, sendsDeletions, isVersionedByPair });
     return {
       conditions: [bucketUnchanged(bucket), ...tiersExist, ...(held === undefined ? [] : [held.unchanged])],
       operations: [

@@ -103,6 +103,7 @@ export function changeFor(due: DueVersion): Change<boolean> {
           atMs,
           growth: change.growth,
           ...(removesCurrent(target, change) ? {} : { isUnlisted: true }),
+          ...(due.action === 'discard' ? { isDiscard: true } : {}),
         },
       ],
       freesSpace: true,

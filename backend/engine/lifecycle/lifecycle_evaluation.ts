@@ -9,6 +9,7 @@ import {
   type RuledVersion,
   type RuleTime,
 } from '../../lifecycle/due.ts';
+import { isDiscarded } from '../../lifecycle/pair_rule.ts';
 import type { LifecycleRule } from '../../lifecycle/rules.ts';
 import { localClasses } from '../buckets/check_transitions.ts';
 import { readTiers, type TierRow } from '../rows/tier_rows.ts';
@@ -16,6 +17,7 @@ import type { EngineContext } from '../context.ts';
 import type { ReadRow } from '../read_bucket.ts';
 import type { VersionRow } from '../rows/version_row.ts';
 import { isLocked } from '../versions/object_lock.ts';
+import { isDisposable } from '../versions/replaced_versions.ts';
 import type { NewerVersions } from './lifecycle_actions.ts';
 import type { Bucket } from '../../backend.ts';
 
@@ -57,13 +59,16 @@ export function ruledVersion(
     tags,
     storageClass,
     deleteMarker: row.deleteMarker === true,
+    isDisposable: isDisposable(row),
     position,
   };
 }
 
-/** Like `actionOf`. A migration or a paired site can bring rules that purge into a bucket with Object Lock, where they don't. */
+/** Like `actionOf`, with the rule of a pair. A migration or a paired site can bring rules that purge into a bucket with Object Lock, where they don't. */
 export function actionIn(bucket: Bucket, ...asked: Parameters<typeof actionOf>): LifecycleAction | undefined {
   const action = actionOf(...asked);
+  const [own, version, now] = asked;
+  if (action === undefined && isDiscarded(bucket, version, { own, now })) return 'discard';
   return action === 'purge' && bucket.settings.has('object-lock') ? undefined : action;
 }
 

@@ -4,14 +4,8 @@ import { setImmediate as breathe } from 'node:timers/promises';
 import { bytesEqual, startsWith } from '../../../s3db/key_bytes.ts';
 import { BackendError } from '../../errors.ts';
 import type { Authorize } from '../../backend.ts';
-import {
-  abortsUpload,
-  classesOf,
-  mostKept,
-  prefixesOf,
-  transitionOf,
-  type RuleTime,
-} from '../../lifecycle/due.ts';
+import { abortsUpload, classesOf, mostKept, transitionOf, type RuleTime } from '../../lifecycle/due.ts';
+import { pairRuleDays, prefixesIn } from '../../lifecycle/pair_rule.ts';
 import { decodeLifecycle, type LifecycleRule } from '../../lifecycle/rules.ts';
 import { abortMultipartUpload } from '../uploads/abort_upload.ts';
 import type { LoadedBucket } from '../bucket_settings.ts';
@@ -92,8 +86,9 @@ export class LifecyclePass {
     this.#rules = decodeLifecycle(text);
     this.#mostKept = mostKept(this.#rules);
     this.#authorize = (bucket) => {
-      if (bucket.settings.get('lifecycle') !== text || bucket.settings.has('migration'))
+      if ((bucket.settings.get('lifecycle') ?? '[]') !== text || bucket.settings.has('migration'))
         throw new RulesChangedError();
+      if (pairRuleDays(bucket) !== pairRuleDays(options.bucket)) throw new RulesChangedError();
     };
   }
 
@@ -121,7 +116,7 @@ export class LifecyclePass {
 
   async #eachPage(table: PassPlace['table'], after: Uint8Array | undefined): Promise<void> {
     const { bucket, reached, until, job, rowsPerPage } = this.#options;
-    for (const { prefix, ...start } of rangesOf(this.#rules, { bucket: bucket.name, after })) {
+    for (const { prefix, ...start } of rangesOf(this.#rules, { bucket, after })) {
       if (until !== undefined && Buffer.compare(prefix, until) > 0) return;
       let { startAfter } = start;
       do {
@@ -318,7 +313,7 @@ export async function nextRange(
   let rows = 0;
   if (from.table !== 'versions') return { rows };
   const rules = decodeLifecycle(bucket.settings.get('lifecycle') ?? '[]');
-  for (const range of rangesOf(rules, { bucket: bucket.name, after: from.after })) {
+  for (const range of rangesOf(rules, { bucket, after: from.after })) {
     const { items, next } = await context.state.scan({ table: 'versions', ...range, limit: limit - rows });
     rows += items.length;
     const last = items.at(-1);
@@ -332,10 +327,10 @@ export async function nextRange(
 /** Returns the scans that find the rows to which the rules apply, after a row key. */
 function rangesOf(
   rules: readonly LifecycleRule[],
-  { bucket, after }: { readonly bucket: string; readonly after: Uint8Array | undefined },
+  { bucket, after }: { readonly bucket: LoadedBucket; readonly after: Uint8Array | undefined },
 ): { readonly prefix: Uint8Array; readonly startAfter?: Uint8Array }[] {
-  return prefixesOf(rules).flatMap((text) => {
-    const prefix = orderedPrefix(bucket, text);
+  return prefixesIn(bucket, rules).flatMap((text) => {
+    const prefix = orderedPrefix(bucket.name, text);
     if (after !== undefined && startsWith(after, prefix)) return { prefix, startAfter: after };
     return after !== undefined && Buffer.compare(after, prefix) > 0 ? [] : { prefix };
   });

@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import { decodeRecord, encodeRecord, type RecordFields } from '../../../base/bytes/cbor_record.ts';
 import { given } from '../../../base/given.ts';
+import { pairRuleDays } from '../../lifecycle/pair_rule.ts';
 import { defineRow } from '../../state/row.ts';
 import type { LoadedBucket } from '../bucket_settings.ts';
 
@@ -53,6 +54,6 @@ export function placeOf(fields: RecordFields): PassPlace {
 }
 
 export function digestOfRules(bucket: LoadedBucket): Uint8Array {
-  const text = bucket.settings.get('lifecycle') ?? '';
+  const text = `${bucket.settings.get('lifecycle') ?? ''}${pairRuleDays(bucket) ?? ''}`;
   return new Uint8Array(createHash('sha256').update(text, 'utf8').digest().subarray(0, 16));
 }

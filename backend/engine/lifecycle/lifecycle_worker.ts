@@ -1,6 +1,7 @@
 import { Job } from '../../../base/async/job.ts';
 import { bytesEqual } from '../../../s3db/key_bytes.ts';
 import type { LeasedRun } from '../../jobs/lease.ts';
+import { hasAnyRule } from '../../lifecycle/pair_rule.ts';
 import { readUsage } from '../../state/read_usage.ts';
 import { scanPages } from '../../state/state_rows.ts';
 import type { EngineContext } from '../context.ts';
@@ -123,11 +124,12 @@ export class LifecycleWorker extends EngineJob {
     })) {
       if (!(await mayWork(run))) return false;
       for (const { value } of page.items) {
-        const { name, settingPlaces } = decodeBucket(value);
+        const { name, settingPlaces, isVersionedByPair = false } = decodeBucket(value);
         // Until a migration has finished, versions are missing, so rules would misjudge the others.
-        if (!settingPlaces.has('lifecycle') || settingPlaces.has('migration')) continue;
+        if (!(settingPlaces.has('lifecycle') || isVersionedByPair) || settingPlaces.has('migration'))
+          continue;
         const bucket = (await findBucket(this.#context, name))?.row;
-        if (bucket?.settings.has('lifecycle') !== true) continue;
+        if (bucket === undefined || !hasAnyRule(bucket)) continue;
         present.add(Buffer.from(bucket.id).toString('hex'));
         const progress = await this.#dueFrom(bucket);
         if (progress !== undefined) due.push({ name, id: bucket.id, progress });

@@ -29,6 +29,8 @@ export interface BucketRow extends BucketInfo {
   readonly hasForeignIds?: true;
   /** Whether a replication rule has `deleteVersions`. The rules themselves may be in a row of their own. */
   readonly sendsDeletions?: boolean;
+  /** See `Bucket`. An earlier release drops it with any change, so it never outlasts an owner's request for versioning. */
+  readonly isVersionedByPair?: boolean;
 }
 
 /** Text of a setting. For a long text, the digest with which its row in `settings` is found. */
@@ -48,6 +50,7 @@ export function encodeBucket(row: BucketRow): Uint8Array {
     public: row.public,
     ...given({ showsAtRest: row.showsAtRest, hasForeignIds: row.hasForeignIds }),
     ...(row.sendsDeletions === true ? { sendsDeletions: true } : {}),
+    ...(row.isVersionedByPair === true ? { isVersionedByPair: true } : {}),
     ...(row.settingPlaces.size === 0 ? {} : { settings: Object.fromEntries(row.settingPlaces) }),
   });
 }
@@ -70,6 +73,7 @@ export function decodeBucket(bytes: Uint8Array): BucketRow {
     ...(fields.has('showsAtRest') ? { showsAtRest: true } : {}),
     ...(fields.has('hasForeignIds') ? { hasForeignIds: true } : {}),
     ...(fields.has('sendsDeletions') ? { sendsDeletions: true } : {}),
+    ...(fields.has('isVersionedByPair') ? { isVersionedByPair: true } : {}),
     settingPlaces: settingPlacesOf(fields.optionalMap('settings')),
   };
 }

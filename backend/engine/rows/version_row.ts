@@ -1,6 +1,6 @@
 import { given } from '../../../base/given.ts';
 import type { ChecksumAlgorithm, ChecksumType, ObjectLock, Owner, Tags } from '../../backend.ts';
-import type { AclWrite, ChangeTimes, VersionIdentity, Withdrawal } from '../../requests/foreign.ts';
+import type { AclWrite, ChangeTimes, ReplacedVersion, VersionIdentity, Withdrawal } from '../../requests/foreign.ts';
 import { arrayOf, boolean, integer, mapOf, optional, text } from '../../state/fields.ts';
 import {
   CorruptRecordError,
@@ -91,6 +91,10 @@ export interface VersionRow {
   readonly isAtSource?: true;
   /** Whether a migration brought the version. */
   readonly isImported?: true;
+  /** The object that this version has overwritten or deleted. See `replaced_versions.ts`. */
+  readonly replaces?: ReplacedVersion;
+  /** Whether a client or a rule has overwritten or deleted this version while it was current. */
+  readonly isReplaced?: true;
 }
 
 /** State of a version at one destination of replication. It has an entry in the queue unless it is `COMPLETED`. */
@@ -143,6 +147,8 @@ export function decodeVersion(bytes: Uint8Array): VersionRow {
     ...(fields.has('isImported') ? { isImported: true } : {}),
     ...(fields.has('isExpiry') ? { isExpiry: true } : {}),
     ...(fields.has('isOvertaken') ? { isOvertaken: true } : {}),
+    ...(fields.has('isReplaced') ? { isReplaced: true } : {}),
+    ...given({ replaces: replacedOf(fields.optionalMap('replaces')) }),
     ...marksOf(fields),
     ...(fields.version === EXTENDED ? extensionsOf(fields) : {}),
   };
@@ -186,6 +192,10 @@ function identityOf(fields: RecordFields | undefined): VersionIdentity | undefin
     mtimeMs: fields.integer('mtimeMs'),
     ...given({ sequence: fields.optionalInteger('sequence') }),
   };
+}
+
+function replacedOf(fields: RecordFields | undefined): ReplacedVersion | undefined {
+  return fields && { versionId: fields.text('versionId'), etag: fields.text('etag') };
 }
 
 function changeTimesOf(fields: RecordFields | undefined): ChangeTimes | undefined {

@@ -11,6 +11,7 @@ import { awaitsNewerDeletion } from './deleted_versions.ts';
 import { currentOf } from './find_version.ts';
 import { headAbove, putHead, withHead } from './heads.ts';
 import { insertVersion } from './insert_version.ts';
+import { noReplacement, replaceHead } from './replaced_versions.ts';
 import { queueNew } from './replication_queue.ts';
 import { dropVersion, type NewHead, type VersionChange, type VersionFields } from './version_change.ts';
 import { headOf, readNull, unchanged, type Target } from './targets.ts';
@@ -114,7 +115,11 @@ export async function keepDeleted(context: EngineContext, target: Target, change
     return change;
   // A gateway of an earlier release would leave a newer replica below the marker.
   await context.requireFormat(5);
-  const { head, operations } = await markDeleted(context, withHead(target, change.head));
+  const { head, operations } = await putOnTop(context, withHead(target, change.head), {
+    versionAt: () => ({ ...markerFields(target), ...expiryOf(change.head) }),
+    isNull: false,
+    isStandIn: true,
+  });
   return { ...change, head, operations: [...change.operations, ...operations] };
 }
 
@@ -128,18 +133,24 @@ export async function markDeleted(
   request?: { readonly foreign?: ForeignVersion },
 ): Promise<NewHead> {
   const foreign = request?.foreign;
-  const fields: VersionFields = {
-    contentId: new Uint8Array(0),
-    sizeBytes: 0,
-    etag: '',
-    owner: target.bucket.row.owner,
-    storageClass: STANDARD,
-    deleteMarker: true,
+  const fields = {
+    ...markerFields(target),
     ...(request === undefined ? expiryOf(currentOf(target).row) : {}),
   };
   return foreign === undefined
     ? putOnTop(context, target, { versionAt: () => fields, isNull: false })
     : insertVersion(context, target, { foreign, fields });
+}
+
+function markerFields({ bucket }: Target): VersionFields {
+  return {
+    contentId: new Uint8Array(0),
+    sizeBytes: 0,
+    etag: '',
+    owner: bucket.row.owner,
+    storageClass: STANDARD,
+    deleteMarker: true,
+  };
 }
 
 /**
@@ -150,7 +161,16 @@ export async function markDeleted(
 async function putOnTop(
   context: EngineContext,
   target: Target,
-  { versionAt, isNull }: { readonly versionAt: (mtimeMs: number) => VersionFields; readonly isNull: boolean },
+  {
+    versionAt,
+    isNull,
+    isStandIn = false,
+  }: {
+    readonly versionAt: (mtimeMs: number) => VersionFields;
+    readonly isNull: boolean;
+    /** Whether it is a marker in place of newer versions, whose writers may not have seen the one below. */
+    readonly isStandIn?: boolean;
+  },
 ): Promise<NewHead> {
   const newest = headOf(target)?.row;
   const nowMs = Math.floor(context.clock());
@@ -158,8 +178,10 @@ async function putOnTop(
   const { id: bucketId, name: bucket } = target.bucket.row;
   const enabled = versioningOfKey(target.bucket.row, target.key) === 'Enabled' && !isNull;
   const replaced = enabled ? noVersion : await nullVersion(context, target);
+  const replacement = enabled && !isStandIn ? replaceHead(target) : noReplacement;
   const { row, operations: entries } = queueNew(context, target, {
     ...versionAt(mtimeMs),
+    ...replacement.fields,
     bucketId,
     mtimeMs,
     ...storedAt(context, mtimeMs),
@@ -178,6 +200,7 @@ async function putOnTop(
     conditions: [...unchanged(target), ...replaced.conditions],
     operations: [
       ...replaced.operations,
+      ...replacement.operations,
       ...putHead(target, head),
       { type: 'put', table: 'versions', key, value: encodeVersion(row) },
       ...entries,

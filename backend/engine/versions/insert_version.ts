@@ -18,6 +18,7 @@ import { sharedAcl } from './acl_writes.ts';
 import { stampChanges } from './attributes.ts';
 import { admitReplica } from './deleted_versions.ts';
 import { requireLockOf } from './object_lock.ts';
+import { replaceAsOriginal } from './replaced_versions.ts';
 import { queueNew } from './replication_queue.ts';
 import { placeInSecond } from './rounded_times.ts';
 import { headOf, readNamed, readNull, readRow, unchanged, type Target } from './targets.ts';
@@ -173,7 +174,8 @@ async function insert(
   version: { readonly foreign: ForeignVersion; readonly fields: VersionFields },
 ): Promise<NewHead> {
   const { kind, original } = version.foreign;
-  const made = rowOf(context, target, version);
+  const replacement = await replaceAsOriginal(context, target, version.foreign);
+  const made = { ...rowOf(context, target, version), ...replacement.fields };
   // Replicas aren't passed on, so no loop can form. Only the other site of a pair gets those of a third store.
   const isSent = kind !== 'replica' || (original === undefined && isPaired(target.bucket.row));
   const { row, operations: entries } = isSent
@@ -186,8 +188,12 @@ async function insert(
     row,
     head,
     growth: { bytes: row.sizeBytes, versions: row.deleteMarker === true ? 0 : 1 },
-    conditions: tied === undefined ? [] : [rowUnchanged('versions', tied.key, tied)],
+    conditions: [
+      ...replacement.conditions,
+      ...(tied === undefined ? [] : [rowUnchanged('versions', tied.key, tied)]),
+    ],
     operations: [
+      ...replacement.operations,
       ...(tied === undefined
         ? []
         : [

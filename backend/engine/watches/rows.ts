@@ -136,8 +136,8 @@ export function tellOfBucket(
 /** Returns the observer that tells feeds of the changes of objects. It calls `onWatched` if it does. */
 export function watchObserver(context: Ports, onWatched: () => void): ChangeObserver {
   const none = { operations: [] };
-  return ({ bucket, event, key, atMs, versionId, made, isUnlisted, origin, foreign }) => {
-    if (!bucket.settings.has('watch')) return none;
+  return ({ bucket, event, key, atMs, versionId, made, isUnlisted, isDiscard, origin, foreign }) => {
+    if (!bucket.settings.has('watch') || isDiscard === true) return none;
     // Listings show the objects of a migration before they arrive, and don't show the state of replication.
     if (foreign === 'import' || foreign === 'content' || event.startsWith('Replication:')) return none;
     onWatched();

@@ -1,7 +1,7 @@
 import type { SitePair, SiteState } from '../../../admin/sites/api.ts';
 import type { RemoteFields } from '../../../admin/remotes/api.ts';
 import { given } from '../../../base/given.ts';
-import { lackText, troublesOf } from '../../../base/text/site_status.ts';
+import { lackText, parseExpiryDays, troublesOf } from '../../../base/text/site_status.ts';
 import { exitCodes, UsageError } from '../../../server/errors.ts';
 import type { Call } from '../../cli/call.ts';
 import { follow } from '../../cli/follow.ts';
@@ -27,13 +27,14 @@ export async function pairSite(call: Call): Promise<void> {
       read_through: switchOf(call, 'reads'),
       compare_interval_seconds: compareMs === undefined ? undefined : Math.ceil(compareMs / 1000),
       compare_sample: sampleShareOf(call),
+      expire_versions_days: expiryDays(call),
     }),
   };
   const client = await AdminClient.open(call.without('access-key'));
   const answer = await client.call('POST /site/pair', { body });
   call.output.listing(answer, [
     `${body.own_name} and ${body.name} are paired; 's3d admin site status -wait' waits until both have the same`,
-    'every bucket now keeps its old versions, until a lifecycle rule expires them',
+    'every bucket now keeps its old versions, until a lifecycle rule or -expire-versions expires them',
   ]);
   for (const note of answer.notes) call.output.warn(note);
 }
@@ -167,6 +168,13 @@ function waitFor(
 
 function isOpen({ writes, is_confirmed: isConfirmed }: SiteState): boolean {
   return writes === 'open' && isConfirmed;
+}
+
+function expiryDays(call: Call): number | undefined {
+  const text = call.text('expire-versions');
+  const days = text === undefined ? undefined : parseExpiryDays(text);
+  if (Number.isNaN(days)) throw call.mistake('-expire-versions expects whole days such as 7d, or off');
+  return days;
 }
 
 function switchOf(call: Call, flag: string): boolean | undefined {

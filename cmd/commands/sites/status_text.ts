@@ -3,6 +3,7 @@ import {
   comparedText,
   equalityText,
   lackText,
+  oldVersionsText,
   sidesOf,
   troublesOf,
   writesText,
@@ -25,6 +26,7 @@ export function statusLines(pair: SitePair): string[] {
     ]),
     `users and policies: ${equalityText(pair.identities_equal)}; buckets and settings: ${equalityText(pair.settings_equal)}`,
     `deletions of versions: ${onOff(pair.delete_versions)}; reads from the other site: ${onOff(pair.read_through)}`,
+    `old versions: ${oldVersionsText(pair)}`,
     ...pair.left_out.map((bucket) => `bucket ${bucket} serves a directory, and isn't replicated`),
     ...sides.flatMap(([, side]) =>
       side.conflicts.map(({ at, what }) => `changed at both sites, ${at}: ${what}`),

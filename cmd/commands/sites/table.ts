@@ -11,7 +11,7 @@ export const siteCommands: readonly Command[] = [
     summary: 'keep the same buckets, settings and users here and in another s3d',
     details:
       'Every bucket of both sites gets versioning. Run it again at the site that stays, to refill a lost one, ' +
-      'to change an address or a flag, or to replace the keys between the sites. What -bandwidth, -deletions, -reads, -compare and -sample have set stays.',
+      'to change an address or a flag, or to replace the keys between the sites. What -bandwidth, -deletions, -reads, -compare, -sample and -expire-versions have set stays.',
     flags: {
       endpoint: { value: 'URL', help: "address of the other site's S3 API", required: true },
       'access-key': { value: 'ID', help: "an administrator's key there; it isn't stored", required: true },
@@ -33,6 +33,10 @@ export const siteCommands: readonly Command[] = [
       reads: { value: 'on|off', help: "read what hasn't arrived yet from the other site; default: off" },
       compare: { value: 'DURATION', help: 'time between comparisons of a bucket, or off; default: 7d' },
       sample: { value: 'SHARE', help: 'share of the versions whose bytes are compared; default: 1%' },
+      'expire-versions': {
+        value: 'DURATION',
+        help: 'age at which old versions go if only the pair has turned versioning on, such as 7d; default: off',
+      },
     },
     shared: accessFlags,
     load: () => import('./sites.ts').then(({ pairSite }) => pairSite),

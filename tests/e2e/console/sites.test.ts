@@ -93,8 +93,10 @@ test('two sites are paired, fail over and back, and are unpaired, with force onl
   await button(page, 'Pair again').click();
   await typePairing(testKeys.secretAccessKey);
   await dialog.getByLabel('Replicate deletions').check();
+  await fill(dialog, { 'Expire old versions after': '7d' });
   await confirm('Pair again');
   await sees('are deleted at both sites');
+  await sees('go after 7 days');
   await sees('every 12h, with the bytes of 1% of the versions');
 
   // No other page offers to change what the pair owns.
@@ -112,6 +114,9 @@ test('two sites are paired, fail over and back, and are unpaired, with force onl
     expect(await button(page, 'Save').count()).toBe(0);
   }
   await look('bucket');
+  await open(`buckets/settings?bucket=${Bucket}&section=versioning`);
+  await button(page, 'Keep old versions').click();
+  await sees('Old versions now stay');
   await open('buckets');
   await button(page, 'New bucket').click();
   await sees('Every bucket of a paired store has it.', dialog);

@@ -71,7 +71,7 @@ it("takes the config's bucket of a store that replaces a lost site, but only whi
   await west.send('PUT /fixed/a', { key });
   await expect(pair()).rejects.toThrow(/different settings/);
   await west.send('DELETE /fixed/a', { key });
-  await expect(pair()).resolves.toBe('1');
+  await expect(pair()).resolves.toMatchObject({ accountId: '1' });
 });
 
 it('refuses a bucket with rules of its own', async () => {
@@ -86,7 +86,7 @@ it('refuses a bucket with rules of its own', async () => {
   });
   await refuses(/rules of its own/);
   await east.send('DELETE /ruled', { key });
-  await expect(pair()).resolves.toBe('1');
+  await expect(pair()).resolves.toMatchObject({ accountId: '1' });
 });
 
 it('refuses a user who is no administrator', async () => {
