@@ -106,7 +106,7 @@ export function oldVersionsText({
   readonly expire_versions_days: number;
 }): string {
   return days > 0
-    ? `go after ${counted(days, 'day')} in buckets whose owner never turned versioning on`
+    ? `go after ${counted(days, 'day')}, unless the owner or a release before 0.20 has turned versioning on`
     : 'stay until a lifecycle rule expires them';
 }
 

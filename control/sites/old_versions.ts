@@ -117,11 +117,24 @@ export async function prepareExpiry(
     ...(days !== undefined && covered.size > 0
       ? [`expired objects of ${listed([...covered])} now take space for ${counted(days, 'more day')}`]
       : []),
+    ...(days === undefined ? [] : await exemptionNotes(site)),
     ...(theirs === undefined
       ? [
           `${name} has an earlier release; once its buckets have arrived, 's3d admin health' names those whose expiry frees nothing`,
         ]
       : []),
+  ];
+}
+
+/** A pair of an earlier release has no record of who turned versioning on, so the flag may do less than its operator expects. */
+async function exemptionNotes({ buckets }: Site): Promise<string[]> {
+  const exempt = (await buckets.ids()).filter(
+    (row) => row.settingPlaces.has('site') && !canExpireByPair(row),
+  );
+  if (exempt.length === 0) return [];
+  const names = listed(exempt.map(({ name }) => name));
+  return [
+    `-expire-versions doesn't apply to ${names}, where the owner or a release before 0.20 has turned versioning on`,
   ];
 }
 

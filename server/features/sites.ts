@@ -1,3 +1,4 @@
+import type { Suggestion } from '../../admin/cluster/api.ts';
 import { unread } from '../../admin/cluster/verdict.ts';
 import type { SettingOfBucket } from '../../control/sites/buckets.ts';
 import { siteRoutes } from '../../admin/sites/routes.ts';
@@ -18,10 +19,6 @@ import { servedBuckets } from '../config/roles.ts';
 
 /** A start waits this long for the other site's fence and revocations. */
 const firstRoundMs = 15_000;
-const uncheckedRules = {
-  problem: "the buckets' lifecycle rules are not checked yet",
-  remedy: 'ask again in a moment',
-};
 
 /** Pairs this store with a second site. */
 export const sites: Feature<undefined, Sites> = {
@@ -49,8 +46,13 @@ export const sites: Feature<undefined, Sites> = {
     return async () => (last = (await read()) ?? last);
   },
   suggestions: ({ part }) => {
-    const read = sharedReading(() => expiryNotes(part.own), { keepMs: () => 1000, waitMs: 1000 });
-    return async () => (await read()) ?? [uncheckedRules];
+    let known: readonly Suggestion[] = [];
+    const read = sharedReading(async () => (known = await expiryNotes(part.own)), {
+      keepMs: () => 1000,
+      waitMs: 1000,
+    });
+    // The last result holds during a long search. Other checks tell if the metadata can't be read.
+    return () => read().then(() => known);
   },
   // The first round comes before the S3 port opens, so that a site that returns after a failover takes no write.
   prepare: async (_admin, { context, jobs, part: { exchange } }) => {

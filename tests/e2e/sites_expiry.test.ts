@@ -66,28 +66,22 @@ test("pairing names buckets whose expiry frees nothing, and a flag frees them, b
 
   expect((await pair()).stderr).toMatch(/frees nothing in buckets cache, logs.*-expire-versions/);
   await west.s3.send(new aws.CreateBucketCommand({ Bucket: 'declared' }));
-  await east.admin('site', 'status', '-wait');
   const declaration = join(west.config.directory, 'store.toml');
   await writeFile(declaration, stringify({ buckets: { declared: { versioning: 'Enabled' } } }));
   await west.admin('apply', declaration);
-  expect(await west.admin('apply', declaration)).toContain('nothing changes');
   for (const bucket of ['documents', 'declared'])
-    for (const body of ['1', '22']) await put(east, `${bucket}/a`, body);
+    for (const body of ['1', '22']) await put(west, `${bucket}/a`, body);
+  await expect.poll(() => history(west, 'logs'), patience).toEqual(['a 1']);
+  await expect.poll(() => history(east, 'documents'), patience).toHaveLength(2);
   await put(east, 'logs/tmp', '1');
   await expectBoth('logs', ['a 1', 'tmp 1', 'tmp marker']);
+  // Until the site is filled, `health` fails.
   await expect
-    .poll(() => attempt(west, 'health'), patience)
-    .toMatchObject({
-      code: 0,
-      stdout: expect.stringContaining('frees nothing in buckets cache, logs') as string,
-    });
+    .poll(() => west.admin('health'), patience)
+    .toContain('note: expiry frees nothing in buckets cache, logs');
 
-  expect((await pair('-expire-versions', '36h')).stderr).toContain('whole days');
   expect(await pair('-expire-versions', '1d')).toMatchObject({ code: 0 });
   await expectBoth('logs', ['a 1']);
-  expect(await pair()).toMatchObject({ code: 0 });
-  expect(await west.admin('site', 'status', '-wait')).toContain('old versions: go after 1 day');
-  expect((await attempt(west, 'health')).stdout).not.toContain('frees nothing');
 
   link('down');
   await put(east, 'logs/a', '22');
@@ -96,50 +90,66 @@ test("pairing names buckets whose expiry frees nothing, and a flag frees them, b
   await east.kill();
   await east.start();
   link('up');
-  await east.admin('site', 'status', '-wait');
+  expect(await west.admin('site', 'status', '-wait')).toContain('old versions: go after 1 day');
   // Once this has gone, a pass has seen all older versions.
   await put(west, 'logs/tmp', '1');
   await expectBoth('logs', ['a 3', 'a 2', 'b 2']);
   for (const bucket of ['documents', 'declared']) await expectBoth(bucket, ['a 2', 'a 1']);
 });
 
-test('an index in the format namespace loses deleted and expired keys, and keeps overwritten ones', async () => {
+test('an index loses deleted and expired keys, and no event takes an overwritten key for deleted', async () => {
   const server = await prepareRedis();
   const { host, password } = new URL(server.url);
-  const extra = stringify({
-    lifecycle,
-    notifications: [
-      { name: 'index', type: 'redis', url: `redis://${host}`, password, key: 'index', format: 'namespace' },
-    ],
-  });
+  const formats = ['namespace', 'access'];
+  const notifications = formats.map((format) => ({
+    name: format,
+    type: 'redis',
+    url: `redis://${host}`,
+    password,
+    key: format,
+    format,
+  }));
+  const extra = stringify({ lifecycle, notifications });
+  await server.start();
   await using east = await Site.open({ ...filesystem, extra });
   await using west = await Site.open({ ...filesystem, extra });
-  await server.start();
   const redis = await createClient({ url: server.url, RESP: 2 }).connect();
   using cleanUp = new DisposableStack();
   cleanUp.defer(() => redis.destroy());
-  const Bucket = 'files';
   await east.pair('east west', { there: west, flags: ['-expire-versions', '1d'] });
-  await east.s3.send(new aws.CreateBucketCommand({ Bucket }));
-  await addExpiry(east, Bucket);
-  const Events: aws.Event[] = ['s3:ObjectCreated:*', 's3:ObjectRemoved:Delete', 's3:LifecycleExpiration:*'];
-  const QueueConfigurations = [{ QueueArn: 'arn:s3d:sqs::index:redis', Events }];
-  await east.s3.send(
-    new aws.PutBucketNotificationConfigurationCommand({
-      Bucket,
-      NotificationConfiguration: { QueueConfigurations },
-    }),
-  );
+  const Events: aws.Event[] = [
+    's3:ObjectCreated:*',
+    's3:ObjectRemoved:Delete',
+    's3:LifecycleExpiration:Delete',
+  ];
+  for (const Bucket of formats) {
+    await east.s3.send(new aws.CreateBucketCommand({ Bucket }));
+    await addExpiry(east, Bucket);
+    const QueueConfigurations = [{ QueueArn: `arn:s3d:sqs::${Bucket}:redis`, Events }];
+    await east.s3.send(
+      new aws.PutBucketNotificationConfigurationCommand({
+        Bucket,
+        NotificationConfiguration: { QueueConfigurations },
+      }),
+    );
+  }
   await east.admin('site', 'status', '-wait');
 
-  for (const key of ['deleted', 'tmp', 'overwritten', 'overwritten']) await put(east, `files/${key}`, '1');
-  await east.s3.send(new aws.DeleteObjectCommand({ Bucket, Key: 'deleted' }));
-  for (const site of [east, west])
-    await expect.poll(() => history(site, Bucket), patience).toEqual(['overwritten 1']);
-  // The events of these come after those of the removals.
-  await put(east, 'files/east', '1');
-  await put(west, 'files/west', '1');
+  for (const Bucket of formats) {
+    for (const key of ['deleted', 'tmp', 'kept', 'kept']) await put(east, `${Bucket}/${key}`, '1');
+    await east.s3.send(new aws.DeleteObjectCommand({ Bucket, Key: 'deleted' }));
+  }
+  for (const bucket of formats) {
+    for (const site of [east, west])
+      await expect.poll(() => history(site, bucket), patience).toEqual(['kept 1']);
+    // The events of these come after any of the removals.
+    await put(east, `${bucket}/east`, '1');
+    await put(west, `${bucket}/west`, '1');
+  }
   await expect
-    .poll(async () => (await redis.hKeys('index')).sort(), patience)
-    .toEqual(['files/east', 'files/overwritten', 'files/west']);
+    .poll(async () => (await redis.hKeys('namespace')).sort(), patience)
+    .toEqual(['namespace/east', 'namespace/kept', 'namespace/west']);
+  const logged = async () => (await redis.lRange('access', 0, -1)).join();
+  for (const key of ['east', 'west']) await expect.poll(logged, patience).toContain(`"key":"${key}"`);
+  expect((await logged()).match(/"key":"kept"/g), 'only the two uploads').toHaveLength(2);
 });

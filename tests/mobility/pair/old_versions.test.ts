@@ -271,7 +271,7 @@ describe('pairing', () => {
     expect(await readPairStatus(west.sites.own, signal)).toBeNull();
     expect(await pair()).toContain('west has an earlier release');
     upgrade();
-    await pair(1);
+    expect(await pair(1)).toContain("doesn't apply to bucket fixed");
     for (const body of ['first', 'second']) await send(east, 'PUT /fixed/a', body);
     await sync();
     await wait(3);
