@@ -33,8 +33,8 @@ export interface ObjectChange {
   readonly foreign?: ForeignVersion['kind'];
   /** Whether that store is the other site of a pair. */
   readonly isFromSite?: boolean;
-  /** For a deleted version: when a client last took back a deletion of it. */
-  readonly revivedMs?: number;
+  /** Fields of the version that is removed, for the record that a paired site keeps. */
+  readonly removed?: { readonly etag: string; readonly revivedMs?: number };
   /** Whether the rule of a pair removes an old version. No event tells of it, because clients would take the object for deleted. */
   readonly isDiscard?: boolean;
   readonly origin?: RequestOrigin;

@@ -8,7 +8,7 @@ import { contentOf } from '../engine/content/find_content.ts';
 import type { EngineContext } from '../engine/context.ts';
 import { headObject } from '../engine/objects/get_object.ts';
 import { readBucket } from '../engine/read_bucket.ts';
-import { removalRow, type Removal } from '../engine/rows/comparison_rows.ts';
+import { isAbout, removalRow, type Removal } from '../engine/rows/comparison_rows.ts';
 import {
   backfillRow,
   deletionsOfKey,
@@ -31,7 +31,7 @@ import {
   type Route,
 } from '../replication_configuration.ts';
 import type { Bucket } from '../requests/buckets.ts';
-import type { DescribeVersionRequest } from '../requests/foreign.ts';
+import type { DescribeVersionRequest, VersionQuestion } from '../requests/foreign.ts';
 import { boolean, mapOf, oneOf, optional, text } from '../state/fields.ts';
 import { describedObject, type DescribedObject } from './described_object.ts';
 import { asStore, findLocal, type KeyVersion } from './local_versions.ts';
@@ -76,7 +76,11 @@ const description = mapOf<Description>({
  */
 export async function askAbout(
   remote: RemoteBucket,
-  { source, signal, ...name }: RemoteName & { readonly source: Bucket; readonly wantsObject?: boolean },
+  {
+    source,
+    signal,
+    ...name
+  }: RemoteName & Pick<VersionQuestion, 'etag' | 'wantsObject'> & { readonly source: Bucket },
 ): Promise<Description | undefined> {
   const terms = isPaired(source) ? termsOf(source) : undefined;
   const question = encodeQuestion({
@@ -120,7 +124,7 @@ async function describe(
   context: EngineContext,
   request: DescribeVersionRequest,
 ): Promise<{ readonly found: Description; readonly version?: KeyVersion }> {
-  const { key, versionId } = request;
+  const { key, versionId, etag } = request;
   const bucket = (await readBucket(context, { ...asStore, bucket: request.bucket })).row;
   const route = await routeTo(context, bucket, request.asker);
   // A walk moves on only after it has queued the versions, so its position is read before them.
@@ -134,9 +138,9 @@ async function describe(
       : (await findLocal(context, { ...name, versionId }))?.version;
   if (stored === undefined) {
     if (versionId === undefined) return { found: busy };
-    return { found: { ...busy, ...(await removalOf(context, { bucket, route, key, versionId })) } };
+    return { found: { ...busy, ...(await removalOf(context, { bucket, route, key, versionId, etag })) } };
   }
-  if (stored.row.withdrawn !== undefined)
+  if (stored.row.withdrawn !== undefined && (etag ?? stored.row.etag) === stored.row.etag)
     return { found: { ...busy, removedBy: 'client', isWithdrawn: true } };
   const version = { key, row: stored.row };
   const debt = owes?.(version);
@@ -160,11 +164,17 @@ export async function removalOf(
   name: Pick<Removal, 'key' | 'versionId'> & {
     readonly bucket: LoadedBucket;
     readonly route: Route | undefined;
+    readonly etag?: string | undefined;
   },
 ): Promise<Description> {
-  const { bucket, route, key, versionId } = name;
+  const { bucket, route, key, versionId, etag } = name;
   const record = await removalRow(bucket.id, name).read(state);
-  const removedBy = record !== undefined && record.atMs >= (await pairBeganMs(state)) ? record.by : undefined;
+  const removedBy =
+    record !== undefined &&
+    (etag === undefined || isAbout(record, { versionId, etag })) &&
+    record.atMs >= (await pairBeganMs(state))
+      ? record.by
+      : undefined;
   if (removedBy !== 'client' || route === undefined) return given({ removedBy });
   const sendsDeletions = mayDeleteVersions(rulesOf(bucket, route), key);
   for await (const { row } of queueEntries.withKey(deletionsOfKey(route, key)).scan(state)) {

@@ -19,7 +19,13 @@ export async function isUnwanted(transfer: Transfer, { bucket }: LocalVersion): 
   const { remote, key, row, entry, signal } = transfer;
   const isExposed = entry.isExposed === true && (row.uncoveredMs ?? 0) < entry.queuedMs;
   if (!isExposed && row.withdrawn === undefined) return false;
-  const there = await askAbout(remote, { source: bucket.row, key, versionId: row.versionId, signal });
+  const there = await askAbout(remote, {
+    source: bucket.row,
+    key,
+    versionId: row.versionId,
+    etag: row.etag,
+    signal,
+  });
   return isExposed ? there?.removedBy === 'rule' : there?.removedBy !== undefined;
 }
 
@@ -30,7 +36,7 @@ export async function proposeWithdrawal(
   local: LocalVersion,
 ): Promise<Proposal<undefined>> {
   const { bucket, key, version } = local;
-  const { versionId, mtimeMs, etag, withdrawn, deleteMarker, revivedMs } = version.row;
+  const { versionId, mtimeMs, etag, withdrawn, deleteMarker } = version.row;
   if (withdrawn !== undefined) {
     const row = withCopy(version.row, { route, status: undefined, versionId: undefined });
     return rewrite(local, { row, operations: [] });
@@ -46,7 +52,7 @@ export async function proposeWithdrawal(
       {
         ...{ event: 'ObjectRemoved:Delete', bucket: bucket.row, key, versionId, growth: change.growth },
         ...{ atMs: Math.floor(context.clock()), foreign: 'replica', isFromSite: true },
-        ...(revivedMs !== undefined && { revivedMs }),
+        removed: version.row,
         isUnlisted: !removesCurrent(local, change),
       },
     ],

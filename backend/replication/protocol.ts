@@ -37,11 +37,11 @@ export const DESCRIBE_HEADER = 'x-s3d-describe';
 /** Header of GET and HEAD that keeps an s3d from asking its other site. Each read of a remote has it. */
 export const LOCAL_READ_HEADER = 'x-s3d-local-read';
 
-export function encodeQuestion({ key, versionId, asker, wantsObject }: VersionQuestion): string {
+export function encodeQuestion({ key, versionId, etag, asker, wantsObject }: VersionQuestion): string {
   const fields = { key, bucket: asker.bucket, 'bucket-id': asker.id };
   return new URLSearchParams({
     ...fields,
-    ...given({ id: versionId, terms: asker.terms, object: wantsObject === true ? 'true' : undefined }),
+    ...given({ id: versionId, etag, terms: asker.terms, object: wantsObject === true ? 'true' : undefined }),
   }).toString();
 }
 
@@ -60,6 +60,7 @@ export function decodeQuestion(text: string): VersionQuestion {
       id: required('bucket-id'),
       ...given({ terms: fields.get('terms') ?? undefined }),
     },
+    etag: fields.get('etag') ?? undefined,
     wantsObject: fields.get('object') === 'true',
   };
 }

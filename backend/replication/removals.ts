@@ -28,11 +28,17 @@ function recordsRemovals(bucket: Bucket): boolean {
 
 /** Returns the observer that adds a record to the batch that removes a version. */
 export function removalObserver(ports: Pick<EngineContext, 'state' | 'logger'>): ChangeObserver {
-  return ({ event, bucket, key, versionId, atMs, revivedMs }) => {
+  return ({ event, bucket, key, versionId, atMs, removed }) => {
     if (event !== 'ObjectRemoved:Delete' && event !== 'LifecycleExpiration:Delete') return noRows;
     if (versionId === undefined || !recordsRemovals(bucket)) return noRows;
     const place = removalRow(bucket.id, { key, versionId });
-    const removal = { bucket: bucket.name, key, versionId, atMs, ...given({ revivedMs }) };
+    const removal = {
+      bucket: bucket.name,
+      key,
+      versionId,
+      atMs,
+      ...given({ etag: removed?.etag, revivedMs: removed?.revivedMs }),
+    };
     if (event === 'LifecycleExpiration:Delete')
       return { operations: [place.put({ ...removal, by: 'rule' })] };
     return listedDamage(ports).then((damage) => {

@@ -31,6 +31,7 @@ export interface Sites extends Destination {
 interface Name {
   readonly key: string;
   readonly versionId: string;
+  readonly etag?: string | undefined;
 }
 
 /**
@@ -44,7 +45,7 @@ export async function explainOurs(
   kind: Kind,
 ): Promise<Verdict | 'changed' | undefined> {
   const { key, row } = version;
-  const name = { key, versionId: row.versionId };
+  const name = { key, versionId: row.versionId, etag: row.etag };
   if (kind === 'attributes')
     return { kind: (await ask(sites, name))?.owes === undefined ? kind : 'incoming' };
   if (kind === 'missing') {
@@ -95,11 +96,12 @@ export async function explainTheirs(
   {
     key,
     versionId,
+    etag,
     isLatest,
     deleteMarker = false,
   }: Name & { readonly isLatest: boolean; readonly deleteMarker?: boolean },
 ): Promise<Verdict | undefined> {
-  const name = { key, versionId };
+  const name = { key, versionId, etag };
   const before = await traceHere(sites, name);
   if (before === 'present') return undefined;
   const there = await ask(sites, name);
@@ -143,13 +145,16 @@ async function currentHere({ context, route }: Sites, key: string): Promise<Vers
 async function traceHere({ context, source, route }: Sites, name: Name): Promise<Description | 'present'> {
   const local = await findLocal(context, { bucket: route.bucket, ...name });
   if (local === undefined) return removalOf(context, { ...name, bucket: source, route });
-  return local.version.row.withdrawn === undefined ? 'present' : { removedBy: 'client', isWithdrawn: true };
+  const { withdrawn, etag } = local.version.row;
+  return withdrawn === undefined || (name.etag ?? etag) !== etag
+    ? 'present'
+    : { removedBy: 'client', isWithdrawn: true };
 }
 
 /** Returns undefined if the destination can't or won't tell. The difference then stays as it was found. */
 async function ask(
   { remote, isS3d, source, signal }: Sites,
-  name: Pick<RemoteName, 'key' | 'versionId'>,
+  name: Pick<RemoteName, 'key' | 'versionId'> & Pick<Name, 'etag'>,
 ): Promise<Description | undefined> {
   try {
     return isS3d ? await askAbout(remote, { ...name, source, signal }) : undefined;

@@ -114,6 +114,8 @@ export interface VersionQuestion {
   readonly key: string;
   /** Absent: the key's newest version, which may be a delete marker. */
   readonly versionId?: string | undefined;
+  /** Tells the asker's `null` version from another one that was removed. */
+  readonly etag?: string | undefined;
   /** Name and ID of the bucket that asks, and the hash of its settings for access. */
   readonly asker: { readonly bucket: string; readonly id: string; readonly terms?: string };
   /** Whether it asks for all that it needs to answer a read. Default: false. */

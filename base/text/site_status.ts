@@ -114,3 +114,6 @@ export function oldVersionsText({
 export function parseExpiryDays(text: string): number {
   return text === 'off' ? 0 : Number(/^([1-9]\d{0,4}) ?d$/.exec(text)?.[1]);
 }
+
+export const olderReleaseText =
+  'has a release before 0.20. Until it is upgraded, a deleted version or marker can stay current at one site';

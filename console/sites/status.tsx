@@ -6,6 +6,7 @@ import {
   equalityText,
   lackText,
   oldVersionsText,
+  olderReleaseText,
   sidesOf,
   troublesOf,
   writesText,
@@ -131,10 +132,14 @@ function pairRows(pair: SitePair): (readonly [string, string])[] {
   const served = `${counted(leftOut.length, 'bucket')} serving a directory: ${leftOut.join(', ')}`;
   return [
     ['Other site', `${pair.name} at ${pair.endpoint}, paired ${readableTime(pair.paired_at)}`],
+    ...(pair.has_older_release ? [['Release', `${pair.name} ${olderReleaseText}`] as const] : []),
     ['Last exchange', pair.last_exchange_at === null ? 'none yet' : readableTime(pair.last_exchange_at)],
     ['Users, policies', equalityText(pair.identities_equal)],
     ['Buckets, settings', equalityText(pair.settings_equal)],
-    ['Deleted versions', pair.delete_versions ? 'are deleted at both sites' : 'stay at the other site'],
+    [
+      'Deleted versions',
+      pair.delete_versions ? 'are deleted at both sites' : 'are kept at the other site, as old versions',
+    ],
     ['Old versions', oldVersionsText(pair)],
     [
       'Reads',

@@ -103,6 +103,11 @@ export const pair = named('SitePair', {
   last_exchange_at: time.nullable(),
   identities_equal: z.boolean().nullable().describe("Null if the other site can't be asked."),
   settings_equal: z.boolean().nullable().describe('The same for the buckets and their settings.'),
+  has_older_release: z
+    .boolean()
+    .describe(
+      'Whether the other site has a release before 0.20. The sites can then have different current versions.',
+    ),
   left_out: z.array(text).describe("This site's buckets that serve a directory, and aren't replicated."),
   here: side,
   there: side,

@@ -64,6 +64,7 @@ export async function readPairStatus(site: OwnSite, signal: AbortSignal): Promis
     last_exchange_at: isoTime(progress.exchangedMs) ?? null,
     identities_equal: theirs === undefined ? null : agreeOn('identities', ours, theirs),
     settings_equal: theirs === undefined ? null : agreeOn('buckets', ours, theirs),
+    has_older_release: theirs !== undefined && theirs.tried === undefined,
     left_out: site.buckets.served,
     here: {
       writes: pair.order.here,

@@ -102,6 +102,7 @@ export function changeFor(due: DueVersion): Change<boolean> {
           ...(versioningOf(target.bucket.row) === 'Never' ? {} : { versionId: change.row.versionId }),
           atMs,
           growth: change.growth,
+          removed: version.row,
           ...(removesCurrent(target, change) ? {} : { isUnlisted: true }),
           ...(due.action === 'discard' ? { isDiscard: true } : {}),
         },

@@ -220,7 +220,7 @@ async function removeReplicated(
     return { ...change, ...done, changes };
   }
   const version =
-    target.version && isDeletedVersion(target.version.row, deleted) ? target.version : undefined;
+    target.version && isDeletedVersion(target.version.row, deleted, request) ? target.version : undefined;
   const isFromSite = request.isFromSite === true;
   if (deleted.notice === 'lost' || (isFromSite && version !== undefined && outlives(version.row, deleted)))
     return { ...(version === undefined ? nothing : offerVersion(context, target, version)), ...done };
@@ -279,8 +279,9 @@ function told(
         ? change.row.mtimeMs
         : Math.max(Math.floor(context.clock()), newestMs + 1),
     growth: change.growth,
+    removed: change.row,
     ...(removesCurrent(target, change) ? {} : { isUnlisted: true }),
-    ...given({ origin: request.origin, foreign: request.foreign?.kind, revivedMs: change.row.revivedMs }),
+    ...given({ origin: request.origin, foreign: request.foreign?.kind }),
     ...(request.isFromSite === true || request.foreign?.original !== undefined ? { isFromSite: true } : {}),
   };
 }

@@ -78,7 +78,8 @@ export interface Removal {
   readonly versionId: string;
   readonly by: 'client' | 'rule';
   readonly atMs: number;
-  /** `VersionRow.revivedMs` of the version. */
+  /** These two are as in the version's row. Absent before release 0.20. */
+  readonly etag?: string;
   readonly revivedMs?: number;
 }
 
@@ -131,6 +132,7 @@ export const removals = defineRow<Removal>({
     versionId: text,
     by: oneOf(['client', 'rule']),
     atMs: integer,
+    etag: optional(text),
     revivedMs: optional(integer),
   },
 });
@@ -145,6 +147,14 @@ export const removalSweep = defineRow<{ readonly atMs: number; readonly after?: 
 
 export function comparisonRow(route: Route): StateRow<RouteComparisons> {
   return routeComparisons.at(routeName(route));
+}
+
+/** Returns whether a record under a version's ID is about that version. Each site can have its own `null` version of a key. */
+export function isAbout(
+  record: { readonly etag?: string },
+  version: { versionId: string; etag: string },
+): boolean {
+  return version.versionId !== 'null' || record.etag === version.etag;
 }
 
 /** The key depends on the bucket's ID, so a later bucket of the same name inherits no record. */

@@ -1,6 +1,12 @@
 import { given } from '../../../base/given.ts';
 import type { ChecksumAlgorithm, ChecksumType, ObjectLock, Owner, Tags } from '../../backend.ts';
-import type { AclWrite, ChangeTimes, ReplacedVersion, VersionIdentity, Withdrawal } from '../../requests/foreign.ts';
+import type {
+  AclWrite,
+  ChangeTimes,
+  ReplacedVersion,
+  VersionIdentity,
+  Withdrawal,
+} from '../../requests/foreign.ts';
 import { arrayOf, boolean, integer, mapOf, optional, text } from '../../state/fields.ts';
 import {
   CorruptRecordError,

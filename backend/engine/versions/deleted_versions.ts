@@ -9,7 +9,7 @@ import { deletesVersion, isPaired, routesOf, rulesOf, type Route } from '../../r
 import { pairBeganMs } from '../buckets/paired_buckets.ts';
 import { refuse, type EngineContext } from '../context.ts';
 import { timeOfVersionId } from '../ids.ts';
-import { removalRow } from '../rows/comparison_rows.ts';
+import { isAbout, removalRow } from '../rows/comparison_rows.ts';
 import {
   deletionRow,
   deletionsOfKey,
@@ -133,8 +133,14 @@ export function outlives(
 }
 
 /** Returns whether a stored version with the same ID is the one that another site has deleted. */
-export function isDeletedVersion(row: VersionRow, deleted: DeletedVersion): boolean {
+export function isDeletedVersion(
+  row: VersionRow,
+  deleted: DeletedVersion,
+  { isFromSite = false } = {},
+): boolean {
   if (row.etag !== deleted.etag) return false;
+  // Paired sites take their `null` versions for one if the content is the same, and make no new ones.
+  if (isFromSite) return true;
   const own = { ...row, mtimeMs: createdMs(row) };
   // Other IDs, such as `null`, can be given to several versions.
   if (timeOfVersionId(row.versionId) !== undefined || own.mtimeMs === deleted.mtimeMs) return true;
@@ -187,7 +193,7 @@ export async function admitReplica(
   const deletions = [
     ...waiting.map(({ queuedMs, deletion }) => ({ atMs: queuedMs, revivedMs: deletion?.revivedMs })),
     ...(hasTombstone && original?.revivedMs === undefined ? [tombstone.row] : []),
-    ...(record?.row.by === 'client' ? [record.row] : []),
+    ...(record?.row.by === 'client' && isAbout(record.row, version) ? [record.row] : []),
     ...(noted === undefined ? [] : [{ ...noted, atMs: Infinity }]),
   ];
   if (deletions.length > 0 && !waiting.some(({ failure }) => failure?.isLocked === true)) {

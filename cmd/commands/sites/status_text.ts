@@ -4,6 +4,7 @@ import {
   equalityText,
   lackText,
   oldVersionsText,
+  olderReleaseText,
   sidesOf,
   troublesOf,
   writesText,
@@ -27,6 +28,7 @@ export function statusLines(pair: SitePair): string[] {
     `users and policies: ${equalityText(pair.identities_equal)}; buckets and settings: ${equalityText(pair.settings_equal)}`,
     `deletions of versions: ${onOff(pair.delete_versions)}; reads from the other site: ${onOff(pair.read_through)}`,
     `old versions: ${oldVersionsText(pair)}`,
+    ...(pair.has_older_release ? [`${pair.name} ${olderReleaseText}`] : []),
     ...pair.left_out.map((bucket) => `bucket ${bucket} serves a directory, and isn't replicated`),
     ...sides.flatMap(([, side]) =>
       side.conflicts.map(({ at, what }) => `changed at both sites, ${at}: ${what}`),

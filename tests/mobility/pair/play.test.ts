@@ -19,6 +19,9 @@ async function keepsAllPromises(...steps: Step[]) {
   expect((await play({ setup, steps }))?.message).toBeUndefined();
 }
 
+it("doesn't take the deletion of one site's `null` version for that of the other's", () =>
+  keepsAllPromises({ at, do: 'put', bucket: 'fixed' }, inWest({ at, do: 'put', bucket: 'fixed' }), ...pair));
+
 it('plays a seed the same way each time', async () => {
   const traces: string[][] = [[], []];
   for (const trace of traces) await play(drawScript(2), (line) => trace.push(line));
