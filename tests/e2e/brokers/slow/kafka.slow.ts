@@ -22,7 +22,15 @@ async function installKafka(): Promise<string> {
       <dependencies><dependency><groupId>org.apache.kafka</groupId><artifactId>kafka_2.13</artifactId>
       <version>4.4.0</version></dependency></dependencies></project>`,
     );
-    await install('mvn', '-qB', '-f', pom, 'dependency:copy-dependencies', `-DoutputDirectory=${lib}.part`);
+    await install(
+      'mvn',
+      '-q',
+      '-B',
+      '-f',
+      pom,
+      'dependency:copy-dependencies',
+      `-DoutputDirectory=${lib}.part`,
+    );
     await rename(`${lib}.part`, lib);
   }
   return join(lib, '*');
