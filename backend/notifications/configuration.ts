@@ -51,18 +51,15 @@ export function ruleMatches(
   rule: NotificationRule,
   change: { readonly event: string; readonly key: string },
 ): boolean {
-  if (rule.isMinio === true) {
-    const names = [minioEventName(change.event), `s3:${change.event}`];
-    return (
-      rule.events.some((asked) => names.some((name) => eventMatches(asked, name))) &&
-      passesFilter(change.key, rule)
-    );
-  }
-  return (
-    rule.events.some((name) => eventMatches(name, `s3:${change.event}`)) &&
-    change.key.startsWith(rule.prefix) &&
-    change.key.endsWith(rule.suffix)
-  );
+  const names = [`s3:${change.event}`, ...(hasMinioFormat(rule) ? [minioEventName(change.event)] : [])];
+  if (!rule.events.some((asked) => names.some((name) => eventMatches(asked, name)))) return false;
+  if (rule.isMinio === true) return passesFilter(change.key, rule);
+  return change.key.startsWith(rule.prefix) && change.key.endsWith(rule.suffix);
+}
+
+/** Returns whether a rule's events have MinIO's names and messages. */
+export function hasMinioFormat({ isMinio, arn }: NotificationRule): boolean {
+  return isMinio === true || brokerTypes.includes(arn.slice(arn.lastIndexOf(':') + 1));
 }
 
 export function eventMatches(asked: string, event: string): boolean {

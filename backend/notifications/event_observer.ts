@@ -3,9 +3,9 @@ import type { Operation } from '../../s3db/database.ts';
 import type { ChangeRows, ReportedEvent } from '../object_changes.ts';
 import type { GlobalState } from '../state/global_state.ts';
 import {
-  brokerTypes,
   destinationOfArn,
   findDestination,
+  hasMinioFormat,
   notificationRulesOf,
   ruleMatches,
   type NotificationRule,
@@ -64,9 +64,7 @@ export function eventObserver(options: EventObserverOptions): (change: ReportedE
       told.add(destination.name);
       const key = await order.nextKey(destination.name);
       const context = { rule, region: options.region, source: options.source, site: options.site };
-      const body = (
-        rule.isMinio === true || brokerTypes.includes(destination.type) ? minioEventJson : eventJson
-      )(event, context);
+      const body = (hasMinioFormat(rule) ? minioEventJson : eventJson)(event, context);
       operations.push(queuedEvents.withKey(key).put({ body }));
     }
     return { operations };

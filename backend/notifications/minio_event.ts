@@ -43,6 +43,8 @@ export function minioEventJson(
   const { region } = site ?? context;
   const principalId = (isMinio ? origin?.userName : origin?.principalId) ?? '';
   const host = origin?.sourceAddress ?? '';
+  // Only this tells MinIO's consumers an expiry from a client's deletion.
+  const ownAgent = change.event.startsWith('LifecycleExpiration:') ? 'Internal: [ILM-Expiry]' : '';
   const record = {
     eventVersion: '2.0',
     eventSource: 'minio:s3',
@@ -77,7 +79,7 @@ export function minioEventJson(
           : sequencer(change.atMs),
       },
     },
-    source: { host, port: '', userAgent: origin?.userAgent ?? '' },
+    source: { host, port: '', userAgent: origin?.userAgent ?? ownAgent },
   };
   return JSON.stringify({ EventName: eventName, Key: `${bucket.name}/${key}`, Records: [record] });
 }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { findDestination, ruleMatches } from './configuration.ts';
+import { brokerTypes, findDestination, ruleMatches } from './configuration.ts';
 import { passesFilter } from './minio_rules.ts';
 
 const plain = {
@@ -20,9 +20,15 @@ test.each([
   expect(passesFilter(key, { prefix, suffix })).toBe(passes);
 });
 
-test("only MinIO's rules take an expiry for a removal", () => {
-  const change = { event: 'LifecycleExpiration:Delete', key: 'k' };
-  expect([ruleMatches(rule, change), ruleMatches(plain, change)]).toEqual([true, false]);
+test.each(['Delete', 'DeleteMarkerCreated'])("only in MinIO's format, an expiry is a removal: %s", (kind) => {
+  const change = { event: `LifecycleExpiration:${kind}`, key: 'k' };
+  const matches = (type: string, more = {}): boolean =>
+    ruleMatches({ ...plain, arn: `arn:s3d:sqs::1:${type}`, ...more }, change);
+  expect(brokerTypes.filter((type) => !matches(type))).toEqual([]);
+  expect(['webhook', 'nats'].filter((type) => matches(type))).toEqual([]);
+  expect(matches('webhook', { isMinio: true })).toBe(true);
+  expect(matches('kafka', { events: [`s3:ObjectRemoved:${kind}`] })).toBe(true);
+  expect(matches('kafka', { events: ['s3:LifecycleExpiration:*'] })).toBe(true);
 });
 
 test('a destination of another type with the same name gets nothing', () => {
