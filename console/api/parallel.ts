@@ -14,21 +14,3 @@ export async function inParallel<T>(items: readonly T[], work: (item: T) => Prom
   await Promise.all(Array.from({ length: maxParallel }, worker));
   if (errors.length > 0) throw errors[0];
 }
-
-/** Semaphore that limits the transfers of all uploads together, and so their memory. */
-export class Slots {
-  #free = maxParallel;
-  readonly #waiting: (() => void)[] = [];
-
-  async run(work: () => Promise<void>): Promise<void> {
-    if (this.#free > 0) this.#free -= 1;
-    else await new Promise<void>((resolve) => this.#waiting.push(resolve));
-    try {
-      await work();
-    } finally {
-      const next = this.#waiting.shift();
-      if (next === undefined) this.#free += 1;
-      else next();
-    }
-  }
-}

@@ -1,5 +1,6 @@
 import { hasCode, messageOf } from '../api/http.ts';
-import { inParallel, maxParallel, Slots } from '../api/parallel.ts';
+import { Slots } from '../../base/async/slots.ts';
+import { inParallel, maxParallel } from '../api/parallel.ts';
 import { s3, type Folder, type ObjectName } from '../api/s3.ts';
 import type { Session } from '../api/session.ts';
 import { Journal, randomId, type UploadRecord } from './journal.ts';
@@ -27,7 +28,8 @@ export class UploadQueue extends EventTarget {
   warning: string | undefined;
   readonly #session: Session;
   readonly #journal: Journal;
-  readonly #slots = new Slots();
+  /** Limits the transfers of all uploads together, and so their memory. */
+  readonly #slots = new Slots(maxParallel);
   readonly #running = new Map<Upload, { readonly stop: AbortController; readonly ended: Promise<void> }>();
   readonly #keptFiles = keptFiles();
   #willNotify = false;

@@ -1,7 +1,8 @@
 import { sha256Of } from '../api/checksum.ts';
 import { hasCode, textOf } from '../api/http.ts';
 import { confirmedWrite, createUpload } from '../api/object.ts';
-import { inParallel, type Slots } from '../api/parallel.ts';
+import type { Slots } from '../../base/async/slots.ts';
+import { inParallel } from '../api/parallel.ts';
 import { s3, s3Xml, type S3Request } from '../api/s3.ts';
 import type { Session } from '../api/session.ts';
 import { xmlOf } from '../api/xml.ts';
