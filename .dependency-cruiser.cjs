@@ -74,6 +74,7 @@ const floors = {
     'buckets',
     'settings',
     'connections',
+    'events',
     'locks',
     'users',
     'keys',

@@ -19,6 +19,7 @@ import { migrations } from './migration/api.ts';
 import { rateLimits } from './rate_limits/api.ts';
 import { recoveryKey } from './recovery_key/api.ts';
 import { remotes } from './remotes/api.ts';
+import { events } from './events/api.ts';
 import { replication } from './replication/api.ts';
 import { settings } from './settings/api.ts';
 import { sites } from './sites/api.ts';
@@ -44,7 +45,7 @@ export const subjects = {
   migrations,
   replication: { ...replication, ...sites },
   tiers,
-  service: { ...health, ...settings, ...dialect, ...clock, ...connections, ...apply, ...document },
+  service: { ...health, ...settings, ...dialect, ...clock, ...connections, ...events, ...apply, ...document },
   diagnostics: { ...diagnostics, ...history },
 };
 

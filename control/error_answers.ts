@@ -47,7 +47,7 @@ const table: readonly (readonly [
   [
     ControlRefusedError,
     409,
-    { InvalidArgument: 400, EntityTooLarge: 400, NoSuchJob: 404, NoSuchConnection: 404 },
+    { InvalidArgument: 400, EntityTooLarge: 400, NoSuchJob: 404, NoSuchConnection: 404, NoSuchEvent: 404 },
   ],
   [
     UserRefusedError,

@@ -20,6 +20,7 @@ import { historyRoutes } from '../history/routes.ts';
 import { migrationRoutes } from '../migration/routes.ts';
 import { rateLimitRoutes } from '../rate_limits/routes.ts';
 import { remoteRoutes } from '../remotes/routes.ts';
+import { eventRoutes } from '../events/routes.ts';
 import { replicationRoutes } from '../replication/routes.ts';
 import { siteRoutes } from '../sites/routes.ts';
 import { serveAdmin, type AdminServer } from '../server.ts';
@@ -56,6 +57,8 @@ const requests: Readonly<Record<string, { readonly query?: string; readonly json
   'POST /recovery-key': { json: {} },
   'PUT /config': { json: { 'repair.rate': '20MiB/s' } },
   'PUT /connections/{kind}/{name}': { json: {} },
+  'POST /refused-events/{destination}/resend': { json: {} },
+  'POST /refused-events/{destination}/discard': { json: {} },
   'POST /remotes': {
     json: { name: 'far', endpoint: 'http://h', access_key_id: 'k', secret_access_key: 's' },
   },
@@ -171,6 +174,7 @@ beforeAll(async () => {
       (admin) => applyRoutes(admin, failing()),
       () => remoteRoutes(failing()),
       () => encryptionRoutes(failing()),
+      () => eventRoutes(failing(), failing()),
       () => replicationRoutes(failing()),
       () => dialectRoutes(failing(), () => []),
       () => clockRoutes(failing()),

@@ -8,7 +8,7 @@ import { openFixture, type Fixture } from '../engine/testing/fixture.ts';
 import { brokerTypes, type NotificationRule } from './configuration.ts';
 import { DeliveryWorker, type DeliveryOptions } from './delivery_worker.ts';
 import type { QueueObservation } from './destination_queue.ts';
-import type { Destination } from './destination.ts';
+import { UndeliverableError, type Destination } from './destination.ts';
 import { webhookDestination } from './destinations/webhook.ts';
 import { eventObserver } from './event_observer.ts';
 import { queuePrefix } from './queue_rows.ts';
@@ -231,6 +231,19 @@ describe('event notifications', () => {
     expect([...new Set(sizesOf('held'))]).toEqual(sizes);
   });
 
+  it('are given up only for a status that is about their body', async () => {
+    const event = { id: '1', body: '{"Records":[{}]}' };
+    const final: number[] = [];
+    for (const status of [301, 400, 401, 403, 404, 405, 408, 409, 413, 415, 422, 429, 500, 503]) {
+      answerWith = () => status;
+      const error: unknown = await webhook()
+        .deliver(event, AbortSignal.timeout(60_000))
+        .catch((one: unknown) => one);
+      if (error instanceof UndeliverableError) final.push(status);
+    }
+    expect(final).toEqual([400, 409, 413, 422]);
+  });
+
   it('survive the gateway that was to deliver them, and come from one gateway at a time', async () => {
     const bucket = await bucketWith([{}]);
     answerWith = () => 500;
@@ -320,10 +333,10 @@ describe('event notifications', () => {
     expect(received.length).toBeGreaterThan(8);
   });
 
-  it('that are refused while others arrive go when they are older than may be, not before', async () => {
+  it('that fail while others arrive go when they are older than may be, not before', async () => {
     const bucket = await bucketWith([{}]);
     for (const key of ['bad', 'good']) await put(fixture.engine, { bucket, key }, 'x');
-    answerWith = ({ record }) => (record.s3.object['key'] === 'bad' ? 400 : 204);
+    answerWith = ({ record }) => (record.s3.object['key'] === 'bad' ? 500 : 204);
     let ahead = 0;
     deliver({ clock: () => Date.now() + ahead, patienceMs: 100 });
     await vi.waitFor(async () => expect(await waiting()).toBe(1), patiently);

@@ -4,7 +4,7 @@ import { WorkLoop } from '../../base/async/work_loop.ts';
 import { LeasedLoop } from '../jobs/leased_loop.ts';
 import type { Destination } from './destination.ts';
 import { DestinationQueue, patienceOf, type QueueOptions } from './destination_queue.ts';
-import { destinationOfPrefix, queueEnd, queuePrefix } from './queue_rows.ts';
+import { destinationsUnder, queuePrefix } from './queue_rows.ts';
 import { stateKey } from '../state/keys.ts';
 
 export interface DeliveryOptions extends Omit<QueueOptions, 'job'> {
@@ -65,13 +65,14 @@ export class DeliveryWorker {
       logger: options.logger,
       randomBytes: (count) => options.randomBytes(count),
     });
-    const loop = (name: string, work: (signal: AbortSignal) => Promise<void>): WorkLoop =>
+    // The work returns whether it has more to do at once.
+    const loop = (name: string, work: (signal: AbortSignal) => Promise<boolean>): WorkLoop =>
       new WorkLoop({
         name,
         jobs: [this.job],
         turn: async (signal) => {
-          if (this.#term !== undefined) await work(AbortSignal.any([signal, this.#term.signal]));
-          return intervalMs;
+          if (this.#term === undefined) return intervalMs;
+          return (await work(AbortSignal.any([signal, this.#term.signal]))) ? 0 : intervalMs;
         },
         failed: (error) => {
           options.logger.warn({ err: error }, `${name} failed; will retry`);
@@ -82,7 +83,9 @@ export class DeliveryWorker {
       ...this.#queues.map((queue) =>
         loop(`the delivery of events to ${queue.destination.name}`, (signal) => queue.pass(signal)),
       ),
-      loop('the deletion of events without a destination', (signal) => this.#trimOthers(signal)),
+      loop('the deletion of events without a destination', (signal) =>
+        this.#trimOthers(signal).then(() => false),
+      ),
     ];
   }
 
@@ -124,14 +127,7 @@ export class DeliveryWorker {
     if (this.job.isPaused || nowMs - this.#openedMs < patienceOf(this.#options)) return;
     if (nowMs - this.#trimmedOthersMs < trimOthersEveryMs) return;
     this.#trimmedOthersMs = nowMs;
-    const page = await this.#options.state.scan({
-      table: 'state',
-      prefix: queuePrefix(),
-      delimiter: queueEnd,
-      limit: 1000,
-    });
-    for (const prefix of page.prefixes) {
-      const name = destinationOfPrefix(prefix);
+    for (const name of await destinationsUnder(this.#options.state, queuePrefix())) {
       if (this.#queues.some((queue) => queue.destination.name === name)) continue;
       await new DestinationQueue(goneDestination(name), this.#options).trim(signal, { expire: true });
     }

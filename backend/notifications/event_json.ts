@@ -58,13 +58,14 @@ export function objectOfEvent(message: string): string {
   return `${s3?.bucket.name}/${s3?.object.key}`;
 }
 
-/** Returns the name of an event and the account that owns its bucket, from the event's message. */
-export function summaryOfEvent(message: string): Readonly<Record<'name' | 'account', string>> {
-  const { Records } = JSON.parse(message) as {
+/** Returns the name of an event, its `BUCKET/KEY` and the account that owns its bucket, from the event's message. */
+export function summaryOfEvent(message: string): Readonly<Record<'name' | 'path' | 'account', string>> {
+  const { Key: path = '', Records } = JSON.parse(message) as {
+    Key?: string;
     Records: readonly { eventName: string; s3: { bucket: { ownerIdentity: { principalId: string } } } }[];
   };
   const [record] = Records;
-  return { name: record?.eventName ?? '', account: record?.s3.bucket.ownerIdentity.principalId ?? '' };
+  return { name: record?.eventName ?? '', path, account: record?.s3.bucket.ownerIdentity.principalId ?? '' };
 }
 
 /** Returns a text that is greater for later changes of the same key. */

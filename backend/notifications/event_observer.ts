@@ -30,6 +30,8 @@ interface EventObserverOptions {
   readonly isIndex?: (rule: NotificationRule) => boolean;
   readonly randomBytes: (length: number) => Uint8Array;
   readonly logger: Pick<Logger, 'warn'>;
+  /** Counts an event that has no destination. */
+  readonly onDrop?: () => void;
 }
 
 /**
@@ -57,6 +59,7 @@ export function eventObserver(options: EventObserverOptions): (change: ReportedE
           { bucket: change.bucket.name, arn: rule.arn },
           'an event was dropped: its destination is no longer configured',
         );
+        options.onDrop?.();
         continue;
       }
       // MinIO's rules may overlap.

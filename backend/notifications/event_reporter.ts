@@ -10,7 +10,7 @@ const readsPerBatch = 64;
 interface ReporterOptions {
   readonly state: Pick<GlobalState, 'batch'>;
   readonly rowsOf: (event: ReportedEvent) => Promise<ChangeRows>;
-  readonly onLoss: (error: unknown) => void;
+  readonly onLoss: (error: unknown, events: number) => void;
   /** Tells whether events of reads that are already answered may wait in memory. */
   readonly onBacklog: (isWaiting: boolean) => void;
 }
@@ -29,7 +29,7 @@ export function eventReporter({ state, rowsOf, onLoss, onBacklog }: ReporterOpti
   const writeReads = async (): Promise<void> => {
     while (reads.length > 0) {
       const events = reads.slice(0, readsPerBatch).map(({ event }) => event);
-      await write(events).catch(onLoss);
+      await write(events).catch((error: unknown) => onLoss(error, events.length));
       isLate = false;
       for (const { done } of reads.splice(0, events.length)) done();
     }
@@ -40,9 +40,9 @@ export function eventReporter({ state, rowsOf, onLoss, onBacklog }: ReporterOpti
     onBacklog(true);
   };
   return async (event) => {
-    if (!isReadEvent(event.event)) await write([event]).catch(onLoss);
+    if (!isReadEvent(event.event)) await write([event]).catch((error: unknown) => onLoss(error, 1));
     else if (reads.length >= maxWaitingReads)
-      onLoss(new Error('too many events of reads wait for the metadata'));
+      onLoss(new Error('too many events of reads wait for the metadata'), 1);
     else {
       const written = new Promise<void>((done) => void reads.push({ event, done }));
       if (reads.length === 1) void writeReads();

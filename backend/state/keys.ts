@@ -29,6 +29,8 @@ export const stateKeys = [
       'usage:{bucket ID}{kind}': 'Size of a bucket: its total, a change to add, or the gate of its quota.',
       'engine:usage:lease': 'Lease of the gateway that adds the changes to the totals.',
       'notify:queue:{destination}\0{time}{ID}': 'An event that waits for its delivery.',
+      'notify:dead:{destination}\0{ID}': 'An event that its destination has refused for good.',
+      'notify:incident:{kind}': 'When events were last dropped or refused, for `health`.',
       'notify:lease': 'Lease of the gateway that delivers events.',
       'encryption/key/{use}/{fingerprint}{key ID}': 'A master key that content may need, or a retired one.',
       'encryption/history': 'The master keys, in the order in which they came into use.',

@@ -16,6 +16,16 @@ export interface WebhookOptions {
   readonly client_key_file?: string | undefined;
 }
 
+/** A webhook has answered with a status other than 2xx. */
+export class WebhookStatusError extends Error {
+  readonly status: number;
+
+  constructor(name: string, status: number) {
+    super(`the webhook ${name} answered ${status}`);
+    this.status = status;
+  }
+}
+
 /** Posts JSON to an HTTP server. Redirects are not followed, because the Authorization header is meant only for this server. */
 export class Webhook {
   readonly #options: WebhookOptions;
@@ -57,7 +67,7 @@ export class Webhook {
       this.#agent = undefined;
       throw error;
     }
-    if (status < 200 || status > 299) throw new Error(`the webhook ${name} answered ${status}`);
+    if (status < 200 || status > 299) throw new WebhookStatusError(name, status);
   }
 
   async #openAgent(): Promise<Dispatcher | undefined> {

@@ -17,6 +17,7 @@ import { programCommands } from './program/table.ts';
 import { recoverCommands } from './recover/table.ts';
 import { recoveryKeyCommands } from './recovery_key/table.ts';
 import { remoteCommands } from './remotes/table.ts';
+import { eventCommands } from './events/table.ts';
 import { replicationCommands } from './replication/table.ts';
 import { siteCommands } from './sites/table.ts';
 import { serverCommands } from './server/table.ts';
@@ -48,6 +49,7 @@ export const commands: readonly Command[] = [
   ...applyCommands,
   ...remoteCommands,
   ...migrateCommands,
+  ...eventCommands,
   ...replicationCommands,
   ...siteCommands,
   ...tierCommands,

@@ -377,6 +377,44 @@ tests:
         eval_time: 5m
         exp_samples: [{ labels: '{alertname="S3dReplicationFailed"}', value: 1 }]
 
+  - name: events are dropped from a queue
+    interval: 1m
+    input_series:
+      - series: 's3d_notification_last_drop_timestamp_seconds{job="s3d", instance="a", cause="destination"}'
+        values: 0+0x9 600+0x200
+      - series: 's3d_notification_last_drop_timestamp_seconds{job="s3d", instance="a", cause="excess"}'
+        values: 0+0x99 6000+0x100
+    promql_expr_test:
+      - { expr: *firing, eval_time: 9m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 10m
+        exp_samples: [{ labels: '{alertname="S3dEventsDropped"}', value: 1 }]
+      - { expr: *firing, eval_time: 71m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 100m
+        exp_samples: [{ labels: '{alertname="S3dEventsInExcess"}', value: 1 }]
+
+  - name: events reach no queue
+    interval: 1m
+    input_series:
+      - { series: 's3d_notification_unqueued_events_total{job="s3d", instance="a"}', values: 0+0x9 1+0x10 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 9m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 10m
+        exp_samples: [{ labels: '{alertname="S3dEventsDropped"}', value: 1 }]
+
+  - name: a destination has refused events
+    interval: 1m
+    input_series:
+      - series: 's3d_notification_has_refused_events{job="s3d", instance="a", destination="bus"}'
+        values: 1+0x10
+    promql_expr_test:
+      - { expr: *firing, eval_time: 4m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 5m
+        exp_samples: [{ labels: '{alertname="S3dEventsRefused"}', value: 1 }]
+
   - name: scheduled backups fail
     interval: 1m
     input_series:

@@ -297,3 +297,29 @@ groups:
           action: >-
             Search the gateways' logs for "access records". Check that the target bucket exists, accepts the logs and is
             within its quota.
+
+      - alert: S3dEventsDropped
+        expr: >-
+          max by (job) (s3d_notification_last_drop_timestamp_seconds{cause="destination"}) > time() - 3600 > 0
+          or sum by (job) (increase(s3d_notification_unqueued_events_total[1h])) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: Events of buckets were lost in the last hour.
+          action: >-
+            Search the gateways' logs for "dropped", which names the destination. Repair it, add it again, or raise [events]
+            queue_limit.
+
+      - alert: S3dEventsInExcess
+        expr: max by (job) (s3d_notification_last_drop_timestamp_seconds{cause="excess"}) > time() - 3600 > 0
+        labels: { severity: info }
+        annotations:
+          summary: Events of reads, or refused events, were dropped in the last hour, because an account has too many.
+          action: Run "s3d admin health", which names the destination.
+
+      - alert: S3dEventsRefused
+        expr: max by (job, destination) (s3d_notification_has_refused_events) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The destination {{ $labels.destination }} has refused events, which wait for a decision.
+          action: Remove the cause that "s3d admin events list" names, then resend or discard them.

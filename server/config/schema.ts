@@ -423,7 +423,12 @@ export const configSchema = z.strictObject({
   notifications: z.array(destinationSchema).default([]),
   events: z
     .strictObject({
-      queue_limit: z.int().min(1).max(1_000_000).default(100_000).describe('Most events per destination'),
+      queue_limit: z
+        .int()
+        .min(1)
+        .max(1_000_000)
+        .default(100_000)
+        .describe('Most events per destination, and most refused ones'),
       retention: duration.default(86_400_000).describe('How long an event waits for its destination'),
       source: z.enum(['aws:s3', 's3d:s3']).default('aws:s3').describe('`eventSource` in events'),
     })

@@ -1,34 +1,34 @@
 import { randomBytes } from 'node:crypto';
 import { Counter, Gauge, type Registry } from 'prom-client';
-import { unread, type Problem } from '../../admin/cluster/verdict.ts';
+import { eventRoutes } from '../../admin/events/routes.ts';
 import type { EnginePorts } from '../../backend/engine/engine.ts';
 import { findDestination } from '../../backend/notifications/configuration.ts';
+import { DeadLetters } from '../../backend/notifications/dead_letters.ts';
 import { DeliveryWorker } from '../../backend/notifications/delivery_worker.ts';
 import type { QueueObservation } from '../../backend/notifications/destination_queue.ts';
 import { missingNatsPackages } from '../../backend/notifications/destinations/nats.ts';
 import { eventObserver } from '../../backend/notifications/event_observer.ts';
 import { eventReporter } from '../../backend/notifications/event_reporter.ts';
-import { oldestEventMs } from '../../backend/notifications/queue_rows.ts';
-import { readableDuration } from '../../base/text/durations.ts';
 import type { Config } from '../config/config.ts';
 import { connectionKey } from '../config/connections.ts';
 import type { Settings } from '../config/settings.ts';
 import { decodeValues, valuesRow } from '../config/stored_values.ts';
 import { UsageError } from '../errors.ts';
-import { sharedReading } from '../metrics/reading.ts';
 import { BacklogMark } from './backlog_mark.ts';
 import { openDestination } from './event_destinations.ts';
-import { healthReading, type Feature } from './feature.ts';
+import { deliveryHealth, deliveryMetrics, type EventHealth } from './event_health.ts';
+import type { Feature, FeatureThread } from './feature.ts';
 import { FollowingDelivery } from './following_delivery.ts';
-import { idleRuleWarnings } from './event_rules.ts';
-import type { ProcessContext } from '../process/context.ts';
+import { idleRuleHealth } from './event_rules.ts';
 import { formatAddress } from '../../base/http/address.ts';
 
-const lateMs = 5 * 60_000;
 const lossWarningMinutes = 60;
 
 /** Records the events of buckets, and delivers them to their destinations. */
-export const events: Feature<FollowingDelivery & { hasLostEvents(): boolean; readonly mark: BacklogMark }> = {
+export const events: Feature<
+  FollowingDelivery & { hasLostEvents(): boolean; readonly mark: BacklogMark },
+  () => EventHealth[]
+> = {
   check: ({ config }) => {
     const missing = config.notifications.some(({ type }) => type === 'nats') ? missingNatsPackages() : [];
     if (missing.length > 0) {
@@ -37,8 +37,9 @@ export const events: Feature<FollowingDelivery & { hasLostEvents(): boolean; rea
       );
     }
   },
-  observer: (ports, { context }) => observerOf(ports, context),
-  worker: (engine, { context, registry, jobs, holder }) => {
+  observer: observerOf,
+  worker: (engine, thread) => {
+    const { context, registry, jobs, holder } = thread;
     const { config, settings, logger } = context;
     const lossMinute = (context.threads ?? context.mainThread)?.eventLossMinute ?? new Int32Array(1);
     const minute = (): number => Math.floor(engine.clock() / 60_000);
@@ -49,9 +50,10 @@ export const events: Feature<FollowingDelivery & { hasLostEvents(): boolean; rea
     const mark = new BacklogMark('events', { context, holder });
     const reportEvent = eventReporter({
       state: engine.state,
-      rowsOf: observerOf(engine, context),
+      rowsOf: observerOf(engine, thread),
       onBacklog: (isWaiting) => void mark.set(isWaiting),
-      onLoss: (error) => {
+      onLoss: (error, count) => {
+        unqueuedCounter(registry).inc(count);
         const now = minute();
         if (Atomics.exchange(lossMinute, 0, now) === now) return;
         logger.warn({ err: error }, 'events were dropped: they could not be queued');
@@ -90,29 +92,38 @@ export const events: Feature<FollowingDelivery & { hasLostEvents(): boolean; rea
     await worker.mark.recover();
     return [];
   },
-  warnings: ({ context: { settings }, engine }) => {
+  open: ({ context: { settings }, engine }) => {
     const names = (): string[] => settings.current.notifications.map(({ name }) => name);
-    const read = sharedReading(() => oldestEventMs(engine.state, names()), healthReading);
-    const ofQueue = async (): Promise<Problem[]> => {
-      const oldestMs = names().length === 0 ? Infinity : await read();
-      if (oldestMs === undefined) return [unread('the queue of events')];
-      const waitedMs = engine.clock() - oldestMs;
-      const warning = `events have waited ${readableDuration(waitedMs / 1000)} for a destination; the log says why`;
-      return waitedMs > lateMs ? [warning] : [];
-    };
-    const ofRules = idleRuleWarnings(engine, notificationTypes(settings));
-    return async () => {
+    const ofDelivery = deliveryHealth(engine, names);
+    const ofRules = idleRuleHealth(engine, notificationTypes(settings));
+    return () => {
       const { api, disks } = settings.current.minio;
       const mayHaveRules = api || disks.length > 0 || settings.dialect.minioEventRules || names().length > 0;
-      return (await Promise.all([ofQueue(), mayHaveRules ? ofRules() : []])).flat();
+      return mayHaveRules ? [ofDelivery, ofRules] : [ofDelivery];
     };
   },
+  warnings:
+    ({ part }) =>
+    async () =>
+      (await Promise.all(part().map((check) => check.warnings()))).flat(),
+  suggestions:
+    ({ part }) =>
+    async () =>
+      (await Promise.all(part().map((check) => check.notes()))).flat(),
+  metrics: ({ registry, engine }) => {
+    unqueuedCounter(registry);
+    deliveryMetrics(registry, engine);
+  },
+  routes: (_admin, { context: { settings }, engine: { state, clock } }) =>
+    eventRoutes(new DeadLetters({ state, clock, randomBytes }), (name) =>
+      hasDestination(name, { settings, state }),
+    ),
   start: ({ context }) => ({ eventTargets: () => context.settings.current.notifications }),
 };
 
 function observerOf(
   { state, logger, clock }: EnginePorts,
-  { settings, identity }: ProcessContext,
+  { context: { settings, identity }, registry }: FeatureThread,
 ): ReturnType<typeof eventObserver> {
   const config = settings.fromFile;
   const types = notificationTypes(settings);
@@ -132,6 +143,7 @@ function observerOf(
         (one) => one.name === name && 'format' in one && one.format === 'namespace',
       );
     },
+    onDrop: () => unqueuedCounter(registry).inc(),
     hasDestination: (name) => hasDestination(name, { settings, state }),
   });
 }
@@ -161,12 +173,21 @@ export function notificationTypes(settings: Settings): ReadonlyMap<string, strin
   return types;
 }
 
+/** Returns the counter of the events that never reached a queue. The first call in a thread registers it. */
+function unqueuedCounter(registry: Registry): Counter {
+  const name = 's3d_notification_unqueued_events_total';
+  const help =
+    'Events that were dropped at once, because their destination was removed or the metadata did not take them';
+  const known = registry.getSingleMetric(name);
+  return known instanceof Counter ? known : new Counter({ name, help, registers: [registry] });
+}
+
 /** Registers the metrics of event notifications, and returns the function that feeds them. */
 export function queueMetrics(registry: Registry): (observation: QueueObservation) => void {
   const registers = [registry];
   const events = new Counter({
     name: 's3d_notification_events_total',
-    help: 'Events by destination and what became of them: delivered, failed (and tried again), dropped',
+    help: 'Events by destination and what became of them: delivered, failed (and tried again), refused (and kept), dropped',
     labelNames: ['destination', 'outcome'],
     registers,
   });
@@ -178,7 +199,7 @@ export function queueMetrics(registry: Registry): (observation: QueueObservation
   });
   return (observation) => {
     const { destination } = observation;
-    for (const outcome of ['delivered', 'failed', 'dropped'] as const) {
+    for (const outcome of ['delivered', 'failed', 'refused', 'dropped'] as const) {
       const count = observation[outcome];
       if (count !== undefined && count > 0) events.inc({ destination, outcome }, count);
     }

@@ -65,7 +65,13 @@ import {
   freeOrder,
 } from '../../backend/migration/disks/rows.ts';
 import { migrationRows, ROWS, settingOf, storeMigration } from '../../backend/migration/rows.ts';
-import { queuedEvents, queueKey } from '../../backend/notifications/queue_rows.ts';
+import { incidentRow } from '../../backend/notifications/incidents.ts';
+import {
+  deadLetterPrefix,
+  deadLetters,
+  queuedEvents,
+  queueKey,
+} from '../../backend/notifications/queue_rows.ts';
 import { limitsRow, useRows } from '../../backend/rate_limits/rows.ts';
 import { remoteRows, sharerRows } from '../../backend/remotes/remote_rows.ts';
 import { auditReportRow } from '../../backend/state/audit_report.ts';
@@ -185,7 +191,12 @@ describe('rows of the whole store', () => {
   );
   testCodec(queuedEvents.withKey(queueKey('hook', { atMs: timeMs, unique: filled(8) })), {
     'queued event': { body: '{"Records":[]}' },
+    'resent event': { body: '{}', id: 'ab' },
   });
+  testCodec(deadLetters.withKey(deadLetterPrefix('hook', '018bcfe568004949494949494949')), {
+    'refused event': { body: '{}', reason: 'no', refusedMs: timeMs },
+  });
+  testCodec(incidentRow('dropped'), { 'incident of events': { destination: 'hook', atMs: timeMs } });
   testCodec(recodedRow, { 'space of recoded content': { backupMs: timeMs, bytes: 2 ** 40, isFull: true } });
   testCodec(movedRow, { 'space of moved content': { backupMs: timeMs, bytes: 2 ** 40, isFull: true } });
 

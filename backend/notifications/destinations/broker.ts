@@ -4,7 +4,7 @@ import { abortable } from '../../../base/async/waiting.ts';
 import { given } from '../../../base/given.ts';
 import type { HostPort } from '../../../base/http/address.ts';
 import { causesOf, messageOf } from '../../../base/text/error_causes.ts';
-import type { Destination, OutgoingEvent } from '../destination.ts';
+import { brokerInFlight, UndeliverableError, type Destination, type OutgoingEvent } from '../destination.ts';
 import type { MinioEvent } from '../minio_event.ts';
 
 /** Time limit for opening a connection. */
@@ -32,11 +32,11 @@ export type BrokerEvent = OutgoingEvent & { readonly message: MinioEvent };
 
 /**
  * Sends an event once, and resolves when the broker has confirmed it.
- * @throws RefusedError if the connection can still be used
+ * @throws RefusedError or UndeliverableError if the connection can still be used
  */
 export type Publish = (event: BrokerEvent) => Promise<void>;
 
-/** The broker has answered that it doesn't take this event. */
+/** The broker has answered that it doesn't take this event now. It may later, such as when a queue has room again. */
 export class RefusedError extends Error {}
 
 interface BrokerOptions {
@@ -60,6 +60,7 @@ interface Connection {
 export class BrokerDestination implements Destination {
   readonly name: string;
   readonly type: string;
+  readonly maxInFlight: number = brokerInFlight;
   readonly #options: BrokerOptions;
   #connection: Connection | undefined;
   #password: string | undefined;
@@ -80,10 +81,12 @@ export class BrokerDestination implements Destination {
       const publish = await abortable(limit, () => opened);
       await abortable(limit, () => publish({ ...event, message }));
     } catch (error) {
-      if (!(error instanceof RefusedError)) end.abort(error);
+      const isFinal = error instanceof UndeliverableError;
+      if (!isFinal && !(error instanceof RefusedError)) end.abort(error);
       const reason = this.#password
         ? reasonOf(error).replaceAll(this.#password, '[withheld]')
         : reasonOf(error);
+      if (isFinal) throw new UndeliverableError(reason);
       // It has no cause, because errors of the libraries may carry their options, with the login.
       throw new Error(`the ${this.type} destination ${this.name} did not confirm an event: ${reason}`);
     }

@@ -9,6 +9,7 @@ import { jetstreamManager } from '@nats-io/jetstream';
 import { connect } from '@nats-io/transport-node';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { TestAuthority } from '../../../transport/testing/certificates.ts';
+import { UndeliverableError } from '../destination.ts';
 import { NatsDestination } from './nats.ts';
 
 /** Path of the real broker, if it is installed: `apt-get install nats-server`. */
@@ -128,6 +129,35 @@ describe.skipIf(broker === undefined)('NATS (needs nats-server)', () => {
     const stranger = new NatsDestination({ name: 'n', servers: [url], subject: 'no.stream', token: 'wrong' });
     await expect(stranger.deliver(event, signal)).rejects.toThrow(/authorization/i);
     await stranger.close();
+  }, 60_000);
+
+  it('gives up an event that is too large for the stream or the server, but none that a full stream refuses', async () => {
+    const connection = await connect({ servers: url, token: 's3cret' });
+    const limits = { max_msg_size: 1000, max_msgs: 1, discard: 'new' } as const;
+    await (await jetstreamManager(connection)).streams.add({ name: 'S3', subjects: ['small'], ...limits });
+    await connection.close();
+    const isFinal = async (bytes: number, jetstream = true): Promise<boolean | 'delivered'> => {
+      const destination = new NatsDestination({
+        name: 'n',
+        servers: [url],
+        subject: 'small',
+        token: 's3cret',
+        jetstream,
+      });
+      return destination
+        .deliver({ id: String(bytes), body: 'x'.repeat(bytes) }, AbortSignal.timeout(30_000))
+        .then(
+          () => 'delivered' as const,
+          (error: unknown) => error instanceof UndeliverableError,
+        )
+        .finally(() => destination.close());
+    };
+    expect([await isFinal(2000), await isFinal(2 ** 21), await isFinal(2 ** 21, false)]).toEqual([
+      true,
+      true,
+      true,
+    ]);
+    expect([await isFinal(1), await isFinal(2)]).toEqual(['delivered', false]);
   }, 60_000);
 
   it('is reached over TLS, if its certificate is trusted', async () => {

@@ -1,9 +1,10 @@
 import { createRequire } from 'node:module';
 import { hasCode } from '../../../base/system_errors.ts';
+import { causesOf } from '../../../base/text/error_causes.ts';
 import { given } from '../../../base/given.ts';
 import type { JetStreamClient } from '@nats-io/jetstream';
 import type { NatsConnection } from '@nats-io/transport-node';
-import type { Destination, OutgoingEvent } from '../destination.ts';
+import { brokerInFlight, UndeliverableError, type Destination, type OutgoingEvent } from '../destination.ts';
 import { withTimeout } from '../../../base/async/waiting.ts';
 
 interface NatsOptions {
@@ -25,6 +26,8 @@ interface NatsOptions {
 const timeoutMs = 5000;
 /** The client library ignores schemes, so those that other software uses for TLS must not end in plain text either. */
 const tlsScheme = /^\s*(?:tls|ssl|https):/i;
+/** JetStream's code for a message above the `max_msg_size` of its stream. */
+const exceedsStreamLimit = 10_054;
 
 interface Link {
   readonly connection: NatsConnection;
@@ -39,6 +42,7 @@ interface Link {
 export class NatsDestination implements Destination {
   readonly type = 'nats';
   readonly name: string;
+  readonly maxInFlight: number = brokerInFlight;
   readonly #options: NatsOptions;
   #link: Promise<Link> | undefined;
 
@@ -48,6 +52,15 @@ export class NatsDestination implements Destination {
   }
 
   async deliver(event: OutgoingEvent, signal: AbortSignal): Promise<void> {
+    try {
+      await this.#publish(event, signal);
+    } catch (error) {
+      const refusal = causesOf(error).find(isTooLarge);
+      throw refusal === undefined ? error : new UndeliverableError(refusal.message);
+    }
+  }
+
+  async #publish(event: OutgoingEvent, signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
     const { client, connection } = await this.#connected();
     // The event may be under way again by now.
@@ -108,6 +121,14 @@ export class NatsDestination implements Destination {
     });
     return { connection, client: jetstream(connection) };
   }
+}
+
+/** The library checks the server's `max_payload` itself, and its error for that has no code. */
+function isTooLarge(error: Error): boolean {
+  return (
+    ('code' in error && error.code === exceedsStreamLimit) ||
+    error.message.includes('max_payload size exceeded')
+  );
 }
 
 /** Returns the optional packages that this destination needs and that aren't installed. Loads none of them. */

@@ -1,8 +1,10 @@
 import { Socket } from 'node:net';
 import { checkServerIdentity } from 'node:tls';
+import { endOfTurn } from '../../../base/async/end_of_turn.ts';
 import type { HostPort } from '../../../base/http/address.ts';
+import { UndeliverableError } from '../destination.ts';
 import { removesKey, type MinioEvent } from '../minio_event.ts';
-import { connectMs, RefusedError, type Link, type Publish } from './broker.ts';
+import { connectMs, type Link, type Publish } from './broker.ts';
 
 interface PostgresqlOptions {
   readonly server: HostPort;
@@ -18,8 +20,11 @@ const columns = {
   access: 'event_time timestamp with time zone not null, event_data jsonb',
   namespace: 'key varchar primary key, value jsonb',
 };
-/** Classes of SQL states for errors in one row: data exceptions, and violations of constraints. */
-const errorOfRow = /^2[23]/;
+/**
+ * SQL states for errors in one row: data exceptions, violated constraints, a value that is too large for an index, an
+ * exception that a trigger raises, and a key that comes twice. No event has a null, so a violation of `not null` is the table's fault.
+ */
+const errorOfRow = /^(?:21000|22|23(?!502)|54000|P0001)/;
 
 /** Connects to PostgreSQL, and creates the table if it is missing. An event is confirmed by the commit of its row. */
 export async function connectPostgresql(
@@ -64,32 +69,60 @@ export async function connectPostgresql(
     "select set_config('synchronous_commit', 'on', false) where current_setting('synchronous_commit') = 'off'",
   );
 
-  return async ({ message }) => {
+  return inBatches(async (messages) => {
     try {
-      await client.query(statementFor(message, { table, format }));
+      await client.query(statementFor(messages, { table, format }));
     } catch (error) {
       const isRefusal = error instanceof pg.DatabaseError && errorOfRow.test(error.code ?? '');
-      throw isRefusal ? new RefusedError(error.message) : error;
+      throw isRefusal ? new UndeliverableError(error.message) : error;
+    }
+  });
+}
+
+/**
+ * Joins the events of one turn into a statement, because a connection waits for the disk at each commit. Removals have
+ * their own. If a statement is refused, none of its rows is stored, and each event is sent alone.
+ */
+function inBatches(write: (messages: readonly MinioEvent[]) => Promise<void>): Publish {
+  const gathering = new Map<boolean, { readonly messages: MinioEvent[]; readonly written: Promise<void> }>();
+  return async ({ message }) => {
+    const batch = gathering.getOrInsertComputed(removesKey(message), (isRemoval) => {
+      const messages: MinioEvent[] = [];
+      const written = endOfTurn().then(() => {
+        gathering.delete(isRemoval);
+        return write(messages);
+      });
+      return { messages, written };
+    });
+    batch.messages.push(message);
+    try {
+      await batch.written;
+    } catch (error) {
+      if (!(error instanceof UndeliverableError) || batch.messages.length === 1) throw error;
+      await write([message]);
     }
   };
 }
 
+/** @param messages either all or none of them remove their keys */
 function statementFor(
-  message: MinioEvent,
+  messages: readonly MinioEvent[],
   { table, format }: Pick<PostgresqlOptions, 'table' | 'format'>,
 ): { text: string; values: string[] } {
-  const { Records } = message;
-  const value = JSON.stringify({ Records }, (_name, one: unknown) =>
-    typeof one === 'string' ? storable(one) : one,
-  );
-  if (format === 'access') {
-    const text = `insert into ${table} (event_time, event_data) values ($1, $2)`;
-    return { text, values: [Records[0].eventTime, value] };
+  if (format === 'namespace' && messages.every(removesKey)) {
+    const text = `delete from ${table} where key in (${messages.map((_, at) => `$${at + 1}`).join()})`;
+    return { text, values: messages.map(({ Key }) => storable(Key)) };
   }
-  const key = storable(message.Key);
-  if (removesKey(message)) return { text: `delete from ${table} where key = $1`, values: [key] };
-  const text = `insert into ${table} (key, value) values ($1, $2) on conflict (key) do update set value = excluded.value`;
-  return { text, values: [key, value] };
+  const values = messages.flatMap(({ Key, Records }) => [
+    format === 'access' ? Records[0].eventTime : storable(Key),
+    JSON.stringify({ Records }, (_name, one: unknown) => (typeof one === 'string' ? storable(one) : one)),
+  ]);
+  const rows = messages.map((_, at) => `($${2 * at + 1}, $${2 * at + 2})`).join();
+  const text =
+    format === 'access'
+      ? `insert into ${table} (event_time, event_data) values ${rows}`
+      : `insert into ${table} (key, value) values ${rows} on conflict (key) do update set value = excluded.value`;
+  return { text, values };
 }
 
 /** Replaces the characters that PostgreSQL can't store. Otherwise one object's event would be refused for ever. */

@@ -1,60 +1,13 @@
-import { execFile } from 'node:child_process';
-import { writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
-import { promisify } from 'node:util';
-import { connectAsync, type IPublishPacket } from 'mqtt';
 import { expect, test } from 'vitest';
-import { freePorts } from '../../../base/testing/free_ports.ts';
-import { ServerProcess } from '../../harness/server_process.ts';
-import { installMosquitto } from '../install_clients.ts';
-import { brokerTests, password, recordOf } from './scenario.ts';
+import { UndeliverableError } from '../../../backend/notifications/destination.ts';
+import { brokerTests, maxMessageBytes } from './scenario.ts';
+import { prepareMosquitto } from './servers/mosquitto.ts';
 
-const { broker, send } = brokerTests(
-  async (folder) => {
-    const [port, tlsPort] = await freePorts(2);
-    const passwd = await installMosquitto();
-    await promisify(execFile)(passwd, ['-c', '-b', folder.path('users'), 's3d', password]);
-    await writeFile(folder.path('acl'), 'user s3d\ntopic s3/#\n', { mode: 0o600 });
-    const lines = [
-      ...['user root', 'password_file users', 'acl_file acl', 'set_tcp_nodelay true'],
-      ...[`listener ${port} 127.0.0.1`, `listener ${tlsPort} 127.0.0.1`],
-      ...['cafile ca.pem', 'certfile server.pem', 'keyfile server.key', 'require_certificate true'],
-    ];
-    await writeFile(folder.path('config'), `${lines.join('\n')}\n`);
-    const packets: IPublishPacket[] = [];
-    let server: ServerProcess | undefined;
-    return {
-      secure: { type: 'mqtt', url: `mqtts://127.0.0.1:${tlsPort}`, topic: 's3/events' },
-      plain: { url: `mqtt://127.0.0.1:${port}` },
-      refusal: /Not authorized/,
-      packets,
-      async start() {
-        server = await ServerProcess.start({
-          name: 'mosquitto',
-          command: join(passwd, '../../sbin/mosquitto'),
-          args: ['-c', 'config'],
-          cwd: folder.directory,
-          readyLine: /version \S+ (running)/,
-          logFile: folder.path('log'),
-        });
-        // Mosquitto keeps messages only in memory. To a subscriber with QoS 0, it writes them before it acknowledges.
-        const options = {
-          username: 's3d',
-          password,
-          protocolVersion: 5,
-          reconnectPeriod: 0,
-          keepalive: 0,
-        } as const;
-        const subscriber = await connectAsync(`mqtt://127.0.0.1:${port}`, options);
-        subscriber.on('message', (_topic, _payload, packet) => packets.push(packet));
-        await subscriber.subscribeAsync('s3/events', { qos: 0 });
-      },
-      kill: async () => server?.kill('SIGKILL'),
-      received: async () => packets.map(({ payload }) => recordOf(payload.toString())),
-    };
-  },
-  { nodes: 3, rs: { data: 2, parity: 1 }, databases: 1 },
-);
+const { broker, send } = brokerTests(prepareMosquitto, {
+  nodes: 3,
+  rs: { data: 2, parity: 1 },
+  databases: 1,
+});
 
 test("a message has MinIO's fields and the event's ID, and is not delivered if the broker drops it", async () => {
   const [first] = broker().packets;
@@ -65,4 +18,5 @@ test("a message has MinIO's fields and the event's ID, and is not delivered if t
   });
   await expect(send({ topic: 's3/other' })).rejects.toThrow('nobody has subscribed');
   await expect(send({ topic: 'forbidden' })).rejects.toThrow('Not authorized');
+  await expect(send({}, { key: 'x'.repeat(2 * maxMessageBytes) })).rejects.toThrow(UndeliverableError);
 });

@@ -1,43 +1,9 @@
-import { createClient } from '@redis/client';
 import { expect, test } from 'vitest';
-import { freePorts } from '../../../base/testing/free_ports.ts';
-import { ServerProcess } from '../../harness/server_process.ts';
-import { brokerTests, password, recordOf } from './scenario.ts';
+import { brokerTests } from './scenario.ts';
+import { recordOf } from './servers/broker.ts';
+import { prepareRedis } from './servers/redis.ts';
 
-const { broker, send } = brokerTests(
-  async (folder) => {
-    const [port = 0, tlsPort] = await freePorts(2);
-    const settings = `--bind 127.0.0.1 --port ${port} --tls-port ${tlsPort} --appendonly yes --appendfsync always
-      --tls-cert-file server.pem --tls-key-file server.key --tls-ca-cert-file ca.pem --user s3d on ~* +@all`;
-    const ask = async <Reply>(...command: string[]): Promise<Reply> => {
-      const client = await createClient({ url: `redis://127.0.0.1:${port}/2`, RESP: 2 }).connect();
-      return client.sendCommand<Reply>(command).finally(() => client.destroy());
-    };
-    let server: ServerProcess | undefined;
-    return {
-      secure: { type: 'redis', url: `rediss://127.0.0.1:${tlsPort}`, database: 2, key: 'events' },
-      plain: { url: `redis://127.0.0.1:${port}` },
-      refusal: /WRONGPASS/,
-      ask,
-      async start() {
-        server = await ServerProcess.start({
-          name: 'redis',
-          command: 'redis-server',
-          args: [...settings.split(/\s+/), `>${password}`],
-          cwd: folder.directory,
-          readyLine: /(Ready to accept connections)/,
-          logFile: folder.path('log'),
-        });
-      },
-      kill: async () => server?.kill('SIGKILL'),
-      async received() {
-        const entries = await ask<[string, string[]][]>('XRANGE', 'events', '-', '+');
-        return entries.map(([, fields]) => recordOf(fields[5]!));
-      },
-    };
-  },
-  { nodes: 0, databases: 0, top: 'gateways = 2' },
-);
+const { broker, send } = brokerTests(prepareRedis, { nodes: 0, databases: 0, top: 'gateways = 2' });
 
 test("a stream has the event's ID and key, and the list and the hash are those of MinIO", async () => {
   const { ask } = broker();

@@ -4,47 +4,27 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { stringify } from 'smol-toml';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { UndeliverableError } from '../../../backend/notifications/destination.ts';
 import { minioEventJson } from '../../../backend/notifications/minio_event.ts';
 import type { ObjectChange, ObjectEvent } from '../../../backend/object_changes.ts';
 import { destinationSchema } from '../../../server/config/notifications.ts';
 import { openDestination } from '../../../server/features/event_destinations.ts';
+import { Site } from '../../harness/replication/site.ts';
 import { S3Caller } from '../../harness/s3_caller.ts';
 import { ServerProcess } from '../../harness/server_process.ts';
 import { testKeys, testRegion, writeTestConfig, type TestConfigOptions } from '../../harness/test_config.ts';
 import { BrokerFolder } from './certificates.ts';
+import { password, type Broker, type EventRecord, type ServerOptions, type Table } from './servers/broker.ts';
+import { expireAll, refusedEvents, subscribe, upload } from './event_store.ts';
 
-export const password = 'open sesame/%41';
-
-type Table = Readonly<Record<string, unknown>>;
-
-export interface EventRecord {
-  readonly eventName: string;
-  readonly source: { readonly userAgent: string };
-  readonly s3: { readonly object: { readonly key: string } };
-}
-
-/** A server with the user `s3d`. With TLS, it also demands a client certificate. */
-export interface Broker {
-  /** Keys of a destination with TLS, without the login. */
-  readonly secure: Table & { readonly type: string };
-  /** The keys that differ without TLS. */
-  readonly plain: Table;
-  /** Matches what the library says about a wrong password. */
-  readonly refusal: RegExp;
-  start(): Promise<void>;
-  /** Sends SIGKILL. */
-  kill(): Promise<unknown>;
-  /** Returns all that has arrived, in the order in which a consumer gets the events of a key. */
-  received(): Promise<readonly EventRecord[]>;
-  remove?(): Promise<unknown>;
-}
+export const maxMessageBytes = 2500;
 
 /** Delivers one event in this process, to the broker's destination with some other keys. */
 type Send = (keys?: Table, change?: { readonly event?: ObjectEvent; readonly key?: string }) => Promise<void>;
 
 /** Declares the tests, and returns what further tests of this broker need. */
 export function brokerTests<One extends Broker>(
-  prepare: (folder: BrokerFolder) => Promise<One>,
+  prepare: (folder: BrokerFolder, options: ServerOptions) => Promise<One>,
   store: TestConfigOptions,
 ): { readonly broker: () => One; readonly send: Send } {
   let folder: BrokerFolder;
@@ -52,7 +32,7 @@ export function brokerTests<One extends Broker>(
   beforeAll(async () => {
     folder = await BrokerFolder.create();
     await writeFile(folder.path('password'), `${password}\n`);
-    broker = await prepare(folder);
+    broker = await prepare(folder, { maxMessageBytes, reach: (port) => Promise.resolve(port) });
     await broker.start();
   });
   afterAll(async () => {
@@ -83,7 +63,9 @@ export function brokerTests<One extends Broker>(
     const byName = JSON.parse(JSON.stringify(broker.secure).replaceAll('127.0.0.1', 'localhost')) as Table;
     await send({}, { key: 'secure' });
     await send({ ...broker.plain, ...noCertificate, ca: undefined }, { key: 'plain' });
-    await expect(send({ password: 'wrong word' })).rejects.toThrow(broker.refusal);
+    const stranger = send({ password: 'wrong word' });
+    await expect(stranger).rejects.toThrow(broker.refusal);
+    await expect(stranger).rejects.not.toBeInstanceOf(UndeliverableError);
     await expect(send({ ca: await folder.read('other-ca.pem') })).rejects.toThrow(/certificate/);
     await expect(send(byName)).rejects.toThrow(/does not match/);
     await expect(send(noCertificate)).rejects.toThrow('did not confirm');
@@ -95,14 +77,19 @@ export function brokerTests<One extends Broker>(
   test('the broker and s3d are killed under load: every committed event arrives, in order for its key', () =>
     killUnderLoad(broker, { folder, store }));
 
+  test('an event that is too large becomes a dead letter, others arrive once, and an expiry is a removal', () =>
+    refuseAndExpire(broker, { folder, store }));
+
   return { broker: () => broker, send };
 }
 
-async function killUnderLoad(
-  broker: Broker,
-  { folder, store }: { readonly folder: BrokerFolder; readonly store: TestConfigOptions },
-): Promise<void> {
-  const destination = {
+interface Setting {
+  readonly folder: BrokerFolder;
+  readonly store: TestConfigOptions;
+}
+
+function destinationOf(broker: Broker, folder: BrokerFolder): Table {
+  return {
     name: 'bus',
     ...broker.secure,
     username: 's3d',
@@ -111,6 +98,45 @@ async function killUnderLoad(
     client_cert_file: folder.path('client.pem'),
     client_key_file: folder.path('client.key'),
   };
+}
+
+async function refuseAndExpire(broker: Broker, { folder, store }: Setting): Promise<void> {
+  const extra = stringify({ notifications: [destinationOf(broker, folder)], lifecycle: { debug_day: '1s' } });
+  await using site = await Site.open({ ...store, extra });
+  for (const bucket of ['large', 'small'])
+    await subscribe(site.s3, { bucket, arn: `arn:s3d:sqs::bus:${broker.secure.type}` });
+  const arrived = async (start: string): Promise<EventRecord[]> =>
+    (await broker.received()).filter(({ s3 }) => s3.object.key.startsWith(start));
+
+  // The large event is under way together with the others.
+  await site.admin('jobs', 'pause', 'notifications');
+  const others = Array.from({ length: 60 }, (_, at) => `other${at}`);
+  for (const [at, key] of others.entries()) {
+    if (at === 30) await upload(site.s3, 'large/mixed', { size: 1, metadataBytes: 1900 });
+    await upload(site.s3, `small/${key}`);
+  }
+  await upload(site.s3, 'large/mixed', { size: 2 });
+  await site.admin('jobs', 'resume', 'notifications');
+  const { tooLarge } = broker;
+  const sizes = async (): Promise<unknown[]> => (await arrived('mixed')).map(({ s3 }) => s3.object.size);
+  await expect.poll(sizes).toEqual(tooLarge ? [2] : [1, 2]);
+  const refused = tooLarge ? [{ key: 'mixed', reason: expect.stringMatching(tooLarge) as string }] : [];
+  await expect.poll(() => refusedEvents(site)).toMatchObject(refused);
+
+  await expireAll(site.s3, 'large');
+  await expect
+    .poll(async () => (await arrived('mixed')).at(-1))
+    .toMatchObject({
+      eventName: 's3:ObjectRemoved:Delete',
+      source: { userAgent: 'Internal: [ILM-Expiry]' },
+    });
+  await expect
+    .poll(async () => (await arrived('other')).map(({ s3 }) => s3.object.key).sort())
+    .toEqual(others.sort());
+}
+
+async function killUnderLoad(broker: Broker, { folder, store }: Setting): Promise<void> {
+  const destination = destinationOf(broker, folder);
   const config = await writeTestConfig({ ...store, extra: stringify({ notifications: [destination] }) });
   const logFile = join(config.directory, 'log');
   const start = (): Promise<ServerProcess> =>
@@ -243,9 +269,4 @@ class Load {
       else await sleep(200);
     }
   }
-}
-
-/** Returns the record of a message in MinIO's format. */
-export function recordOf(message: string): EventRecord {
-  return (JSON.parse(message) as { Records: [EventRecord] }).Records[0];
 }

@@ -209,6 +209,8 @@ describe('the OpenAPI document', () => {
     await ok('PUT /config', { json: { 'repair.rate': '20MiB/s' } });
     await ok('PUT /connections/notifications/hook', { json: { type: 'webhook', url: 'http://127.0.0.1:1' } });
     await ok('GET /connections');
+    for (const path of ['', '/hook']) await ok(`GET /refused-events${path}`);
+    for (const verb of ['resend', 'discard']) await ok(`POST /refused-events/hook/${verb}`, { json: {} });
     await ok('DELETE /connections/notifications/hook');
     await ok('PUT /buckets/theirs/quota', { json: { max_bytes: 5, max_objects: 1 } });
     for (const method of ['GET', 'DELETE', 'GET']) await ok(`${method} /buckets/theirs/quota`);
