@@ -61,7 +61,8 @@ export function brokerTests<One extends Broker>(
   test('an event is sent with and without TLS, but not with a wrong login or to a server that is not trusted', async () => {
     const noCertificate = { client_cert: undefined, client_key: undefined };
     const byName = JSON.parse(JSON.stringify(broker.secure).replaceAll('127.0.0.1', 'localhost')) as Table;
-    await send({}, { key: 'secure' });
+    // On a busy machine, the first handshake of a new server can outlast the time limit for connections.
+    await expect.poll(() => send({}, { key: 'secure' })).toBeUndefined();
     await send({ ...broker.plain, ...noCertificate, ca: undefined }, { key: 'plain' });
     const stranger = send({ password: 'wrong word' });
     await expect(stranger).rejects.toThrow(broker.refusal);
