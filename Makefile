@@ -226,7 +226,7 @@ clean: ## everything that was made, but not data/
 	rm -rf dist sdk/typescript/dist node_modules artifacts
 
 ##@ Benchmarks
-.PHONY: bench bench-content bench-policy bench-replication bench-strangers bench-storage bench-faults bench-background
+.PHONY: bench bench-content bench-policy bench-replication bench-events bench-strangers bench-storage bench-faults bench-background
 .PHONY: bench-garbage bench-million bench-recover bench-scale bench-migrate bench-idle bench-soak bench-cgroups bench-memory
 .PHONY: bench-s3db bench-peers bench-starts bench-threads bench-archive bench-replicas bench-sources bench-keys bench-binary
 .PHONY: bench-tenants bench-vault bench-growth
@@ -250,6 +250,9 @@ bench-policy: $(WASM) ## what 100 statements cost a request (target: 50 microsec
 
 bench-replication: $(WASM) ## p99 of PUTs with replication, also with the target down or stalled; the target is 1.2 times that without
 	node tests/bench/replication.ts
+
+bench-events: $(WASM) ## events a second to brokers that are 40 ms away (target: 2,000): ONLY=redis,mqtt,nats,postgresql,kafka,amqp BACKEND=filesystem|distributed|postgres
+	node tests/bench/events.ts --backend $(BACKEND) $(addprefix --only ,$(ONLY))
 
 bench-tenants: $(WASM) ## a tenant sends ten times its limit: its rate (target: within 20%), and another tenant's p99 (1.5 times)
 	node tests/bench/tenants.ts $(addprefix --other ,$(BESIDE))

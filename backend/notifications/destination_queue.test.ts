@@ -63,7 +63,9 @@ test('a broker gets 256 events at a time, but one of each key, in order, also if
   expect([most, taken.length]).toEqual([{ running: 256, overlaps: 0 }, 3000]);
   for (const ofKey of Map.groupBy(taken, ({ key }) => key).values())
     expect(ofKey).toEqual(ofKey.toSorted((a, b) => a.at - b.at));
-  expect(Math.max(...batches.mock.calls.map(([{ operations }]) => operations.length))).toBeLessThanOrEqual(maxRowLocks);
+  expect(Math.max(...batches.mock.calls.map(([{ operations }]) => operations.length))).toBeLessThanOrEqual(
+    maxRowLocks,
+  );
 });
 
 test('an event that is committed behind the reader is not overtaken by a later one of its key', async () => {
