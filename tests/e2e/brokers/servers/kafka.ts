@@ -1,10 +1,11 @@
+import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { mkdir, rename, writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { Admin, Consumer, type KafkaRecord } from '@platformatic/kafka';
-import { expect, vi } from 'vitest';
 import { freePorts } from '../../../../base/testing/free_ports.ts';
 import { ServerProcess } from '../../../harness/server_process.ts';
 import { install } from '../../programs.ts';
@@ -130,9 +131,17 @@ export async function prepareKafka(folder: BrokerFolder, { maxMessageBytes, reac
         cwd,
         logFile: folder.path('log'),
       });
-      const isReady = async (): Promise<unknown> => server?.running === false || createTopic().then(read);
-      await vi.waitFor(isReady, { timeout: 400_000, interval: 1000 });
-      expect(server.running, await folder.read('log')).toBe(true);
+      const deadlineMs = performance.now() + 400_000;
+      for (;;) {
+        if (!server.running) assert.fail(await folder.read('log'));
+        try {
+          await createTopic().then(read);
+          return;
+        } catch (error) {
+          if (performance.now() > deadlineMs) throw error;
+          await sleep(1000);
+        }
+      }
     },
     kill: async () => server?.kill('SIGKILL'),
     received: async () => (await read()).map(({ value }) => recordOf(String(value))),
