@@ -323,8 +323,9 @@ test('every series that the rules use exists', async () => {
     ({ query }) => query.match(/\b(?:job:s3d|s3d_|up\b)[\w:]*(?:\{[^}]*\})?/g) ?? [],
   );
   expect(selectors.length).toBeGreaterThan(rules.length);
-  // These stores have no Vault, no pair and no rate limit. The reference is generated from what s3d registers.
-  const optional = /^s3d_(?:vault_|replication_(?:differences|comparison_)|s3_rate_limited_)/;
+  // These stores have no Vault, no pair, no rate limit and no refused event. The reference is generated from what s3d registers.
+  const optional =
+    /^s3d_(?:vault_|replication_(?:differences|comparison_)|s3_rate_limited_|notification_has_)/;
   const reference = await readFile('docs/reference/metrics.md', 'utf8');
   for (const name of selectors.filter((one) => optional.test(one)))
     expect(reference).toContain(`\`${name}\``);
