@@ -5,6 +5,7 @@ import { ConditionFailedError } from '../../s3db/errors.ts';
 import type { ContentId, Locator } from '../data_store.ts';
 import { ARN_PREFIX, deletedKey, deletedPrefix } from '../engine/rows/row_keys.ts';
 import { decodeContent, encodeContent } from '../engine/rows/content_row.ts';
+import { withinRowLocks } from '../../s3db/locked_rows.ts';
 import type { GlobalState } from '../state/global_state.ts';
 import { beforePartition, partitionOf } from '../jobs/partitions.ts';
 
@@ -144,7 +145,8 @@ export class EngineContentIndex implements ContentIndex {
       some.push(change);
       items += 2 + change.conditions.length + (change.operations?.length ?? 0);
       if (items < itemsPerBatch && at < firsts.size - 1) continue;
-      for (const done of await this.#replaceTogether(some)) made.add(done);
+      for (const group of withinRowLocks(some, rowsOfChange))
+        for (const done of await this.#replaceTogether(group)) made.add(done);
       some = [];
       items = 0;
     }
@@ -207,4 +209,9 @@ function otherPrefixOf(key: Uint8Array): Buffer | undefined {
 function pastOtherRows(key: Uint8Array): Uint8Array {
   const prefix = otherPrefixOf(key);
   return prefix === undefined ? key : Buffer.concat([prefix, Buffer.alloc(contentIdBytes + 1, 0xff)]);
+}
+
+/** Returns the rows that the batch of a change locks. */
+function rowsOfChange({ contentId: key, conditions, operations = [] }: LocatorChange): Batch {
+  return { conditions: [{ table: 'objects', key, exists: true }, ...conditions], operations };
 }

@@ -1,5 +1,6 @@
-import { maxRowLocks, type Batch, type Condition } from '../../s3db/database.ts';
+import type { Batch, Condition } from '../../s3db/database.ts';
 import { bytesEqual } from '../../s3db/key_bytes.ts';
+import { LockedRows } from '../../s3db/locked_rows.ts';
 import { PendingRows, rowName } from './pending_rows.ts';
 
 /** Far below the limit of a batch, because other writers wait while it is replicated. */
@@ -10,8 +11,7 @@ export class JointBatch {
   readonly #conditions: Condition[] = [];
   readonly #lastConditions = new Map<string, Condition>();
   readonly #pending = new PendingRows();
-  /** Names of the rows that the batch reads or writes, by table. */
-  readonly #rows = new Map<string, Set<string>>();
+  readonly #rows = new LockedRows();
   #sizeBytes = 0;
   #isContradictory = false;
 
@@ -28,17 +28,9 @@ export class JointBatch {
     const items = [...conditions, ...part.operations];
     const sizeBytes = items.reduce((sum, item) => sum + sizeOf(item), this.#sizeBytes);
     const isFirst = this.#sizeBytes === 0;
-    const added = this.#newRows(items);
-    const locksTable = [...added].some(
-      ([table, rows]) => rows.size + (this.#rows.get(table)?.size ?? 0) > maxRowLocks,
-    );
-    if (!isFirst && (locksTable || sizeBytes > maxBytes)) return false;
+    if (!isFirst && sizeBytes > maxBytes) return false;
+    if (!this.#rows.add({ conditions, operations: part.operations })) return false;
     this.#sizeBytes = sizeBytes;
-    for (const [table, rows] of added) {
-      const known = this.#rows.get(table) ?? new Set();
-      this.#rows.set(table, known);
-      for (const row of rows) known.add(row);
-    }
     for (const condition of conditions) this.#require(condition);
     this.#pending.add(part.operations);
     return true;
@@ -59,17 +51,6 @@ export class JointBatch {
     if (last === undefined) return true;
     if ('exists' in condition) return !('exists' in last && last.exists === condition.exists);
     return !('equals' in last && bytesEqual(last.equals, condition.equals));
-  }
-
-  #newRows(items: readonly Item[]): Map<string, Set<string>> {
-    const added = new Map<string, Set<string>>();
-    for (const item of items) {
-      if (!('key' in item)) continue;
-      const name = rowName(item);
-      if (this.#rows.get(item.table)?.has(name) === true) continue;
-      added.set(item.table, (added.get(item.table) ?? new Set<string>()).add(name));
-    }
-    return added;
   }
 }
 

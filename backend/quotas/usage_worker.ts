@@ -1,5 +1,5 @@
 import { Job } from '../../base/async/job.ts';
-import { essential } from '../../s3db/database.ts';
+import { essential, maxRowLocks } from '../../s3db/database.ts';
 import type { EnginePorts, EngineWorker } from '../engine/engine.ts';
 import type { LeasedRun, LeaseOptions } from '../jobs/lease.ts';
 import { LeasedLoop } from '../jobs/leased_loop.ts';
@@ -18,6 +18,8 @@ import {
 import { stateKey } from '../state/keys.ts';
 
 const rowsPerPage = 2000;
+/** The batch also has the total and the gate. */
+const deltasPerBatch = maxRowLocks - 2;
 
 interface UsageWorkerOptions extends EnginePorts, Pick<LeaseOptions, 'isAlone'> {
   /** Name of this process in the lease row. */
@@ -81,7 +83,9 @@ export class UsageWorker implements EngineWorker {
         if (rows === undefined) deltas.set(id, [row]);
         else rows.push(row);
       }
-      for (const [id, rows] of deltas) await this.#fold(Buffer.from(id, 'hex'), rows);
+      for (const [id, rows] of deltas)
+        for (let at = 0; at < rows.length; at += deltasPerBatch)
+          await this.#fold(Buffer.from(id, 'hex'), rows.slice(at, at + deltasPerBatch));
     }
   }
 

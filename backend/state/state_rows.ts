@@ -10,6 +10,7 @@ import type {
   WriteOptions,
 } from '../../s3db/database.ts';
 import { ConditionFailedError } from '../../s3db/errors.ts';
+import { withinRowLocks } from '../../s3db/locked_rows.ts';
 import type { GlobalState, Table } from './global_state.ts';
 
 const removalsAtOnce = 64;
@@ -73,6 +74,29 @@ export async function tryBatch(
 }
 
 /**
+ * Applies operations that need not be atomic, in their order and in as many batches as `maxRowLocks` asks for. Each batch
+ * has all the conditions, so an operation that ends one of them, such as a checkpoint, must be the last.
+ * @returns whether all were applied. It stops at the first batch whose conditions fail.
+ */
+export async function tryInBatches(
+  state: Pick<GlobalState, 'batch'>,
+  { conditions, operations }: Batch,
+  options?: WriteOptions,
+): Promise<boolean> {
+  for (const some of withinRowLocks(operations, (one) => ({ conditions, operations: [one] })))
+    if (!(await tryBatch(state, { conditions, operations: some }, options))) return false;
+  return true;
+}
+
+/** Deletes rows of table `state`, whatever they contain, in as many batches as `maxRowLocks` asks for. */
+export async function removeAll(
+  state: Pick<GlobalState, 'batch'>,
+  rows: readonly Pick<Row, 'key'>[],
+): Promise<void> {
+  await tryInBatches(state, { conditions: [], operations: rows.map(({ key }) => deleteRow(key)) });
+}
+
+/**
  * Deletes rows of table `state` in one batch, if none has changed since it was read.
  * @returns whether all were unchanged
  */
@@ -86,13 +110,15 @@ export function removeUnchanged(
   });
 }
 
-/** Deletes those of the rows of table `state` that are unchanged: in one batch, or else one by one. */
+/** Deletes those of the rows of table `state` that are unchanged: many in a batch, or else one by one. */
 export async function removeAllUnchanged(
   state: Pick<GlobalState, 'batch'>,
   rows: readonly Row[],
 ): Promise<void> {
-  if (rows.length === 0 || (await removeUnchanged(state, ...rows))) return;
-  await mapConcurrently(rows, removalsAtOnce, (row) => removeUnchanged(state, row));
+  for (const some of withinRowLocks(rows, ({ key }) => ({ conditions: [], operations: [deleteRow(key)] }))) {
+    if (await removeUnchanged(state, ...some)) continue;
+    await mapConcurrently(some, removalsAtOnce, (row) => removeUnchanged(state, row));
+  }
 }
 
 /**

@@ -1,6 +1,7 @@
 import { sleep } from '../../base/time/clock.ts';
 import { isEssential } from '../database.ts';
 import { UnavailableError } from '../errors.ts';
+import { LockedRows } from '../locked_rows.ts';
 import { mintRequestId } from '../request_id.ts';
 import { retryPauseMs, isDiskFull, isPassing, sqlState } from './failures.ts';
 import type { PostgresMetrics } from './metrics.ts';
@@ -89,13 +90,17 @@ export class Writer {
 
   #takeRound(): PendingBatch[] {
     const round: PendingBatch[] = [];
+    const locked = new LockedRows();
     let items = 0;
     let bytes = 0;
     for (const next of this.#queue) {
       items += next.items;
       bytes += next.bytes;
       const fits =
-        items <= maxRound.items && bytes <= maxRound.bytes && prefixConditions(next.batch).length === 0;
+        locked.add(next.batch) &&
+        items <= maxRound.items &&
+        bytes <= maxRound.bytes &&
+        prefixConditions(next.batch).length === 0;
       if (round.length > 0 && !fits) break;
       round.push(next);
       this.#queue.delete(next);

@@ -13,7 +13,7 @@ import {
   type TrafficRow,
 } from '../../admin/history/source.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';
-import { deleteRow, type Row } from '../../backend/state/state_rows.ts';
+import { deleteRow, tryInBatches, type Row } from '../../backend/state/state_rows.ts';
 import { ownText } from '../../base/files/text_file.ts';
 import { systemClock, type Clock } from '../../base/time/clock.ts';
 import type { Logger } from '../../base/logger.ts';
@@ -210,8 +210,7 @@ export class HistoryRecorder implements HistorySource {
   /** Returns whether the batch was written. It isn't essential, so it takes nothing from a disk's reserve. */
   async #write(operations: readonly Operation[], options: WriteOptions): Promise<boolean> {
     if (operations.length === 0 || !(await this.#options.hasRoom())) return false;
-    await this.#options.state.batch({ conditions: [], operations }, options);
-    return true;
+    return tryInBatches(this.#options.state, { conditions: [], operations }, options);
   }
 
   #untilTickMs(): number {

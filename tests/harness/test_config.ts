@@ -25,6 +25,7 @@ export interface TestConfig {
   readonly basePath: string;
   readonly port: number;
   readonly postgres: PostgresServer | undefined;
+  readonly postgresDatabase: { readonly name: string; readonly url: string } | undefined;
   remove(): Promise<void>;
 }
 
@@ -47,10 +48,11 @@ export async function writeTestConfig(options: TestConfigOptions): Promise<TestC
   const base = await freePortBlock();
   const rs = options.rs ?? { data: 3, parity: 2 };
   const postgres = options.databases === 'postgres' ? await PostgresServer.create() : undefined;
+  const postgresDatabase = await postgres?.createDatabase();
   const databases =
-    postgres === undefined
+    postgresDatabase === undefined
       ? Array.from({ length: Number(options.databases) }, (_, i) => databaseTable(i + 1, base))
-      : [postgresTable(await postgres.createDatabase())];
+      : [postgresTable(postgresDatabase)];
   const nodes = Array.from({ length: options.nodes }, (_, i) => nodeTable(i, base));
   const lines = [
     'version = "1.0"',
@@ -75,6 +77,7 @@ export async function writeTestConfig(options: TestConfigOptions): Promise<TestC
     basePath,
     port: base,
     postgres,
+    postgresDatabase,
     remove: async () => {
       await postgres?.remove();
       await rm(directory, { recursive: true, force: true });

@@ -1,6 +1,7 @@
 import { archivePrefix } from '../../../s3db/backup/archive/archive_store.ts';
 import { byteString } from '../../../base/bytes/byte_string.ts';
 import { essential } from '../../../s3db/database.ts';
+import { withinRowLocks } from '../../../s3db/locked_rows.ts';
 import { diskArchiveRow } from '../../state/archive_rows.ts';
 import { auditReportRow } from '../../state/audit_report.ts';
 import { Lineage } from '../../state/lineage.ts';
@@ -19,7 +20,6 @@ export interface SweepRequest {
   readonly signal?: AbortSignal | undefined;
 }
 
-const filesPerBatch = 50;
 /** Number of shards after which the node's lineage mark is checked again. */
 const shardsPerCheck = 100;
 
@@ -99,10 +99,11 @@ export class ArchiveSweep {
   }
 
   async #forget(files: readonly FileRow[]): Promise<void> {
-    for (let at = 0; at < files.length; at += filesPerBatch) {
-      const operations = files.slice(at, at + filesPerBatch).flatMap(forgetFile);
-      await this.#ports.state.batch({ conditions: [essential], operations });
-    }
+    for (const some of withinRowLocks(files.map(forgetFile), (operations) => ({
+      conditions: [],
+      operations,
+    })))
+      await this.#ports.state.batch({ conditions: [essential], operations: some.flat() });
   }
 
   async #remove(byNode: ReadonlyMap<number, readonly Orphan[]>, signal?: AbortSignal): Promise<void> {

@@ -6,7 +6,7 @@ import type { Operation } from '../../../s3db/database.ts';
 import type { ContentId } from '../../data_store.ts';
 import type { LeasedRun } from '../../jobs/lease.ts';
 import { auditHaltedKey } from '../../state/lineage.ts';
-import { deleteRow, type Row } from '../../state/state_rows.ts';
+import { removeAll, type Row } from '../../state/state_rows.ts';
 import { withDeadline } from '../waiting.ts';
 import type { ShardNode } from '../ports.ts';
 import { defineRow } from '../../state/row.ts';
@@ -81,7 +81,7 @@ export class RemovalQueue {
       }
       const own = items.filter((row) => nodeOf(row) === id);
       const removed = node === undefined ? own : await this.#removeAll(node, own);
-      await this.#drop(removed);
+      await removeAll(state, removed);
       this.job.did(removed.length);
       const hasMore = removed.length === rowsPerPage;
       this.#startAfter = hasMore ? own.at(-1)?.key : Buffer.concat([prefixOf(id), afterAllShards]);
@@ -113,10 +113,5 @@ export class RemovalQueue {
       logger.info({ err: error, node: node.id }, 'could not delete shards of deleted content; will retry');
     }
     return removed;
-  }
-
-  async #drop(rows: readonly Row[]): Promise<void> {
-    if (rows.length === 0) return;
-    await this.#options.state.batch({ conditions: [], operations: rows.map(({ key }) => deleteRow(key)) });
   }
 }

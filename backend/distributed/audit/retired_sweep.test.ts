@@ -168,8 +168,8 @@ describe('with many rows', () => {
     expect(await callsAfter(0)).toEqual([3, 0]);
     expect(await callsAfter(delayMs - 1)).toEqual([0, 0]);
     let steps = 1;
-    expect(await callsAfter(1, { ...run, keep: () => Promise.resolve(steps-- > 0) })).toEqual([1, 1]);
-    expect(await callsAfter(0)).toEqual([2, 2]);
+    expect(await callsAfter(1, { ...run, keep: () => Promise.resolve(steps-- > 0) })).toEqual([1, 4]);
+    expect(await callsAfter(0)).toEqual([2, 6]);
     expect([state.rows.size, node.shards.size]).toEqual([0, 0]);
   });
 
@@ -178,7 +178,7 @@ describe('with many rows', () => {
     expect(await callsAfter(delayMs)).toEqual([3, 0]);
     expect(await callsAfter(5000)).toEqual([0, 0]);
     node.current = 'up';
-    expect(await callsAfter(0)).toEqual([3, 3]);
+    expect(await callsAfter(0)).toEqual([3, 10]);
     expect(node.shards.size).toBe(0);
   });
 

@@ -2,7 +2,7 @@ import { Job } from '../../../base/async/job.ts';
 import { essential } from '../../../s3db/database.ts';
 import type { LeasedRun } from '../../jobs/lease.ts';
 import { LeasedLoop, leasedRound } from '../../jobs/leased_loop.ts';
-import { deleteRow, scanPages, type Row } from '../../state/state_rows.ts';
+import { removeAll, scanPages, type Row } from '../../state/state_rows.ts';
 import { decodeLocator } from '../locator.ts';
 import type { RepairPorts } from '../transfer/repair_ports.ts';
 import { queuePrefixes, repairRows } from '../transfer/repair_rows.ts';
@@ -83,10 +83,8 @@ export class RepairCleanup {
       const isDeleted = await Promise.all(items.map((row) => this.#update(row)));
       const deleted = items.filter((_, i) => isDeleted[i]);
       // No condition is needed: content IDs are never used again, so deleted content never needs a repair.
-      if (deleted.length > 0) {
-        this.#run.removed += deleted.length;
-        await state.batch({ conditions: [], operations: deleted.map(({ key }) => deleteRow(key)) });
-      }
+      this.#run.removed += deleted.length;
+      await removeAll(state, deleted);
       rows += items.length;
       this.#run.rows += items.length;
       this.job.did(items.length);

@@ -1,7 +1,7 @@
 import { CorruptRecordError } from '../../../base/bytes/cbor_record.ts';
 import { Job } from '../../../base/async/job.ts';
 import { PassPace } from '../../../base/async/pass_pace.ts';
-import { essential, type Operation } from '../../../s3db/database.ts';
+import { essential, maxRowLocks, type Operation } from '../../../s3db/database.ts';
 import type { LeasedRun } from '../../jobs/lease.ts';
 import { leasedRound } from '../../jobs/leased_loop.ts';
 import type { ContentPage } from '../content_index.ts';
@@ -26,7 +26,7 @@ import {
   withNarrowLap,
   type ScanCursor,
 } from './scan_cursor.ts';
-import { deleteRow, putRow, tryBatch, unchanged } from '../../state/state_rows.ts';
+import { deleteRow, putRow, tryInBatches, unchanged } from '../../state/state_rows.ts';
 
 interface RepairScannerOptions extends RepairPorts {
   /** Time between the starts of two regular scans (default 12 hours). */
@@ -176,7 +176,10 @@ export class RepairScanner {
     const stored = row === undefined ? notBegun : cursorRow.decode(row);
     const members = nodes();
     const isUp = new Map(members.map((node) => [node.id, node.state() === 'up']));
-    const wanted = items.filter((item) => !isForLater(item) || isUp.get(decodeWanted(item).node) !== false);
+    const wanted = items
+      .filter((item) => !isForLater(item) || isUp.get(decodeWanted(item).node) !== false)
+      // The batch also has the cursor. The next page of the scan takes the other requests.
+      .slice(0, maxRowLocks - 1);
     let cursor = stored;
     if (
       wanted.length > 0 ||
@@ -229,11 +232,11 @@ export class RepairScanner {
     return false;
   }
 
-  /** Stores the cursor and the findings. Resolves with false if the cursor's row is no longer the one that was read. */
+  /** Stores the findings, then the cursor. Resolves with false if the cursor's row is no longer the one that was read. */
   #commit({ cursor, row }: StoredCursor, findings: readonly Operation[]): Promise<boolean> {
-    return tryBatch(this.#options.state, {
+    return tryInBatches(this.#options.state, {
       conditions: [essential, unchanged(cursorRow.key, row)],
-      operations: [cursorRow.put(cursor), ...findings],
+      operations: [...findings, cursorRow.put(cursor)],
     });
   }
 

@@ -1,4 +1,4 @@
-import { essential, type Operation } from '../../../s3db/database.ts';
+import { essential, maxRowLocks, type Operation } from '../../../s3db/database.ts';
 import type { EngineContext } from '../context.ts';
 import { bucketKey, orderedPrefix, uploadIdOfKey } from '../rows/row_keys.ts';
 import { uploadCleanups } from '../rows/upload_rows.ts';
@@ -6,8 +6,8 @@ import { tagBackfills } from '../rows/tag_rows.ts';
 import { defineRow, type StateRow } from '../../state/row.ts';
 import { deleteRow, scanPages, tryBatch } from '../../state/state_rows.ts';
 
-const uploadsPerBatch = 500;
-const tagRowsPerBatch = 1000;
+const uploadsPerBatch = maxRowLocks;
+const tagRowsPerBatch = maxRowLocks;
 
 /**
  * A deleted bucket gets such a row in the same batch as the deletion. Its uploads in progress may not fit into one batch,

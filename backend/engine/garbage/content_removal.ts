@@ -1,6 +1,13 @@
 import type { Job } from '../../../base/async/job.ts';
 import { mapConcurrently } from '../../../base/async/concurrently.ts';
-import { essential, maxRowLocks, type Condition, type Operation } from '../../../s3db/database.ts';
+import {
+  essential,
+  maxRowLocks,
+  type Batch,
+  type Condition,
+  type Operation,
+} from '../../../s3db/database.ts';
+import { withinRowLocks } from '../../../s3db/locked_rows.ts';
 import { tryBatch } from '../../state/state_rows.ts';
 import type { EngineContext } from '../context.ts';
 import { decodeContent } from '../rows/content_row.ts';
@@ -88,24 +95,14 @@ export class ContentRemoval {
   /** Deletes the metadata rows of removed content. Returns for how many items this succeeded. */
   async #dropRows(freed: readonly FreedContent[]): Promise<number> {
     let dropped = 0;
-    for (const group of bySize(freed)) dropped += await this.#dropGroup(group);
+    // Content in a tier, or with shards on nodes that are down, also has rows in table `state`.
+    for (const some of withinRowLocks(freed, (content) => dropping([content])))
+      for (const group of bySize(some)) dropped += await this.#dropGroup(group);
     return dropped;
   }
 
   async #dropGroup(group: readonly FreedContent[]): Promise<number> {
-    const isApplied = await tryBatch(this.#context.state, {
-      conditions: [
-        essential,
-        ...group.flatMap(({ unchanged }) => unchanged ?? []),
-        ...group.flatMap(({ conditions = [] }) => conditions),
-      ],
-      operations: group.flatMap(({ contentId, deletedKey, operations = [] }) => [
-        ...operations,
-        { type: 'delete', table: 'objects', key: contentId },
-        ...(deletedKey === undefined ? [] : [{ type: 'delete' as const, table: 'objects', key: deletedKey }]),
-      ]),
-    });
-    if (isApplied) return group.length;
+    if (await tryBatch(this.#context.state, dropping(group))) return group.length;
     // One of the contents was moved in the meantime; the next pass removes it from its new place. Delete the others
     // one by one.
     if (group.length === 1) return 0;
@@ -113,6 +110,22 @@ export class ContentRemoval {
     for (const content of group) dropped += await this.#dropGroup([content]);
     return dropped;
   }
+}
+
+/** Returns the batch that deletes the rows of removed content. */
+function dropping(group: readonly FreedContent[]): Batch {
+  return {
+    conditions: [
+      essential,
+      ...group.flatMap(({ unchanged }) => unchanged ?? []),
+      ...group.flatMap(({ conditions = [] }) => conditions),
+    ],
+    operations: group.flatMap(({ contentId, deletedKey, operations = [] }) => [
+      ...operations,
+      { type: 'delete', table: 'objects', key: contentId },
+      ...(deletedKey === undefined ? [] : [{ type: 'delete' as const, table: 'objects', key: deletedKey }]),
+    ]),
+  };
 }
 
 /**

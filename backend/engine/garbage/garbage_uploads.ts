@@ -1,6 +1,13 @@
-import { essential, type Operation } from '../../../s3db/database.ts';
+import { essential, maxRowLocks, type Operation } from '../../../s3db/database.ts';
 import type { LeasedRun } from '../../jobs/lease.ts';
-import { deleteRow, isAbsenceCertain, scanPages, tryBatch, unchanged } from '../../state/state_rows.ts';
+import {
+  deleteRow,
+  isAbsenceCertain,
+  scanPages,
+  tryBatch,
+  tryInBatches,
+  unchanged,
+} from '../../state/state_rows.ts';
 import type { EngineContext } from '../context.ts';
 import { endedBuckets, finishEndedBucket } from '../buckets/ended_buckets.ts';
 import { makeGarbage } from '../versions/version_change.ts';
@@ -10,7 +17,7 @@ import { decodeContent } from '../rows/content_row.ts';
 import { completedUploads, uploadCleanups } from '../rows/upload_rows.ts';
 
 const rowsPerPage = 100;
-const partsPerBatch = 500;
+const partsPerBatch = maxRowLocks;
 /** Time for which a repeated Complete request gets the same response as the first one. */
 const completedMemoryMs = 60 * 60 * 1000;
 /** Minimum time between two searches for old responses, because each one reads all responses of the last hour. */
@@ -119,7 +126,7 @@ export class CompletedUploads {
         if (Math.abs(nowMs - lastModifiedMs) >= completedMemoryMs) operations.push(deleteRow(key));
         else oldestMs = Math.min(oldestMs, lastModifiedMs);
       }
-      if (operations.length > 0) await state.batch({ conditions: [], operations });
+      await tryInBatches(state, { conditions: [], operations });
       forgotten += operations.length;
     }
     this.#nextMs = Math.max(oldestMs + completedMemoryMs, forgotten > 0 ? nowMs + completedPauseMs : 0);

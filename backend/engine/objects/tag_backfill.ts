@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { given } from '../../../base/given.ts';
 import type { Batch } from '../../../s3db/database.ts';
 import type { BucketRequest } from '../../backend.ts';
-import { tryBatch } from '../../state/state_rows.ts';
+import { tryInBatches } from '../../state/state_rows.ts';
 import type { LoadedBucket } from '../bucket_settings.ts';
 import { refuse, type EngineContext } from '../context.ts';
 import { bucketUnchanged, readBucket, type ReadRow } from '../read_bucket.ts';
@@ -12,7 +12,6 @@ import { decodeVersion } from '../rows/version_row.ts';
 import { changeTagEntries, tagBackfills, type BackfillRow } from '../rows/tag_rows.ts';
 import { translateErrors } from '../translate_errors.ts';
 
-/** With ten tags and the longest keys, the entries of this many objects still fit into one batch. */
 const objectsPerStep = 500;
 /** Time that one request spends on the backfill. */
 const maxWorkMs = 10_000;
@@ -41,7 +40,7 @@ export async function readIndexedBucket(
       );
     }
     // If another request was faster, the next step continues from its position.
-    await tryBatch(context.state, {
+    await tryInBatches(context.state, {
       conditions: [bucketUnchanged(bucket), row.unchanged(stored)],
       operations: await nextStep(context, { bucket: bucket.row, progress }),
     });
