@@ -95,12 +95,20 @@ export interface PartPage {
   readonly next?: number;
 }
 
+interface PartChecksum {
+  readonly algorithm: ChecksumAlgorithm;
+  readonly value: string;
+}
+
 export interface CompleteUploadRequest extends UploadRequest {
   /** Parts in the order in which the client listed them. */
   readonly parts: readonly {
     readonly partNumber: number;
     readonly etag: string;
-    readonly checksum?: { readonly algorithm: ChecksumAlgorithm; readonly value: string };
+    /** Expected checksum of the part. */
+    readonly checksum?: PartChecksum;
+    /** Those that the client has listed beside the first. */
+    readonly moreChecksums?: readonly PartChecksum[];
   }[];
   /** Expected checksum of the whole object. */
   readonly checksum?: {
@@ -108,6 +116,8 @@ export interface CompleteUploadRequest extends UploadRequest {
     readonly type?: ChecksumType;
     readonly value: string;
   };
+  /** Expected type of the object's checksum, if the client names no value. */
+  readonly checksumType?: ChecksumType;
   /** Expected size of the object (`x-amz-mp-object-size`). */
   readonly sizeBytes?: number;
   readonly preconditions?: Preconditions;

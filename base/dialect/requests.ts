@@ -69,6 +69,13 @@ export const requests = {
       aws: '409 `ConditionalRequestConflict`',
       minio: 'It is completed',
     },
+    completionChecksums: {
+      request:
+        "Completing an upload with a wrong checksum type and no value, or with a part's checksum in an algorithm that the upload didn't choose",
+      aws: "400 `BadDigest`. If the upload chose no algorithm, a part's checksum must be the one that it was sent with, or else gets 400 `InvalidPart`",
+      minio:
+        'They are ignored. A part that has only such a checksum gets 400 `InvalidPart`, if the upload chose an algorithm',
+    },
     patientAnswers: {
       request: 'A slow copy or completion of an upload',
       aws: 'After 1 second, status 200 is sent without a version ID, and an error follows in the body',
@@ -125,6 +132,12 @@ export const requests = {
       minio: '`InvalidArgument`, `InvalidRequest`, `MalformedXML` or 500',
       s3d: '400, with any of these codes. In a bucket that has moved in, a malformed version ID gets 404',
       reason: 'They tell a client the same',
+    },
+    unlistedChecksums: {
+      request: 'Completing an upload that chose an algorithm, without the checksums of its parts',
+      minio: '400 `InvalidPart`',
+      s3d: 'It is completed',
+      reason: 'Each part was verified when it arrived, and its ETag identifies it',
     },
     ignoredMistakes: {
       request: 'An invalid legal hold or `encoding-type`; a form with too much metadata',

@@ -14,6 +14,8 @@ interface Renaming {
 const renamings: readonly Renaming[] = [
   { code: 'AccessDenied', message: /protected by object lock/, to: [400, 'InvalidRequest'] },
   { code: 'BadDigest', message: /calculated checksum/, to: [400, 'XAmzContentChecksumMismatch'] },
+  { code: 'BadDigest', message: /COMPOSITE checksum mode/, to: [400, 'XAmzContentChecksumMismatch'] },
+  { code: 'BadDigest', message: /FULL_OBJECT checksum mode/, to: [400, 'InvalidArgument'] },
   {
     code: 'InvalidArgument',
     operation: /Copy|^DeleteObjects$/,

@@ -3,7 +3,7 @@
 /** Notes by the name of their operation. */
 export const operationNotes: Readonly<Record<string, string>> = {
   CompleteMultipartUpload:
-    "With a condition, it answers 409 if the key was written or deleted since the upload began. It doesn't notice that in a served directory, nor an object that came and went without versioning. After a second the answer begins early, as in S3, and lacks the headers of version ID and encryption.",
+    "With a condition, it answers 409 if the key was written or deleted since the upload began. It doesn't notice that in a served directory, nor an object that came and went without versioning. Checksums of parts may be left out. If the upload chose no algorithm, those that the parts were sent with may be listed. After a second the answer begins early, as in S3, and lacks the headers of version ID and encryption.",
   CopyObject:
     "After a second the answer begins early, as in S3, and lacks the headers of version ID and encryption. Tags from the source can make a policy deny the copy, but don't meet a condition that requires them: send them with `x-amz-tagging-directive: REPLACE`.",
   CreateBucket:

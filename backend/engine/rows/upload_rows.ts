@@ -67,6 +67,11 @@ export interface PartRow {
   readonly md5: Uint8Array;
   /** Raw bytes of the part's checksum, computed with the upload's algorithm. */
   readonly checksum: Uint8Array;
+  /**
+   * In an upload without a chosen algorithm: the checksum in another one that came with the part, if any, in Base64 by
+   * its algorithm. Absent in the rows of earlier releases, which didn't keep it.
+   */
+  readonly sent?: Readonly<Record<string, string>>;
   readonly mtimeMs: number;
 }
 
@@ -131,6 +136,7 @@ export function encodePart(row: PartRow): Uint8Array {
     m: row.md5,
     c: row.checksum,
     t: row.mtimeMs,
+    ...given({ s: row.sent }),
   });
 }
 
@@ -142,6 +148,7 @@ export function decodePart(bytes: Uint8Array): PartRow {
     md5: fields.bytes('m'),
     checksum: fields.bytes('c'),
     mtimeMs: fields.integer('t'),
+    ...given({ sent: fields.optionalMap('s')?.texts() }),
   };
 }
 

@@ -5,6 +5,7 @@ import type { SseRow } from '../../content/encryption/sse_row.ts';
 import { commit, type Proposal } from '../commit.ts';
 import { checkSize } from '../content/ingest.ts';
 import { checksumOfParts, type ChosenPart } from './composite_checksum.ts';
+import { checkObjectChecksum, checkPartChecksums, refuseParts } from './expected_checksums.ts';
 import { refuse, type EngineContext } from '../context.ts';
 import { replaceCurrent, shownVersionId } from '../versions/current_version.ts';
 import { expirationField } from '../versions/expiration.ts';
@@ -51,8 +52,7 @@ async function propose(
 ): Promise<Proposal<ObjectWritten>> {
   const { bucket, uploadId, upload, completed: before } = await findUpload(context, request);
   if (upload === undefined) {
-    if (before === undefined || !answersSame(before, request)) refuseUpload(request);
-    return { conditions: [], operations: [], result: writtenOf(before) };
+    return { conditions: [], operations: [], result: repeatedAnswer(context, request, before) };
   }
   // As in S3, the client's key is needed only if the answer has a checksum, which tells something about the content.
   const isKeyless =
@@ -181,7 +181,7 @@ interface AssembledObject {
 
 /** Computes size, ETag and checksum of the object and compares them with the client's expectations. */
 export function assemble(
-  context: Pick<EngineContext, 'checksums' | 'maxObjectBytes'>,
+  context: Pick<EngineContext, 'checksums' | 'dialect' | 'maxObjectBytes'>,
   upload: {
     readonly request: CompleteUploadRequest;
     readonly upload: ReadRow<UploadRow>;
@@ -201,32 +201,8 @@ export function assemble(
   for (const { row } of parts) hash.update(row.md5);
   const { algorithm, type } = upload.upload.row.checksum;
   const checksum = checksumOfParts(context.checksums, { algorithm, type, parts });
-  checkExpected(request, checksum);
+  checkObjectChecksum(context, request, checksum);
   return { sizeBytes, etag: request.foreign?.etag ?? `${hash.digest('hex')}-${parts.length}`, checksum };
-}
-
-function checkExpected(request: CompleteUploadRequest, checksum: Checksum): void {
-  const expected = request.checksum;
-  if (expected === undefined) return;
-  if (expected.type !== undefined && expected.type !== checksum.type) {
-    refuse(
-      'BadDigest',
-      `The upload was created using the ${checksum.type} checksum mode. The complete request must use the same checksum mode.`,
-    );
-  }
-  if (expected.algorithm !== checksum.algorithm) {
-    refuse(
-      'InvalidRequest',
-      `The upload was created using the ${checksum.algorithm.toLowerCase()} checksum algorithm. The complete request must use the same checksum algorithm.`,
-    );
-  }
-  // Clients send composite checksums with or without the number of parts.
-  if (expected.value !== checksum.value && expected.value !== checksum.value.split('-')[0]) {
-    refuse(
-      'BadDigest',
-      `The ${checksum.algorithm.toLowerCase()} you specified did not match the calculated checksum.`,
-    );
-  }
 }
 
 /** @throws BackendError InvalidPartOrder; InvalidRequest for an empty list */
@@ -263,13 +239,7 @@ export async function chooseParts(
     if (part === undefined || named.etag !== Buffer.from(part.row.md5).toString('hex')) {
       refuseParts(request, named.partNumber);
     }
-    const { checksum } = named;
-    if (
-      checksum?.algorithm === upload.upload.checksum.algorithm &&
-      checksum.value !== Buffer.from(part.row.checksum).toString('base64')
-    ) {
-      refuseParts(request, named.partNumber);
-    }
+    checkPartChecksums(context, { request, named, part: part.row, upload: upload.upload });
     if (named !== last && part.row.sizeBytes < minPartBytes && request.foreign === undefined) {
       refuse('EntityTooSmall', 'Your proposed upload is smaller than the minimum allowed size', {
         ProposedSize: String(part.row.sizeBytes),
@@ -282,17 +252,20 @@ export async function chooseParts(
   });
 }
 
-function refuseParts(request: CompleteUploadRequest, partNumber: number): never {
-  return refuse(
-    'InvalidPart',
-    "One or more of the specified parts could not be found. The part may not have been uploaded, or the specified entity tag may not match the part's entity tag.",
-    { UploadId: request.uploadId, PartNumber: String(partNumber) },
-  );
-}
-
-/** Returns whether the request names the same parts as the one that completed the upload. */
-export function answersSame(before: CompletedRow, request: CompleteUploadRequest): boolean {
-  return Buffer.compare(before.request, digestOf(request)) === 0;
+/**
+ * Answers a request for an upload that has ended, if it names the same parts as the one that completed it.
+ * @throws BackendError NoSuchUpload, BadDigest, InvalidRequest
+ */
+export function repeatedAnswer(
+  context: Pick<EngineContext, 'dialect'>,
+  request: CompleteUploadRequest,
+  before: CompletedRow | undefined,
+): ObjectWritten {
+  if (before === undefined || Buffer.compare(before.request, digestOf(request)) !== 0) refuseUpload(request);
+  // Without the client's key, nobody may try out checksums.
+  if (request.checksum !== undefined) checkUploadKey(before.sse, request.customerKey);
+  if (before.checksum !== undefined) checkObjectChecksum(context, request, before.checksum);
+  return writtenOf(before);
 }
 
 function digestOf(request: CompleteUploadRequest): Uint8Array {

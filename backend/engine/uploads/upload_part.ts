@@ -166,6 +166,7 @@ async function proposePart(
           md5: content.md5,
           checksum,
           mtimeMs,
+          ...(!target.upload.row.checksumChosen && { sent: otherChecksums(content, target.upload.row) }),
         }),
       },
       {
@@ -183,6 +184,15 @@ async function proposePart(
     ],
     result: mtimeMs,
   };
+}
+
+/** Returns the checksums that were computed only because the client sent them. It may list them again at the end. */
+function otherChecksums({ checksums }: IngestedContent, upload: UploadRow): Record<string, string> {
+  return Object.fromEntries(
+    [...checksums]
+      .filter(([algorithm]) => algorithm !== upload.checksum.algorithm)
+      .map(([algorithm, raw]) => [algorithm, Buffer.from(raw).toString('base64')]),
+  );
 }
 
 /**

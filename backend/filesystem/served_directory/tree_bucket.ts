@@ -7,11 +7,11 @@ import { commit } from '../../engine/commit.ts';
 import { checksumField, storeVerified, type IngestedContent } from '../../engine/content/ingest.ts';
 import { rangeOf, type ByteRange } from '../../engine/content/ranges.ts';
 import {
-  answersSame,
   assemble,
   checkOrder,
   chooseParts,
   completedRow,
+  repeatedAnswer,
   writtenOf,
 } from '../../engine/uploads/complete_upload.ts';
 import type { ChosenPart } from '../../engine/uploads/composite_checksum.ts';
@@ -31,7 +31,7 @@ import type { BucketRow } from '../../engine/rows/bucket_row.ts';
 import { completedUploads } from '../../engine/rows/upload_rows.ts';
 import { checkVersionId } from '../../engine/versions/version_ids.ts';
 import { isConfirmed, readBucket, rowUnchanged } from '../../engine/read_bucket.ts';
-import { endUpload, findUpload, refuseUpload } from '../../engine/uploads/find_upload.ts';
+import { endUpload, findUpload } from '../../engine/uploads/find_upload.ts';
 import { FactsCache, mtimeMsOf, sameStamp, stampOf, type FileFacts, type FileStamp } from './file_facts.ts';
 import { HeldDirectory } from './held_directory.ts';
 import { HiddenIndex } from './hidden_index.ts';
@@ -227,10 +227,7 @@ export class TreeBucket {
     checkOrder(request);
     return this.#locks.run(request.key, async () => {
       const { bucket, uploadId, upload, completed: before } = await findUpload(this.#context, request);
-      if (upload === undefined) {
-        if (before === undefined || !answersSame(before, request)) refuseUpload(request);
-        return writtenOf(before);
-      }
+      if (upload === undefined) return repeatedAnswer(this.#context, request, before);
       await this.#checkWrite(request.key, request.preconditions);
       const parts = await chooseParts(this.#context, { request, uploadId, upload: upload.row });
       const object = assemble(this.#context, { request, upload, parts });

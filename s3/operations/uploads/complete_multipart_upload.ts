@@ -72,14 +72,8 @@ export const completeMultipartUpload: Operation = {
       renewCaller: () => renewCaller(call),
       origin: originOf(call),
       signal: call.signal,
-      ...given({
-        checksum: expected,
-        sizeBytes,
-        preconditions,
-        customerKey,
-        keyCheck,
-        foreign: replica?.foreign,
-      }),
+      ...expected,
+      ...given({ sizeBytes, preconditions, customerKey, keyCheck, foreign: replica?.foreign }),
     });
     return keepAliveXmlReply(call, completing, (written) => ({
       headers: {
@@ -108,7 +102,7 @@ function withoutObjectChecksum(call: Call): Call {
   return { ...call, headers: new RequestHeaders(map) };
 }
 
-function expectedChecksum(call: Call): CompleteUploadRequest['checksum'] {
+function expectedChecksum(call: Call): Pick<CompleteUploadRequest, 'checksum' | 'checksumType'> {
   const type = parseChecksumType(call.headers.get('x-amz-checksum-type'));
   const found = checksumAlgorithms.flatMap((algorithm) => {
     const value = call.headers.get(checksumHeader(algorithm));
@@ -121,10 +115,10 @@ function expectedChecksum(call: Call): CompleteUploadRequest['checksum'] {
     );
   }
   const [expected] = found;
-  if (expected === undefined) return undefined;
+  if (expected === undefined) return given({ checksumType: type });
   // A composite checksum may end with `-` and the number of parts.
   checkedChecksum(expected.algorithm, expected.value.replace(/-\d{1,5}$/, ''));
-  return { ...expected, ...given({ type }) };
+  return { checksum: { ...expected, ...given({ type }) } };
 }
 
 function readPart(part: XmlElement): Part {
@@ -139,9 +133,9 @@ function readPart(part: XmlElement): Part {
     (name) => name.startsWith('Checksum') && !checksumAlgorithms.some((known) => name === `Checksum${known}`),
   );
   if (unsupported !== undefined) throw new S3Error('NotImplemented', '', { Element: unsupported });
-  const [checksum] = checksumAlgorithms.flatMap((algorithm) => {
+  const [checksum, ...moreChecksums] = checksumAlgorithms.flatMap((algorithm) => {
     const value = part.text(`Checksum${algorithm}`);
     return value === undefined || value === '' ? [] : [{ algorithm, value }];
   });
-  return { partNumber, etag, ...given({ checksum }) };
+  return { partNumber, etag, ...given({ checksum }), ...(moreChecksums.length > 0 && { moreChecksums }) };
 }
