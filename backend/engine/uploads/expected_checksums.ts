@@ -10,8 +10,9 @@ export function checkObjectChecksum(
   checksum: Checksum,
 ): void {
   const expected = request.checksum;
-  const type = expected?.type ?? (context.dialect().completionChecksums ? undefined : request.checksumType);
-  if (type !== undefined && type !== checksum.type) {
+  const type = expected?.type ?? request.checksumType;
+  const isWrongType = type !== undefined && type !== checksum.type;
+  if (isWrongType && (expected !== undefined || !context.dialect().completionChecksums)) {
     refuse(
       'BadDigest',
       `The upload was created using the ${checksum.type} checksum mode. The complete request must use the same checksum mode.`,
