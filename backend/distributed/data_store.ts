@@ -127,7 +127,10 @@ export class DistributedDataStore implements DataStore {
     this.#writeMemory = new WriteMemory(options.writeMemoryBytes);
     this.#readAhead = new ReadAheadMemory(options.readAheadBytes);
     this.#placer = new Placer(options);
-    this.#reporter = new RepairReporter(options);
+    this.#reporter = new RepairReporter({
+      ...options,
+      locate: (id) => new EngineContentIndex(options.state).locate(id),
+    });
     this.#epochs = Epochs.open({ ...options, ...options.epochs });
     const pace = new Pace({ perSecond: options.healRate ?? Infinity, clock });
     this.#healer = new Healer(this.#repairOptions({ contents: new EngineContentIndex(options.state), pace }));

@@ -58,6 +58,8 @@ describe('five gateways at once', () => {
           region,
           logger: quietLogger,
           gcDelayMs: 0,
+          // Nothing then waits for the reads of the others, which is the hardest case for their caches.
+          hasOtherGateways: false,
         });
       }),
     );

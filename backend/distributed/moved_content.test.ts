@@ -15,6 +15,7 @@ import { LocalState } from '../filesystem/local_state.ts';
 import { DistributedDataStore } from './data_store.ts';
 import { decodeLocator, encodeLocator } from './locator.ts';
 import { quickTiming } from './testing/cluster.ts';
+import { hasRepairs } from './transfer/repair_rows.ts';
 import { MemoryNode } from './testing/memory_node.ts';
 
 const where = { bucket: 'moving', key: 'k' };
@@ -26,6 +27,7 @@ describe('content that moves while it is read', () => {
   let state: LocalState;
   let nodes: MemoryNode[];
   let members: MemoryNode[];
+  let data: DistributedDataStore;
   let engine: Engine;
 
   beforeEach(async () => {
@@ -33,7 +35,7 @@ describe('content that moves while it is read', () => {
     state = await LocalState.open(directory);
     nodes = [0, 1, 2, 3, 4, 5].map((id) => new MemoryNode(id));
     members = nodes.slice(0, 3);
-    const data = await DistributedDataStore.open({
+    data = await DistributedDataStore.open({
       rs: { data: 2, parity: 1 },
       nodes: () => members,
       state,
@@ -83,6 +85,9 @@ describe('content that moves while it is read', () => {
     const read = await engine.getObject({ ...where, authorize: anyone });
     await move(count);
     expect((await bytesOf(read)).equals(content)).toBe(true);
+    // Closing waits for the reports of damage.
+    await data.close();
+    expect(await hasRepairs(state)).toBe(false);
   });
 
   it.each([2, 3])('is found by a gateway that remembers where %i of its shards were', async (count) => {

@@ -353,7 +353,9 @@ describe('a read', () => {
       await put(engine, where, 'new');
       await collect();
     };
-    const read = await engine.getObject({ ...where, authorize: anyone });
+    // The collector doesn't know the reads of this engine.
+    const other = await fixture.another({ runsBackgroundJobs: false });
+    const read = await other.getObject({ ...where, authorize: anyone });
     expect((await bytesOf(read)).toString()).toBe('new');
     expect(read.sizeBytes).toBe(3);
   });

@@ -98,7 +98,10 @@ export interface EngineOptions {
   readonly place?: (() => Promise<DiskIds>) | undefined;
   readonly region: string;
   readonly logger: Logger;
-  /** Minimum time between the deletion of content and the removal of its bytes. 0: remove them at once. */
+  /**
+   * Minimum time between the deletion of content and the removal of its bytes. With other gateways, at least 10 s apply.
+   * Content also stays while it is read.
+   */
   readonly gcDelayMs: number;
   /**
    * Reads a delay that can change while the engine runs. It takes the place of `gcDelayMs`, and is read before each

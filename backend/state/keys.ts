@@ -44,7 +44,7 @@ export const stateKeys = [
       'engine:damaged': 'Objects that reads or the scrubber of files have found damaged, for `health`.',
       'engine:moved': 'Space of the old copies that transitions have left since the last backup.',
       'engine:recoded': 'Space of the old copies that recoding keeps for scheduled backups.',
-      'engine:reads:{ID}': 'Long reads of one gateway. Their content is not freed early.',
+      'engine:reads:{ID}': 'Long reads of one gateway. Their content is not freed.',
       'engine:upload-active:{upload ID}': 'Time at which a request last worked on an old upload.',
       'engine:upload-cleanup:{upload ID}': 'An upload has ended, and its parts are still to be removed.',
       'engine:upload-completed:{upload ID}': 'Result of a completed upload, for a repeated request.',

@@ -371,7 +371,11 @@ export const configSchema = z.strictObject({
     .prefault({}),
   gc: z
     .strictObject({
-      delay: duration.default(3_600_000).describe('How long deleted content and moved shards are kept'),
+      delay: duration
+        .default(3_600_000)
+        .describe(
+          'How long deleted content and moved shards are kept. Content also stays while it is downloaded, and for at least 10s unless the store is one folder with one thread',
+        ),
       epoch: duration.default(3_600_000).describe('Delay until orphans of a crashed gateway are found'),
       keep_for_backup: space.prefault('10%').describe('Space for deleted content of the last backup'),
       interval: durationFrom('1s', '1d').optional().describe('Time between searches for garbage'),

@@ -30,6 +30,7 @@ export const slices: Readonly<Record<string, readonly string[]>> = {
     'erasure_sets',
     'folder_to_cluster',
     'growth_hosts',
+    'long_downloads',
     'maintenance',
     'membership',
     'one_folder_growth',

@@ -4,7 +4,8 @@ import { essential, type Operation } from '../../../s3db/database.ts';
 import type { Logger } from '../../../base/logger.ts';
 import type { Clock } from '../../../base/time/clock.ts';
 import type { GlobalState } from '../../state/global_state.ts';
-import { encodeLocator, type ContentLayout } from '../locator.ts';
+import type { ContentId, Locator } from '../../data_store.ts';
+import { decodeLocator, encodeLocator, type ContentLayout } from '../locator.ts';
 import { repairOperation } from '../transfer/repair_rows.ts';
 
 /** Time for which the same content is not reported again. */
@@ -21,6 +22,14 @@ interface RepairReporterOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly repairTurn?: Turn | undefined;
+  /** Returns the content's locator as the metadata has it now. Absent: reads are taken to have that one. */
+  readonly locate?: (contentId: ContentId) => Promise<Locator | undefined>;
+}
+
+interface Report {
+  readonly key: string;
+  readonly content: ContentLayout;
+  readonly missing: readonly number[];
 }
 
 /**
@@ -34,7 +43,7 @@ export class RepairReporter {
   readonly #options: RepairReporterOptions;
   readonly #reported = new Map<string, number>();
   readonly #closing = new AbortController();
-  readonly #waiting: { readonly key: string; readonly operation: Operation }[] = [];
+  readonly #waiting: Report[] = [];
   #writing: Promise<void> | undefined;
   #series = { reports: 0, lastMs: -Infinity };
 
@@ -44,7 +53,7 @@ export class RepairReporter {
 
   /** Reports shards of the content as missing or damaged. */
   report(content: ContentLayout, missing: readonly number[]): void {
-    const { clock, logger } = this.#options;
+    const { clock } = this.#options;
     const contentId = Buffer.from(content.contentId).toString('hex');
     const key = `${contentId}/${[...missing].sort((a, b) => a - b).join()}`;
     const nowMs = clock.monotonicMs();
@@ -55,9 +64,7 @@ export class RepairReporter {
     this.#reported.set(key, nowMs);
     const { reports, lastMs } = this.#series;
     this.#series = { reports: nowMs - lastMs < series.pauseMs ? reports + 1 : 1, lastMs: nowMs };
-    logger.warn({ contentId, missing }, 'a read found missing or damaged shards; they are queued for repair');
-    const operation = repairOperation(content, { locator: encodeLocator(content), missing });
-    this.#waiting.push({ key, operation });
+    this.#waiting.push({ key, content, missing });
     this.#writing ??= this.#writeAll();
   }
 
@@ -79,7 +86,8 @@ export class RepairReporter {
     const { state, logger } = this.#options;
     const reports = this.#waiting.splice(0);
     try {
-      await state.batch({ conditions: [essential], operations: reports.map(({ operation }) => operation) });
+      const operations = (await Promise.all(reports.map((report) => this.#operationsOf(report)))).flat();
+      if (operations.length > 0) await state.batch({ conditions: [essential], operations });
     } catch (error) {
       for (const { key } of reports) this.#reported.delete(key);
       logger.warn(
@@ -87,5 +95,17 @@ export class RepairReporter {
         'could not queue a repair; the next read or scan will find the damage again',
       );
     }
+  }
+
+  /** Leaves out the shards that have moved since the read began: their old copies are deleted after `[gc] delay`. */
+  async #operationsOf({ content, missing: reported }: Report): Promise<Operation[]> {
+    const { locate, logger } = this.#options;
+    const locator = (await locate?.(content.contentId)) ?? encodeLocator(content);
+    const now = decodeLocator(locator);
+    const missing = reported.filter((index) => now.placement[index] === content.placement[index]);
+    if (missing.length === 0) return [];
+    const contentId = Buffer.from(content.contentId).toString('hex');
+    logger.warn({ contentId, missing }, 'a read found missing or damaged shards; they are queued for repair');
+    return [repairOperation(now, { locator, missing })];
   }
 }

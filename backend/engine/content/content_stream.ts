@@ -19,6 +19,7 @@ import { RemoteError } from '../../remotes/remote.ts';
 import { remoteReader } from './remote_content.ts';
 import { isCacheable, readCached } from './cached_read.ts';
 import { listDamage, type ReadObject } from './damage_list.ts';
+import type { RunningRead } from './running_reads.ts';
 import { reportMismatch, verified, type ExpectedChecksum } from './verification.ts';
 
 /** Content in the data store, or in a remote. The locator of remote content is empty. */
@@ -51,13 +52,14 @@ export async function openContent(
   const { row } = content;
   if (range === undefined) return nothing();
   const stored = storedContent(content);
-  const ended = context.reads.begin(content.contentId);
+  const { advanced, ended } = context.reads.begin(content.contentId);
   try {
     if (stored !== undefined) {
       return await openThroughCache(context, stored, {
         ...options,
         range: { offset: range.start, lengthBytes: range.end - range.start + 1 },
         checksum: row.checksum,
+        advanced,
         ended,
       });
     }
@@ -65,7 +67,7 @@ export async function openContent(
     const [first] = pieces;
     if (first === undefined) throw new Error('the parts of the content do not cover the range');
     const opened = await openPiece(context, first, options);
-    return new OwnedStream(readPieces(context, pieces, { ...options, opened }), () => {
+    return new OwnedStream(readPieces(context, pieces, { ...options, opened, advanced }), () => {
       ended();
       return endStream(opened);
     });
@@ -99,12 +101,19 @@ interface Piece {
 async function* readPieces(
   context: EngineContext,
   pieces: readonly Piece[],
-  options: OpenContentOptions & { readonly opened: AsyncIterable<Uint8Array> },
+  {
+    opened,
+    advanced,
+    ...options
+  }: OpenContentOptions & Pick<RunningRead, 'advanced'> & { readonly opened: AsyncIterable<Uint8Array> },
 ): AsyncGenerator<Uint8Array> {
   for (const [i, piece] of pieces.entries()) {
     const next = pieces[i + 1];
     if (next !== undefined) readAhead(context, next);
-    yield* i === 0 ? options.opened : await openPiece(context, piece, options);
+    for await (const chunk of i === 0 ? opened : await openPiece(context, piece, options)) {
+      advanced();
+      yield chunk;
+    }
   }
 }
 
@@ -135,15 +144,13 @@ async function openPiece(
   return openThroughCache(context, stored, { ...options, checksum, range: { offset, lengthBytes } });
 }
 
-interface StoredRange extends Omit<OpenContentOptions, 'range'> {
+interface StoredRange extends Omit<OpenContentOptions, 'range'>, Partial<RunningRead> {
   readonly range: ContentRange;
   readonly checksum: ExpectedChecksum | undefined;
   /** Whether a read of the whole content verifies its checksum. Default: as configured. */
   readonly verifies?: boolean;
   /** Whether range and result are stored bytes. Default: false. */
   readonly staysSealed?: boolean;
-  /** Called when the stream has ended. */
-  readonly ended?: () => void;
 }
 
 /** Returns the location of the content's bytes. Undefined if it consists of parts. */
@@ -213,6 +220,7 @@ async function* readOn(
     try {
       for await (const piece of reading.stream) {
         sentBytes += piece.length;
+        options.advanced?.();
         yield piece;
       }
       return;

@@ -1,35 +1,66 @@
+/**
+ * Time without a byte after which a read no longer keeps its content. The S3 server drops a silent client much sooner, so
+ * this limits the readers that have no deadline of their own.
+ */
+const stalledMs = 15 * 60_000;
+
+/** A read that keeps its content from the garbage collector. */
+export interface RunningRead {
+  /** Notes that the reader has taken more bytes. */
+  readonly advanced: () => void;
+  readonly ended: () => void;
+}
+
+interface ReadTimes {
+  readonly beganMs: number;
+  /** Time of the first check since the reader last took bytes. So a suspended process finds no read stalled. */
+  idleSinceMs: number | undefined;
+}
+
 /** The reads of content that are under way in this engine. */
 export class RunningReads {
   readonly #monotonicMs: () => number;
-  /** Reads by the tag of their content: how many there are, and since when there has been one. */
-  readonly #reads = new Map<number, { count: number; readonly sinceMs: number }>();
+  /** Reads by the tag of their content. */
+  readonly #reads = new Map<number, Set<ReadTimes>>();
 
   constructor(monotonicMs: () => number) {
     this.#monotonicMs = monotonicMs;
   }
 
-  /** Notes that a read of an object's content begins. Returns the function to call at its end. */
-  begin(contentId: Uint8Array): () => void {
+  /** Notes that a read of an object's content begins. */
+  begin(contentId: Uint8Array): RunningRead {
     const tag = tagOf(contentId);
-    const reads = this.#reads.get(tag) ?? { count: 0, sinceMs: this.#monotonicMs() };
+    const times: ReadTimes = { beganMs: this.#monotonicMs(), idleSinceMs: undefined };
+    const reads = (this.#reads.get(tag) ?? new Set<ReadTimes>()).add(times);
     this.#reads.set(tag, reads);
-    reads.count++;
-    let hasEnded = false;
-    return () => {
-      if (!hasEnded && --reads.count === 0) this.#reads.delete(tag);
-      hasEnded = true;
+    return {
+      advanced: () => {
+        times.idleSinceMs = undefined;
+      },
+      ended: () => {
+        if (reads.delete(times) && reads.size === 0) this.#reads.delete(tag);
+      },
     };
   }
 
   /** Returns whether the content may be being read. */
   has(contentId: Uint8Array): boolean {
-    return this.#reads.has(tagOf(contentId));
+    return this.#isRead(tagOf(contentId), 0);
   }
 
-  /** Returns the tags of the content that has been read for at least this long. */
+  /** Returns the tags of the content of which one read has lasted at least this long. */
   tagsOlderThan(ageMs: number): number[] {
-    const untilMs = this.#monotonicMs() - ageMs;
-    return [...this.#reads].filter(([, { sinceMs }]) => sinceMs <= untilMs).map(([tag]) => tag);
+    return [...this.#reads.keys()].filter((tag) => this.#isRead(tag, ageMs));
+  }
+
+  #isRead(tag: number, ageMs: number): boolean {
+    const nowMs = this.#monotonicMs();
+    let isRead = false;
+    for (const times of this.#reads.get(tag) ?? []) {
+      times.idleSinceMs ??= nowMs;
+      isRead ||= nowMs - times.beganMs >= ageMs && nowMs - times.idleSinceMs < stalledMs;
+    }
+    return isRead;
   }
 }
 

@@ -30,7 +30,7 @@ const listedReads = defineRow<ListedReads>({
 
 /**
  * Lists the long reads of this engine in a row of the metadata, so that the garbage collector of another gateway doesn't
- * free their content early. The row exists only while there are such reads.
+ * free their content. The row exists only while there are such reads.
  */
 export class SharedReads {
   readonly #context: EngineContext;
@@ -86,8 +86,9 @@ export async function readsOfGateways(
 ): Promise<{ has(contentId: Uint8Array): boolean }> {
   const tags = new Set<number>();
   for await (const { key, bytes, row } of listedReads.scan(state, { pageRows: 100 })) {
-    if (row.untilMs < nowMs) await removeUnchanged(state, { key, value: bytes });
-    else for (const tag of row.tags) tags.add(tag);
+    // A row that can't be removed has just been renewed, as after an outage of the database.
+    if (row.untilMs < nowMs && (await removeUnchanged(state, { key, value: bytes }))) continue;
+    for (const tag of row.tags) tags.add(tag);
   }
   return { has: (contentId) => tags.has(tagOf(contentId)) };
 }

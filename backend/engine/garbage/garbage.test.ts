@@ -1,10 +1,11 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
+import { endStream } from '../../../base/async/owned_stream.ts';
 import { quietLogger } from '../../../base/testing/quiet_logger.ts';
 import { isEssential, type Batch } from '../../../s3db/database.ts';
 import { anyone, bytesOf, newBucket, put } from '../../../tests/contract/requests.ts';
 import { recordBackup } from '../../state/backup_rows.ts';
 import { auditHaltedKey } from '../../state/lineage.ts';
-import type { EngineOptions } from '../engine.ts';
+import type { Engine, EngineOptions } from '../engine.ts';
 import { stallArchive, whileArchiving } from '../../testing/fake_archiver.ts';
 import { encodeDeleted } from '../rows/deleted_row.ts';
 import { deletedPrefix } from '../rows/row_keys.ts';
@@ -177,6 +178,74 @@ describe('while space is scarce', () => {
     await discard('a');
     scarce = ['content'];
     expect(await timeUntil(() => fixture.data.live.size === 0)).toBeLessThan(minuteMs);
+  });
+});
+
+describe('a read that outlasts the delay', () => {
+  const read = (engine: Engine, key: string) => engine.getObject({ bucket, key, authorize: anyone });
+  const listed = (): Promise<number> => rowsUnder('state', stateKey('engine:reads:'));
+
+  it('keeps its content until it ends, and nothing else', async () => {
+    await open({ gcDelayMs: 1 });
+    await store('read');
+    const readings = [await read(fixture.engine, 'read'), await read(fixture.engine, 'read')];
+    await fixture.engine.deleteObject({ bucket, key: 'read', authorize: anyone });
+    await discard('unread');
+    for (const reading of readings) {
+      expect(await collect()).toEqual(['read']);
+      expect(await bytesOf(reading)).toHaveLength(1000);
+    }
+    expect(await collect()).toEqual([]);
+  });
+
+  it('keeps it as long as it takes bytes, but not once it has stalled', async () => {
+    await open({ gcDelayMs: 1 });
+    await store('read');
+    const pieces = (await read(fixture.engine, 'read')).body[Symbol.asyncIterator]();
+    await fixture.engine.deleteObject({ bucket, key: 'read', authorize: anyone });
+    for (let step = 0; step < 4; step++) {
+      nowMs += 14 * minuteMs;
+      if (step === 2) await pieces.next();
+      expect(await collect()).toEqual(['read']);
+    }
+    nowMs += 2 * minuteMs;
+    expect(await collect()).toEqual([]);
+    await pieces.return?.();
+  });
+
+  it('keeps it through another gateway, also before that has told of it, but not once that is gone', async () => {
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+    await open({ gcDelayMs: 1, hasOtherGateways: true });
+    const other = await fixture.another({ runsBackgroundJobs: false });
+    await store('read');
+    const reading = await read(other, 'read');
+    await fixture.engine.deleteObject({ bucket, key: 'read', authorize: anyone });
+    nowMs += 1000;
+    expect([await collect(), await listed()]).toEqual([['read'], 0]);
+    await timeUntil(async () => (await listed()) === 1);
+    const untilMs = nowMs + 2 * minuteMs;
+    await timeUntil(() => nowMs >= untilMs);
+    expect(await collect()).toEqual(['read']);
+    await other.close();
+    nowMs += minuteMs;
+    expect([await collect(), await listed()]).toEqual([[], 0]);
+    await endStream(reading.body);
+  });
+
+  it('is not what many short ones make, however they overlap', async () => {
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+    await open({ hasOtherGateways: true });
+    await store('hot');
+    let reading = await read(fixture.engine, 'hot');
+    let seconds = 0;
+    await timeUntil(async () => {
+      const next = await read(fixture.engine, 'hot');
+      await bytesOf(reading);
+      reading = next;
+      expect(await listed()).toBe(0);
+      return ++seconds > 10;
+    });
+    await bytesOf(reading);
   });
 });
 

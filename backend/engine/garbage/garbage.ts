@@ -82,7 +82,7 @@ export class GarbageWorker {
   readonly #keepForBackupBytes: GarbageOptions['keepForBackupBytes'];
   readonly #retainedBackups: RetainedBackups | undefined;
   readonly #space: ScarceSpace | undefined;
-  readonly #movedDelayMs: number;
+  readonly #leastDelayMs: number;
   #warnedMs = -Infinity;
   /** Time of the monotonic clock until which no deleted content is due. */
   #restsUntilMs = -Infinity;
@@ -101,7 +101,7 @@ export class GarbageWorker {
     this.#context = options.context;
     this.#completed = new CompletedUploads(options.context);
     this.#delayMs = options.delayMs;
-    this.#movedDelayMs = options.hasOtherGateways === true ? scarceDelayMs : 0;
+    this.#leastDelayMs = options.hasOtherGateways === true ? scarceDelayMs : 0;
     this.#keepForBackupBytes = options.keepForBackupBytes;
     this.#retainedBackups = options.retainedBackups;
     const { context, isSpaceScarce } = options;
@@ -148,7 +148,7 @@ export class GarbageWorker {
    * next regular pass is early enough.
    */
   wake(): void {
-    if (this.#delayMs > 0) return;
+    if (this.#delayMs > 0 || this.#leastDelayMs > 0) return;
     this.#loop.wake();
   }
 
@@ -221,7 +221,7 @@ export class GarbageWorker {
       isUrgent,
       job: this.job,
       delayMs,
-      movedDelayMs: this.#movedDelayMs,
+      leastDelayMs: this.#leastDelayMs,
       space: this.#space,
       hold,
       early,
@@ -295,7 +295,7 @@ export class GarbageWorker {
       isUrgent: order.has('isUrgent'),
       job: this.job,
       delayMs,
-      movedDelayMs: this.#movedDelayMs,
+      leastDelayMs: this.#leastDelayMs,
       space: this.#space,
       hold: { ...hold, sinceMs, limitBytes: Infinity },
     });

@@ -44,8 +44,8 @@ export interface GarbageHold {
 interface ContentSweepOptions extends LeasedRun {
   /** Minimum time between the deletion of content and the removal of its bytes. */
   readonly delayMs: number;
-  /** Least delay for content that a transition has replaced. Default: 0. */
-  readonly movedDelayMs?: number;
+  /** Lower limit of that time, in which other gateways list their reads. Default: 0. */
+  readonly leastDelayMs?: number;
   readonly job?: Job;
   /** Whether space is scarce. Clients then gain more from the space than they lose by the work. Default: false. */
   readonly isUrgent?: boolean;
@@ -285,15 +285,21 @@ export class ContentSweep {
     this.#restMs = 0;
   }
 
+  /** Removes the content, except what the archive or a running read still needs. */
   async #free(garbage: readonly DeletedContent[]): Promise<number> {
     const { job, isUrgent = false } = this.#options;
-    const left = await this.#archivedOf(garbage);
+    const { state, reads } = this.#context;
+    const archived = await this.#archivedOf(garbage);
+    if (archived.length === 0) return 0;
+    // No read of this content can begin any more, and those that run have had the time to be listed.
+    const elsewhere = await readsOfGateways(state, state.timeMs() ?? -Infinity);
+    const left = archived.filter(({ contentId }) => !elsewhere.has(contentId));
     let total = 0;
     while (left.length > 0 && !this.#isStopped) {
       // Beside clients, a whole page could outlast the lease, a pause or a halt.
       const step = left.splice(0, isUrgent || job === undefined ? rowsPerPage : job.atOnce(rowsPerPage));
       const startMs = this.#context.monotonicMs();
-      const freed = await this.#removal.free(await this.#withoutRead(step));
+      const freed = await this.#removal.free(step.filter(({ contentId }) => !reads.has(contentId)));
       if (freed === 0) this.#fruitlessMs += this.#context.monotonicMs() - startMs;
       total += freed;
       if (left.length > 0 && !(await mayWork(this.#options))) this.#stop();
@@ -325,18 +331,6 @@ export class ContentSweep {
     return [...archived, ...released];
   }
 
-  /** Nobody has deleted a moved object, so its downloads must finish, however long they take. */
-  async #withoutRead(garbage: readonly DeletedContent[]): Promise<readonly DeletedContent[]> {
-    if (!garbage.some(({ isMoved }) => isMoved === true)) return garbage;
-    const { state, reads } = this.#context;
-    const elsewhere = await readsOfGateways(state, state.timeMs() ?? -Infinity);
-    const mayBeRead = (content: DeletedContent): boolean =>
-      this.#leftMs(content, this.#options.movedDelayMs ?? 0) > 0 ||
-      reads.has(content.contentId) ||
-      elsewhere.has(content.contentId);
-    return garbage.filter((content) => content.isMoved !== true || !mayBeRead(content));
-  }
-
   #isAfterBackup({ storedMs, isRecoded }: DeletedContent): boolean {
     const { sinceMs = Infinity, recodedSinceMs = Infinity } = this.#options.hold ?? {};
     return storedMs >= sinceMs || (isRecoded === true && storedMs >= recodedSinceMs);
@@ -359,7 +353,8 @@ export class ContentSweep {
    */
   #leftMs({ deletedMs, storedMs, isUrgent }: DeletedContent, usualMs: number): number {
     const { clock, state } = this.#context;
-    const delayMs = isUrgent === true ? Math.min(usualMs, scarceDelayMs) : usualMs;
+    const { leastDelayMs = 0 } = this.#options;
+    const delayMs = Math.max(isUrgent === true ? Math.min(usualMs, scarceDelayMs) : usualMs, leastDelayMs);
     // While the store's time isn't known, nothing is due.
     const storeMs = state.timeMs() ?? -Infinity;
     return Math.max(delayMs - Math.abs(clock() - deletedMs), storedMs + delayMs - storeMs - sameMs);

@@ -11,8 +11,8 @@ export type SpaceKind = 'content' | 'inline' | 'metadata';
 export type IsSpaceScarce = (kind: SpaceKind) => Promise<boolean>;
 
 /**
- * Minimum time between a deletion and the removal of the bytes while space is scarce. A read that found the object
- * before it was deleted has begun by then, and its gateway has told the others.
+ * Minimum time between a deletion and the removal of the bytes while space is scarce, or if there are other gateways.
+ * A read that found the object before it was deleted has begun by then, and its gateway has told the others.
  */
 export const scarceDelayMs = 10_000;
 /**

@@ -91,10 +91,23 @@ export class VersionMove {
     const { copyId, pieces, operations } = this.#plan(source);
     const freesSpace = tier !== undefined || relieves;
     const staging = new Staging(context, { contentId: copyId, freesSpace });
-    const shared = { ...options, storageClass, tier, staging, tierIsOpen: () => this.#tierIsOpen() };
     const { sizeBytes, isInline } = await sizeOf(context, contentId);
     const isOnDisks = sizeBytes > 0 && !isInline;
     const giveBack = isOnDisks ? await this.#space.take({ sizeBytes, freesSpace, isRecode }) : undefined;
+    // If a client deletes the version meanwhile, its content must not look lost to this copy.
+    const read = context.reads.begin(contentId);
+    const take: typeof options.pace.take = (...taken) => {
+      read.advanced();
+      return options.pace.take(...taken);
+    };
+    const shared = {
+      ...options,
+      pace: { take },
+      storageClass,
+      tier,
+      staging,
+      tierIsOpen: () => this.#tierIsOpen(),
+    };
     try {
       await staging.begin(operations);
       this.#staging = staging;
@@ -108,6 +121,7 @@ export class VersionMove {
       await staging.abandon();
       throw error;
     } finally {
+      read.ended();
       context.wakeGarbage();
     }
   }
