@@ -113,7 +113,7 @@ describe('the admin listener', () => {
       },
       control: controlThatNotes(changes),
       featureRoutes: [quotaRoutes],
-      usages: async () => [{ bucket: 'first', bytes: 5, versions: 1 }],
+      usages: async () => [{ bucket: 'first', bytes: 5, versions: 1, uploadBytes: 7, uploadParts: 2 }],
       backend,
       s3: createHarness({ backend, region, credentials: staticCredentials([admin]) }).app,
       registry,
@@ -183,11 +183,23 @@ describe('the admin listener', () => {
     await send('POST', '/buckets?name=first', as);
     const quota = async (): Promise<unknown> =>
       JSON.parse((await send('GET', '/buckets/first/quota', as)).text);
-    const none = { bucket: 'first', max_bytes: null, max_objects: null, used_bytes: 5, used_objects: 1 };
+    const none = {
+      bucket: 'first',
+      max_bytes: null,
+      max_objects: null,
+      used_bytes: 5,
+      used_objects: 1,
+      count_uploads: false,
+      upload_bytes: 7,
+      upload_parts: 2,
+    };
     expect(await quota()).toEqual(none);
     const put = (body: string) => send('PUT', '/buckets/first/quota', { ...as, body });
     expect(await put('{"max_bytes":100}')).toMatchObject({ status: 200 });
     expect(await quota()).toEqual({ ...none, max_bytes: 100 });
+    await put('{"max_bytes":100,"count_uploads":true}');
+    expect(await quota()).toEqual({ ...none, max_bytes: 100, count_uploads: true });
+    expect(await put('{"max_objects":1,"count_uploads":true}')).toMatchObject({ status: 400 });
     for (const body of ['{}', '{"max_bytes":-1}', '{"max_objects":"all"}', '{"maxBytes":1}', ''])
       expect([body, (await put(body)).status]).toEqual([body, 400]);
     expect(await send('DELETE', '/buckets/first/quota', as)).toMatchObject({ status: 200 });

@@ -7,7 +7,7 @@ import type { SignInFacts } from '../auth/policy/warnings.ts';
 import type { PayloadCheck } from '../auth/request.ts';
 import type { Backend, Owner } from '../backend/backend.ts';
 import type { Tiers } from '../backend/engine/tiers/tiers.ts';
-import type { Usage } from '../backend/state/usage_rows.ts';
+import type { BucketUsage } from '../backend/state/usage_rows.ts';
 import type { Dialect } from '../base/dialect/dialect.ts';
 import type { Logger } from '../base/logger.ts';
 import type { LoginThrottle } from '../base/http/login_throttle.ts';
@@ -89,7 +89,7 @@ export interface AdminOptions {
   /** Makes the next listing by tag rebuild a bucket's tag index. If absent, there is no route for this. */
   readonly resetTagIndex?: (bucket: string) => Promise<void>;
   /** Returns approximately how much each bucket stores now. */
-  readonly usages: () => Promise<readonly Usage[]>;
+  readonly usages: () => Promise<readonly BucketUsage[]>;
   readonly registry: Registry;
   readonly region: string;
   readonly logger: Logger;

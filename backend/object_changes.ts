@@ -38,6 +38,25 @@ export interface ObjectChange {
   /** Whether the rule of a pair removes an old version. No event tells of it, because clients would take the object for deleted. */
   readonly isDiscard?: boolean;
   readonly origin?: RequestOrigin;
+  /** Key of the row of the upload that the change completes. */
+  readonly uploadKey?: Uint8Array;
+}
+
+/** Change that a metadata batch makes to an unfinished upload, without making an object. */
+export interface UploadChange {
+  /** Key of the upload's row. */
+  readonly uploadKey: Uint8Array;
+  /** The part that is written. Absent if the upload ends. */
+  readonly part?: PartChange;
+}
+
+export interface PartChange {
+  readonly bucket: ObjectChange['bucket'];
+  readonly partNumber: number;
+  /** Growth of the upload. A part that replaces another one adds only the difference. */
+  readonly growth: { readonly bytes: number; readonly parts: number };
+  /** Whether a migration brings the part. */
+  readonly isImport: boolean;
 }
 
 /** Something that a rule can ask for: a change, or one of MinIO's events for a request that makes or removes no version. */
@@ -66,4 +85,8 @@ export interface ChangeRows {
  * the batch is rebuilt. The returned operations go into the same batch, so they are stored if and only if the change
  * is. Throws to reject the change.
  */
-export type ChangeObserver = (change: ObjectChange) => Promise<ChangeRows> | ChangeRows;
+export interface ChangeObserver {
+  (change: ObjectChange): Promise<ChangeRows> | ChangeRows;
+  /** The same for changes of uploads. */
+  readonly ofUpload?: (change: UploadChange) => Promise<ChangeRows>;
+}

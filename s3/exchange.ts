@@ -79,7 +79,7 @@ export interface Services {
 /** Returns the size and the free space of the disks without parity, and what a bucket stores. Undefined if unknown. */
 export type BucketSpace = (
   bucket: string,
-) => Promise<Readonly<Record<'sizeBytes' | 'freeBytes' | 'usedBytes', number>> | undefined>;
+) => Promise<Readonly<Record<'sizeBytes' | 'freeBytes' | 'usedBytes' | 'uploadBytes', number>> | undefined>;
 
 export type Caller =
   | { readonly kind: 'anonymous' }

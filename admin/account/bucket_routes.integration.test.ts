@@ -86,7 +86,8 @@ beforeAll(async () => {
     keys.get(id)?.temporary?.token === token ? keys.get(id) : undefined;
   const options: Partial<AdminOptions> = {
     ...{ backend, region, logger },
-    usages: async () => [0, 5].map((bytes) => ({ bucket: 'homes', bytes, versions: bytes })),
+    usages: async () =>
+      [0, 5].map((bytes) => ({ bucket: 'homes', bytes, versions: bytes, uploadBytes: 0, uploadParts: 0 })),
     authenticate: administrators({ credentials: { find }, region, clock: Date.now }),
     mayReadMetrics: () => false,
   };

@@ -4,6 +4,7 @@ import type { Hono } from 'hono';
 import { mayBeGrantedAnywhere } from '../../auth/policy/reach.ts';
 import type { Backend, Bucket, Owner } from '../../backend/backend.ts';
 import { BackendError } from '../../backend/errors.ts';
+import { noUsage } from '../../backend/state/usage_rows.ts';
 import { given } from '../../base/given.ts';
 import { eachBucket } from '../../control/each_bucket.ts';
 import { SecretSealer } from '../../iam/store/sealed_secret.ts';
@@ -81,11 +82,16 @@ export function amountReader({ usages }: AdminOptions): () => Promise<Amounts> {
   let kept: { readonly amounts: Amounts; readonly untilMs: number } | undefined;
   return async () => {
     if (kept !== undefined && performance.now() < kept.untilMs) return kept.amounts;
-    const amounts = new Map<string, { bytes: number; versions: number }>();
+    const amounts = new Map<string, typeof noUsage>();
     // A deleted bucket keeps its empty counters for a while, beside those of a new one with its name.
     for (const usage of await usages()) {
-      const { bytes = 0, versions = 0 } = amounts.get(usage.bucket) ?? {};
-      amounts.set(usage.bucket, { bytes: bytes + usage.bytes, versions: versions + usage.versions });
+      const before = amounts.get(usage.bucket) ?? noUsage;
+      amounts.set(usage.bucket, {
+        bytes: before.bytes + usage.bytes,
+        versions: before.versions + usage.versions,
+        uploadBytes: before.uploadBytes + usage.uploadBytes,
+        uploadParts: before.uploadParts + usage.uploadParts,
+      });
     }
     kept = amounts.size < manyBuckets ? undefined : { amounts, untilMs: performance.now() + reuseMs };
     return amounts;

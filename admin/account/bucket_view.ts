@@ -2,15 +2,16 @@ import type { Context } from 'hono';
 import { PolicyError, StepsExceededError } from '../../auth/errors.ts';
 import { mayBeGranted } from '../../auth/policy/reach.ts';
 import type { Bucket } from '../../backend/backend.ts';
+import { noUsage } from '../../backend/state/usage_rows.ts';
 import { isPublicBucket } from '../../s3/access/decide.ts';
-import { describeLimits } from '../buckets/quota_routes.ts';
+import { describeLimits, describeUploads } from '../buckets/quota_routes.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
 import type { AccountBucket } from './buckets_api.ts';
 import { bucketPolicies, CallerRights } from './caller_rights.ts';
 import { placeAt, PlaceFinder } from './places.ts';
 import { unversionedKeysOf } from '../../backend/unversioned_keys.ts';
 
-export type Amounts = ReadonlyMap<string, { readonly bytes: number; readonly versions: number }>;
+export type Amounts = ReadonlyMap<string, typeof noUsage>;
 type Options = Pick<AdminOptions, 'region' | 'access' | 'dialect' | 'maintenance'> & {
   readonly amounts: Amounts;
 };
@@ -104,7 +105,8 @@ export class BucketView {
     const { name, settings } = bucket;
     const { amounts, maintenance } = this.#options;
     const isServed = maintenance?.servedBuckets.includes(name) === true;
-    const { bytes = 0, versions = 0 } = amounts.get(name) ?? {};
+    const amount = amounts.get(name) ?? noUsage;
+    const { bytes, versions } = amount;
     const status = settings.get('versioning');
     const versioning = status === 'Enabled' || status === 'Suspended' ? status : 'Off';
     // By `Enabled`, the console promises that deleted objects can be restored.
@@ -127,7 +129,10 @@ export class BucketView {
         : { versioning: null, object_lock: null, public: null }),
       public_prefixes: isPublic ? this.#publicPrefixes(bucket, access) : [],
       serves_directory: isServed,
-      usage: access.seesUsage && !isServed ? { bytes, versions, ...describeLimits(bucket) } : null,
+      usage:
+        access.seesUsage && !isServed
+          ? { bytes, versions, ...describeUploads(amount), ...describeLimits(bucket) }
+          : null,
     };
   }
 }

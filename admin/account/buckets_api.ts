@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { limitFields, uploadFields } from '../buckets/api.ts';
 import { named, oneOf, text, time, wholeNumber, type Json, type Routes } from '../http/route.ts';
 
 const place = named('BucketPlace', {
@@ -37,8 +38,8 @@ const bucket = named('AccountBucket', {
   usage: named('AccountBucketUsage', {
     bytes: z.int(),
     versions: z.int().describe('Objects and their old versions, without delete markers.'),
-    max_bytes: z.int().nullable(),
-    max_objects: z.int().nullable(),
+    ...uploadFields,
+    ...limitFields,
   })
     .nullable()
     .describe('Null unless the caller may list the whole bucket, and for a served directory.'),

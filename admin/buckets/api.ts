@@ -53,6 +53,18 @@ const whole = {
 const part = { description: 'The range.', headers: { ...whole.headers, 'Content-Range': header } };
 const unchanged = { description: 'The object has not changed.', headers: validators };
 
+const countUploads = z.boolean().describe('Whether the parts of unfinished uploads count for max_bytes.');
+/** Fields for the parts of unfinished uploads, which no other figure includes. */
+export const uploadFields = {
+  upload_bytes: z.int().describe('Bytes in the parts of unfinished uploads.'),
+  upload_parts: z.int(),
+};
+export const limitFields = {
+  max_bytes: z.int().nullable(),
+  max_objects: z.int().nullable(),
+  count_uploads: countUploads,
+};
+
 /** Buckets, their quotas and their objects. */
 export const objects = {
   'GET /buckets': {
@@ -83,20 +95,24 @@ export const objects = {
     summary: 'Returns the limits of a bucket and how much it stores.',
     answer: named('Quota', {
       bucket: text,
-      max_bytes: z.int().nullable(),
-      max_objects: z.int().nullable(),
+      ...limitFields,
       used_bytes: z.int(),
       used_objects: z.int(),
+      ...uploadFields,
     }),
   },
   'PUT /buckets/{bucket}/quota': {
     id: 'setQuota',
     summary: 'Replaces the limits of a bucket. At least one is needed.',
     body: z
-      .strictObject({ max_bytes: limit, max_objects: limit })
+      .strictObject({ max_bytes: limit, max_objects: limit, count_uploads: countUploads.optional() })
       .refine(
         (body) => (body.max_bytes ?? body.max_objects) !== undefined,
         'expected max_bytes, max_objects or both',
+      )
+      .refine(
+        (body) => body.count_uploads !== true || body.max_bytes !== undefined,
+        'count_uploads needs max_bytes',
       ),
     answer: outcome,
   },
@@ -156,7 +172,12 @@ export const objects = {
 export const storedAmount = named('StoredAmount', { bytes: z.int(), versions: z.int() });
 export type StoredAmount = Json<typeof storedAmount>;
 
-const bucketUsage = named('BucketUsage', { bucket: text, bytes: z.int(), versions: z.int() });
+const bucketUsage = named('BucketUsage', {
+  bucket: text,
+  bytes: z.int(),
+  versions: z.int(),
+  ...uploadFields,
+});
 
 const bucketDetails = named('BucketDetails', {
   ...bucket.shape,
@@ -165,10 +186,10 @@ const bucketDetails = named('BucketDetails', {
   public: z.boolean().describe('Whether the config makes it public.'),
   versioning: text.nullable(),
   settings: z.array(text).describe('Names of the settings that it has.'),
-  max_bytes: z.int().nullable(),
-  max_objects: z.int().nullable(),
+  ...limitFields,
   serves_directory: z.boolean(),
   usage: storedAmount.nullable(),
+  ...uploadFields,
 });
 export type BucketDetails = Json<typeof bucketDetails>;
 

@@ -1,6 +1,7 @@
 import type { Hono } from 'hono';
 import type { Backend, Bucket } from '../../backend/backend.ts';
 import { quotaOf, quotaText, type Quota } from '../../backend/quotas/quota.ts';
+import { noUsage } from '../../backend/state/usage_rows.ts';
 import { given } from '../../base/given.ts';
 import { Router } from '../http/router.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
@@ -17,11 +18,20 @@ export function quotaRoutes({ backend, usages }: AdminOptions): Hono<AdminEnv> {
 
   router.serve('GET /buckets/{bucket}/quota', async ({ path }) => {
     const bucket = await backend.headBucket({ ...path, authorize });
-    const { bytes = 0, versions = 0 } = (await usages()).find((usage) => usage.bucket === bucket.name) ?? {};
-    return { bucket: bucket.name, ...describeLimits(bucket), used_bytes: bytes, used_objects: versions };
+    const usage = (await usages()).find((one) => one.bucket === bucket.name) ?? noUsage;
+    return {
+      bucket: bucket.name,
+      ...describeLimits(bucket),
+      used_bytes: usage.bytes,
+      used_objects: usage.versions,
+      ...describeUploads(usage),
+    };
   });
   router.serve('PUT /buckets/{bucket}/quota', ({ path, body }) =>
-    setQuota(path.bucket, given({ maxBytes: body.max_bytes, maxObjects: body.max_objects })),
+    setQuota(
+      path.bucket,
+      given({ maxBytes: body.max_bytes, maxObjects: body.max_objects, countsUploads: body.count_uploads }),
+    ),
   );
   router.serve('DELETE /buckets/{bucket}/quota', ({ path }) => setQuota(path.bucket, {}));
   return router;
@@ -38,8 +48,21 @@ export function changeQuota(
   });
 }
 
-export function describeLimits({ settings }: Bucket): Pick<BucketDetails, 'max_bytes' | 'max_objects'> {
+export function describeLimits({
+  settings,
+}: Bucket): Pick<BucketDetails, 'max_bytes' | 'max_objects' | 'count_uploads'> {
   const quota = settings.get('quota');
-  const { maxBytes = null, maxObjects = null } = quota === undefined ? {} : quotaOf(quota);
-  return { max_bytes: maxBytes, max_objects: maxObjects };
+  const {
+    maxBytes = null,
+    maxObjects = null,
+    countsUploads = false,
+  } = quota === undefined ? {} : quotaOf(quota);
+  return { max_bytes: maxBytes, max_objects: maxObjects, count_uploads: countsUploads };
+}
+
+export function describeUploads({
+  uploadBytes,
+  uploadParts,
+}: typeof noUsage): Pick<BucketDetails, 'upload_bytes' | 'upload_parts'> {
+  return { upload_bytes: uploadBytes, upload_parts: uploadParts };
 }

@@ -1,12 +1,13 @@
 import type { Hono } from 'hono';
 import type { VersionSummary } from '../../backend/backend.ts';
+import { noUsage } from '../../backend/state/usage_rows.ts';
 import { given } from '../../base/given.ts';
 import { Router } from '../http/router.ts';
 import type { AdminEnv, AdminOptions } from '../options.ts';
 import { usage as api, type FolderCounts } from './api.ts';
 import { describeBucket } from './bucket_routes.ts';
 import { readMarker, writeMarker } from './markers.ts';
-import { describeLimits } from './quota_routes.ts';
+import { describeLimits, describeUploads } from './quota_routes.ts';
 
 const versionsPerListing = 1000;
 /** No further listing is begun after this time. Those of a served directory can be slow. */
@@ -19,12 +20,20 @@ export function usageRoutes({ backend, usages, maintenance }: AdminOptions): Hon
   if (maintenance === undefined) return router;
   const { servedBuckets } = maintenance;
 
-  router.serve('GET /usage', async () => ({ buckets: await usages(), served_directories: servedBuckets }));
+  router.serve('GET /usage', async () => ({
+    buckets: (await usages()).map((usage) => ({
+      bucket: usage.bucket,
+      bytes: usage.bytes,
+      versions: usage.versions,
+      ...describeUploads(usage),
+    })),
+    served_directories: servedBuckets,
+  }));
 
   router.serve('GET /buckets/{bucket}', async ({ path }) => {
     const bucket = await backend.headBucket({ ...path, authorize });
     const isServed = servedBuckets.includes(bucket.name);
-    const { bytes = 0, versions = 0 } = (await usages()).find((usage) => usage.bucket === bucket.name) ?? {};
+    const usage = (await usages()).find((one) => one.bucket === bucket.name) ?? noUsage;
     return {
       ...describeBucket(bucket),
       region: bucket.region,
@@ -33,7 +42,8 @@ export function usageRoutes({ backend, usages, maintenance }: AdminOptions): Hon
       settings: [...bucket.settings.keys()].filter((name) => name !== 'watch').sort(),
       ...describeLimits(bucket),
       serves_directory: isServed,
-      usage: isServed ? null : { bytes, versions },
+      usage: isServed ? null : { bytes: usage.bytes, versions: usage.versions },
+      ...describeUploads(usage),
     };
   });
 

@@ -3,7 +3,7 @@ import { essential, type Condition, type Operation } from '../../s3db/database.t
 import { ConditionFailedError, InvalidRequestError, UnavailableError } from '../../s3db/errors.ts';
 import { BackendError } from '../errors.ts';
 import type { EngineContext } from './context.ts';
-import type { ChangeRows, ObjectChange } from '../object_changes.ts';
+import type { ChangeRows, ObjectChange, UploadChange } from '../object_changes.ts';
 
 /** Enough for a writer to get its turn at a key that several gateways write all the time. */
 const maxAttempts = 64;
@@ -18,8 +18,8 @@ export interface Proposal<Result> {
    * can reference the written content any more.
    */
   readonly contentConditions?: readonly Condition[];
-  /** Changes that the operations make to objects. Observers add their rows to the batch, or reject it. */
-  readonly changes?: readonly ObjectChange[];
+  /** Changes that the operations make to objects and uploads. Observers add their rows to the batch, or reject it. */
+  readonly changes?: readonly (ObjectChange | UploadChange)[];
   /**
    * Whether the change must succeed on a nearly full disk, because it deletes something or leads to a deletion (default
    * false). An overwrite doesn't, even by something smaller: what it replaces stays until it is collected.
@@ -63,15 +63,15 @@ export async function commit<Result>(
 /** Returns the rows that the observers add to the batch of these changes. */
 export async function observed(
   context: EngineContext,
-  changes: readonly ObjectChange[] = [],
+  changes: Proposal<unknown>['changes'] = [],
 ): Promise<Required<ChangeRows>> {
   const operations: Operation[] = [];
   const conditions: Condition[] = [];
   for (const change of changes) {
     for (const observe of context.observers) {
-      const rows = await observe(change);
-      operations.push(...rows.operations);
-      conditions.push(...(rows.conditions ?? []));
+      const rows = await ('event' in change ? observe(change) : observe.ofUpload?.(change));
+      operations.push(...(rows?.operations ?? []));
+      conditions.push(...(rows?.conditions ?? []));
     }
   }
   return { operations, conditions };

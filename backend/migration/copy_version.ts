@@ -109,6 +109,7 @@ async function copyParts(transfer: Transfer, version: SourceVersion, foreign: Fo
           ...upload,
           partNumber,
           isForeign: true,
+          isImport: true,
           body: { stream: inTurns(transfer, part.body), sizeBytes: part.sizeBytes, ...check },
         }),
       );

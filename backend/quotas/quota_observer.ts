@@ -1,9 +1,10 @@
 import { BackendError } from '../errors.ts';
 import type { GlobalState } from '../state/global_state.ts';
-import type { ChangeObserver, ChangeRows, ObjectChange } from '../object_changes.ts';
-import { quotaOf, type Quota } from './quota.ts';
+import type { ChangeObserver, ChangeRows, ObjectChange, UploadChange } from '../object_changes.ts';
+import { countedBytes, quotaOf, type Quota } from './quota.ts';
+import { countEnd, countPart } from './upload_sizes.ts';
 import { readUsage } from '../state/read_usage.ts';
-import { deltaKey, encodeUsage, gateKey, sumOf, type Usage } from '../state/usage_rows.ts';
+import { deltaKey, encodeUsage, gateKey, sumOf, type BucketUsage, type Usage } from '../state/usage_rows.ts';
 import { putRow, unchanged } from '../state/state_rows.ts';
 
 /** Time for which a bucket's usage is cached. */
@@ -28,7 +29,7 @@ interface QuotaObserverOptions {
 }
 
 interface Remembered {
-  usage: Usage | undefined;
+  usage: BucketUsage | undefined;
   readMs: number;
   /** Growth by changes that were accepted without the gate (see `QuotaObserver`), by second. */
   readonly recent: Map<number, Usage>;
@@ -54,42 +55,62 @@ export class QuotaObserver {
     this.#options = options;
   }
 
-  readonly observe: ChangeObserver = async (change) => {
-    const { growth, bucket } = change;
-    if (growth.bytes === 0 && growth.versions === 0) return { operations: [] };
+  readonly observe: ChangeObserver = Object.assign((change: ObjectChange) => this.#ofObject(change), {
+    ofUpload: (change: UploadChange) => this.#ofUpload(change),
+  });
+
+  async #ofObject({ growth, bucket, foreign, uploadKey }: ObjectChange): Promise<ChangeRows> {
+    const ended = uploadKey && (await countEnd(this.#options, uploadKey));
+    if (growth.bytes === 0 && growth.versions === 0) return ended ?? { operations: [] };
     const delta = putRow(
       deltaKey(bucket.id, this.#options.randomBytes(8)),
       encodeUsage({ bucket: bucket.name, ...growth }),
     );
-    // What a migration brings was stored before. Refusing it would keep clients from reading and deleting it.
-    const setting = change.foreign === 'import' ? undefined : bucket.settings.get('quota');
-    const gate = setting === undefined ? undefined : await this.#admit(change, quotaOf(setting));
-    return { operations: [delta, ...(gate?.operations ?? [])], conditions: gate?.conditions ?? [] };
-  };
+    const quota = quotaFor(bucket, foreign === 'import');
+    // The parts that become the object have been admitted already.
+    const bytes = growth.bytes - (quota?.countsUploads === true ? (ended?.bytes ?? 0) : 0);
+    const gate = quota && (await this.#admit({ bucket, growth: { ...growth, bytes } }, quota));
+    return joined({ operations: [delta] }, gate, ended);
+  }
+
+  async #ofUpload({ uploadKey, part }: UploadChange): Promise<ChangeRows> {
+    if (part === undefined) return countEnd(this.#options, uploadKey);
+    const { bucket, isImport } = part;
+    const quota = quotaFor(bucket, isImport);
+    const growth = { bytes: part.growth.bytes, versions: 0 };
+    const gate = quota?.countsUploads === true ? await this.#admit({ bucket, growth }, quota) : undefined;
+    return joined(gate, await countPart(this.#options, uploadKey, part));
+  }
 
   /**
    * Checks the change against the quota.
    * @throws BackendError QuotaExceeded
    */
-  async #admit(change: ObjectChange, quota: Quota): Promise<ChangeRows> {
-    const { growth, bucket } = change;
+  async #admit(
+    { bucket, growth }: Pick<ObjectChange, 'bucket' | 'growth'>,
+    quota: Quota,
+  ): Promise<ChangeRows> {
     // Changes that don't make the bucket bigger are always allowed.
     if (growth.bytes <= 0 && growth.versions <= 0) return { operations: [] };
-    const added: Usage = { bucket: bucket.name, ...growth };
+    const added: Usage = { bucket: bucket.name, bytes: Math.max(0, growth.bytes), versions: growth.versions };
     const known = this.#remembered(Buffer.from(bucket.id).toString('hex'));
     const { state, threads = 1 } = this.#options;
     const shares = processShares * threads;
     const nowMs = performance.now();
+    const counted = (usage: BucketUsage): Usage => ({ ...usage, bytes: countedBytes(quota, usage) });
     if (known.usage !== undefined && nowMs - known.readMs < believedMs) {
-      if (passesFreely(known, { usage: known.usage, added, quota, nowMs, shares })) return { operations: [] };
+      if (passesFreely(known, { usage: counted(known.usage), added, quota, nowMs, shares }))
+        return { operations: [] };
     }
     const key = gateKey(bucket.id);
     const gate = await state.get('state', key);
-    const usage = await readUsage(state, bucket);
-    known.usage = usage;
+    known.usage = await readUsage(state, bucket);
     known.readMs = nowMs;
+    const usage = counted(known.usage);
     if (passesFreely(known, { usage, added, quota, nowMs, shares })) return { operations: [] };
     refuseBeyond(sumOf(usage, added), quota, growth);
+    // This change may take all the space that the next one would otherwise believe to be free.
+    known.usage = undefined;
     return { conditions: [unchanged(key, gate)], operations: [putRow(key, this.#options.randomBytes(8))] };
   }
 
@@ -103,6 +124,19 @@ export class QuotaObserver {
     }
     return known;
   }
+}
+
+/** What a migration brings was stored before. Refusing it would keep clients from reading and deleting it. */
+function quotaFor({ settings }: ObjectChange['bucket'], isImport: boolean): Quota | undefined {
+  const setting = isImport ? undefined : settings.get('quota');
+  return setting === undefined ? undefined : quotaOf(setting);
+}
+
+function joined(...all: readonly (ChangeRows | undefined)[]): ChangeRows {
+  return {
+    conditions: all.flatMap((rows) => rows?.conditions ?? []),
+    operations: all.flatMap((rows) => rows?.operations ?? []),
+  };
 }
 
 /** Returns whether the change fits into this gateway's share of the free space, and records it if so. */

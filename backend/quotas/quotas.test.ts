@@ -1,12 +1,21 @@
 import { randomBytes } from 'node:crypto';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { anyone, newBucket, put, refusal } from '../../tests/contract/requests.ts';
+import {
+  anyone,
+  bodyOf,
+  newBucket,
+  put,
+  refusal,
+  startUpload,
+  uploadParts,
+} from '../../tests/contract/requests.ts';
 import type { Engine, EngineOptions, EnginePorts } from '../engine/engine.ts';
 import { openFixture, type Fixture } from '../engine/testing/fixture.ts';
 import { quotaText, type Quota } from './quota.ts';
 import { QuotaObserver } from './quota_observer.ts';
 import { readUsages } from '../state/read_usage.ts';
 import { kindOfUsage, usagePrefix, type Usage } from '../state/usage_rows.ts';
+import { uploadSizes } from './upload_sizes.ts';
 import { UsageWorker } from './usage_worker.ts';
 
 const observing: Partial<EngineOptions> = {
@@ -33,6 +42,7 @@ function fold(): void {
     holder: 'test',
     intervalMs: 5,
     leaseMs: 200,
+    recountPauseMs: 5,
   });
   workers.push(worker);
   worker.start();
@@ -145,5 +155,87 @@ describe('quotas', () => {
     }
     const full = await fixture.engine.listObjects({ bucket, prefix: '', maxKeys: 100, authorize: anyone });
     expect(full.objects.length).toBe(Math.max(12, taken));
+  });
+});
+
+describe('the parts of unfinished uploads', () => {
+  /** Returns the bytes of the bucket's objects, and the bytes and the number of its parts. */
+  async function countsOf(bucket: string): Promise<number[]> {
+    const usages = await readUsages(fixture.state.inner, { maxRows: 100_000 });
+    const usage = usages.find((one) => one.bucket === bucket);
+    return [usage?.bytes ?? 0, usage?.uploadBytes ?? 0, usage?.uploadParts ?? 0];
+  }
+
+  async function begin(quota: Quota = {}, engine = fixture.engine) {
+    const bucket = await newBucket(engine);
+    await limit(bucket, quota);
+    const upload = await startUpload(engine, { bucket, key: 'k' });
+    const part = (partNumber: number, sizeBytes: number, more = {}) =>
+      engine.uploadPart({ ...upload, ...more, partNumber, body: bodyOf('x'.repeat(sizeBytes)) });
+    return { bucket, upload, part };
+  }
+
+  it('are counted apart, and do not count for a quota that does not ask for it', async () => {
+    const { bucket, upload, part } = await begin({ maxBytes: 10 });
+    const { etag } = await part(1, 30);
+    await put(fixture.engine, { bucket, key: 'small' }, 'four');
+    expect(await countsOf(bucket)).toEqual([4, 30, 1]);
+    const parts = [{ partNumber: 1, etag }];
+    await refusal(fixture.engine.completeMultipartUpload({ ...upload, parts }), 'QuotaExceeded');
+    expect(await countsOf(bucket)).toEqual([4, 30, 1]);
+  });
+
+  it('count for one that does: once, however they are written, replaced and completed', async () => {
+    const { engine } = fixture;
+    const { bucket, upload, part } = await begin({ maxBytes: 100, countsUploads: true });
+    await put(engine, { bucket, key: 'source' }, 'x'.repeat(20));
+    await part(1, 70);
+    await refusal(part(2, 11), 'QuotaExceeded');
+    await refusal(put(engine, { bucket, key: 'more' }, 'x'.repeat(11)), 'QuotaExceeded');
+    const copy = { ...upload, partNumber: 33, source: { bucket, key: 'source', authorize: anyone } };
+    await refusal(engine.uploadPartCopy(copy), 'QuotaExceeded');
+    const { etag } = await part(1, 60);
+    await engine.uploadPartCopy(copy);
+    expect(await countsOf(bucket)).toEqual([20, 80, 2]);
+    await engine.completeMultipartUpload({ ...upload, parts: [{ partNumber: 1, etag }] });
+    expect(await countsOf(bucket)).toEqual([80, 0, 0]);
+  });
+
+  it('that arrive at once never exceed it, unless a migration brings them', async () => {
+    const { bucket, part } = await begin({ maxBytes: 100, countsUploads: true });
+    await Promise.allSettled(Array.from({ length: 40 }, (_, at) => part(at + 1, 30)));
+    expect(await countsOf(bucket)).toEqual([0, 90, 3]);
+    await refusal(part(50, 30, { isForeign: true }), 'QuotaExceeded');
+    await part(50, 30, { isForeign: true, isImport: true });
+  });
+
+  it.each(['an abort', 'the deletion of the bucket'])('leave no row after %s', async (end) => {
+    const { bucket, upload, part } = await begin({ maxBytes: 1000, countsUploads: true });
+    await Promise.all(Array.from({ length: 100 }, (_, at) => part(at + 1, 1)));
+    await part(101, 900);
+    expect(await countsOf(bucket)).toEqual([0, 1000, 101]);
+    await (end === 'an abort'
+      ? fixture.engine.abortMultipartUpload(upload)
+      : fixture.engine.deleteBucket(upload));
+    expect(await countsOf(bucket)).toEqual([0, 0, 0]);
+    expect(await Array.fromAsync(uploadSizes.scan(fixture.state))).toEqual([]);
+    fold();
+    await expect.poll(kinds).toEqual([]);
+  });
+
+  it('are recounted if an earlier release writes, replaces or aborts them', async () => {
+    const earlier = await fixture.another({ observers: [], runsBackgroundJobs: false });
+    const { bucket, upload, part } = await begin({}, earlier);
+    await part(1, 50);
+    await part(2, 5);
+    await uploadParts(fixture.engine, upload, ['x']);
+    expect(await countsOf(bucket)).toEqual([0, 0, 0]);
+    fold();
+    await expect.poll(() => countsOf(bucket)).toEqual([0, 6, 2]);
+    await part(2, 7);
+    await expect.poll(() => countsOf(bucket)).toEqual([0, 8, 2]);
+    await earlier.abortMultipartUpload(upload);
+    await expect.poll(kinds).toEqual([]);
+    expect(await Array.fromAsync(uploadSizes.scan(fixture.state))).toEqual([]);
   });
 });

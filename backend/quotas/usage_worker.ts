@@ -13,13 +13,17 @@ import {
   sumOf,
   totalKey,
   usagePrefix,
+  type Counted,
   type Usage,
 } from '../state/usage_rows.ts';
 import { stateKey } from '../state/keys.ts';
+import { recountUploads } from './upload_sizes.ts';
 
 const rowsPerPage = 2000;
 /** The batch also has the total and the gate. */
 const deltasPerBatch = maxRowLocks - 2;
+/** A recount of uploads reads all their parts. Its pause grows by a multiple of the time that this took. */
+const recount = { turnMs: 250, leastPauseMs: 60_000, pausePerWork: 100 };
 
 interface UsageWorkerOptions extends EnginePorts, Pick<LeaseOptions, 'isAlone'> {
   /** Name of this process in the lease row. */
@@ -27,9 +31,14 @@ interface UsageWorkerOptions extends EnginePorts, Pick<LeaseOptions, 'isAlone'> 
   /** Time between two passes in milliseconds. */
   readonly intervalMs?: number;
   readonly leaseMs?: number;
+  /** Shortest time between two recounts of unfinished uploads. */
+  readonly recountPauseMs?: number;
 }
 
-/** Adds the rows of individual changes to the totals of their buckets. Only one gateway does this at a time. */
+/**
+ * Adds the rows of individual changes to the totals of their buckets, and recounts unfinished uploads. Only one gateway
+ * does this at a time.
+ */
 export class UsageWorker implements EngineWorker {
   readonly job = new Job({
     name: 'usage',
@@ -39,6 +48,9 @@ export class UsageWorker implements EngineWorker {
   });
   readonly #options: UsageWorkerOptions;
   readonly #loop: LeasedLoop;
+  /** The recount of uploads that is under way, and the monotonic time at which the next one is due. */
+  #recount: { readonly steps: AsyncGenerator<void>; workedMs: number } | undefined;
+  #recountMs = -Infinity;
 
   constructor(options: UsageWorkerOptions) {
     const { intervalMs = 1000, leaseMs = 15_000 } = options;
@@ -75,27 +87,53 @@ export class UsageWorker implements EngineWorker {
       limit: rowsPerPage,
     })) {
       if (run.signal.aborted || !(await run.keep())) return;
-      const deltas = new Map<string, Row[]>();
-      for (const row of page.items) {
-        if (kindOfUsage(row.key) !== 'delta') continue;
-        const id = Buffer.from(bucketIdOfUsage(row.key)).toString('hex');
-        const rows = deltas.get(id);
-        if (rows === undefined) deltas.set(id, [row]);
-        else rows.push(row);
-      }
-      for (const [id, rows] of deltas)
-        for (let at = 0; at < rows.length; at += deltasPerBatch)
-          await this.#fold(Buffer.from(id, 'hex'), rows.slice(at, at + deltasPerBatch));
+      await this.#foldAll(
+        page.items.filter(({ key }) => kindOfUsage(key) === 'delta'),
+        'versions',
+      );
+      await this.#foldAll(
+        page.items.filter(({ key }) => kindOfUsage(key) === 'parts delta'),
+        'parts',
+      );
     }
+    await this.#continueRecount(run);
+  }
+
+  async #foldAll(deltas: readonly Row[], counted: Counted): Promise<void> {
+    for (const [id, rows] of Map.groupBy(deltas, ({ key }) =>
+      Buffer.from(bucketIdOfUsage(key)).toString('hex'),
+    ))
+      for (let at = 0; at < rows.length; at += deltasPerBatch)
+        await this.#fold({ bucketId: Buffer.from(id, 'hex'), counted }, rows.slice(at, at + deltasPerBatch));
+  }
+
+  /** Recounts some uploads, if that is due. It takes only a part of each pass, so that the changes don't pile up. */
+  async #continueRecount(run: LeasedRun): Promise<void> {
+    const startMs = performance.now();
+    if (this.#recount === undefined && startMs < this.#recountMs) return;
+    const running = this.#recount ?? { steps: recountUploads(this.#options), workedMs: 0 };
+    // If a step fails, the next recount begins after the shortest pause.
+    this.#recount = undefined;
+    const { recountPauseMs = recount.leastPauseMs } = this.#options;
+    this.#recountMs = startMs + recountPauseMs;
+    let isDone = false;
+    while (!isDone && !run.signal.aborted && performance.now() - startMs < recount.turnMs)
+      isDone = (await running.steps.next()).done === true;
+    running.workedMs += performance.now() - startMs;
+    if (isDone) this.#recountMs += recount.pausePerWork * running.workedMs;
+    else this.#recount = running;
   }
 
   /**
    * Adds rows to a bucket's total. A total of zero is deleted together with the gate, so nothing remains of deleted
    * buckets.
    */
-  async #fold(bucketId: Uint8Array, rows: readonly Row[]): Promise<void> {
+  async #fold(
+    { bucketId, counted }: { readonly bucketId: Uint8Array; readonly counted: Counted },
+    rows: readonly Row[],
+  ): Promise<void> {
     const { state } = this.#options;
-    const key = totalKey(bucketId);
+    const key = totalKey(bucketId, counted);
     const before = await state.get('state', key);
     const [first] = rows;
     if (first === undefined) return;
@@ -104,6 +142,7 @@ export class UsageWorker implements EngineWorker {
       .map((row) => decodeUsage(row.value))
       .reduce(sumOf, before === undefined ? none : decodeUsage(before));
     const empty = total.bytes === 0 && total.versions === 0;
+    const dropsGate = empty && (counted === 'versions' || !(await state.exists('state', totalKey(bucketId))));
     const isFolded = await tryBatch(state, {
       conditions: [
         essential,
@@ -112,7 +151,8 @@ export class UsageWorker implements EngineWorker {
         ...rows.map((row) => ({ table: 'state', key: row.key, exists: true })),
       ],
       operations: [
-        ...(empty ? [deleteRow(key), deleteRow(gateKey(bucketId))] : [putRow(key, encodeUsage(total))]),
+        empty ? deleteRow(key) : putRow(key, encodeUsage(total)),
+        ...(dropsGate ? [deleteRow(gateKey(bucketId))] : []),
         ...rows.map((row) => deleteRow(row.key)),
       ],
     });

@@ -51,6 +51,8 @@ export interface UploadPartRequest extends UploadRequest {
   /** Whether the part belongs to another store's version, so that it may be larger than the dialect allows. */
   readonly isForeign?: boolean;
   readonly ciphertext?: Ciphertext;
+  /** Whether a migration brings the part, so that no quota refuses it. */
+  readonly isImport?: boolean;
   /** The client's own encryption key (SSE-C). Required if the upload was started with one. */
   readonly customerKey?: Uint8Array;
 }

@@ -26,7 +26,9 @@ export const stateKeys = [
       'job/paused/{job}': 'While this row exists, the background job is paused.',
       'job/request/{job}': 'A change of this row makes the job look for work at once.',
       'partition-lease/{job}/{partition}': 'Lease of the process that works on one part of a shared job.',
-      'usage:{bucket ID}{kind}': 'Size of a bucket: its total, a change to add, or the gate of its quota.',
+      'usage:{bucket ID}{kind}':
+        'Size of a bucket or of its unfinished uploads: a total, a change to add, or the gate of its quota.',
+      'upload-size:{upload ID}{slot}': "What some parts of an unfinished upload add to their bucket's usage.",
       'engine:usage:lease': 'Lease of the gateway that adds the changes to the totals.',
       'notify:queue:{destination}\0{time}{ID}': 'An event that waits for its delivery.',
       'notify:dead:{destination}\0{ID}': 'An event that its destination has refused for good.',

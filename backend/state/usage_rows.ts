@@ -4,9 +4,12 @@ import { stateKey } from './keys.ts';
 const VERSION = 1;
 const PREFIX = stateKey('usage:');
 const BUCKET_ID_BYTES = 16;
-const TOTAL = Buffer.of(0);
-const DELTA = Buffer.of(1);
-const GATE = Buffer.of(2);
+/** Kinds of rows, by the byte after the bucket's ID. Earlier releases take the last two for gates, and so ignore them. */
+const KINDS = ['total', 'delta', 'gate', 'parts total', 'parts delta'] as const;
+type Kind = (typeof KINDS)[number];
+
+/** What a total and its deltas count. In the rows of the parts of unfinished uploads, `versions` is the number of parts. */
+export type Counted = 'versions' | 'parts';
 
 /** Usage of a bucket, or the difference that a change makes. All versions count, delete markers don't. */
 export interface Usage {
@@ -15,17 +18,29 @@ export interface Usage {
   readonly versions: number;
 }
 
+/** Usage of a bucket, and beside it the parts of its unfinished uploads. */
+export interface BucketUsage extends Usage {
+  readonly uploadBytes: number;
+  readonly uploadParts: number;
+}
+
+export const noUsage: Omit<BucketUsage, 'bucket'> = { bytes: 0, versions: 0, uploadBytes: 0, uploadParts: 0 };
+
 /** Returns the key prefix of a bucket's usage rows in table `state`. Without an ID: the prefix for all buckets. */
 export function usagePrefix(bucketId: Uint8Array = new Uint8Array()): Uint8Array {
   return Buffer.concat([PREFIX, bucketId]);
 }
 
-export function totalKey(bucketId: Uint8Array): Uint8Array {
-  return Buffer.concat([PREFIX, bucketId, TOTAL]);
+export function totalKey(bucketId: Uint8Array, counted: Counted = 'versions'): Uint8Array {
+  return keyOf(bucketId, counted === 'parts' ? 'parts total' : 'total');
 }
 
-export function deltaKey(bucketId: Uint8Array, unique: Uint8Array): Uint8Array {
-  return Buffer.concat([PREFIX, bucketId, DELTA, unique]);
+export function deltaKey(
+  bucketId: Uint8Array,
+  unique: Uint8Array,
+  counted: Counted = 'versions',
+): Uint8Array {
+  return Buffer.concat([keyOf(bucketId, counted === 'parts' ? 'parts delta' : 'delta'), unique]);
 }
 
 /**
@@ -33,17 +48,19 @@ export function deltaKey(bucketId: Uint8Array, unique: Uint8Array): Uint8Array {
  * one such change succeeds at a time.
  */
 export function gateKey(bucketId: Uint8Array): Uint8Array {
-  return Buffer.concat([PREFIX, bucketId, GATE]);
+  return keyOf(bucketId, 'gate');
+}
+
+function keyOf(bucketId: Uint8Array, kind: Kind): Uint8Array {
+  return Buffer.concat([PREFIX, bucketId, Buffer.of(KINDS.indexOf(kind))]);
 }
 
 export function bucketIdOfUsage(key: Uint8Array): Uint8Array {
   return new Uint8Array(key.subarray(PREFIX.length, PREFIX.length + BUCKET_ID_BYTES));
 }
 
-export function kindOfUsage(key: Uint8Array): 'total' | 'delta' | 'gate' {
-  const kind = key[PREFIX.length + BUCKET_ID_BYTES];
-  if (kind === TOTAL[0]) return 'total';
-  return kind === DELTA[0] ? 'delta' : 'gate';
+export function kindOfUsage(key: Uint8Array): Kind {
+  return KINDS[key[PREFIX.length + BUCKET_ID_BYTES] ?? KINDS.length] ?? 'gate';
 }
 
 export function encodeUsage(usage: Usage): Uint8Array {

@@ -86,7 +86,10 @@ export const tags = xmlSetting({
 });
 
 /** A limit is text while it is mistyped. The gateway then refuses it. */
-type Limits = Partial<Record<'max_bytes' | 'max_objects', number | string | null | undefined>>;
+type Limits = Partial<Record<LimitName, number | string | null | undefined>> & {
+  readonly count_uploads?: boolean | undefined;
+};
+type LimitName = 'max_bytes' | 'max_objects';
 
 const quotaUrl = ({ bucket }: Target): string => `/buckets/${encodeURIComponent(bucket)}/quota`;
 const formatLimits = (limits: Limits): string =>
@@ -107,13 +110,19 @@ export const quota: Setting = {
   blank: '{}',
   isRemovable: true,
   async load(target) {
-    const { max_bytes, max_objects } = await target.session.json<Limits>(quotaUrl(target));
-    return formatLimits({ max_bytes, max_objects });
+    const { max_bytes, max_objects, count_uploads } = await target.session.json<Limits>(quotaUrl(target));
+    return formatLimits({
+      max_bytes,
+      max_objects,
+      count_uploads: max_bytes === null ? undefined : count_uploads,
+    });
   },
   save: (target, body) =>
     target.session.send(
       quotaUrl(target),
-      formatLimits(parseLimits(body)) === '{}' ? { method: 'DELETE' } : { method: 'PUT', body },
+      formatLimits({ ...parseLimits(body), count_uploads: undefined }) === '{}'
+        ? { method: 'DELETE' }
+        : { method: 'PUT', body },
     ),
   summary(text) {
     const { max_bytes: bytes, max_objects: objects } = parseLimits(text);
@@ -125,12 +134,19 @@ export const quota: Setting = {
   },
   form({ value, onInput }) {
     const limits = parseLimits(value);
-    const field = (name: keyof Limits): { value: string; onInput: (text: string) => void } => ({
+    // A new limit of the size counts uploads, unless the box is cleared.
+    const hasSize = (limits.max_bytes ?? undefined) !== undefined;
+    const countsUploads = limits.count_uploads ?? !hasSize;
+    const change = (changed: Limits): void => {
+      const next = { ...limits, ...changed };
+      // A cleared box stays cleared while the size is typed again.
+      const isChecked = changed.count_uploads ?? countsUploads;
+      const isMoot = isChecked && (next.max_bytes ?? undefined) === undefined;
+      onInput(formatLimits({ ...next, count_uploads: isMoot ? undefined : isChecked }));
+    };
+    const field = (name: LimitName): { value: string; onInput: (text: string) => void } => ({
       value: String(limits[name] ?? ''),
-      onInput: (text) =>
-        onInput(
-          formatLimits({ ...limits, [name]: /^\d{1,15}$/.test(text) ? Number(text) : text || undefined }),
-        ),
+      onInput: (text) => change({ [name]: /^\d{1,15}$/.test(text) ? Number(text) : text || undefined }),
     });
     return (
       <>
@@ -141,6 +157,11 @@ export const quota: Setting = {
           hint="Such as 500 MiB or 2 TB."
           {...field('max_bytes')}
         />
+        {hasSize && (
+          <Checkbox isChecked={countsUploads} onInput={(isChecked) => change({ count_uploads: isChecked })}>
+            Count the parts of unfinished uploads
+          </Checkbox>
+        )}
         <Input label="Most objects" kind="number" placeholder="No limit" {...field('max_objects')} />
       </>
     );

@@ -212,7 +212,7 @@ function laterSteps(session: Session, field: Field): Step[] {
   if (field('quota') !== '') {
     const maxBytes = parseBytes(`${Number(field('quota'))}${field('quota_unit')}`);
     if (!Number.isSafeInteger(maxBytes)) throw new Error('The size limit is too large.');
-    const request = { method: 'PUT', body: JSON.stringify({ max_bytes: maxBytes }) };
+    const request = { method: 'PUT', body: JSON.stringify({ max_bytes: maxBytes, count_uploads: true }) };
     steps.push(['The quota', () => session.send(`/buckets/${bucket}/quota`, request)]);
   }
   return steps;

@@ -50,14 +50,20 @@ export function contentOf({ usage, versioning, serves_directory, places, migrati
   // The counters lack what is still at the source, although clients can use it.
   if (migrating === true) return `Moving in: ${readableBytes(usage.bytes)} here so far`;
   const count = counted(usage.versions, versioning === 'Off' ? 'object' : 'object version');
-  return `${count} · ${readableBytes(usage.bytes)}`;
+  const uploads =
+    usage.upload_parts > 0 ? ` · ${readableBytes(usage.upload_bytes)} in unfinished uploads` : '';
+  return `${count} · ${readableBytes(usage.bytes)}${uploads}`;
 }
 
 /** Shows how full a bucket is, by the limit that is nearer. */
 export function Quota({ bucket: { usage } }: { readonly bucket: AccountBucket }): VNode | null {
   if (usage === null) return null;
   const limits = [
-    { used: usage.bytes, max: usage.max_bytes, format: readableBytes },
+    {
+      used: usage.bytes + (usage.count_uploads ? usage.upload_bytes : 0),
+      max: usage.max_bytes,
+      format: readableBytes,
+    },
     { used: usage.versions, max: usage.max_objects, format: (max: number) => counted(max, 'object') },
   ].flatMap(({ used, max, format }) =>
     max === null ? [] : [{ share: max === 0 ? 1 : used / max, text: format(max) }],

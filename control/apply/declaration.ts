@@ -131,7 +131,16 @@ const ownForms = {
   ),
   policy: policy('bucket').optional(),
   tags,
-  quota: table({ max_bytes: size.optional(), max_objects: count.optional() }).optional(),
+  quota: table({
+    max_bytes: size.optional(),
+    max_objects: count.optional(),
+    count_uploads: z.boolean().optional(),
+  })
+    .refine(
+      (quota) => quota.count_uploads !== true || quota.max_bytes !== undefined,
+      'count_uploads needs max_bytes',
+    )
+    .optional(),
 };
 
 /** In the order in which messages list them. */

@@ -20,7 +20,7 @@ beforeEach(async () => {
   s3 = await openHarness({
     dialect: () => dialects[dialect],
     customerKeysOverHttp: true,
-    bucketSpace: async () => ({ sizeBytes: 1000, freeBytes: 600, usedBytes: 100 }),
+    bucketSpace: async () => ({ sizeBytes: 1000, freeBytes: 600, usedBytes: 100, uploadBytes: 0 }),
   });
   await s3.backend.addBucket('in-b', { owner: aliceOwner });
 });

@@ -4,7 +4,7 @@ import { Readable } from 'node:stream';
 import type { Bucket, HeadObjectRequest, ObjectRead } from '../../backend/backend.ts';
 import { rangeOf } from '../../backend/engine/content/ranges.ts';
 import { checkReadPreconditions } from '../../backend/engine/objects/preconditions.ts';
-import { quotaOf } from '../../backend/quotas/quota.ts';
+import { countedBytes, quotaOf } from '../../backend/quotas/quota.ts';
 import { given } from '../../base/given.ts';
 import { S3Error } from '../errors.ts';
 import type { Call } from '../exchange.ts';
@@ -92,11 +92,13 @@ async function capacityXml({ services }: Call, bucket: Bucket): Promise<string> 
   const space = await services.bucketSpace?.(bucket.name);
   if (space === undefined)
     throw new S3Error('ServiceUnavailable', 'The capacity is not known now. Please try again.');
-  const { maxBytes } = quotaOf(bucket.settings.get('quota') ?? '{}');
+  const quota = quotaOf(bucket.settings.get('quota') ?? '{}');
+  const { maxBytes } = quota;
+  const takenBytes = countedBytes(quota, { bytes: space.usedBytes, uploadBytes: space.uploadBytes });
   return parent(
     'CapacityInfo',
     element('Capacity', maxBytes ?? space.sizeBytes),
-    element('Available', Math.max(0, Math.min(space.freeBytes, (maxBytes ?? Infinity) - space.usedBytes))),
+    element('Available', Math.max(0, Math.min(space.freeBytes, (maxBytes ?? Infinity) - takenBytes))),
     element('Used', space.usedBytes),
   );
 }

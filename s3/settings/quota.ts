@@ -10,9 +10,20 @@ export const quota: LocalSetting = {
     key: 'quota',
     put: ({ quota: limits }) =>
       limits &&
-      quotaRequest(quotaText(given({ maxBytes: limits.max_bytes, maxObjects: limits.max_objects }))),
+      quotaRequest(
+        quotaText(
+          given({
+            maxBytes: limits.max_bytes,
+            maxObjects: limits.max_objects,
+            countsUploads: limits.count_uploads,
+          }),
+        ),
+      ),
     remove: quotaRequest(undefined),
-    show: (text) => ({ max_bytes: quotaOf(text).maxBytes, max_objects: quotaOf(text).maxObjects }),
+    show(text) {
+      const { maxBytes, maxObjects, countsUploads } = quotaOf(text);
+      return { max_bytes: maxBytes, max_objects: maxObjects, ...given({ count_uploads: countsUploads }) };
+    },
   },
   migration: {
     protects: false,

@@ -66,7 +66,11 @@ export interface LocalSetting {
 /** A bucket in the file of `s3d admin apply`, after its schema has checked it. The values of other keys are tables. */
 export interface DeclaredBucket extends Readonly<Table> {
   readonly policy?: string | undefined;
-  readonly quota?: Readonly<Partial<Record<'max_bytes' | 'max_objects', number | undefined>>> | undefined;
+  readonly quota?:
+    | (Readonly<Partial<Record<'max_bytes' | 'max_objects', number | undefined>>> & {
+        readonly count_uploads?: boolean | undefined;
+      })
+    | undefined;
 }
 
 /** Request by which `apply` changes a setting. */

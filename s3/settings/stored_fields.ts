@@ -27,6 +27,6 @@ interface OfRows {
 
 export type DecidedForPairs =
   | Decided<keyof LoadedBucket, OfBucket>
-  | Decided<keyof Quota, { shared: 'maxBytes' | 'maxObjects' }>
+  | Decided<keyof Quota, { shared: 'maxBytes' | 'maxObjects' | 'countsUploads' }>
   | Decided<keyof RateLimit, { setAtEachSite: keyof Tenant | 'requestsPerSecond' | 'bytesPerSecond' }>
   | Decided<BucketKeyStart, OfRows>;

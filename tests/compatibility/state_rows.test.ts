@@ -79,6 +79,7 @@ import { readBackups, recordBackup } from '../../backend/state/backup_rows.ts';
 import { Lineage } from '../../backend/state/lineage.ts';
 import { movedRow, recodedRow } from '../../backend/state/moved_row.ts';
 import type { Row } from '../../backend/state/state_rows.ts';
+import { uploadSizes } from '../../backend/quotas/upload_sizes.ts';
 import { decodeUsage, deltaKey, encodeUsage, totalKey } from '../../backend/state/usage_rows.ts';
 import { MemoryState } from '../../backend/testing/memory_state.ts';
 import { ManualClock } from '../../base/testing/manual_clock.ts';
@@ -189,6 +190,17 @@ describe('rows of the whole store', () => {
     { key: deltaKey(filled(16), filled(8)), encode: encodeUsage, decode: decodeUsage },
     { 'usage change': { bucket: 'photos', bytes: -5, versions: -1 } },
   );
+  testCodec(
+    { key: totalKey(filled(16), 'parts'), encode: encodeUsage, decode: decodeUsage },
+    { 'total of parts': { bucket: 'photos', bytes: 2 ** 40, versions: 7 } },
+  );
+  testCodec(
+    { key: deltaKey(filled(16), filled(8), 'parts'), encode: encodeUsage, decode: decodeUsage },
+    { 'change of parts': { bucket: 'photos', bytes: -5, versions: -1 } },
+  );
+  testCodec(uploadSizes.at(filled(16), Buffer.of(3)), {
+    'size of an upload': { bucketId: filled(1), bucket: 'photos', uploadKey: filled(2), bytes: 5, parts: 1 },
+  });
   testCodec(queuedEvents.withKey(queueKey('hook', { atMs: timeMs, unique: filled(8) })), {
     'queued event': { body: '{"Records":[]}' },
     'resent event': { body: '{}', id: 'ab' },

@@ -53,7 +53,9 @@ test('end whole on the filesystem backend with several threads', async () => {
   onTestFinished(() => config.remove());
   const logFile = join(config.directory, 'log');
   const server = await ServerProcess.start({ name: 's3d', args: ['-config', config.file], logFile });
-  onTestFinished(async () => void (await server.kill('SIGKILL')));
+  onTestFinished(async () => {
+    await server.kill('SIGKILL');
+  });
   await outlastDelay(config, [config.port, config.port, config.port]);
 });
 

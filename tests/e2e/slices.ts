@@ -10,6 +10,7 @@ export const slices: Readonly<Record<string, readonly string[]>> = {
     'iam',
     'locks',
     'policy_warnings',
+    'quotas',
     'rate_limits',
     'service_keys',
     'settings',

@@ -21,8 +21,12 @@ export function bucketSpace({ view, maintenance, usages }: AdminOptions): Bucket
     const { size_bytes: sizeBytes, free_bytes: freeBytes } = served ?? { size_bytes: size, free_bytes: free };
     if (sizeBytes === null || freeBytes === null || sizeBytes === 0) return undefined;
     // The files of a served directory aren't counted, so its whole file system stands for them.
-    const usedBytes =
-      served === undefined ? (all.find((one) => one.bucket === bucket)?.bytes ?? 0) : sizeBytes - freeBytes;
-    return { sizeBytes, freeBytes, usedBytes };
+    const { bytes = 0, uploadBytes = 0 } = all.find((one) => one.bucket === bucket) ?? {};
+    return {
+      sizeBytes,
+      freeBytes,
+      usedBytes: served === undefined ? bytes : sizeBytes - freeBytes,
+      uploadBytes,
+    };
   };
 }

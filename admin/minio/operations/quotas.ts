@@ -15,7 +15,7 @@ export const quotaBody = z.object({
   quotatype: z.string().default(''),
 });
 
-/** Sets or removes the limit of bytes. A limit of objects, which MinIO doesn't have, stays. */
+/** Sets or removes the limit of bytes. A limit of objects, which MinIO doesn't have, stays, and so does whether uploads count. */
 export async function setQuota(
   { backend }: AdminOptions,
   {

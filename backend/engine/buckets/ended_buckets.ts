@@ -1,4 +1,7 @@
-import { essential, maxRowLocks, type Operation } from '../../../s3db/database.ts';
+import { mapConcurrently } from '../../../base/async/concurrently.ts';
+import { essential, maxRowLocks, type Batch } from '../../../s3db/database.ts';
+import { withinRowLocks } from '../../../s3db/locked_rows.ts';
+import { observed } from '../commit.ts';
 import type { EngineContext } from '../context.ts';
 import { bucketKey, orderedPrefix, uploadIdOfKey } from '../rows/row_keys.ts';
 import { uploadCleanups } from '../rows/upload_rows.ts';
@@ -6,7 +9,8 @@ import { tagBackfills } from '../rows/tag_rows.ts';
 import { defineRow, type StateRow } from '../../state/row.ts';
 import { deleteRow, scanPages, tryBatch } from '../../state/state_rows.ts';
 
-const uploadsPerBatch = maxRowLocks;
+const uploadsPerPage = 500;
+const uploadsAtOnce = 16;
 const tagRowsPerBatch = maxRowLocks;
 
 /**
@@ -50,16 +54,28 @@ async function dropTagIndex({ state }: EngineContext, bucketId: Uint8Array): Pro
 export async function endStrandedUploads(context: EngineContext, bucket: string): Promise<void> {
   const prefix = orderedPrefix(bucket, '');
   for (;;) {
-    const page = await context.state.scan({ table: 'multipart', prefix, limit: uploadsPerBatch });
+    const page = await context.state.scan({ table: 'multipart', prefix, limit: uploadsPerPage });
     if (page.items.length === 0) return;
-    const isApplied = await tryBatch(context.state, {
-      conditions: [essential, { table: 'buckets', key: bucketKey(bucket), exists: false }],
-      operations: page.items.flatMap(({ key }): Operation[] => [
-        { type: 'delete', table: 'multipart', key },
-        uploadCleanups.at(uploadIdOfKey(key)).put({}),
-      ]),
+    const isMissing = { table: 'buckets', key: bucketKey(bucket), exists: false };
+    const ends = await mapConcurrently(page.items, uploadsAtOnce, async ({ key }): Promise<Batch> => {
+      const { conditions, operations } = await observed(context, [{ uploadKey: key }]);
+      return {
+        conditions,
+        operations: [
+          { type: 'delete', table: 'multipart', key },
+          uploadCleanups.at(uploadIdOfKey(key)).put({}),
+          ...operations,
+        ],
+      };
     });
-    if (!isApplied) return;
+    for (const some of withinRowLocks(ends, (end) => end)) {
+      const isApplied = await tryBatch(context.state, {
+        conditions: [essential, isMissing, ...some.flatMap(({ conditions }) => conditions)],
+        operations: some.flatMap(({ operations }) => operations),
+      });
+      // Otherwise another process has ended or counted one of the uploads, and the next page has what is left.
+      if (!isApplied && (await context.state.exists('buckets', isMissing.key))) return;
+    }
     context.wakeGarbage();
   }
 }

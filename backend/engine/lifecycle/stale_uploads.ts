@@ -2,6 +2,7 @@
 import { essential, type Batch } from '../../../s3db/database.ts';
 import type { MakingTime } from '../../lifecycle/due.ts';
 import { removeAllUnchanged, scanPages, tryBatch, type Row } from '../../state/state_rows.ts';
+import { observed } from '../commit.ts';
 import type { EngineContext } from '../context.ts';
 import { findBucket } from '../read_bucket.ts';
 import { keyOfOrdered, uploadIdOfKey } from '../rows/row_keys.ts';
@@ -17,7 +18,7 @@ interface StaleUpload {
   readonly key: string;
   readonly sizeBytes: number;
   /** Aborts the upload, unless a request has begun to work on it since. */
-  readonly abort: Batch;
+  readonly abort: Batch & { readonly uploadKey: Uint8Array };
 }
 
 /**
@@ -45,7 +46,10 @@ export async function abortStaleUploads(context: EngineContext, keep: () => Prom
   const { state } = context;
   for await (const { abort, ...upload } of staleUploads(context, keep)) {
     if (!context.dialect().staleUploads) return;
-    if (!(await tryBatch(state, abort))) continue;
+    const more = await observed(context, [{ uploadKey: abort.uploadKey }]);
+    const conditions = [...abort.conditions, ...more.conditions];
+    if (!(await tryBatch(state, { conditions, operations: [...abort.operations, ...more.operations] })))
+      continue;
     context.logger.info(upload, 'aborted an upload that nobody has finished');
     context.wakeGarbage();
   }
@@ -96,6 +100,7 @@ async function asStale(
     abort: {
       conditions: [...uploadUnchanged(target), activity.unchanged(active), essential],
       operations: endUpload(target),
+      uploadKey: rowKey,
     },
   };
 }

@@ -136,7 +136,9 @@ async function proposeGroup(
     const current = { key: currentKey, row: last.head, bytes: encodeVersion(last.head) };
     last = await propose(context, { ...request, target: { key, currentKey, markerKey, bucket, current } }, 0);
     // Quotas check each change against the usage before the batch.
-    const grows = last.changes.some(({ growth }) => growth.bytes > 0 || growth.versions > 0);
+    const grows = last.changes.some(
+      (change) => 'growth' in change && (change.growth.bytes > 0 || change.growth.versions > 0),
+    );
     if (grows && bucket.row.settings.has('quota')) break;
     // Only the first write has read its master key's row again.
     if (!isDeepStrictEqual(last.keyConditions, keyConditions)) break;

@@ -119,6 +119,7 @@ async function propose(
         atMs: row.mtimeMs,
         ...shownVersionId(row),
         growth,
+        uploadKey: upload.key,
         ...(head.versionId === row.versionId ? {} : { isUnlisted: true }),
         ...given({ origin: request.origin, foreign: request.foreign?.kind }),
         ...(request.foreign?.original === undefined ? {} : { isFromSite: true }),

@@ -9,7 +9,7 @@ export interface NumberedPart extends ReadRow<PartRow> {
 
 /** Returns one page of an upload's parts, ordered by number. */
 export async function scanParts(
-  context: EngineContext,
+  context: Pick<EngineContext, 'state'>,
   uploadId: Uint8Array,
   page: { readonly after: number; readonly limit: number },
 ): Promise<{ readonly parts: readonly NumberedPart[]; readonly more: boolean }> {
@@ -32,7 +32,7 @@ export async function scanParts(
 
 /** Returns all parts of an upload: at most 10,000 small rows. */
 export async function readAllParts(
-  context: EngineContext,
+  context: Pick<EngineContext, 'state'>,
   uploadId: Uint8Array,
 ): Promise<ReadonlyMap<number, NumberedPart>> {
   const all = new Map<number, NumberedPart>();

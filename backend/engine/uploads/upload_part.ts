@@ -112,13 +112,13 @@ async function writePart(
           customerKey: request.customerKey,
         }),
       });
-  const key = partKey(uploadId, request.partNumber);
+  const { partNumber, isImport = false } = request;
   try {
     request.signal?.throwIfAborted();
     const renewed = (await request.renewCaller?.()) ?? false;
     const mtimeMs = await commit(context, async (round) => {
       const target = round === 0 && !renewed ? part.target : await readUpload(context, request);
-      return proposePart(context, { target, key, content, round });
+      return proposePart(context, { target, partNumber, isImport, content, round });
     });
     context.wakeGarbage();
     return {
@@ -138,12 +138,14 @@ async function proposePart(
   context: EngineContext,
   part: {
     readonly target: UploadTarget;
-    readonly key: Uint8Array;
+    readonly partNumber: number;
+    readonly isImport: boolean;
     readonly content: IngestedContent;
     readonly round: number;
   },
 ) {
-  const { target, key, content, round } = part;
+  const { target, partNumber, isImport, content, round } = part;
+  const key = partKey(target.uploadId, partNumber);
   const { locator } = content.written;
   const { sealed, conditions } = await sealContent(context, content, round);
   const bytes = await context.state.get('parts', key);
@@ -152,6 +154,10 @@ async function proposePart(
   const mtimeMs = previous === undefined ? nowMs : Math.max(nowMs, previous.row.mtimeMs + 1);
   const checksum = content.checksums.get(target.upload.row.checksum.algorithm);
   if (checksum === undefined) throw new Error("the part has no checksum in its upload's algorithm");
+  const growth = {
+    bytes: content.sizeBytes - (previous?.row.sizeBytes ?? 0),
+    parts: previous === undefined ? 1 : 0,
+  };
   return {
     conditions: [...uploadUnchanged(target), rowUnchanged('parts', key, previous), ...conditions],
     contentConditions: content.written.conditions,
@@ -181,6 +187,9 @@ async function proposePart(
       },
       ...(previous === undefined ? [] : [makeGarbage(context, previous.row.contentId)]),
       ...content.written.operations,
+    ],
+    changes: [
+      { uploadKey: target.upload.key, part: { bucket: target.bucket.row, partNumber, growth, isImport } },
     ],
     result: mtimeMs,
   };

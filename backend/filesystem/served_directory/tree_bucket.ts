@@ -260,6 +260,7 @@ export class TreeBucket {
         return {
           conditions: [rowUnchanged('multipart', upload.key, upload)],
           operations,
+          changes: [{ uploadKey: upload.key }],
           // The file is in its place already, and the parts become garbage.
           freesSpace: true,
           result: undefined,

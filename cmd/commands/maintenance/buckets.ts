@@ -21,11 +21,12 @@ export async function* allBuckets(client: AdminClient): AsyncGenerator<Bucket> {
 export async function listBuckets(call: Call): Promise<void> {
   const client = await AdminClient.open(call);
   const counted = await client.call('GET /usage');
-  const usages = new Map(counted.buckets.map(({ bucket, ...amount }) => [bucket, amount]));
-  const buckets: (Bucket & Pick<BucketDetails, 'usage'>)[] = [];
+  const usages = new Map(counted.buckets.map((usage) => [usage.bucket, usage]));
+  const buckets: (Bucket & Pick<BucketDetails, 'usage' | 'upload_bytes' | 'upload_parts'>)[] = [];
   for await (const bucket of allBuckets(client)) {
-    const usage = usages.get(bucket.name) ?? { bytes: 0, versions: 0 };
-    buckets.push({ ...bucket, usage: counted.served_directories.includes(bucket.name) ? null : usage });
+    const { bytes = 0, versions = 0, upload_bytes = 0, upload_parts = 0 } = usages.get(bucket.name) ?? {};
+    const usage = counted.served_directories.includes(bucket.name) ? null : { bytes, versions };
+    buckets.push({ ...bucket, usage, upload_bytes, upload_parts });
   }
   const rows = buckets.map(({ name, owner, created, usage }) => [
     name,
@@ -42,7 +43,9 @@ export async function bucketInfo(call: Call): Promise<void> {
   ).call('GET /buckets/{bucket}', { path: bucketPath(call.arg(0)) });
   const { usage, max_bytes: maxBytes, max_objects: maxObjects } = bucket;
   const limits = [
-    maxBytes === null ? [] : readableBytes(maxBytes),
+    maxBytes === null
+      ? []
+      : `${readableBytes(maxBytes)}${bucket.count_uploads ? ' with unfinished uploads' : ''}`,
     maxObjects === null ? [] : counted(maxObjects, 'version'),
   ].flat();
   call.output.listing(
@@ -59,6 +62,9 @@ export async function bucketInfo(call: Call): Promise<void> {
             )
           : `${readableBytes(usage.bytes)} in ${counted(usage.versions, 'object or old version', 'objects and old versions')}`,
       ],
+      ...(bucket.upload_parts > 0
+        ? [['unfinished', `${readableBytes(bucket.upload_bytes)} in ${counted(bucket.upload_parts, 'part')}`]]
+        : []),
       ['quota', limits.join(', ') || 'none'],
       ['versioning', bucket.versioning ?? 'never enabled'],
       ['settings', bucket.settings.join(', ') || 'none'],

@@ -114,6 +114,7 @@ export const maintenanceCommands: readonly Command[] = [
     flags: {
       'max-bytes': { value: 'B', help: 'limit for its size, such as 10GiB' },
       'max-objects': { value: 'N', help: 'limit for its number of versions' },
+      'count-uploads': { help: 'with -max-bytes: count the parts of unfinished multipart uploads too' },
       clear: { help: 'remove both limits' },
     },
     load: () => import('./quota.ts').then(({ quota }) => quota),

@@ -365,6 +365,7 @@ onAnyBackend((visit) => {
     await save();
     await section('Quota');
     await field('Largest size').pressSequentially('1.5 GiB');
+    expect(await field('Count the parts of unfinished uploads').isChecked()).toBe(true);
     await save();
     await inspect(visit, 'settings-quota');
 

@@ -48,7 +48,9 @@ test('background jobs work off their backlogs without locking a table', async ()
   const start = async (): Promise<ServerProcess> => {
     const logFile = join(config.directory, 'log');
     const started = await ServerProcess.start({ name: 's3d', args: ['-config', config.file], logFile });
-    onTestFinished(async () => void (await started.kill('SIGKILL')));
+    onTestFinished(async () => {
+      await started.kill('SIGKILL');
+    });
     return started;
   };
   await (await start()).kill('SIGTERM');
