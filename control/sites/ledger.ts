@@ -6,7 +6,7 @@ import { isAbsenceCertain, tryBatch } from '../../backend/state/state_rows.ts';
 import { ownText } from '../../base/files/text_file.ts';
 import { given } from '../../base/given.ts';
 import type { SecretSealer } from '../../iam/store/sealed_secret.ts';
-import { essential, type Operation } from '../../s3db/database.ts';
+import { essential, maxRowLocks, type Operation } from '../../s3db/database.ts';
 import { digestOf, type Entry } from './entries.ts';
 import type { SubjectName } from './subject.ts';
 
@@ -22,7 +22,7 @@ const entryRows = defineRow({
   version: 1,
   fields: { digest: text, sealed: bytes },
 });
-const maxBatch = { rows: 500, bytes: 2 * 1024 ** 2 };
+const maxBatch = { rows: maxRowLocks - 1, bytes: 2 * 1024 ** 2 };
 const pageRows = 1000;
 
 export interface Stored {

@@ -45,13 +45,17 @@ class Client(Transport):
         *,
         max_bytes: int | None = None,
         max_objects: int | None = None,
+        count_uploads: bool | None = None,
     ) -> models.Outcome:
-        """Replaces the limits of a bucket. At least one is needed."""
+        """Replaces the limits of a bucket. At least one is needed.
+
+        :param count_uploads: Whether the parts of unfinished uploads count for max_bytes.
+        """
         return self._json(
             "PUT",
             "/buckets/{bucket}/quota",
             path={"bucket": bucket},
-            fields={"max_bytes": max_bytes, "max_objects": max_objects},
+            fields={"max_bytes": max_bytes, "max_objects": max_objects, "count_uploads": count_uploads},
         )
 
     def delete_quota(self, bucket: str) -> models.Outcome:
@@ -1314,6 +1318,7 @@ class Client(Transport):
         read_through: bool | None = None,
         compare_interval_seconds: int | None = None,
         compare_sample: float | None = None,
+        expire_versions_days: int | None = None,
     ) -> models.SitePaired:
         """Pairs this store with another s3d, or pairs it again. Every bucket of both gets versioning.
 
@@ -1330,6 +1335,7 @@ class Client(Transport):
         :param read_through: Reads what hasn't arrived from the other site. Default: as in the last pairing, or else false.
         :param compare_interval_seconds: Time between two comparisons of a bucket, or 0 for none. Default: as in the last pairing, or else a week.
         :param compare_sample: Share of the versions whose bytes are compared. Default: as in the last pairing, or else 0.01.
+        :param expire_versions_days: Days after which old versions go in buckets whose owner never asked for versioning, or 0 for never. Default: as in the last pairing, or else 0.
         """
         return self._json(
             "POST",
@@ -1349,6 +1355,7 @@ class Client(Transport):
                 "read_through": read_through,
                 "compare_interval_seconds": compare_interval_seconds,
                 "compare_sample": compare_sample,
+                "expire_versions_days": expire_versions_days,
             },
         )
 
@@ -1537,6 +1544,65 @@ class Client(Transport):
         :param name: For LDAP always `ldap`.
         """
         return self._json("DELETE", "/connections/{kind}/{name}", path={"kind": kind, "name": name})
+
+    def list_refusing_destinations(self) -> models.RefusingDestinations:
+        """Returns the destinations that have refused events, also removed ones."""
+        return self._json("GET", "/refused-events")
+
+    def list_refused_events(
+        self,
+        destination: str,
+        *,
+        cursor: str | None = None,
+    ) -> models.RefusedEvents:
+        """Returns one page of the events that a destination has refused, oldest first.
+
+        :param cursor: `next` of the previous page.
+        """
+        return self._json(
+            "GET",
+            "/refused-events/{destination}",
+            path={"destination": destination},
+            query={"cursor": cursor},
+        )
+
+    def resend_refused_events(
+        self,
+        destination: str,
+        *,
+        id: str | None = None,
+        cursor: str | None = None,
+    ) -> models.RefusedEventsChange:
+        """Puts refused events at the end of their queue, so they come after later events of their keys.
+
+        :param id: Only this event. Default: one page of them.
+        :param cursor: `next` of the previous page.
+        """
+        return self._json(
+            "POST",
+            "/refused-events/{destination}/resend",
+            path={"destination": destination},
+            fields={"id": id, "cursor": cursor},
+        )
+
+    def discard_refused_events(
+        self,
+        destination: str,
+        *,
+        id: str | None = None,
+        cursor: str | None = None,
+    ) -> models.RefusedEventsChange:
+        """Deletes refused events.
+
+        :param id: Only this event. Default: one page of them.
+        :param cursor: `next` of the previous page.
+        """
+        return self._json(
+            "POST",
+            "/refused-events/{destination}/discard",
+            path={"destination": destination},
+            fields={"id": id, "cursor": cursor},
+        )
 
     def apply_declaration(
         self,

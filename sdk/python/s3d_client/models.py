@@ -80,8 +80,13 @@ AccountBucketUsage = TypedDict("AccountBucketUsage", {
     "bytes": int,
     # Objects and their old versions, without delete markers.
     "versions": int,
+    # Bytes in the parts of unfinished uploads.
+    "upload_bytes": int,
+    "upload_parts": int,
     "max_bytes": int | None,
     "max_objects": int | None,
+    # Whether the parts of unfinished uploads count for max_bytes.
+    "count_uploads": bool,
 })
 
 Applied = TypedDict("Applied", {
@@ -132,8 +137,13 @@ BucketDetails = TypedDict("BucketDetails", {
     "settings": list[str],
     "max_bytes": int | None,
     "max_objects": int | None,
+    # Whether the parts of unfinished uploads count for max_bytes.
+    "count_uploads": bool,
     "serves_directory": bool,
     "usage": "StoredAmount | None",
+    # Bytes in the parts of unfinished uploads.
+    "upload_bytes": int,
+    "upload_parts": int,
 })
 
 BucketPage = TypedDict("BucketPage", {
@@ -156,6 +166,9 @@ BucketUsage = TypedDict("BucketUsage", {
     "bucket": str,
     "bytes": int,
     "versions": int,
+    # Bytes in the parts of unfinished uploads.
+    "upload_bytes": int,
+    "upload_parts": int,
 })
 
 Capacity = TypedDict("Capacity", {
@@ -250,8 +263,8 @@ CodeStatus = TypedDict("CodeStatus", {
 ComparisonExample = TypedDict("ComparisonExample", {
     "key": str,
     "version_id": str,
-    # `pending`, `failed`: in the queue. `missing`: only here. `attributes`: other tags or lock. `content`: other or unreadable bytes. `hidden`: current here, but not there. `extra`: only there. `newer`: current here, but a later version is only there. `unfit`: the destination hides or changes this key. `incoming`: in the queue of the other s3d. `deleted`: a client has deleted it on one side, and the rule doesn't pass that on. `undeleted`: the rule does, but the other side still has it.
-    "kind": Literal["pending", "failed", "missing", "attributes", "content", "hidden", "extra", "newer", "unfit", "incoming", "deleted", "undeleted"],
+    # `pending`, `failed`: in the queue. `missing`: only here. `attributes`: other tags or lock. `content`: other or unreadable bytes. `hidden`: current here, but not there. `extra`: only there. `newer`: current here, but a later version is only there. `unfit`: the destination hides or changes this key. `incoming`: in the queue of the other s3d. `deleted`: a client has deleted it on one side, and the other one only keeps its bytes. `undeleted`: the other side still has it in its place. `ambiguous`: paired sites have different current versions, and no record says which is right.
+    "kind": Literal["pending", "failed", "missing", "attributes", "content", "hidden", "extra", "newer", "unfit", "incoming", "deleted", "undeleted", "ambiguous"],
 })
 
 ComparisonResult = TypedDict("ComparisonResult", {
@@ -1275,8 +1288,13 @@ Quota = TypedDict("Quota", {
     "bucket": str,
     "max_bytes": int | None,
     "max_objects": int | None,
+    # Whether the parts of unfinished uploads count for max_bytes.
+    "count_uploads": bool,
     "used_bytes": int,
     "used_objects": int,
+    # Bytes in the parts of unfinished uploads.
+    "upload_bytes": int,
+    "upload_parts": int,
 })
 
 RateLimit = TypedDict("RateLimit", {
@@ -1344,6 +1362,36 @@ RecoveryStatus = TypedDict("RecoveryStatus", {
     "administrators": list[str],
     # Disks that are not known to have a current recovery file.
     "lacking": "list[LackingRecoveryFile]",
+})
+
+RefusedEvent = TypedDict("RefusedEvent", {
+    # ID that the destination gets with the event.
+    "id": str,
+    # Name of the event.
+    "event": str,
+    "bucket": str,
+    "key": str,
+    "refused_at": str,
+    "reason": str,
+    # The event as JSON text.
+    "message": str,
+})
+
+RefusedEvents = TypedDict("RefusedEvents", {
+    "events": "list[RefusedEvent]",
+    # Null on the last page.
+    "next": str | None,
+})
+
+RefusedEventsChange = TypedDict("RefusedEventsChange", {
+    # Number of the events.
+    "count": int,
+    # Null on the last page.
+    "next": str | None,
+})
+
+RefusingDestinations = TypedDict("RefusingDestinations", {
+    "destinations": list[str],
 })
 
 Remote = TypedDict("Remote", {
@@ -1417,8 +1465,8 @@ ReplicationDifference = TypedDict("ReplicationDifference", {
     "destination": str,
     "key": str,
     "version_id": str,
-    # `pending`, `failed`: in the queue. `missing`: only here. `attributes`: other tags or lock. `content`: other or unreadable bytes. `hidden`: current here, but not there. `extra`: only there. `newer`: current here, but a later version is only there. `unfit`: the destination hides or changes this key. `incoming`: in the queue of the other s3d. `deleted`: a client has deleted it on one side, and the rule doesn't pass that on. `undeleted`: the rule does, but the other side still has it.
-    "kind": Literal["pending", "failed", "missing", "attributes", "content", "hidden", "extra", "newer", "unfit", "incoming", "deleted", "undeleted"],
+    # `pending`, `failed`: in the queue. `missing`: only here. `attributes`: other tags or lock. `content`: other or unreadable bytes. `hidden`: current here, but not there. `extra`: only there. `newer`: current here, but a later version is only there. `unfit`: the destination hides or changes this key. `incoming`: in the queue of the other s3d. `deleted`: a client has deleted it on one side, and the other one only keeps its bytes. `undeleted`: the other side still has it in its place. `ambiguous`: paired sites have different current versions, and no record says which is right.
+    "kind": Literal["pending", "failed", "missing", "attributes", "content", "hidden", "extra", "newer", "unfit", "incoming", "deleted", "undeleted", "ambiguous"],
     # Whether this call queued the version.
     "is_queued": bool,
 })
@@ -1628,6 +1676,7 @@ SitePair = TypedDict("SitePair", {
     "read_through": bool,
     "compare_interval_seconds": int,
     "compare_sample": float,
+    "expire_versions_days": int,
     # Why the other site can't be asked now, or why the last exchange has failed.
     "error": str | None,
     "last_exchange_at": str | None,
@@ -1635,6 +1684,8 @@ SitePair = TypedDict("SitePair", {
     "identities_equal": bool | None,
     # The same for the buckets and their settings.
     "settings_equal": bool | None,
+    # Whether the other site has a release before 0.20. The sites can then have different current versions.
+    "has_older_release": bool,
     # This site's buckets that serve a directory, and aren't replicated.
     "left_out": list[str],
     "here": "SiteState",

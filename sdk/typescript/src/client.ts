@@ -81,8 +81,13 @@ export interface AccountBucketUsage {
   bytes: number;
   /** Objects and their old versions, without delete markers. */
   versions: number;
+  /** Bytes in the parts of unfinished uploads. */
+  upload_bytes: number;
+  upload_parts: number;
   max_bytes: number | null;
   max_objects: number | null;
+  /** Whether the parts of unfinished uploads count for max_bytes. */
+  count_uploads: boolean;
 }
 
 export interface Applied {
@@ -133,8 +138,13 @@ export interface BucketDetails {
   settings: string[];
   max_bytes: number | null;
   max_objects: number | null;
+  /** Whether the parts of unfinished uploads count for max_bytes. */
+  count_uploads: boolean;
   serves_directory: boolean;
   usage: StoredAmount | null;
+  /** Bytes in the parts of unfinished uploads. */
+  upload_bytes: number;
+  upload_parts: number;
 }
 
 export interface BucketPage {
@@ -157,6 +167,9 @@ export interface BucketUsage {
   bucket: string;
   bytes: number;
   versions: number;
+  /** Bytes in the parts of unfinished uploads. */
+  upload_bytes: number;
+  upload_parts: number;
 }
 
 export interface Capacity {
@@ -251,7 +264,7 @@ export interface CodeStatus {
 export interface ComparisonExample {
   key: string;
   version_id: string;
-  /** `pending`, `failed`: in the queue. `missing`: only here. `attributes`: other tags or lock. `content`: other or unreadable bytes. `hidden`: current here, but not there. `extra`: only there. `newer`: current here, but a later version is only there. `unfit`: the destination hides or changes this key. `incoming`: in the queue of the other s3d. `deleted`: a client has deleted it on one side, and the rule doesn't pass that on. `undeleted`: the rule does, but the other side still has it. */
+  /** `pending`, `failed`: in the queue. `missing`: only here. `attributes`: other tags or lock. `content`: other or unreadable bytes. `hidden`: current here, but not there. `extra`: only there. `newer`: current here, but a later version is only there. `unfit`: the destination hides or changes this key. `incoming`: in the queue of the other s3d. `deleted`: a client has deleted it on one side, and the other one only keeps its bytes. `undeleted`: the other side still has it in its place. `ambiguous`: paired sites have different current versions, and no record says which is right. */
   kind:
     | 'pending'
     | 'failed'
@@ -264,7 +277,8 @@ export interface ComparisonExample {
     | 'unfit'
     | 'incoming'
     | 'deleted'
-    | 'undeleted';
+    | 'undeleted'
+    | 'ambiguous';
 }
 
 export interface ComparisonResult {
@@ -1288,8 +1302,13 @@ export interface Quota {
   bucket: string;
   max_bytes: number | null;
   max_objects: number | null;
+  /** Whether the parts of unfinished uploads count for max_bytes. */
+  count_uploads: boolean;
   used_bytes: number;
   used_objects: number;
+  /** Bytes in the parts of unfinished uploads. */
+  upload_bytes: number;
+  upload_parts: number;
 }
 
 export interface RateLimit {
@@ -1357,6 +1376,36 @@ export interface RecoveryStatus {
   administrators: string[];
   /** Disks that are not known to have a current recovery file. */
   lacking: LackingRecoveryFile[];
+}
+
+export interface RefusedEvent {
+  /** ID that the destination gets with the event. */
+  id: string;
+  /** Name of the event. */
+  event: string;
+  bucket: string;
+  key: string;
+  refused_at: string;
+  reason: string;
+  /** The event as JSON text. */
+  message: string;
+}
+
+export interface RefusedEvents {
+  events: RefusedEvent[];
+  /** Null on the last page. */
+  next: string | null;
+}
+
+export interface RefusedEventsChange {
+  /** Number of the events. */
+  count: number;
+  /** Null on the last page. */
+  next: string | null;
+}
+
+export interface RefusingDestinations {
+  destinations: string[];
 }
 
 export interface Remote {
@@ -1430,7 +1479,7 @@ export interface ReplicationDifference {
   destination: string;
   key: string;
   version_id: string;
-  /** `pending`, `failed`: in the queue. `missing`: only here. `attributes`: other tags or lock. `content`: other or unreadable bytes. `hidden`: current here, but not there. `extra`: only there. `newer`: current here, but a later version is only there. `unfit`: the destination hides or changes this key. `incoming`: in the queue of the other s3d. `deleted`: a client has deleted it on one side, and the rule doesn't pass that on. `undeleted`: the rule does, but the other side still has it. */
+  /** `pending`, `failed`: in the queue. `missing`: only here. `attributes`: other tags or lock. `content`: other or unreadable bytes. `hidden`: current here, but not there. `extra`: only there. `newer`: current here, but a later version is only there. `unfit`: the destination hides or changes this key. `incoming`: in the queue of the other s3d. `deleted`: a client has deleted it on one side, and the other one only keeps its bytes. `undeleted`: the other side still has it in its place. `ambiguous`: paired sites have different current versions, and no record says which is right. */
   kind:
     | 'pending'
     | 'failed'
@@ -1443,7 +1492,8 @@ export interface ReplicationDifference {
     | 'unfit'
     | 'incoming'
     | 'deleted'
-    | 'undeleted';
+    | 'undeleted'
+    | 'ambiguous';
   /** Whether this call queued the version. */
   is_queued: boolean;
 }
@@ -1653,6 +1703,7 @@ export interface SitePair {
   read_through: boolean;
   compare_interval_seconds: number;
   compare_sample: number;
+  expire_versions_days: number;
   /** Why the other site can't be asked now, or why the last exchange has failed. */
   error: string | null;
   last_exchange_at: string | null;
@@ -1660,6 +1711,8 @@ export interface SitePair {
   identities_equal: boolean | null;
   /** The same for the buckets and their settings. */
   settings_equal: boolean | null;
+  /** Whether the other site has a release before 0.20. The sites can then have different current versions. */
+  has_older_release: boolean;
   /** This site's buckets that serve a directory, and aren't replicated. */
   left_out: string[];
   here: SiteState;
@@ -2058,14 +2111,24 @@ export class Client {
 
   /** Replaces the limits of a bucket. At least one is needed. */
   setQuota(
-    request: { bucket: string; max_bytes?: number | undefined; max_objects?: number | undefined },
+    request: {
+      bucket: string;
+      max_bytes?: number | undefined;
+      max_objects?: number | undefined;
+      /** Whether the parts of unfinished uploads count for max_bytes. */
+      count_uploads?: boolean | undefined;
+    },
     options?: CallOptions,
   ): Promise<Outcome> {
     return this.#transport.json({
       method: 'PUT',
       route: '/buckets/{bucket}/quota',
       path: { bucket: request.bucket },
-      fields: { max_bytes: request.max_bytes, max_objects: request.max_objects },
+      fields: {
+        max_bytes: request.max_bytes,
+        max_objects: request.max_objects,
+        count_uploads: request.count_uploads,
+      },
       options,
     });
   }
@@ -3759,6 +3822,8 @@ export class Client {
       compare_interval_seconds?: number | undefined;
       /** Share of the versions whose bytes are compared. Default: as in the last pairing, or else 0.01. */
       compare_sample?: number | undefined;
+      /** Days after which old versions go in buckets whose owner never asked for versioning, or 0 for never. Default: as in the last pairing, or else 0. */
+      expire_versions_days?: number | undefined;
     },
     options?: CallOptions,
   ): Promise<SitePaired> {
@@ -3780,6 +3845,7 @@ export class Client {
         read_through: request.read_through,
         compare_interval_seconds: request.compare_interval_seconds,
         compare_sample: request.compare_sample,
+        expire_versions_days: request.expire_versions_days,
       },
       options,
     });
@@ -4066,6 +4132,69 @@ export class Client {
       method: 'DELETE',
       route: '/connections/{kind}/{name}',
       path: { kind: request.kind, name: request.name },
+      options,
+    });
+  }
+
+  /** Returns the destinations that have refused events, also removed ones. */
+  listRefusingDestinations(options?: CallOptions): Promise<RefusingDestinations> {
+    return this.#transport.json({ method: 'GET', route: '/refused-events', options });
+  }
+
+  /** Returns one page of the events that a destination has refused, oldest first. */
+  listRefusedEvents(
+    request: {
+      destination: string;
+      /** `next` of the previous page. */
+      cursor?: string | undefined;
+    },
+    options?: CallOptions,
+  ): Promise<RefusedEvents> {
+    return this.#transport.json({
+      method: 'GET',
+      route: '/refused-events/{destination}',
+      path: { destination: request.destination },
+      query: { cursor: request.cursor },
+      options,
+    });
+  }
+
+  /** Puts refused events at the end of their queue, so they come after later events of their keys. */
+  resendRefusedEvents(
+    request: {
+      destination: string;
+      /** Only this event. Default: one page of them. */
+      id?: string | undefined;
+      /** `next` of the previous page. */
+      cursor?: string | undefined;
+    },
+    options?: CallOptions,
+  ): Promise<RefusedEventsChange> {
+    return this.#transport.json({
+      method: 'POST',
+      route: '/refused-events/{destination}/resend',
+      path: { destination: request.destination },
+      fields: { id: request.id, cursor: request.cursor },
+      options,
+    });
+  }
+
+  /** Deletes refused events. */
+  discardRefusedEvents(
+    request: {
+      destination: string;
+      /** Only this event. Default: one page of them. */
+      id?: string | undefined;
+      /** `next` of the previous page. */
+      cursor?: string | undefined;
+    },
+    options?: CallOptions,
+  ): Promise<RefusedEventsChange> {
+    return this.#transport.json({
+      method: 'POST',
+      route: '/refused-events/{destination}/discard',
+      path: { destination: request.destination },
+      fields: { id: request.id, cursor: request.cursor },
       options,
     });
   }
