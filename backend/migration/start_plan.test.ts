@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { region } from '../../s3/testing/harness.ts';
-import { pairRow } from '../engine/buckets/paired_buckets.ts';
+import { pairRow } from '../engine/paired_buckets.ts';
 import { encodeLifecycle } from '../lifecycle/rules.ts';
 import { pairWith } from '../replication/testing/site.ts';
 import {

@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { bytesEqual } from '../../s3db/key_bytes.ts';
 import type { BucketSetting, Owner } from '../backend.ts';
 import type { LoadedBucket } from '../engine/bucket_settings.ts';
-import { pairRow } from '../engine/buckets/paired_buckets.ts';
+import { pairRow } from '../engine/paired_buckets.ts';
 import { checkBucketName } from '../engine/buckets/bucket_names.ts';
 import { checkRouteToSource } from './route_to_source.ts';
 import { refuse, type EngineContext } from '../engine/context.ts';

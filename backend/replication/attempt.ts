@@ -1,6 +1,6 @@
 import { backoffMs } from '../../base/async/backoff.ts';
 import { essential } from '../../s3db/database.ts';
-import { termsOf } from '../engine/buckets/paired_buckets.ts';
+import { termsOf } from '../engine/paired_buckets.ts';
 import { contentOf } from '../engine/content/find_content.ts';
 import type { EngineContext } from '../engine/context.ts';
 import type { Admission } from '../engine/other_site.ts';

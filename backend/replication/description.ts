@@ -3,7 +3,7 @@ import { given } from '../../base/given.ts';
 import { messageOf } from '../../base/text/error_causes.ts';
 import { parseJson } from '../../base/parsing/json.ts';
 import type { LoadedBucket } from '../engine/bucket_settings.ts';
-import { pairBeganMs, termsOf } from '../engine/buckets/paired_buckets.ts';
+import { pairBeganMs, termsOf } from '../engine/paired_buckets.ts';
 import { contentOf } from '../engine/content/find_content.ts';
 import type { EngineContext } from '../engine/context.ts';
 import { headObject } from '../engine/objects/get_object.ts';

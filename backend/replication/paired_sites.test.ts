@@ -6,7 +6,7 @@ import { eventObserver } from '../notifications/event_observer.ts';
 import { Keyring } from '../content/encryption/keyring.ts';
 import type { EngineOptions } from '../engine/engine.ts';
 import { ensureBucket } from '../engine/buckets/buckets.ts';
-import { pairRow, settingsOfPair } from '../engine/buckets/paired_buckets.ts';
+import { pairRow, settingsOfPair } from '../engine/paired_buckets.ts';
 import { contentOf } from '../engine/content/find_content.ts';
 import type { VersionRow } from '../engine/rows/version_row.ts';
 import { awaitsReplication } from '../engine/versions/replication_queue.ts';

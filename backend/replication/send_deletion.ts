@@ -1,7 +1,7 @@
 /** Passes a client's deletion of a version on to another s3d, and notices to a paired site. */
 import { given } from '../../base/given.ts';
 import type { Batch } from '../../s3db/database.ts';
-import { pairBeganMs } from '../engine/buckets/paired_buckets.ts';
+import { pairBeganMs } from '../engine/paired_buckets.ts';
 import type { LoadedBucket } from '../engine/bucket_settings.ts';
 import type { Proposal } from '../engine/commit.ts';
 import type { EngineContext } from '../engine/context.ts';

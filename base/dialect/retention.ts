@@ -133,7 +133,7 @@ export const retention = {
     expiryDuringMove: {
       request: 'An object under a lifecycle rule of MinIO, before `s3d admin migrate finish`',
       minio: 'It expires, and answers have `x-amz-expiration`',
-      s3d: 'It stays, and answers lack the header. `health` warns',
+      s3d: 'It stays, and answers lack the header. `health` has a note',
       reason: 'No rule deletes anything before the copy is verified',
     },
     lifecycleForms: {

@@ -15,7 +15,7 @@ export const services = {
       request:
         'A rule for transitions, restores, the scanner, late replication, or deletions of missing keys',
       minio: 'These events are sent',
-      s3d: 'They are not. `health` warns if a rule names one',
+      s3d: 'They are not. `health` has a note if a rule names one',
       reason: 's3d has no such events',
     },
     repeatedEventRule: {

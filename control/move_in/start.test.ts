@@ -5,7 +5,7 @@ import type { Engine } from '../../backend/engine/engine.ts';
 import { bucket, inBucket, openStores, write } from '../../backend/migration/testing/stores.ts';
 import { alice, aliceOwner, createHarness, region } from '../../s3/testing/harness.ts';
 import { startBucket } from './start.ts';
-import { pairRow } from '../../backend/engine/buckets/paired_buckets.ts';
+import { pairRow } from '../../backend/engine/paired_buckets.ts';
 import { pairWith } from '../../backend/replication/testing/site.ts';
 import { dialects } from '../../base/dialect/dialect.ts';
 

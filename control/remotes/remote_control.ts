@@ -1,5 +1,5 @@
 import type { GlobalState } from '../../backend/state/global_state.ts';
-import { pairUses } from '../../backend/engine/buckets/paired_buckets.ts';
+import { pairUses } from '../../backend/engine/paired_buckets.ts';
 import { noSuchRemote, type Remotes, type RemoteUses } from '../../backend/remotes/remote.ts';
 import { remoteRows, sharerRows, type RemoteRow } from '../../backend/remotes/remote_rows.ts';
 import { maxRemotes, type StoredRemotes } from '../../backend/remotes/stored_remotes.ts';

@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { AccountDirectory } from '../../auth/credentials.ts';
 import type { Bucket, BucketSetting, Owner } from '../../backend/backend.ts';
 import { createBucket, deleteBucket, headBucket, listBuckets } from '../../backend/engine/buckets/buckets.ts';
-import { settingsOfPair, type Pair } from '../../backend/engine/buckets/paired_buckets.ts';
+import { settingsOfPair, type Pair } from '../../backend/engine/paired_buckets.ts';
 import { updateBucketSettings } from '../../backend/engine/buckets/update_bucket_settings.ts';
 import { CommitUnknownError } from '../../backend/engine/commit.ts';
 import type { EngineContext } from '../../backend/engine/context.ts';

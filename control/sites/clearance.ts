@@ -1,12 +1,7 @@
 /** Holds versions back while the other site would open them to somebody, or expire them, against the settings here. */
 import { isDeepStrictEqual } from 'node:util';
 import type { Bucket } from '../../backend/backend.ts';
-import {
-  accessSettings,
-  accessTerms,
-  pairRow,
-  type Pair,
-} from '../../backend/engine/buckets/paired_buckets.ts';
+import { accessSettings, accessTerms, pairRow, type Pair } from '../../backend/engine/paired_buckets.ts';
 import type { Admission, Shipment } from '../../backend/engine/other_site.ts';
 import { RemoteError } from '../../backend/remotes/remote.ts';
 import { readDialect } from '../../backend/state/dialect_row.ts';

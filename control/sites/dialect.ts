@@ -1,5 +1,5 @@
 /** Keeps the two sites in one dialect, because the same policies would otherwise allow different things. */
-import { pairRow } from '../../backend/engine/buckets/paired_buckets.ts';
+import { pairRow } from '../../backend/engine/paired_buckets.ts';
 import type { EngineContext } from '../../backend/engine/context.ts';
 import { BackendError } from '../../backend/errors.ts';
 import { RemoteError } from '../../backend/remotes/remote.ts';

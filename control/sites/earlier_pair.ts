@@ -1,5 +1,5 @@
 /** What a pairing does with the ledgers that an ended pair has left. */
-import { pairRow } from '../../backend/engine/buckets/paired_buckets.ts';
+import { pairRow } from '../../backend/engine/paired_buckets.ts';
 import type { OwnSite } from './own_site.ts';
 import type { AnswerOf } from './protocol.ts';
 

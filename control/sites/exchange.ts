@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { pairRow, type Pair } from '../../backend/engine/buckets/paired_buckets.ts';
+import { pairRow, type Pair } from '../../backend/engine/paired_buckets.ts';
 import { engineHolder } from '../../backend/engine/engine_job.ts';
 import { LeasedLoop } from '../../backend/jobs/leased_loop.ts';
 import { RemoteError } from '../../backend/remotes/remote.ts';

@@ -2,7 +2,7 @@
  * A bucket's new grant waits for what its site had queued before. Otherwise this site would open an object that a client
  * had deleted or replaced there just to keep it private.
  */
-import type { Pair } from '../../backend/engine/buckets/paired_buckets.ts';
+import type { Pair } from '../../backend/engine/paired_buckets.ts';
 import type { EngineContext } from '../../backend/engine/context.ts';
 import {
   backfillRow,

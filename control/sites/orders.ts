@@ -1,5 +1,5 @@
 /** Which of the two sites takes writes. */
-import { pairRow, type Pair } from '../../backend/engine/buckets/paired_buckets.ts';
+import { pairRow, type Pair } from '../../backend/engine/paired_buckets.ts';
 import type { EngineContext } from '../../backend/engine/context.ts';
 import { essential } from '../../s3db/database.ts';
 import { ControlRefusedError } from '../refused_error.ts';

@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto';
-import type { Pair } from '../../backend/engine/buckets/paired_buckets.ts';
+import type { Pair } from '../../backend/engine/paired_buckets.ts';
 import type { EngineContext } from '../../backend/engine/context.ts';
 import { holdTexts } from '../../backend/engine/place.ts';
 import type { BucketRow } from '../../backend/engine/rows/bucket_row.ts';

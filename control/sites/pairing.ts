@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto';
-import { pairRow, type Pair } from '../../backend/engine/buckets/paired_buckets.ts';
+import { pairRow, type Pair } from '../../backend/engine/paired_buckets.ts';
 import { RemoteError } from '../../backend/remotes/remote.ts';
 import { remoteRows, type RemoteRow } from '../../backend/remotes/remote_rows.ts';
 import { isPaired } from '../../backend/replication_configuration.ts';

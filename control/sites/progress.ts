@@ -1,4 +1,4 @@
-import type { Pair } from '../../backend/engine/buckets/paired_buckets.ts';
+import type { Pair } from '../../backend/engine/paired_buckets.ts';
 import type { Origin } from '../../backend/engine/place.ts';
 import { converted, text } from '../../backend/state/fields.ts';
 import type { GlobalState } from '../../backend/state/global_state.ts';

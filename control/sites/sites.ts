@@ -1,7 +1,7 @@
 import { auditedAs } from '../../auth/policy/identity.ts';
 import type { SiteAnswer, SiteCall } from '../../auth/site_calls.ts';
 import { findBucket } from '../../backend/engine/read_bucket.ts';
-import { pairRow, type Pair } from '../../backend/engine/buckets/paired_buckets.ts';
+import { pairRow, type Pair } from '../../backend/engine/paired_buckets.ts';
 import { holdTexts } from '../../backend/engine/place.ts';
 import { RemoteError } from '../../backend/remotes/remote.ts';
 import { counted } from '../../base/text/counted.ts';

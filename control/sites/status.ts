@@ -1,5 +1,5 @@
 /** What operators see of a pair. */
-import { pairRow } from '../../backend/engine/buckets/paired_buckets.ts';
+import { pairRow } from '../../backend/engine/paired_buckets.ts';
 import type { EngineContext } from '../../backend/engine/context.ts';
 import { holdTexts } from '../../backend/engine/place.ts';
 import { RemoteError } from '../../backend/remotes/remote.ts';

@@ -1,4 +1,4 @@
-import { pairRow, type Pair } from '../../backend/engine/buckets/paired_buckets.ts';
+import { pairRow, type Pair } from '../../backend/engine/paired_buckets.ts';
 import { findFreedSince, movePrefixes, readMove } from '../../backend/migration/disks/before_freeing.ts';
 import { bytesEqual, startsWith } from '../../s3db/key_bytes.ts';
 import { putOf } from '../../s3db/state/backup_file.ts';

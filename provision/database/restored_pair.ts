@@ -1,5 +1,5 @@
 /** What a restore means for a store that is paired with another site. */
-import { pairRow, type Pair } from '../../backend/engine/buckets/paired_buckets.ts';
+import { pairRow, type Pair } from '../../backend/engine/paired_buckets.ts';
 import type { Operation } from '../../s3db/database.ts';
 
 export interface RestoredPair {

@@ -1,5 +1,5 @@
 import { decodeMembers, membersKey } from '../../backend/distributed/members/members.ts';
-import { pairRow } from '../../backend/engine/buckets/paired_buckets.ts';
+import { pairRow } from '../../backend/engine/paired_buckets.ts';
 import { routeOfKey, routeProgress } from '../../backend/engine/rows/replication_rows.ts';
 import { tierRows } from '../../backend/engine/rows/tier_rows.ts';
 import type { FreedSince, Move } from '../../backend/migration/disks/before_freeing.ts';

@@ -21,6 +21,7 @@ import { formatGate } from '../history/format_gate.ts';
 import { garbageOptions } from '../cluster/garbage_options.ts';
 import { clockObstacles, SkewWatch } from '../shard_host/clock_skew.ts';
 import type { Config } from '../config/config.ts';
+import type { NodeConfig } from '../config/roles.ts';
 import { publishFailedDisks } from '../disks/failed_disk_rows.ts';
 import { needsSeeds } from '../config/discovery.ts';
 import { publishDirectories, viewDirectories } from '../disks/directory_rows.ts';
@@ -165,6 +166,11 @@ export async function openDistributed(
     shards: () => mostShards(context),
   });
   const sendToHost = sendToHosts({ nodes: () => nodes.members, peers: () => nodes.peers });
+  // A gateway thread has no nodes in its roles, and no connections to those of its process.
+  const ownNodes = (): readonly NodeConfig[] =>
+    process.nodes === undefined
+      ? roles.nodes
+      : config.nodes.filter(({ id }) => process.nodes?.ids.includes(id));
   const opened = await openGatewayEngine(
     { context, registry: metrics, jobs, holder, sendToHost },
     (options) =>
@@ -176,7 +182,7 @@ export async function openDistributed(
         data,
         ...garbage,
         directoryIds: roles.isWholeStore ? nodeDirectoryIds(roles) : undefined,
-        place: clusterDiskIds({ own: () => roles.nodes, peers: () => nodes.peers }),
+        place: clusterDiskIds({ own: ownNodes, peers: () => nodes.peers }),
         requireFormat: formatGate(state, clock),
         runsBackgroundJobs: context.mainThread === undefined,
       }),

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { RemoteControl } from '../../control/remotes/remote_control.ts';
 import { remoteRoutes } from '../../admin/remotes/routes.ts';
 import { probeTiers } from '../../control/remotes/tier_probe.ts';
-import { pairUses } from '../../backend/engine/buckets/paired_buckets.ts';
+import { pairUses } from '../../backend/engine/paired_buckets.ts';
 import { tiersOfRemote } from '../../backend/engine/tiers/tiers.ts';
 import type { DiskSource } from '../../backend/migration/disks/source.ts';
 import type { RemoteUses } from '../../backend/remotes/remote.ts';

@@ -6,7 +6,7 @@ import { expiryNotes } from '../../control/sites/old_versions.ts';
 import { Sites } from '../../control/sites/sites.ts';
 import { pairReadiness, pairWarnings } from '../../control/sites/status.ts';
 import { parseBucketEncryption } from '../../backend/content/encryption/bucket_encryption.ts';
-import { pairUses } from '../../backend/engine/buckets/paired_buckets.ts';
+import { pairUses } from '../../backend/engine/paired_buckets.ts';
 import { sseFor } from '../../backend/engine/content/protection.ts';
 import { refuse, type EngineContext } from '../../backend/engine/context.ts';
 import { destinationOfArn, notificationRulesOf } from '../../backend/notifications/configuration.ts';

@@ -1,3 +1,4 @@
+import { Registry } from 'prom-client';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import type { ObjectChange } from '../../backend/object_changes.ts';
 import { MemoryState } from '../../backend/testing/memory_state.ts';
@@ -178,7 +179,7 @@ test("a gateway that hasn't heard of a new destination yet queues its events", a
       clock: Date.now,
       randomBytes: (length) => Buffer.alloc(length),
     },
-    { context: { identity: {}, settings: other.settings } } as never,
+    { context: { identity: {}, settings: other.settings }, registry: new Registry() } as never,
   );
   const queued = async (name: string) => {
     const rule = {

@@ -9,7 +9,7 @@ import type { Declaration } from '../../control/apply/declaration.ts';
 import { ControlRefusedError } from '../../control/refused_error.ts';
 import { progressRow as pairProgressRow } from '../../control/sites/progress.ts';
 import { placeRow } from '../../backend/engine/place.ts';
-import { pairRow } from '../../backend/engine/buckets/paired_buckets.ts';
+import { pairRow } from '../../backend/engine/paired_buckets.ts';
 import { Checksums } from '../../backend/content/checksums/checksums.ts';
 import { KeyRegister } from '../../backend/content/encryption/key_register.ts';
 import * as watches from '../../backend/engine/watches/rows.ts';

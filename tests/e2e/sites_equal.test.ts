@@ -69,7 +69,7 @@ test.each([
     await east.stop();
     await s3dOutput(['recover', '-backup', backup, '-config', east.config.file, '-yes']);
     await east.start();
-    await east.admin('audit', 'resume', '-yes');
+    await east.admin('audit', 'resume');
     await equal(east);
     await expect.poll(() => atEast.get('witness', old), soon).toBe('NoSuchVersion');
     await expectGood();
@@ -187,8 +187,8 @@ test.each(['off', 'on'])(
     // Now settings can travel, but versions can't.
     await east.admin('jobs', 'pause', 'replication');
     await atEast.delete('later/secret');
-    await atEast.publish({ allow: ['later/'] });
-    await expect.poll(() => atWest.get('public/3'), soon).toBe('denied');
+    await atEast.publish({ allow: ['later/'], deny: ['witness'] });
+    await expect.poll(() => atWest.get('witness'), soon).toBe('AccessDenied');
     expect(await atWest.getAnonymously('later/secret')).toBe(403);
     await east.admin('jobs', 'resume', 'replication');
     await atEast.put('later/page', 'public');

@@ -80,7 +80,7 @@ test("a drill at the original's address changes nothing at the other site, and t
 });
 
 test('a store that was moved to other disks gets what it has missed, once it is confirmed', async () => {
-  await using east = await Site.open(cluster);
+  await using east = await Site.open({ ...cluster, top: 'gateways = 2' });
   await using west = await Site.open(filesystem);
   await pairUp(east, west);
   await east.stop();

@@ -29,8 +29,11 @@ async function upgrade(site: Site): Promise<void> {
 }
 
 async function until(what: string, holds: () => Promise<boolean>): Promise<void> {
-  for (const endMs = Date.now() + 120_000; !(await holds()); await setTimeout(250))
+  const endMs = Date.now() + 120_000;
+  while (!(await holds())) {
     assert(Date.now() < endMs, what);
+    await setTimeout(250);
+  }
 }
 
 async function compare(site: Site, ...args: string[]): Promise<{ code: number | null; stdout: string }> {

@@ -14,7 +14,7 @@ import { changeSettings, loadSettings } from '../bucket_settings.ts';
 import { isEncryptedAtRest } from '../content/protection.ts';
 import { checkBucketName } from './bucket_names.ts';
 import { versionedByPairAfter } from './pair_versioning.ts';
-import { pairRow, settingsOfPair } from './paired_buckets.ts';
+import { pairRow, settingsOfPair } from '../paired_buckets.ts';
 import { routesOf } from '../../replication_configuration.ts';
 import { progressRow } from '../rows/replication_rows.ts';
 import { changeSchedules, mintEpoch, restartRoutes } from '../versions/replication_queue.ts';

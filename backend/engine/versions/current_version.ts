@@ -115,11 +115,7 @@ export async function keepDeleted(context: EngineContext, target: Target, change
     return change;
   // A gateway of an earlier release would leave a newer replica below the marker.
   await context.requireFormat(5);
-  const { head, operations } = await putOnTop(context, withHead(target, change.head), {
-    versionAt: () => ({ ...markerFields(target), ...expiryOf(change.head) }),
-    isNull: false,
-    isStandIn: true,
-  });
+  const { head, operations } = await markStandIn(context, withHead(target, change.head));
   return { ...change, head, operations: [...change.operations, ...operations] };
 }
 
@@ -140,6 +136,12 @@ export async function markDeleted(
   return foreign === undefined
     ? putOnTop(context, target, { versionAt: () => fields, isNull: false })
     : insertVersion(context, target, { foreign, fields });
+}
+
+/** Like `markDeleted` for a rule, but the marker stands in for newer versions that are gone. It doesn't replace the current one. */
+export function markStandIn(context: EngineContext, target: Target): Promise<NewHead> {
+  const fields = { ...markerFields(target), ...expiryOf(currentOf(target).row) };
+  return putOnTop(context, target, { versionAt: () => fields, isNull: false, isStandIn: true });
 }
 
 function markerFields({ bucket }: Target): VersionFields {

@@ -6,7 +6,7 @@ import { given } from '../../../base/given.ts';
 import type { Batch, Operation } from '../../../s3db/database.ts';
 import type { Bucket, DeletedVersion, ForeignVersion, VersionIdentity } from '../../backend.ts';
 import { deletesVersion, isPaired, routesOf, rulesOf, type Route } from '../../replication_configuration.ts';
-import { pairBeganMs } from '../buckets/paired_buckets.ts';
+import { pairBeganMs } from '../paired_buckets.ts';
 import { refuse, type EngineContext } from '../context.ts';
 import { timeOfVersionId } from '../ids.ts';
 import { isAbout, removalRow } from '../rows/comparison_rows.ts';

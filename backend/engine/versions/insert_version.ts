@@ -3,7 +3,7 @@ import type { Operation } from '../../../s3db/database.ts';
 import type { Bucket, ForeignVersion } from '../../backend.ts';
 import { defaultRetentionAt } from '../../object_lock_configuration.ts';
 import { isPaired } from '../../replication_configuration.ts';
-import { termsOf } from '../buckets/paired_buckets.ts';
+import { termsOf } from '../paired_buckets.ts';
 import { refuse, type EngineContext } from '../context.ts';
 import { timeOfVersionId } from '../ids.ts';
 import { rowUnchanged, type ReadRow } from '../read_bucket.ts';

@@ -1,12 +1,12 @@
 /** Applies at one site of a pair what clients and rules have removed at the other. backend/replication/README.md has the rules. */
 import type { Batch } from '../../../s3db/database.ts';
 import type { DeletedVersion } from '../../backend.ts';
-import { pairBeganMs } from '../buckets/paired_buckets.ts';
+import { pairBeganMs } from '../paired_buckets.ts';
 import type { EngineContext } from '../context.ts';
 import { rowUnchanged, type ReadRow } from '../read_bucket.ts';
 import { compareVersions } from '../rows/row_keys.ts';
 import type { VersionRow } from '../rows/version_row.ts';
-import { markDeleted } from './current_version.ts';
+import { markDeleted, markStandIn } from './current_version.ts';
 import { queueAgain } from './deleted_versions.ts';
 import { editHistory } from './edit_history.ts';
 import { rewriteVersion } from './heads.ts';
@@ -64,8 +64,8 @@ export async function followExpiry(
     const { operations } = rewriteVersion(target, queued.row);
     return { conditions: unchanged(target), operations: [...operations, ...queued.operations] };
   }
-  const isNewer = !isNamed && compareVersions(row, expired) > 0;
-  return isNewer ? nothing : markDeleted(context, target);
+  if (isNamed) return markDeleted(context, target);
+  return compareVersions(row, expired) > 0 ? nothing : markStandIn(context, target);
 }
 
 /**

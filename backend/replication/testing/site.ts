@@ -10,7 +10,7 @@ import type {
   PutObjectRequest,
   VersionSummary,
 } from '../../backend.ts';
-import { settingsOfPair, type Pair } from '../../engine/buckets/paired_buckets.ts';
+import { settingsOfPair, type Pair } from '../../engine/paired_buckets.ts';
 import type { Engine, EngineOptions } from '../../engine/engine.ts';
 import type { EngineContext } from '../../engine/context.ts';
 import { authorize, once } from '../../engine/testing/encrypted_objects.ts';

@@ -2,7 +2,7 @@ import { inspect, isDeepStrictEqual } from 'node:util';
 import { ControlRefusedError } from '../../../control/refused_error.ts';
 import type { SitePair } from '../../../admin/sites/api.ts';
 import { pairWarnings, readPairStatus } from '../../../control/sites/status.ts';
-import { pairRow } from '../../../backend/engine/buckets/paired_buckets.ts';
+import { pairRow } from '../../../backend/engine/paired_buckets.ts';
 import { CommitUnknownError } from '../../../backend/engine/commit.ts';
 import { RemoteError } from '../../../backend/remotes/remote.ts';
 import type { NewKey } from '../../../iam/store/key_pair.ts';

@@ -1,12 +1,12 @@
 /** The engine's view of a pair of sites. control/sites/README.md describes the pair, and FORMAT.md beside it the rows. */
 import { hash } from 'node:crypto';
-import { given } from '../../../base/given.ts';
-import type { Bucket, BucketSetting } from '../../backend.ts';
-import type { RemoteUses } from '../../remotes/remote.ts';
-import type { ReplicationConfiguration } from '../../replication_configuration.ts';
-import { boolean, integer, mapOf, number, oneOf, optional, text } from '../../state/fields.ts';
-import type { GlobalState } from '../../state/global_state.ts';
-import { defineRow } from '../../state/row.ts';
+import { given } from '../../base/given.ts';
+import type { Bucket, BucketSetting } from '../backend.ts';
+import type { RemoteUses } from '../remotes/remote.ts';
+import type { ReplicationConfiguration } from '../replication_configuration.ts';
+import { boolean, integer, mapOf, number, oneOf, optional, text } from '../state/fields.ts';
+import type { GlobalState } from '../state/global_state.ts';
+import { defineRow } from '../state/row.ts';
 
 /** `opening` is fenced until the site has what the other one had accepted. */
 const standings = ['open', 'fenced', 'opening'] as const;
