@@ -97,6 +97,8 @@ export interface Backend {
    * @throws BackendError ServiceUnavailable if this store is a copy, whose versions that site must not take for the original's
    */
   admitOtherSite?(): Promise<void>;
+  /** Returns whether all processes of the store know the notices of a paired site. */
+  takesNotices?(): Promise<boolean>;
 
   listObjects(request: ListObjectsRequest): Promise<ObjectPage>;
   listObjectVersions(request: ListVersionsRequest): Promise<VersionPage>;

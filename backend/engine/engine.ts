@@ -39,7 +39,7 @@ import { SharedReads } from './content/shared_reads.ts';
 import { ContentRowCache } from './rows/content_row_cache.ts';
 import type { RetainedBackups } from '../state/backup_rows.ts';
 import type { ReplicationReports } from '../replication_configuration.ts';
-import { refuse, type EngineContext } from './context.ts';
+import { hasFormat, refuse, type EngineContext } from './context.ts';
 import { holdTexts, Place, type DiskIds } from './place.ts';
 import type { OtherSite } from './other_site.ts';
 import { copyObject } from './objects/copy_object.ts';
@@ -222,6 +222,7 @@ export interface Engine extends api.Backend {
   readonly replication: ReplicationReports | undefined;
   describeVersion(request: api.DescribeVersionRequest): Promise<string>;
   admitOtherSite(): Promise<void>;
+  takesNotices(): Promise<boolean>;
   /** Changes that any gateway commits. */
   readonly changes: ChangeFeed;
   /** Undefined if no worker delivers events. */
@@ -611,6 +612,10 @@ class ObjectEngine implements Engine {
       const hold = await this.#context.place.holdOfCopy();
       if (hold !== undefined) refuse('ServiceUnavailable', holdTexts[hold]);
     });
+  }
+
+  takesNotices(): Promise<boolean> {
+    return translateErrors(this.#context, () => hasFormat(this.#context, 13));
   }
 
   keyProblems(): readonly string[] {

@@ -10,7 +10,8 @@ export interface Shipment {
   /** The bucket as it was read after the version. */
   readonly bucket: Bucket;
   readonly queuedMs: number;
-  readonly isCatchingUp: boolean;
+  /** Whether a walk has queued a version that the other site once had. */
+  readonly isOfWalk: boolean;
 }
 
 /** Says that a shipment may go. */

@@ -236,6 +236,10 @@ export class ServedBuckets implements Engine {
     return this.#engine.admitOtherSite();
   }
 
+  takesNotices(): Promise<boolean> {
+    return this.#engine.takesNotices();
+  }
+
   keyProblems(): readonly string[] {
     return this.#engine.keyProblems();
   }

@@ -173,7 +173,9 @@ export class Comparer {
         { ...sites, mend: false, mendsCertain: true, sampleShare, proceed, lanes },
         position,
       );
-      const tally = withPage(before, step);
+      // What the job has mended counts as a difference, so that it soon looks whether the mending has worked.
+      const differences = step.differences.map((one) => ({ ...one, isQueued: false }));
+      const tally = withPage(before, { ...step, differences });
       this.job.did(step.compared);
       await updateComparisons(context, route, ({ running: now, error: _, ...row }) => {
         // Another gateway has taken over, or an operator's comparison has outdated this one.

@@ -11,25 +11,17 @@ import { askAbout } from './description.ts';
 import { rewrite, type LocalVersion } from './local_versions.ts';
 import type { Transfer } from './upload.ts';
 
-/**
- * Returns whether the other site's record of a removal settles the entry, so that nothing is sent. A version that its rule
- * had removed before its client deleted the newer one must not come back as current.
- */
-export async function isUnwanted(transfer: Transfer, { bucket }: LocalVersion): Promise<boolean> {
-  const { remote, key, row, entry, signal } = transfer;
-  const isExposed = entry.isExposed === true && (row.uncoveredMs ?? 0) < entry.queuedMs;
-  if (!isExposed && row.withdrawn === undefined) return false;
-  const there = await askAbout(remote, {
-    source: bucket.row,
-    key,
-    versionId: row.versionId,
-    etag: row.etag,
-    signal,
-  });
-  return isExposed ? there?.removedBy === 'rule' : there?.removedBy !== undefined;
+/** Returns whether a version is withdrawn here, and the other site has removed it. That spares the upload. */
+export async function isUnwanted(
+  { remote, key, row, signal }: Transfer,
+  { bucket }: LocalVersion,
+): Promise<boolean> {
+  if (row.withdrawn === undefined) return false;
+  const question = { source: bucket.row, key, versionId: row.versionId, etag: row.etag, signal };
+  return (await askAbout(remote, question))?.removedBy !== undefined;
 }
 
-/** Returns the batch that withdraws such a version here. A marker has no bytes to keep, and is removed. */
+/** Returns the batch that withdraws a version that the other site has refused as deleted. A marker has no bytes to keep, and is removed. */
 export async function proposeWithdrawal(
   context: EngineContext,
   route: Route,

@@ -62,7 +62,13 @@ export async function recheckPage(context: EngineContext, walk: Walk): Promise<b
       const { resendsAll, sendsNothing = false } = stored.row;
       return rule !== undefined && !sendsNothing && (resendsAll || rule.existingObjects === true);
     };
-    await queueVersions(context, route, lost.filter(isOwed));
+    // The replicas in a paired bucket have no record of a copy that would make their entries repeats.
+    const isRepeat = isPaired(source);
+    await queueVersions(
+      context,
+      route,
+      lost.filter(isOwed).map((version) => ({ ...version, isRepeat })),
+    );
     await mapConcurrently(
       lost.filter((version) => !isOwed(version)),
       callsAtOnce,

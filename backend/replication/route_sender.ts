@@ -7,6 +7,7 @@ import {
   queueEntries,
   entriesOfKey,
   entryKey,
+  isOfWalk,
   progressRow,
   queuePrefix,
   type QueueEntry,
@@ -347,12 +348,12 @@ export class RouteSender {
   }
 
   /** A paired site gets nothing while its settings would let more happen to a version than those here do. */
-  async #admission(bucket: Bucket, { queuedMs, isCatchingUp }: QueueEntry): Promise<Admission | undefined> {
+  async #admission(bucket: Bucket, entry: QueueEntry): Promise<Admission | undefined> {
     const { admits } = this.#context.pair;
     const admission =
       admits === undefined || !isPaired(bucket)
         ? {}
-        : await admits({ bucket, queuedMs, isCatchingUp: isCatchingUp === true });
+        : await admits({ bucket, queuedMs: entry.queuedMs, isOfWalk: isOfWalk(entry) });
     if (admission !== undefined) return admission;
     const message =
       "versions wait until the other site has the bucket's settings and this site's revocations";

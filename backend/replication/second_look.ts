@@ -65,6 +65,9 @@ export async function explainOurs(
     const isDue = (expiration?.atMs ?? Infinity) <= sites.context.clock();
     return isDue ? undefined : unlessBusy(sites, { key, there: top, verdict: { kind: 'ambiguous' } });
   }
+  // Two `null` versions with the same content can have different times, and so lie at different places.
+  if (sites.takesNotices && (await traceHere(sites, { key, versionId: top.versionId })) === 'present')
+    return unlessBusy(sites, { key, there: top, verdict: { kind: 'ambiguous' } });
   // The walk over the destination reports the version on top, unless that is no difference either.
   const ofTop = (await explainTheirs(sites, { key, versionId: top.versionId, isLatest: true }))?.kind;
   return ofTop === 'extra' || (ofTop === 'undeleted' && !sites.takesNotices) ? { kind } : undefined;

@@ -6,6 +6,7 @@ import type { LoadedBucket } from '../engine/bucket_settings.ts';
 import type { Proposal } from '../engine/commit.ts';
 import type { EngineContext } from '../engine/context.ts';
 import { findBucket } from '../engine/read_bucket.ts';
+import { isAbout, removalRow } from '../engine/rows/comparison_rows.ts';
 import { queueEntries, type Deletion, type QueueEntry } from '../engine/rows/replication_rows.ts';
 import { isDeletedVersion, putTombstone } from '../engine/versions/deleted_versions.ts';
 import { offerHead } from '../engine/versions/site_removals.ts';
@@ -20,6 +21,9 @@ import { forgetVerdict } from './comparison_results.ts';
 import { ConflictError, unfit, type Destination } from './destination.ts';
 import { asStore, findLocal, noChange, type LocalVersion } from './local_versions.ts';
 import { DELETIONS_HEADER, deletionQueryId, encodeDeletion, encodeReplica } from './protocol.ts';
+
+/** Number of a key's versions at the other site that a deletion looks at. */
+const maxUncovered = 32;
 
 export type DeletionEntry = QueueEntry & { readonly deletion: Deletion };
 
@@ -79,6 +83,8 @@ export async function attemptToDelete(context: EngineContext, attempt: DeletionA
     // A restored store may be a drill beside the original, and its queue may be out of date.
     if (await context.state.exists('state', auditHaltedKey))
       throw new ConflictError("deletion is halted in this store; see 's3d admin health'");
+    if (destination.takesNotices && attempt.entry.deletion.wasNewest === true)
+      await withdrawExpired(context, destination, attempt);
     await deleteCopy(destination, attempt);
     return { stored, isDeleted: true };
   } catch (error) {
@@ -97,6 +103,32 @@ export async function attemptToDelete(context: EngineContext, attempt: DeletionA
         ...(isLocked(error) ? { isLocked: true } : {}),
       },
     };
+  }
+}
+
+/**
+ * Keeps the deletion of a key's newest version from uncovering one at the other site that a rule has removed here. That site
+ * may not have run the rule yet, and the object would come back.
+ */
+async function withdrawExpired(
+  context: EngineContext,
+  { remote }: Destination,
+  { route, entry: { key, versionId, deletion }, signal }: DeletionAttempt,
+): Promise<void> {
+  const { versions } = await remote.listVersions({ prefix: key, maxKeys: maxUncovered, signal });
+  const history = versions.filter((version) => version.key === key);
+  const at = history.findIndex((version) => version.versionId === versionId);
+  for (const below of at < 0 ? [] : history.slice(at + 1)) {
+    const record = await removalRow(bucketIdOf(deletion), below).read(context.state);
+    if (record?.by !== 'rule' || !isAbout(record, below) || record.atMs < (await pairBeganMs(context.state)))
+      return;
+    if ((await findLocal(context, { bucket: route.bucket, ...below })) !== undefined) return;
+    const headers = encodeDeletion({
+      ...below,
+      notice: 'withdrawn',
+      ...given({ revivedMs: record.revivedMs }),
+    });
+    await remote.delete({ key, versionId: deletionQueryId(below.versionId), headers, signal });
   }
 }
 

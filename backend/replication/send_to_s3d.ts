@@ -1,5 +1,6 @@
 import { given } from '../../base/given.ts';
 import type { ForeignVersion, Retention } from '../backend.ts';
+import { isOfWalk } from '../engine/rows/replication_rows.ts';
 import type { VersionRow } from '../engine/rows/version_row.ts';
 import { inForce } from '../engine/versions/object_lock.ts';
 import { copyOn } from '../engine/versions/replication_queue.ts';
@@ -23,7 +24,7 @@ export async function sendToS3d(transfer: Transfer): Promise<string> {
   }
   const looksFirst =
     entry.failure !== undefined ||
-    (transfer.isToSite && entry.isRepeat === true) ||
+    (transfer.isToSite && entry.isRepeat === true && !isOfWalk(entry)) ||
     row.sizeBytes > lookFirstBytes;
   if (looksFirst && (await updateCopy(transfer))) return row.versionId;
   try {

@@ -59,6 +59,8 @@ export interface ExistingObject {
   /** ACL as it was set. If absent, only the owner has access, with full control. */
   readonly acl?: string;
   readonly tags?: Tags;
+  /** Whether a client has deleted it at the other site of a pair, so that it is only kept here. */
+  readonly isWithdrawn?: true;
 }
 
 /** Encryption that was requested for an object, as shown to clients. Encryption at rest isn't shown. */

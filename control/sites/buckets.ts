@@ -138,9 +138,9 @@ export class Buckets implements Subject {
   }
 
   /** Gives each bucket the rule and the fence of the pair, or takes them away if it ends. Returns the problems. */
-  async align(pair: Pair): Promise<string[]> {
+  async align(pair: Pair, { limit = Infinity } = {}): Promise<string[]> {
     const problems: string[] = [];
-    for (const listed of await this.list()) {
+    for (const listed of (await this.list()).slice(0, limit)) {
       try {
         if (isAbsent(alignment(listed, pair))) continue;
         const change = (bucket: Bucket): Changes => alignment(bucket, pair);

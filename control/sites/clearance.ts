@@ -7,8 +7,9 @@ import { RemoteError } from '../../backend/remotes/remote.ts';
 import { readDialect } from '../../backend/state/dialect_row.ts';
 import { entryNameOf, factsOf, widerFacts } from './buckets.ts';
 import { hasSeen, isAbsent, valuesOf, type Entry } from './entries.ts';
-import { isRecovering } from './late_grants.ts';
+import { mayBeStale } from './late_grants.ts';
 import type { OwnSite } from './own_site.ts';
+import { readProgress } from './progress.ts';
 import type { OtherSite, Report } from './protocol.ts';
 
 /** The other site can go back only by a restore, which takes longer than this. */
@@ -62,13 +63,14 @@ export class Clearance {
   }
 
   /** Returns undefined if the other site may not get a version now, or doesn't answer. */
-  async admits({ bucket, queuedMs, isCatchingUp }: Shipment): Promise<Admission | undefined> {
+  async admits(shipment: Shipment): Promise<Admission | undefined> {
+    const { bucket, queuedMs } = shipment;
     try {
       const found = (await this.#clearIdentities(queuedMs)) ? await this.#clearBucket(bucket) : undefined;
       if (found?.isMoreOpen !== true) return found && { terms: found.terms };
       // A restored site takes the grant only after it has checked its versions.
-      const isAwaited = isCatchingUp && (await isRecovering(this.#site.engine, found.pair, bucket.name));
-      return isAwaited ? { terms: found.terms } : undefined;
+      const { life } = await readProgress(this.#site.engine.state, found.pair);
+      return mayBeStale(shipment, life) ? { terms: found.terms } : undefined;
     } catch (error) {
       if (error instanceof RemoteError) return undefined;
       throw error;

@@ -43,6 +43,10 @@ export async function stillGranted({ shared }: OwnSite, revoked: Past['revoked']
   });
 }
 
-export async function forgetPast({ shared }: OwnSite): Promise<void> {
-  for (const { ledger } of Object.values(shared)) await ledger.clear();
+/** Replaces the ledgers by ones that have only what exists. Whatever is revoked from now on counts for the new pair. */
+export async function forgetPast({ shared }: OwnSite, signal: AbortSignal): Promise<void> {
+  for (const one of Object.values(shared)) {
+    await one.ledger.clear();
+    await one.scan({ agreedMs: 0, signal });
+  }
 }

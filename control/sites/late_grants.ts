@@ -4,14 +4,19 @@
  */
 import type { Pair } from '../../backend/engine/paired_buckets.ts';
 import type { EngineContext } from '../../backend/engine/context.ts';
+import type { Shipment } from '../../backend/engine/other_site.ts';
 import {
   backfillRow,
+  isOfWalk,
   queueEntries,
   queuePrefix,
   recheckRow,
+  type QueueEntry,
 } from '../../backend/engine/rows/replication_rows.ts';
 import { RemoteError } from '../../backend/remotes/remote.ts';
-import { readProgress } from './progress.ts';
+import { findLocal } from '../../backend/replication/local_versions.ts';
+import type { Route } from '../../backend/replication_configuration.ts';
+import { readProgress, type Progress } from './progress.ts';
 import type { AnswerOf, BodyOf, OtherSite } from './protocol.ts';
 
 /** Of a longer queue, the rest counts as older. */
@@ -25,13 +30,23 @@ export async function readDebt(
 ): Promise<AnswerOf<'owes'>> {
   // The walk for a new life of the other site is stored before that life.
   const { otherLife } = await readProgress(engine.state, pair);
-  return { isOwed: await hasOlderEntries(engine, pair, asked), lifeSinceMs: otherLife.sinceMs };
+  const route = routeOf(pair, asked.bucket);
+  const isOlder = ({ isCatchingUp, queuedMs }: QueueEntry): boolean =>
+    isCatchingUp === true || queuedMs <= asked.beforeMs;
+  const isOwed =
+    (await engine.state.exists('state', backfillRow(route).key)) || (await hasEntry(engine, route, isOlder));
+  return { isOwed, lifeSinceMs: otherLife.sinceMs };
 }
 
-/** Returns whether this site was restored, and may still have versions in the bucket that clients have deleted since. */
-export async function isRecovering(engine: EngineContext, pair: Pair, bucket: string): Promise<boolean> {
-  const { life } = await readProgress(engine.state, pair);
-  return life.sinceMs > 0 && hasOlderEntries(engine, pair, { bucket, beforeMs: 0 });
+/**
+ * Returns whether an entry may be about a version that a restore has brought back, although a client has deleted it since.
+ * Only sending it tells.
+ */
+export function mayBeStale(
+  entry: Pick<Shipment, 'queuedMs' | 'isOfWalk'>,
+  { sinceMs }: Progress['life'],
+): boolean {
+  return sinceMs > 0 && (entry.isOfWalk || entry.queuedMs < sinceMs);
 }
 
 /** Returns whether a grant that the other site has made by `beforeMs` must wait. */
@@ -42,7 +57,9 @@ export async function isEarly(
   try {
     const { isOwed, lifeSinceMs } = await other.call('owes', asked);
     const { life } = await readProgress(engine.state, pair);
-    return isOwed || lifeSinceMs !== life.sinceMs || (await isRecovering(engine, pair, asked.bucket));
+    if (isOwed || lifeSinceMs !== life.sinceMs) return true;
+    const isStale = (entry: QueueEntry): boolean => mayBeStale({ ...entry, isOfWalk: isOfWalk(entry) }, life);
+    return life.sinceMs > 0 && (await hasEntry(engine, routeOf(pair, asked.bucket), isStale));
   } catch (error) {
     // An earlier release can't tell, and the grant would wait for ever.
     if (error instanceof RemoteError) return !error.message.includes('older release');
@@ -50,19 +67,28 @@ export async function isEarly(
   }
 }
 
-/** A version that is refused doesn't count, because it may never arrive. `health` warns of it. */
-async function hasOlderEntries(
-  { state }: EngineContext,
-  { remote }: Pair,
-  { bucket, beforeMs }: BodyOf<'owes'>,
+function routeOf({ remote }: Pair, bucket: string): Route {
+  return { bucket, remote, destination: bucket };
+}
+
+/**
+ * Returns whether the queue has such an entry, or a walk may still add one. A version that is refused doesn't count, and
+ * neither does one whose bytes are at the source of a migration, because they may never arrive.
+ */
+async function hasEntry(
+  engine: EngineContext,
+  route: Route,
+  counts: (entry: QueueEntry) => boolean,
 ): Promise<boolean> {
-  const route = { bucket, remote, destination: bucket };
-  for (const walk of [recheckRow(route), backfillRow(route)])
-    if (await state.exists('state', walk.key)) return true;
+  const { state } = engine;
+  if (await state.exists('state', recheckRow(route).key)) return true;
   let count = 0;
   for await (const { row } of queueEntries.withKey(queuePrefix(route)).scan(state)) {
     if (row.failure?.isRefusal === true) continue;
-    if (row.isCatchingUp === true || row.queuedMs <= beforeMs || ++count > maxEntries) return true;
+    if (++count > maxEntries) return true;
+    if (!counts(row)) continue;
+    const local = await findLocal(engine, { bucket: route.bucket, key: row.key, versionId: row.versionId });
+    if (local?.version.row.isAtSource !== true) return true;
   }
   return false;
 }

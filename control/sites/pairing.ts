@@ -22,6 +22,8 @@ import type { DialectName } from '../../base/dialect/dialect.ts';
 import { dialectOfPair, takeDialect } from './dialect.ts';
 
 const maxNamed = 10;
+/** Number of buckets that are paired before the command ends. */
+const bucketsAtOnce = 500;
 const defaults = { compareSeconds: 7 * 86_400, sampleShare: 0.01 };
 
 export interface PairingOptions {
@@ -117,7 +119,7 @@ export class Pairing {
         throw error;
       });
     await takeDialect(engine, { own: dialect, name: agreed });
-    const beganMs = await this.#begin(before, past.isNew);
+    const beganMs = await this.#begin(before, { isNew: past.isNew, signal });
     await this.#store({ remote, incoming, pair: { remote: name, ...terms, beganMs, order } });
     return { accountId, notes };
   }
@@ -154,7 +156,7 @@ export class Pairing {
     // A caller that was cut off, restored or replaced may know nothing of a failover, and must catch up before it opens.
     const isFenced = before !== undefined && before.order.there !== 'open' && ownOrder.here === 'open';
     await takeDialect(engine, { own, name: agreed });
-    const beganMs = await this.#begin(before, past?.isNew === true);
+    const beganMs = await this.#begin(before, { isNew: past?.isNew === true, signal });
     await keys.add(key);
     await this.#store({
       remote: this.#options.remotes.rowOf(name, fields),
@@ -200,11 +202,14 @@ export class Pairing {
   }
 
   /** Ends the ledgers and the waiting deletions of an earlier pair, if this is a new one. Returns `Pair.beganMs`. */
-  async #begin(before: Pair | undefined, isNew: boolean): Promise<number | undefined> {
+  async #begin(
+    before: Pair | undefined,
+    { isNew, signal }: { isNew: boolean; signal: AbortSignal },
+  ): Promise<number | undefined> {
     if (!isNew) return before?.beganMs;
     const { engine } = this.#site;
     await engine.requireFormat(13);
-    await forgetPast(this.#site);
+    await forgetPast(this.#site, signal);
     return Math.floor(engine.clock());
   }
 
@@ -277,6 +282,8 @@ export class Pairing {
     await engine.state.batch({ conditions: [], operations });
     this.#options.remotes.stored.refresh(pair.remote);
     await keys.keep((id) => id === incoming.accessKeyId);
+    // A deletion before this would be undone. The exchange does the other buckets, and reports the problems.
+    await this.#site.buckets.align(pair, { limit: bucketsAtOnce });
   }
 }
 

@@ -73,6 +73,10 @@ export function decide(question: AccessQuestion, policies: Policies): Decision {
 const byAcl: Decider = { kind: 'rule', source: 'an ACL' };
 const byConfig: Decider = { kind: 'rule', source: 'the config, which makes the bucket public' };
 const byPair: Decider = { kind: 'rule', source: 'the pair of sites' };
+const withdrawn: Decider = {
+  kind: 'rule',
+  source: "a version that was deleted at the other site is open only to the bucket's account and its own",
+};
 const foreignPolicy: Decider = { kind: 'rule', source: "only the bucket's account may manage its policy" };
 const foreignOwner: Decider = { kind: 'rule', source: "the owner is another account, and doesn't allow it" };
 const restricted: Decider = {
@@ -84,6 +88,12 @@ const restricted: Decider = {
 export function answerOf(question: AccessQuestion, policies: Policies): AccessAnswer {
   const { credential, action, bucket, values, minioView, dialect = dialects.aws } = question;
   if (credential?.isSite === true) return (isAllowedToSite(action, bucket) ? allowedBy : refusedBy)(byPair);
+  const { object } = question;
+  if (
+    object?.isWithdrawn === true &&
+    ![bucket.owner.id, object.owner.id].includes(credential?.accountId ?? '')
+  )
+    return refusedBy(withdrawn);
   if (!dialect.policyMeaning) return answerOnce(question, policies);
   const answerWith = (seen: ConditionValues): AccessAnswer =>
     forEachAddress(seen, (one) => answerAsMinio({ ...question, values: one }, policies));

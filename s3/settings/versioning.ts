@@ -46,10 +46,12 @@ const getBucketVersioning: SettingOperation = {
         request.authorize(bucket);
         if (!call.headers.has(PROBE_HEADER)) return;
         headers[PROBE_HEADER] = probeAnswer(bucket);
-        headers[DELETIONS_HEADER] = headers[NOTICES_HEADER] = '1';
+        headers[DELETIONS_HEADER] = '1';
         headers[TAKES_CIPHERTEXT_HEADER] = '1';
       },
     });
+    if (PROBE_HEADER in headers && (await call.services.backend.takesNotices?.()) === true)
+      headers[NOTICES_HEADER] = '1';
     const more = element('MfaDelete', settings.get('no-mfa-delete')) + exclusionsXml({ settings });
     return xmlReply(versioningXml(settings.get('versioning'), more), { headers });
   },

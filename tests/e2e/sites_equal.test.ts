@@ -155,6 +155,7 @@ test.each(['off', 'on'])(
     await atEast.create();
     await atEast.publish({ allow: ['public/'] });
     await atEast.put('later/secret', 'never public');
+    await atEast.put('witness', 'content');
     await equal(east);
 
     const seen = new Set<number>();

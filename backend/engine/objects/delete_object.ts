@@ -168,8 +168,12 @@ async function remove(
   const staysHere = request.isForced === true && !isShared;
   const queued = staysHere ? [] : queueDeletion(context, target, version.row);
   const isLost = queued.length > 0 && (await isDamaged(context, target, version.row));
-  // The bucket may be paired again.
-  const wasShared = version.row.replication !== undefined && !target.bucket.row.settings.has('replication');
+  // A store that has left a pair may be paired again.
+  const wasShared =
+    !isShared &&
+    version.row.replication !== undefined &&
+    !target.bucket.row.settings.has('replication') &&
+    (await context.place.isMarked());
   const change = await ((isShared || wasShared || isCover(version.row)) && !isLost
     ? removeShared(context, target, { version, by: 'client' })
     : removeVersion(context, target, version));

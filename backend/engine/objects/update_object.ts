@@ -1,14 +1,16 @@
 import { given } from '../../../base/given.ts';
 import type { Bucket, ObjectLock, ObjectUpdated, UpdateObjectRequest } from '../../backend.ts';
+import { BackendError } from '../../errors.ts';
 import { commit } from '../commit.ts';
 import type { EngineContext } from '../context.ts';
+import { pairBeganMs } from '../paired_buckets.ts';
 import { mergeAccess } from '../versions/acl_writes.ts';
 import { mergeAttributes } from '../versions/attributes.ts';
 import { checkInFuture, checkRetentionChange, requireLockOf } from '../versions/object_lock.ts';
 import type { VersionRow } from '../rows/version_row.ts';
 import { outlives, refuseDeleted } from '../versions/deleted_versions.ts';
 import { reviveVersion } from '../versions/site_removals.ts';
-import { readVersionTarget } from '../versions/targets.ts';
+import { headOf, readVersionTarget } from '../versions/targets.ts';
 import { updateVersion } from '../versions/update_version.ts';
 
 /**
@@ -20,7 +22,16 @@ export async function updateObject(
   context: EngineContext,
   request: UpdateObjectRequest,
 ): Promise<ObjectUpdated> {
-  await followRevival(context, request);
+  try {
+    return await update(context, request);
+  } catch (error) {
+    const isWithdrawn = error instanceof BackendError && error.code === 'VersionWasDeleted';
+    if (!isWithdrawn || !(await followRevival(context, request))) throw error;
+    return update(context, request);
+  }
+}
+
+function update(context: EngineContext, request: UpdateObjectRequest): Promise<ObjectUpdated> {
   return updateVersion(context, {
     ...request,
     isReplicated: request.foreign !== undefined,
@@ -40,20 +51,22 @@ export async function updateObject(
   });
 }
 
-/** Gives a withdrawn version its place again if a client of the other site has taken back its deletion. */
-async function followRevival(context: EngineContext, request: UpdateObjectRequest): Promise<void> {
+/**
+ * Gives a withdrawn version its place again if the other site has taken back its deletion, or has brought it into a later
+ * pair. Returns whether it has.
+ */
+async function followRevival(context: EngineContext, request: UpdateObjectRequest): Promise<boolean> {
   const [{ versionId }, original] = [request, request.foreign?.original];
-  if (versionId === undefined || original?.revivedMs === undefined || original.withdrawn !== undefined)
-    return;
-  const { revivedMs } = original;
-  await commit(context, async () => {
+  if (versionId === undefined || original === undefined) return false;
+  return commit(context, async () => {
     const { version, ...target } = await readVersionTarget(context, { ...request, versionId });
-    if (version?.row.withdrawn === undefined || !outlives(original, version.row))
-      return { conditions: [], operations: [], result: undefined };
-    return {
-      ...(await reviveVersion(context, target, { version, revivedMs, isSent: false })),
-      result: undefined,
-    };
+    const refused = { conditions: [], operations: [], result: false };
+    if (version?.row.withdrawn === undefined) return refused;
+    const isUndeleted = headOf(target)?.row.removedAbove?.some((one) => one.versionId === versionId) === true;
+    const isOfEarlierPair = !isUndeleted && version.row.withdrawn.atMs < (await pairBeganMs(context.state));
+    if (!isOfEarlierPair && !outlives(original, version.row)) return refused;
+    const revivedMs = Math.max(original.revivedMs ?? 0, version.row.revivedMs ?? 0);
+    return { ...(await reviveVersion(context, target, { version, revivedMs, isSent: false })), result: true };
   });
 }
 

@@ -29,8 +29,6 @@ export interface QueueEntry {
   readonly isRepeat?: true;
   /** Whether a walk over a paired bucket has queued the version. `queuedMs` then understates how long it has been missing. */
   readonly isCatchingUp?: true;
-  /** Whether a deletion at the other site of a pair has made the version current here. A rule may have removed it there before. */
-  readonly isExposed?: true;
   /**
    * ID of the key's newest version at the destination before a write was sent there, or empty if it had none. If it is
    * present, that write may have been applied.
@@ -45,6 +43,11 @@ export interface QueueEntry {
   readonly uploadId?: string;
   readonly failure?: Failure;
   readonly deletion?: Deletion;
+}
+
+/** Returns whether a walk has queued a version that a paired site once had. */
+export function isOfWalk({ isCatchingUp, isRepeat }: QueueEntry): boolean {
+  return isCatchingUp === true && isRepeat === true;
 }
 
 /** What is left of a version whose deletion waits. */
@@ -143,7 +146,6 @@ export const queueEntries = defineRow<QueueEntry>({
     queuedMs: integer,
     isRepeat: flag,
     isCatchingUp: flag,
-    isExposed: flag,
     sentAbove: optional(text),
     mayCover: optional(arrayOf(text)),
     lostAbove: optional(text),

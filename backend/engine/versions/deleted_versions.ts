@@ -83,12 +83,12 @@ export function queueExpiry(
 export function queueAgain(
   context: EngineContext,
   target: Pick<Target, 'bucket' | 'key'>,
-  { row, isExposed }: { readonly row: VersionRow; readonly isExposed?: boolean },
+  row: VersionRow,
 ): Queued {
   const { bucket, key } = target;
   const [route] = isPaired(bucket.row) ? routesOf(bucket.row) : [];
   if (route !== undefined && row.isExpiry !== true)
-    return enqueue(context, { route, key, row, isRepeat: true, isExposed });
+    return enqueue(context, { route, key, row, isRepeat: true });
   if (row.expired === undefined || isCover(row)) return { row, operations: [] };
   return { row, operations: queueExpiry(context, target, { ...row.expired, atMs: row.mtimeMs }) };
 }

@@ -76,10 +76,7 @@ export async function removeShared(
       ...(isKept ? [{ from: version, to: withdrawnRow(context, row) }] : []),
       ...(below === undefined || changed === undefined ? [] : [{ from: below, to: changed }]),
     ],
-    atHead:
-      by === 'site' && wasNewest
-        ? (head) => queueAgain(context, target, { row: head, isExposed: true })
-        : undefined,
+    atHead: by === 'site' && wasNewest ? (head) => queueAgain(context, target, head) : undefined,
   });
   return { ...batch, row, growth: isKept ? { bytes: 0, versions: 0 } : lessOf(row) };
 }

@@ -101,7 +101,6 @@ export interface VersionToQueue {
   /** ID of a version at the destination that it may hide. */
   readonly mayCover?: string | undefined;
   readonly isCatchingUp?: boolean;
-  readonly isExposed?: boolean | undefined;
 }
 
 /** Queues a version on a route. An entry that it already has stays, with its age, unless the version is repeated. */
@@ -123,7 +122,6 @@ export function enqueue(
     queuedMs: Math.floor(context.clock()),
     ...(isRepeat ? { isRepeat } : {}),
     ...(version.isCatchingUp === true ? { isCatchingUp: true } : {}),
-    ...(version.isExposed === true ? { isExposed: true } : {}),
     ...(mayCover.length > 0 ? { mayCover } : {}),
   });
   return { row: withCopy(row, { route, status: 'PENDING', versionId: copyId }), operations: [put] };

@@ -17,7 +17,7 @@ import { isCover, nextMs, revivedRow } from './withdrawn.ts';
 
 /** Returns the batch that offers a version to the other site once more. */
 export function offerVersion(context: EngineContext, target: Target, version: ReadRow<VersionRow>): Batch {
-  const queued = queueAgain(context, target, { row: version.row });
+  const queued = queueAgain(context, target, version.row);
   return {
     conditions: [...unchanged(target), rowUnchanged('versions', version.key, version)],
     operations: [...rewriteVersion(target, queued.row).operations, ...queued.operations],
@@ -34,7 +34,7 @@ export function offerHead(context: EngineContext, target: Target, { isUncovered 
   if (head === undefined) return { conditions: unchanged(target), operations: [] };
   const row =
     isUncovered && head.uncoveredMs !== undefined ? { ...head, uncoveredMs: nextMs(context, head) } : head;
-  const queued = queueAgain(context, target, { row });
+  const queued = queueAgain(context, target, row);
   return {
     conditions: unchanged(target),
     operations: [...rewriteVersion(target, queued.row).operations, ...queued.operations],
@@ -60,7 +60,7 @@ export async function followExpiry(
     (row.uncoveredMs ?? -1) >= (isNamed ? atMs : expired.mtimeMs);
   if (stays) {
     const uncoveredMs = Math.max(nextMs(context, row), atMs + 1);
-    const queued = queueAgain(context, target, { row: { ...row, uncoveredMs } });
+    const queued = queueAgain(context, target, { ...row, uncoveredMs });
     const { operations } = rewriteVersion(target, queued.row);
     return { conditions: unchanged(target), operations: [...operations, ...queued.operations] };
   }
@@ -79,7 +79,7 @@ export async function reviveVersion(
 ): Promise<Batch> {
   await context.requireFormat(13);
   const revived = revivedRow(options.version.row, options.revivedMs);
-  const queued = options.isSent ? queueAgain(context, target, { row: revived }) : undefined;
+  const queued = options.isSent ? queueAgain(context, target, revived) : undefined;
   const newest = await someVersions(context, { bucket: target.bucket.row.name, key: target.key });
   const above = newest.filter(({ row }) => compareVersions(row, revived) > 0);
   const lastKept = above.findLastIndex(

@@ -245,6 +245,7 @@ export function existingObject(key: string, row: VersionRow | undefined): Existi
     owner,
     versionId,
     ...given({ acl, tags }),
+    ...(row.withdrawn === undefined ? {} : { isWithdrawn: true }),
   };
 }
 

@@ -24,6 +24,11 @@ export class Exposure {
   changedByClient({ at, before, after }: Change, step: Step): void {
     for (const { name } of missingIn(before, after))
       this.#written.set(name, { home: at, readers: new Set() });
+    // To make an old version current again is to write it at this site.
+    for (const name of new Set(after.readers.keys()).difference(before.readers)) {
+      const written = this.#written.get(name);
+      if (written !== undefined && step.do === 'delete version') written.home = at;
+    }
     for (const [name, readers] of after.readers)
       for (const reader of readers) this.#written.get(name)?.readers.add(reader);
     if (mayGrant(step)) this.#granting.add(at);

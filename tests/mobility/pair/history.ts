@@ -108,7 +108,8 @@ export class History {
       )
         fail('a current version stays', at, version);
       if (now !== undefined) continue;
-      if (made.deletedAt.size === 0) fail('a version stays', at, version);
+      const isExpiredMarker = version.write === undefined && made.isExpired === true;
+      if (made.deletedAt.size === 0 && !isExpiredMarker) fail('a version stays', at, version);
       const isKept = this.#keepsDeleted && version.write !== undefined && !this.#restored.has(at);
       if (isKept && !made.deletedAt.has(at)) fail('the other site keeps a deleted version', at, version);
     }

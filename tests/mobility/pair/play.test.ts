@@ -177,3 +177,56 @@ describe('what clients see', () => {
     keepsAllPromises(...user, make, allow, ...pair, sync, deny, put, { at, do: 'replicate' }),
   );
 });
+
+it('uncovers no version that a rule has removed at the deleting site', async () => {
+  const steps: Step[] = [
+    { at: 'east', do: 'make bucket', bucket: 'one', account: '1' },
+    { at: 'east', do: 'lifecycle', bucket: 'one', prefixes: [], tidies: ['noncurrent'] },
+    { at: 'east', do: 'put', bucket: 'one', key: 'k' },
+    { at: 'east', do: 'pair' },
+    { at: 'east', do: 'sync' },
+    { at: 'east', do: 'delete', bucket: 'one', key: 'k' },
+    { at: 'west', do: 'put', bucket: 'one', key: 'k' },
+    { at: 'west', do: 'delete version', bucket: 'one', key: 'k', index: 0 },
+    { at: 'west', do: 'days', count: 2 },
+    { at: 'east', do: 'expire' },
+    { at: 'west', do: 'sync' },
+    { at: 'east', do: 'delete version', bucket: 'one', key: 'k', index: 0 },
+  ];
+  const setup = { seed: 1213, sites: 'paired', deletions: true } as const;
+  expect((await play({ setup, steps }))?.message).toBeUndefined();
+});
+
+it('passes on a deletion right after a new pairing', async () => {
+  const steps: Step[] = [
+    { at: 'east', do: 'make bucket', bucket: 'one', account: '1' },
+    { at: 'east', do: 'put', bucket: 'one', key: 'a' },
+    { at: 'east', do: 'pair' },
+    { at: 'east', do: 'sync' },
+    { at: 'east', do: 'unpair', force: true },
+    { at: 'east', do: 'exchange' },
+    { at: 'west', do: 'exchange' },
+    { at: 'west', do: 'pair' },
+    { at: 'west', do: 'delete version', bucket: 'one', key: 'a', index: 1 },
+  ];
+  const setup = { seed: 1253, sites: 'paired', deletions: false } as const;
+  expect((await play({ setup, steps }))?.message).toBeUndefined();
+});
+
+it('passes on a revocation right after a new pairing', async () => {
+  const steps: Step[] = [
+    { at: 'east', do: 'create', name: 'u1', says: { allow: ['versioning', 'read'] } },
+    { at: 'east', do: 'key', name: 'u1', index: 0, change: 'add' },
+    { at: 'east', do: 'pair' },
+    { at: 'east', do: 'sync' },
+    { at: 'east', do: 'exchange' },
+    { at: 'east', do: 'status' },
+    { at: 'east', do: 'unpair', force: true },
+    { at: 'east', do: 'exchange' },
+    { at: 'west', do: 'exchange' },
+    { at: 'west', do: 'pair' },
+    { at: 'west', do: 'key', name: 'u1', index: 1, change: 'remove' },
+  ];
+  const setup = { seed: 1324, sites: 'paired', deletions: true } as const;
+  expect((await play({ setup, steps }))?.message).toBeUndefined();
+});
