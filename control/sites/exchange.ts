@@ -267,6 +267,7 @@ export class Exchange {
     const other = site.other(pair, scanning.signal);
     const { problems, conflicts, isWaiting } = await shared.pull(await shared.scan(scanning), {
       other,
+      isCurrent: theirs[name].isCurrent,
       isEarly: (entry, beforeMs) => isEarly(site.engine, { pair, other, bucket: bucketOf(entry), beforeMs }),
     });
     this.#outcomes.set(name, { state: isWaiting ? '' : state, atMs, problems });

@@ -31,6 +31,8 @@ interface Pulled {
 
 interface Source {
   readonly other: OtherSite;
+  /** Whether its ledger had all of its changes at the start of this round. */
+  readonly isCurrent: boolean;
   /** Returns whether a grant of an entry with this date must wait. */
   readonly isEarly: (name: string, atMs: number) => Promise<boolean>;
 }
@@ -93,7 +95,7 @@ export class SharedSubject {
   }
 
   /** Fetches the entries that differ at the other site, merges them, and changes this site accordingly. */
-  async pull(view: LedgerView, { other, isEarly }: Source): Promise<Pulled> {
+  async pull(view: LedgerView, { other, isCurrent, isEarly }: Source): Promise<Pulled> {
     const { subject } = this;
     const pulled: Pulled = { problems: [], conflicts: [], isWaiting: false };
     const merged = new Map<string, Stored & { readonly incoming: Entry }>();
@@ -108,6 +110,11 @@ export class SharedSubject {
         facts.push(conflict.fact);
         return subject.resolve(conflict, living.length === 1 ? living[0] : undefined);
       });
+      // A setting that the ledger still lacks would later count as made for both buckets.
+      if (!isCurrent && isTwin(entry, incoming) && !isRecreation(entry, incoming)) {
+        pulled.isWaiting = true;
+        continue;
+      }
       if (!isAbsent(incoming)) merged.set(name, { entry, incoming, createdMs });
       if (isTwin(entry, incoming))
         twins.set(

@@ -230,3 +230,21 @@ it('passes on a revocation right after a new pairing', async () => {
   const setup = { seed: 1324, sites: 'paired', deletions: true } as const;
   expect((await play({ setup, steps }))?.message).toBeUndefined();
 });
+
+it('merges two buckets of one name only with all of their settings', async () => {
+  const steps: Step[] = [
+    { at: 'west', do: 'make bucket', bucket: 'two', account: '1' },
+    { at: 'west', do: 'pair' },
+    { at: 'west', do: 'exchange' },
+    { at: 'east', do: 'make bucket', bucket: 'two', account: '1' },
+    {
+      at: 'west',
+      do: 'bucket policy',
+      bucket: 'two',
+      says: { allow: ['versioning', 'location', 'read'], deny: ['location'] },
+    },
+    { at: 'east', do: 'put', bucket: 'two', key: 'a' },
+  ];
+  const setup = { seed: 2243, sites: 'paired', deletions: true } as const;
+  expect((await play({ setup, steps }))?.message).toBeUndefined();
+});
