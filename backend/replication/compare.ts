@@ -187,6 +187,8 @@ async function judge(
     // A change that has failed stays in the queue until its version is sent again.
     const isFinal = seen === undefined || copyOn(route, row)?.status === 'FAILED';
     let verdict = isFinal ? seen && { kind: seen } : await explainOurs(comparison, { key, row }, seen);
+    // Both sites can have withdrawn it, and forced mending must find it then too.
+    if (row.withdrawn !== undefined) verdict ??= { kind: 'deleted' };
     const isRead = isSample && [undefined, 'attributes', 'hidden', 'newer'].includes(seen);
     const bytes = isRead ? await compareBytes(subject) : 'same';
     if (bytes !== 'same') verdict = bytes === 'changed' ? bytes : { kind: 'content' };

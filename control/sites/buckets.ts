@@ -7,13 +7,14 @@ import { settingsOfPair, type Pair } from '../../backend/engine/paired_buckets.t
 import { updateBucketSettings } from '../../backend/engine/buckets/update_bucket_settings.ts';
 import { CommitUnknownError } from '../../backend/engine/commit.ts';
 import type { EngineContext } from '../../backend/engine/context.ts';
+import { findBucket } from '../../backend/engine/read_bucket.ts';
 import { decodeBucket, type BucketRow } from '../../backend/engine/rows/bucket_row.ts';
 import { recheckRow } from '../../backend/engine/rows/replication_rows.ts';
 import { currentKey, orderedPrefix } from '../../backend/engine/rows/row_keys.ts';
 import { mintEpoch } from '../../backend/engine/versions/replication_queue.ts';
 import { BackendError } from '../../backend/errors.ts';
 import { updateProgress } from '../../backend/replication/status.ts';
-import { isPaired, replicationOf } from '../../backend/replication_configuration.ts';
+import { isPaired, replicationOf, routesOf } from '../../backend/replication_configuration.ts';
 import { scanPages } from '../../backend/state/state_rows.ts';
 import { itemsOfBoth } from '../../s3/settings/decisions.ts';
 import { settingTable } from '../../s3/settings/table.ts';
@@ -175,6 +176,7 @@ export class Buckets implements Subject {
   async #applyGuarded(arrival: Arrival): Promise<Refusal | undefined> {
     const { name, before, after, recreated, twin } = arrival;
     if (!('owner' in after) && 'owner' in before) return this.#applyDeletion(arrival);
+    if (recreated !== undefined) await this.#lookAgain(bucketOf(name));
     const theirs = recreated ?? twin;
     if (theirs === undefined || !('owner' in after) || !(await this.#hasVersions(bucketOf(name))))
       return this.#applyInOrder(arrival);
@@ -196,6 +198,13 @@ export class Buckets implements Subject {
       ...refusal,
       conflict: `${this.describe(name)}, which ${recreated === undefined ? 'both sites have created' : 'was deleted and created again'}: ${facts}`,
     };
+  }
+
+  /** Lets replication notice the other site's new bucket now, and not at its next look. */
+  async #lookAgain(bucket: string): Promise<void> {
+    const found = await findBucket(this.#engine, bucket);
+    for (const route of found === undefined ? [] : routesOf(found.row))
+      await updateProgress(this.#engine, route, { epoch: mintEpoch(this.#engine) });
   }
 
   /** What a change revokes is applied at once. What it grants waits for the versions and deletions from before it. */
@@ -358,7 +367,7 @@ function refusalOf(error: unknown, bucket: string): Refusal {
   if (isPassing(error)) return {};
   if (error.code === 'BucketNotEmpty')
     return {
-      problem: `bucket ${bucket} was deleted at the other site, but has versions here; empty it here, or create it there again to get them back`,
+      problem: `bucket ${bucket} was deleted at the other site, but has versions here; empty it here, or create it there again. 's3d admin replication compare ${bucket} -mend -force' here then brings back its deleted objects`,
     };
   if (error.code === 'BucketAlreadyExists')
     return { problem: `bucket ${bucket} belongs to a different account at each site; delete one of the two` };

@@ -181,7 +181,11 @@ export class Exchange {
       order.isAccepted === true && (waiting.length > 0 || !wasFilled)
         ? (await askForSendable(site, meeting, signal)).hasArrived
         : { here: hasCaughtUp(ours, theirs), there: false };
-    if (hasArrived.here || isFilled(ours, theirs)) await note({ isFilled: true, isRefilling: false });
+    // The order is older than a restore or a move, so it doesn't cover what the site has missed meanwhile.
+    const { versions = 0, failed = 0, oldestAgeMs = 0 } = theirs.queue ?? {};
+    const hasMissed = versions > failed && clock() - oldestAgeMs <= ours.life.sinceMs;
+    if (!hasMissed && (hasArrived.here || isFilled(ours, theirs)))
+      await note({ isFilled: true, isRefilling: false });
     const side = waiting.find((one) => hasArrived[one]);
     if (side !== undefined) await obey(await follow(site.engine, opened(site.engine, order, side)));
   }

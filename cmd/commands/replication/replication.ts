@@ -11,11 +11,12 @@ import { AdminClient, change } from '../client/admin_client.ts';
 const advice: Readonly<Record<string, string>> = {
   newer: '; only the destination has a later write or deletion, so repeat that here, or see -force',
   unfit: '; the destination hides or changes this key, and -mend makes it FAILED with the reason',
-  deleted: '; a client has deleted it on one side, and -mend -force at the other sends it again',
+  deleted:
+    '; a client has deleted it on one side, and -mend -force at the site that still has it brings it back',
   undeleted:
     '; a client has deleted it on one side, and -mend withdraws it at the other, which keeps its bytes',
   ambiguous:
-    '; the sites have different current versions, so delete the wrong one, or run -mend -force at the site that is right',
+    '; the sites have different current versions, so delete the wrong one, or run -mend -force at the site whose current version is the newer one',
 };
 
 /** `s3d admin replication status`. */

@@ -283,3 +283,21 @@ it('sends clients away from a restored site, unless the other one is no better',
   await east.sites.failOver({ force: true, signal });
   expect(await probe(east)).toEqual([true]);
 });
+
+it('sends clients away from a moved site until it has the writes that it has missed', async () => {
+  const { world, east, west, exchange, sync } = await twoSites();
+  world.nowMs += 60_000;
+  await west.send('PUT /fixed/missed', { key });
+  east.disk = 'second';
+  await east.restart();
+  await east.sites.confirm();
+  // Only the walks end, as if the version were large.
+  const admits = west.sites.own.engine.pair.admits;
+  west.sites.own.engine.pair.admits = () => Promise.resolve(undefined);
+  await sync();
+  await exchange();
+  expect(await probe(east)).toEqual([false]);
+  west.sites.own.engine.pair.admits = admits;
+  await sync();
+  expect([await has(east, '/fixed/missed'), ...(await probe(east))]).toEqual([true, true]);
+});

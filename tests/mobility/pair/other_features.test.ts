@@ -128,3 +128,21 @@ it('lists a key whose `null` version is current at one site only', async () => {
   const { differences } = await east.replicator.compare({ bucket: 'fixed', mend: false });
   expect(differences).toMatchObject([{ key: 'k', kind: 'ambiguous' }]);
 });
+
+it('brings back the objects of a bucket that was emptied, deleted and created again', async () => {
+  const { east, west, pair, sync } = await twoStores();
+  await pair();
+  const versionId = await change(east, 'PUT /fixed/k', 'data');
+  for (const request of [`DELETE /fixed/k?versionId=${versionId}`, 'DELETE /fixed', 'PUT /fixed']) {
+    await sync();
+    await change(east, request);
+  }
+  await sync();
+  expect([await get(east, '/fixed/k'), await get(east, `/fixed/k?versionId=${versionId}`)]).toEqual([
+    404,
+    'data',
+  ]);
+  await west.replicator.compare({ bucket: 'fixed', mend: true, force: true });
+  await sync();
+  for (const site of [east, west]) expect(await get(site, '/fixed/k')).toBe('data');
+});
