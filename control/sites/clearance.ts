@@ -69,8 +69,8 @@ export class Clearance {
       const found = (await this.#clearIdentities(queuedMs)) ? await this.#clearBucket(bucket) : undefined;
       if (found?.isMoreOpen !== true) return found && { terms: found.terms };
       // A restored site takes the grant only after it has checked its versions.
-      const { life } = await readProgress(this.#site.engine.state, found.pair);
-      return mayBeStale(shipment, life) ? { terms: found.terms } : undefined;
+      const progress = await readProgress(this.#site.engine.state, found.pair);
+      return mayBeStale(shipment, progress) ? { terms: found.terms } : undefined;
     } catch (error) {
       if (error instanceof RemoteError) return undefined;
       throw error;

@@ -210,7 +210,7 @@ export class Exchange {
   async #followOrigin(pair: Pair, progress: Progress): Promise<Partial<Progress>> {
     const origin = await this.#site.engine.place.origin();
     if (!isLifeOver(progress, origin)) return { origin };
-    const life = await this.#beginLife(pair, progress.life.untilMs);
+    const life = await this.#beginLife(pair, { afterMs: progress.life.untilMs, isRestored: true });
     // If only the halt of a known restore ends, the site has lost nothing more, and keeps the clients that it has.
     const isResumed =
       progress.origin?.halt !== undefined &&
@@ -220,13 +220,22 @@ export class Exchange {
   }
 
   /** The walk comes first, so that a crash can't leave a new life without it. */
-  async #beginLife(pair: Pair, afterMs: number): Promise<Partial<Progress>> {
+  async #beginLife(
+    pair: Pair,
+    { afterMs, isRestored }: { afterMs: number; isRestored: boolean },
+  ): Promise<Partial<Progress>> {
     const { engine, buckets } = this.#site;
     await buckets.recheck(pair);
     const reason = 'this site was restored, moved or replaced; both sites check what the other one lacks';
     engine.logger.warn({ site: pair.remote }, reason);
     const sinceMs = Math.max(Math.floor(engine.clock()), afterMs + 1);
-    return { life: { sinceMs, untilMs: sinceMs }, isFilled: false, isRefilling: true, theirs: undefined };
+    return {
+      life: { sinceMs, untilMs: sinceMs },
+      isFilled: false,
+      isRefilling: true,
+      theirs: undefined,
+      ...(isRestored && { restoredMs: sinceMs }),
+    };
   }
 
   /** Notices a restore of either site. The queue of the other one knows nothing of the versions that it has lost. */
@@ -238,7 +247,10 @@ export class Exchange {
     const untilMs = Math.max(Math.floor(engine.clock()), theirs.otherLife.untilMs + 1);
     if (theirs.otherLife.untilMs <= life.untilMs)
       return untilMs - life.untilMs > slowMs ? { ...heard, life: { ...life, untilMs } } : heard;
-    return { ...heard, ...(await this.#beginLife(pair, theirs.otherLife.untilMs)) };
+    return {
+      ...heard,
+      ...(await this.#beginLife(pair, { afterMs: theirs.otherLife.untilMs, isRestored: life.untilMs > 0 })),
+    };
   }
 
   /** Returns whether every bucket is as the pair wants it. */

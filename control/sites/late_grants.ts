@@ -44,9 +44,9 @@ export async function readDebt(
  */
 export function mayBeStale(
   entry: Pick<Shipment, 'queuedMs' | 'isOfWalk'>,
-  { sinceMs }: Progress['life'],
+  { restoredMs }: Progress,
 ): boolean {
-  return sinceMs > 0 && (entry.isOfWalk || entry.queuedMs < sinceMs);
+  return restoredMs !== undefined && (entry.isOfWalk || entry.queuedMs < restoredMs);
 }
 
 /** Returns whether a grant that the other site has made by `beforeMs` must wait. */
@@ -56,10 +56,13 @@ export async function isEarly(
 ): Promise<boolean> {
   try {
     const { isOwed, lifeSinceMs } = await other.call('owes', asked);
-    const { life } = await readProgress(engine.state, pair);
-    if (isOwed || lifeSinceMs !== life.sinceMs) return true;
-    const isStale = (entry: QueueEntry): boolean => mayBeStale({ ...entry, isOfWalk: isOfWalk(entry) }, life);
-    return life.sinceMs > 0 && (await hasEntry(engine, routeOf(pair, asked.bucket), isStale));
+    const progress = await readProgress(engine.state, pair);
+    if (isOwed || lifeSinceMs !== progress.life.sinceMs) return true;
+    const isStale = (entry: QueueEntry): boolean =>
+      mayBeStale({ ...entry, isOfWalk: isOfWalk(entry) }, progress);
+    return (
+      progress.restoredMs !== undefined && (await hasEntry(engine, routeOf(pair, asked.bucket), isStale))
+    );
   } catch (error) {
     // An earlier release can't tell, and the grant would wait for ever.
     if (error instanceof RemoteError) return !error.message.includes('older release');

@@ -9,9 +9,11 @@ import type { Queue, Report } from './protocol.ts';
 export interface Progress {
   /** The pairing that this is about. */
   readonly pairedMs: number;
-  /** These four outlast a pairing, because a restored site may have to be paired again. */
+  /** These five outlast a pairing, because a restored site may have to be paired again. */
   readonly life: Report['life'];
   readonly otherLife: Report['life'];
+  /** When this site last found that it had gone back to an earlier life. A replaced site, or one that had left its pair, has not. */
+  readonly restoredMs?: number | undefined;
   /** The origin of the metadata when this life began. Absent before release 0.20. */
   readonly origin?: Origin | undefined;
   /** Whether this site was empty at the pairing or has begun a new life, and isn't filled yet. Clients should use the other one. */
@@ -68,6 +70,7 @@ export async function readProgress(state: GlobalState, { pairedMs }: Pair): Prom
   return {
     ...(stored?.pairedMs === pairedMs ? stored : { pairedMs, problems: [], conflicts: [] }),
     ...lives,
+    restoredMs: stored?.restoredMs,
     origin: stored?.origin,
     // A gateway of an earlier release sets only `isFilled`.
     isRefilling: stored?.isRefilling === true && stored.isFilled !== true,

@@ -248,3 +248,26 @@ it('merges two buckets of one name only with all of their settings', async () =>
   const setup = { seed: 2243, sites: 'paired', deletions: true } as const;
   expect((await play({ setup, steps }))?.message).toBeUndefined();
 });
+
+it('takes a site that had left its pair for no restored one', async () => {
+  const steps: Step[] = [
+    { at: 'east', do: 'make bucket', bucket: 'one', account: '1' },
+    { at: 'east', do: 'pair' },
+    { at: 'west', do: 'sync' },
+    { at: 'west', do: 'partition', unreachable: ['east', 'west'] },
+    { at: 'west', do: 'unpair', force: true },
+    { at: 'west', do: 'partition', unreachable: [] },
+    { at: 'west', do: 'exchange' },
+    { at: 'east', do: 'pair' },
+    { at: 'west', do: 'put', bucket: 'one', key: 'b' },
+    { at: 'east', do: 'sync' },
+    {
+      at: 'east',
+      do: 'bucket policy',
+      bucket: 'one',
+      says: { allow: ['versioning', 'location', 'read'], deny: [] },
+    },
+  ];
+  const setup = { seed: 1087, sites: 'paired', deletions: true } as const;
+  expect((await play({ setup, steps }))?.message).toBeUndefined();
+});
