@@ -505,6 +505,7 @@ describe('the OpenAPI document', () => {
     onTestFinished(() => client.destroy());
     await client.send(new DeleteBucketReplicationCommand({ Bucket: 'originals' }));
     await ok('POST /site/pair', { json });
+    await ok('POST /site/confirm');
     await ok('POST /site/failover', { json: { force: true } });
     expect((await ok('GET /site')).json).toMatchObject({ pair: { there: { writes: 'fenced' } } });
     for (const verb of ['failback', 'unpair']) await ok(`POST /site/${verb}`, { json: { force: true } });
