@@ -167,7 +167,7 @@ export function hasExpired({ clock }: EngineContext, { atMs }: Tombstone): boole
 /**
  * Returns the rows to add to the batch that stores a replica. A deletion that a lock has stopped at the other site ends
  * when the version comes back, and so does one that the version outlives.
- * @throws BackendError VersionWasDeleted
+ * @throws BackendError VersionWasDeleted, OperationAborted
  */
 export async function admitReplica(
   context: EngineContext,
@@ -200,7 +200,11 @@ export async function admitReplica(
     const beganMs = original === undefined ? 0 : await pairBeganMs(context.state);
     const holds = (one: { atMs: number; revivedMs?: number | undefined }): boolean =>
       one.atMs >= beganMs && !outlives(original ?? {}, one);
-    if (deletions.some(holds)) refuseDeleted(key, replica);
+    if (deletions.some(holds)) {
+      if (original !== undefined && hasNewerToSend(target, replica))
+        refuse('OperationAborted', 'This version was deleted, and the one that replaces it is on its way.');
+      refuseDeleted(key, replica);
+    }
   }
   return {
     conditions: [
@@ -213,6 +217,16 @@ export async function admitReplica(
       ...(recordPlace !== undefined && record !== undefined ? [recordPlace.delete()] : []),
     ],
   };
+}
+
+/**
+ * A site that is told of a version's deletion withdraws it at once. Until it has the newer version from here, that would
+ * uncover an older one.
+ */
+function hasNewerToSend(target: Target, { mtimeMs }: ForeignVersion): boolean {
+  const head = headOf(target)?.row;
+  if (head === undefined || head.mtimeMs <= mtimeMs) return false;
+  return routesOf(target.bucket.row).some((route) => copyOn(route, head)?.status === 'PENDING');
 }
 
 /** @throws BackendError VersionWasDeleted */

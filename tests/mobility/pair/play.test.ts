@@ -271,3 +271,23 @@ it('takes a site that had left its pair for no restored one', async () => {
   const setup = { seed: 1087, sites: 'paired', deletions: true } as const;
   expect((await play({ setup, steps }))?.message).toBeUndefined();
 });
+
+it("doesn't uncover an old version when a deleted one is offered to a site that has yet to send its marker", async () => {
+  const object = { bucket: 'one', key: 'a' };
+  const steps: Step[] = [
+    { at, do: 'make bucket', bucket: 'one', account: '1' },
+    { at, do: 'put', ...object },
+    ...pair,
+    { at, do: 'put', ...object },
+    { at, do: 'replicate' },
+    { at, do: 'destroy' },
+    { at: 'west', do: 'pair' },
+    { at, do: 'exchange' },
+    { at: 'west', do: 'replicate' },
+    { at: 'west', do: 'bucket policy', bucket: 'one', says: { allow: ['read'] } },
+    { at, do: 'delete version', ...object, index: 0 },
+    { at, do: 'delete', ...object },
+  ];
+  const setup = { seed: 2530, sites: 'paired', deletions: true } as const;
+  expect((await play({ setup, steps }))?.message).toBeUndefined();
+});
