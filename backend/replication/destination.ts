@@ -224,7 +224,9 @@ export async function differingAttributes(
   const { remote, name, head, row } = copy;
   const none = new Map<string, string>();
   const isUntagged = (row.tags ?? row.changedMs?.tags) === undefined && (head.tagCount ?? 0) === 0;
-  const tags = isUntagged ? none : await remote.getTags(name);
+  const tags = isUntagged
+    ? none
+    : await remote.getTags({ ...name, headers: { ...name.headers, ...keylessRead } });
   const [ours, theirs] = [row, head].map(({ lock }) => inForce(context, lock?.retention));
   // The destination's default retention applies to versions that have none in force.
   const isDefault = ours === undefined && row.changedMs?.retention === undefined;

@@ -107,12 +107,14 @@ test('later changes follow, and a comparison finds other bytes and mends a missi
   expect(await read(far, 'k')).toEqual(await read(near, 'k'));
 });
 
-test("tags, lock and ACL need no client's key", async () => {
+test("the lock needs no client's key, and tags need none in a comparison", async () => {
   const site = await openSite();
   await site.put('k', 'secret', { encryption, lock: { legalHold: true } });
   const { send } = site.s3();
-  for (const query of ['tagging', 'legal-hold', 'acl'])
-    expect((await send({ target: `/photos/k?${query}` })).status, query).toBe(200);
+  for (const [query, status] of Object.entries({ tagging: 400, 'legal-hold': 200, acl: 400 }))
+    expect((await send({ target: `/photos/k?${query}` })).status, query).toBe(status);
+  const keyless = { 'x-s3d-keyless-read': '1' };
+  expect((await send({ target: '/photos/k?tagging', headers: keyless })).status).toBe(200);
   const headers = { 'x-amz-acl': 'bucket-owner-full-control' };
   expect((await send({ method: 'PUT', target: '/photos/k?acl', headers })).status).toBe(200);
 });

@@ -25,7 +25,7 @@ const maxContextBytes = 8192;
 
 type Headers = Pick<RequestHeaders, 'get' | 'has'>;
 
-/** For a `headObject` whose answer tells nothing about the content. As in S3, tags, lock and ACL need no client's key. */
+/** For a `headObject` whose answer tells nothing about the content. It needs no client's key. */
 export const keyless: Pick<HeadObjectRequest, 'mayReadKeyless'> = { mayReadKeyless: () => true };
 
 /** Properties of the connection that matter for the encryption headers. */

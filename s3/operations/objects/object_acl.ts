@@ -21,7 +21,6 @@ export const getObjectAcl: Operation = {
     let seen: { readonly bucket: Bucket; readonly object: ExistingObject | undefined } | undefined;
     const head = await readingObject(call, [action], (check) =>
       backend.headObject({
-        ...keyless,
         bucket: call.bucket,
         key: call.key,
         signal: call.signal,

@@ -10,6 +10,7 @@ import { maxObjectTags, readTagging, taggingXml } from '../../request/tags.ts';
 import { readXmlBody } from '../../request/xml_body.ts';
 import { readDocument } from '../../xml/documents.ts';
 import { checkTaggerAsMinio, checkTagsAsMinio } from '../../dialect/refusals.ts';
+import { KEYLESS_READ_HEADER } from '../../../backend/replication/ciphertext_protocol.ts';
 import { keyless } from '../../request/encryption.ts';
 
 const maxXmlBytes = 64 * 1024;
@@ -19,8 +20,9 @@ export const getObjectTagging: Operation = {
   name: 'GetObjectTagging',
   async handle(call) {
     const action = versionId(call.query) === undefined ? 's3:GetObjectTagging' : 's3:GetObjectVersionTagging';
+    const withoutKey = call.headers.has(KEYLESS_READ_HEADER) ? keyless : {};
     const object = await readingObject(call, [action], (check) =>
-      call.services.backend.headObject({ ...requestOf(call, 'Get'), ...keyless, authorize: check }),
+      call.services.backend.headObject({ ...requestOf(call, 'Get'), ...withoutKey, authorize: check }),
     );
     return xmlReply(taggingXml(object.tags ?? []), {
       headers: { ...given({ 'x-amz-version-id': object.versionId }) },
