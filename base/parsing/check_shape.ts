@@ -2,7 +2,7 @@ import { z } from 'zod';
 
 /** Up to this many values, all problems of a document are found. */
 const maxSmallValues = 10_000;
-const maxProblems = 1000;
+const maxProblems = maxSmallValues;
 
 type Checked<T> =
   | { readonly data: T; readonly issues?: undefined }

@@ -22,6 +22,6 @@ test('a small document gets all its problems, and a large one only the first', (
   expect(checkShape(schema, small).issues).toEqual(schema.safeParse(small).error?.issues);
   const large = (item: object): object[] => Array<object>(20_000).fill(item);
   expect(checkShape(schema, large({})).issues).toMatchObject([{ path: [0, 'name'] }]);
-  expect(checkShape(schema, large({ name: 'a' })).issues).toHaveLength(1000);
+  expect(checkShape(schema, large({ name: 'a' })).issues).toHaveLength(10_000);
   expect(checkShape(schema, large({ name: 'ab' })).data).toEqual(large({ name: 'ab', size: 1 }));
 });
