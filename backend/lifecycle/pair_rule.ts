@@ -37,7 +37,7 @@ export function isDiscarded(
   if (!version.position.newest && own.some((rule) => governsOldVersions(rule) && matches(rule, version)))
     return false;
   const rule = { id: 'paired-site', enabled: true, filter: { form: 'filter' } } as const;
-  // Of an expiration, only the removal of markers counts. It hides no object here.
+  // The expiration only removes delete markers here, and never hides a current object.
   return (
     actionOf([{ ...rule, expiration: { days }, noncurrentExpiration: { days } }], version, now) === 'remove'
   );

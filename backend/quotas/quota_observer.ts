@@ -126,7 +126,7 @@ export class QuotaObserver {
   }
 }
 
-/** What a migration brings was stored before. Refusing it would keep clients from reading and deleting it. */
+/** Migrated objects are exempt, because refusing them would keep clients from reading and deleting them. */
 function quotaFor({ settings }: ObjectChange['bucket'], isImport: boolean): Quota | undefined {
   const setting = isImport ? undefined : settings.get('quota');
   return setting === undefined ? undefined : quotaOf(setting);

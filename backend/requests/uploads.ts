@@ -109,7 +109,7 @@ export interface CompleteUploadRequest extends UploadRequest {
     readonly etag: string;
     /** Expected checksum of the part. */
     readonly checksum?: PartChecksum;
-    /** Those that the client has listed beside the first. */
+    /** Further checksums that the client has listed for this part. */
     readonly moreChecksums?: readonly PartChecksum[];
   }[];
   /** Expected checksum of the whole object. */

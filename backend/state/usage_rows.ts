@@ -8,7 +8,7 @@ const BUCKET_ID_BYTES = 16;
 const KINDS = ['total', 'delta', 'gate', 'parts total', 'parts delta'] as const;
 type Kind = (typeof KINDS)[number];
 
-/** What a total and its deltas count. In the rows of the parts of unfinished uploads, `versions` is the number of parts. */
+/** The unit of a usage row. In the rows of the parts of unfinished uploads, `versions` is the number of parts. */
 export type Counted = 'versions' | 'parts';
 
 /** Usage of a bucket, or the difference that a change makes. All versions count, delete markers don't. */

@@ -1,4 +1,4 @@
-/** What a pairing does with the ledgers that an ended pair has left. */
+/** Handles the ledgers of an earlier pair when two sites are paired. */
 import { pairRow } from '../../backend/engine/paired_buckets.ts';
 import type { OwnSite } from './own_site.ts';
 import type { AnswerOf } from './protocol.ts';

@@ -19,7 +19,7 @@ import type { Route } from '../../backend/replication_configuration.ts';
 import { readProgress, type Progress } from './progress.ts';
 import type { AnswerOf, BodyOf, OtherSite } from './protocol.ts';
 
-/** Of a longer queue, the rest counts as older. */
+/** Number of queue entries that are read. Any further ones count as older than the grant. */
 const maxEntries = 20_000;
 
 /** Answers the call `owes`. */

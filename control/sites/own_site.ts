@@ -32,7 +32,7 @@ import { rowKeys } from '../../iam/store/entity_rows.ts';
 
 const routesAtOnce = 8;
 const maxFailures = 20;
-/** Of a longer queue, it stays unknown whether all its versions were refused. */
+/** Number of queue entries that are read. With more, it is unknown whether all were refused. */
 const maxRefused = 200_000;
 
 export interface SiteOptions extends BucketsOptions {

@@ -171,7 +171,7 @@ export class Pairing {
     return agreed;
   }
 
-  /** Decides whether the pair begins anew, and checks that this would undo no revocation of the other site. */
+  /** Decides whether the ledgers are reset, and checks that a reset would undo none of the other site's revocations. */
   async #settlePast(
     other: OtherSite,
     { before, signal }: { readonly before: Pair | undefined; readonly signal: AbortSignal },

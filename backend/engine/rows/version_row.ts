@@ -28,7 +28,7 @@ export const aclWritesField = arrayOf(
 export const withdrawnField = mapOf<Withdrawal>({ atMs: integer, sequence: optional(integer) });
 const removedAboveField = arrayOf(mapOf<RemovedVersion>({ versionId: text, revivedMs: optional(integer) }));
 
-/** What is remembered of a version that a client has deleted. */
+/** Identifies a version that a client has deleted. */
 export type RemovedVersion = Pick<VersionRow, 'versionId' | 'revivedMs'>;
 
 /**

@@ -13,7 +13,7 @@ import { withoutNull } from './heads.ts';
 import { headOf, readNamed, readNull, type Target } from './targets.ts';
 import { NULL_VERSION } from './versioning.ts';
 
-/** What a new version adds to its row and to its batch. The batch must require the target to be unchanged. */
+/** Row fields and operations for a new version. The batch must require the target to be unchanged. */
 interface Replacement extends Batch {
   readonly fields: Pick<VersionRow, 'replaces' | 'isReplaced'>;
 }

@@ -137,7 +137,7 @@ export class VaultSession {
         ? { role_id: login.roleId, secret_id: secret }
         : { role: login.role, jwt: secret };
     const send = (): Promise<VaultAnswer> => this.#connection.send(path, { body, secret });
-    // Of these methods, Vault's user lockout applies only to AppRole.
+    // AppRole is the only supported login method that Vault locks after failed attempts.
     const answer = await (login.method === 'approle'
       ? this.#guard.send({ origin, namespace, path, body }, send)
       : send());
