@@ -356,7 +356,7 @@ export class RouteSender {
         : await admits({ bucket, queuedMs: entry.queuedMs, isOfWalk: isOfWalk(entry) });
     if (admission !== undefined) return admission;
     const message =
-      "versions wait until the other site has the bucket's settings and this site's revocations";
+      "versions wait until the other site has reached this store, and has the bucket's settings and this site's revocations";
     this.#unreported = {
       ...this.#unreported,
       lastError: { message, atMs: Math.floor(this.#context.clock()) },

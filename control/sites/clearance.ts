@@ -107,6 +107,9 @@ export class Clearance {
     const scan = { fromMs: isCurrent ? nowMs : scannedMs, untilMs: clock() };
     const other = this.#site.other(pair, AbortSignal.timeout(timeoutMs));
     const theirs = await other.call('hello', { orderId: pair.order.id, wantsQueue: false });
+    // The other site would never send the writes of a clone back to the original.
+    if (!this.#site.address.holds(await readProgress(state, pair), theirs))
+      return { atMs, clearedMark: undefined };
     let oldestMs =
       root === theirs.identities.root ? Infinity : await oldestNewsMs(identities, { other, theirs });
     if (!mark.startsWith(`${theirs.dialect.name} `)) oldestMs = 0;

@@ -10,6 +10,7 @@ import { tryBatch } from '../../backend/state/state_rows.ts';
 import { Job } from '../../base/async/job.ts';
 import { messageOf } from '../../base/text/error_causes.ts';
 import { essential } from '../../s3db/database.ts';
+import { hasHeard } from './address_proof.ts';
 import { bucketOf } from './buckets.ts';
 import { asValues } from './entries.ts';
 import { isEarly } from './late_grants.ts';
@@ -91,10 +92,14 @@ export class Exchange {
   async round(signal: AbortSignal): Promise<void> {
     const { state, clock, logger } = this.#site.engine;
     const pair = await pairRow.read(state);
-    if (pair === undefined) return;
+    if (pair === undefined) {
+      this.#site.address.assume();
+      return;
+    }
     await this.#markPlace(true);
     if (pair.isEnding === true) return this.#end(pair);
     const run = { progress: await readProgress(state, pair) };
+    this.#site.address.begin(run.progress);
     let stored = run.progress;
     const note = async (fields: Partial<Progress>): Promise<void> => {
       const all = [...this.#outcomes.values()].flatMap((outcome) => outcome.problems);
@@ -158,7 +163,10 @@ export class Exchange {
     await note({ dialect: theirs.dialect.name, isOtherRefilling: theirs.isRefilling });
     // The life that the other site knows of is that of the original.
     if ((await site.engine.place.holdOfCopy()) === undefined)
-      await note(await this.#lives(meeting, run.progress()));
+      await note({
+        ...this.#hearing(meeting, run.progress()),
+        ...(await this.#lives(meeting, run.progress())),
+      });
     if (theirs.queue !== undefined)
       await note({ theirs: { atMs: clock(), queue: { ...theirs.queue, failures: undefined } } });
     if (theirs.tried === undefined) await note(await this.#noteDeleted(meeting, run.progress()));
@@ -238,15 +246,23 @@ export class Exchange {
     };
   }
 
+  #hearing({ theirs }: Meeting, progress: Progress): Partial<Progress> {
+    return hasHeard(theirs, progress)
+      ? { heardMs: progress.life.untilMs, unheardSinceMs: undefined }
+      : { unheardSinceMs: progress.unheardSinceMs ?? this.#site.engine.clock() };
+  }
+
   /** Notices a restore of either site. The queue of the other one knows nothing of the versions that it has lost. */
-  async #lives({ pair, theirs }: Meeting, { life, otherLife }: Progress): Promise<Partial<Progress>> {
-    const { engine, buckets } = this.#site;
+  async #lives({ pair, theirs }: Meeting, progress: Progress): Promise<Partial<Progress>> {
+    const { engine, buckets, address } = this.#site;
+    const { life, otherLife } = progress;
     const isNews = theirs.life.untilMs > otherLife.untilMs;
     if (isNews && theirs.life.sinceMs !== otherLife.sinceMs) await buckets.recheck(pair);
     const heard = isNews ? { otherLife: theirs.life } : {};
     const untilMs = Math.max(Math.floor(engine.clock()), theirs.otherLife.untilMs + 1);
+    const isDue = untilMs - life.untilMs > (address.needsLife(progress) ? 0 : slowMs);
     if (theirs.otherLife.untilMs <= life.untilMs)
-      return untilMs - life.untilMs > slowMs ? { ...heard, life: { ...life, untilMs } } : heard;
+      return isDue ? { ...heard, life: { ...life, untilMs } } : heard;
     return {
       ...heard,
       ...(await this.#beginLife(pair, { afterMs: theirs.otherLife.untilMs, isRestored: life.untilMs > 0 })),

@@ -18,6 +18,7 @@ import { mapConcurrently } from '../../base/async/concurrently.ts';
 import type { SiteKeys } from '../../iam/credentials/site_keys.ts';
 import type { Directory } from '../../iam/store/directory.ts';
 import type { SecretSealer } from '../../iam/store/sealed_secret.ts';
+import { AddressProof } from './address_proof.ts';
 import { Buckets, type BucketsOptions } from './buckets.ts';
 import { Identities } from './identities.ts';
 import { Ledger } from './ledger.ts';
@@ -65,6 +66,7 @@ export class OwnSite {
   readonly keys: SiteKeys;
   readonly buckets: Buckets;
   readonly shared: Readonly<Record<SubjectName, SharedSubject>>;
+  readonly address = new AddressProof();
 
   constructor(options: SiteOptions) {
     const { engine, sealer } = options;

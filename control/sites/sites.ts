@@ -11,6 +11,7 @@ import { checkShape } from '../../base/parsing/check_shape.ts';
 import { answerOf } from '../error_answers.ts';
 import { ControlRefusedError } from '../refused_error.ts';
 import type { PairRequest } from './shapes.ts';
+import { unreachedAdvice } from './address_proof.ts';
 import { Clearance } from './clearance.ts';
 import { readDebt } from './late_grants.ts';
 import { readPast } from './earlier_pair.ts';
@@ -28,7 +29,7 @@ import {
   type CallName,
   type Report,
 } from './protocol.ts';
-import { beginProgress } from './progress.ts';
+import { beginProgress, readProgress } from './progress.ts';
 import { askForSendable } from './sendable.ts';
 import { Pairing, type Paired, type PairingOptions } from './pairing.ts';
 import { subjectNames } from './subject.ts';
@@ -75,6 +76,7 @@ export class Sites {
     if ((await place.isMarked()) || (await state.exists('state', pairRow.key))) await this.#refuseIfHeld();
     await this.#beginProgress({ mayOtherHaveData: true });
     const paired = await this.#pairing.pair(request, signal);
+    this.own.address.assume();
     await place.mark();
     this.exchange.wake();
     return paired;
@@ -139,6 +141,10 @@ export class Sites {
       throw refusal(`${holdTexts[hold]}; in a drill, -force unpairs it without telling the other site`);
     if (!force && pair.isEnding !== true) {
       const { theirs } = await this.#meet(pair, signal, '-force unpairs this site alone');
+      if (!(await this.#isReached(pair, theirs)))
+        throw refusal(
+          `the other site hasn't reached this store since its start; try again in a minute. If that doesn't help, ${unreachedAdvice}, and -force unpairs it alone`,
+        );
       const ours = await this.own.report(pair, { withQueue: true });
       const isSent =
         [ours, theirs].every(({ queue }) => queue?.versions === 0) &&
@@ -148,7 +154,7 @@ export class Sites {
         throw refusal("not all is replicated yet; see 's3d admin site status', or use -force");
     }
     try {
-      if (pair.isEnding !== true && hold === undefined) await this.own.other(pair, signal).call('leave', {});
+      if (pair.isEnding !== true && hold === undefined) await this.#leave(pair, signal);
     } catch (error) {
       if (!force || !(error instanceof RemoteError)) throw error;
       this.own.engine.logger.warn(
@@ -185,6 +191,7 @@ export class Sites {
       if (hold !== undefined) throw refusal(holdTexts[hold]);
       await this.#beginProgress({ mayOtherHaveData: body.buckets.some(({ isBlank }) => !isBlank) });
       const dialect = await this.#pairing.join(body, AbortSignal.timeout(30_000));
+      this.own.address.assume();
       await place.mark();
       const subject = { site: body.caller.name, endpoint: body.caller.endpoint };
       this.own.engine.logger.info({ audit: 'action', client, ...auditedAs(credential), subject }, 'paired');
@@ -243,6 +250,23 @@ export class Sites {
     if (await engine.state.exists('state', pairRow.key)) return;
     const isRefilling = mayOtherHaveData && (await buckets.isEmpty());
     await beginProgress(engine.state, { origin: await engine.place.origin(), isRefilling });
+  }
+
+  async #isReached(pair: Pair, theirs: Report): Promise<boolean> {
+    return this.own.address.holds(await readProgress(this.own.engine.state, pair), theirs);
+  }
+
+  /** @throws RemoteError if the other site isn't told */
+  async #leave(pair: Pair, signal: AbortSignal): Promise<void> {
+    const other = this.own.other(pair, signal);
+    if (
+      !(await this.#isReached(pair, await other.call('hello', { orderId: pair.order.id, wantsQueue: false })))
+    )
+      throw new RemoteError("it hasn't reached this store since its start", {
+        code: 'Unreached',
+        isTransient: true,
+      });
+    await other.call('leave', {});
   }
 
   async #refuseIfHeld(): Promise<void> {

@@ -7,6 +7,7 @@ import { remoteRows } from '../../backend/remotes/remote_rows.ts';
 import { readableDuration } from '../../base/text/durations.ts';
 import { isoTime } from '../../base/time/iso_time.ts';
 import { ControlRefusedError } from '../refused_error.ts';
+import { unreachedAdvice } from './address_proof.ts';
 import type { SitePair, SiteState } from './shapes.ts';
 import { agreeOn, hasCaughtUp, isQueueComplete, type Meeting, type OwnSite } from './own_site.ts';
 import { readProgress } from './progress.ts';
@@ -16,6 +17,7 @@ import { readDialect } from '../../backend/state/dialect_row.ts';
 
 /** Times after which `health` warns. */
 const silentMs = 60_000;
+const unheardMs = 2 * 60_000;
 const unequalMs = 5 * 60_000;
 
 const fenced = 'this site is fenced, and takes no writes';
@@ -151,15 +153,22 @@ export async function pairWarnings({ state, clock, place }: EngineContext): Prom
     problems,
     error,
     dialect,
+    unheardSinceMs = Infinity,
   } = await readProgress(state, pair);
   const hasOtherDialect = dialect !== undefined && dialect !== (await readDialect(state)).name;
   const [silent = 0, unequal = 0] = [exchangedMs, agreedMs].map((atMs = pair.pairedMs) => clock() - atMs);
+  const unheard = clock() - unheardSinceMs;
   const hold = await place.hold();
   const warnings = [
     ...(pair.order.here === 'open' ? [] : [fenced]),
     ...(isFilled ? [] : [unfilled]),
     ...(hasOtherDialect ? ['the paired site has another dialect'] : []),
     ...(problems.length > 0 ? ["this site can't follow some changes of its paired site"] : []),
+    ...(unheard > unheardMs && silent <= silentMs
+      ? [
+          `the paired site hasn't reached this store for ${readableDuration(unheard / 1000)}: ${unreachedAdvice}`,
+        ]
+      : []),
     // A short outage is no news, unless this site has taken over.
     ...(silent > silentMs || (error !== undefined && pair.order.there !== 'open')
       ? [`nothing was exchanged with the paired site for ${readableDuration(silent / 1000)}`]

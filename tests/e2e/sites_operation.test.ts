@@ -1,7 +1,8 @@
 /** What operators do with a pair of real stores: drills, moves, restores and planned failovers. */
 import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { readFile, rename, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, readFile, rename, rm, symlink, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import * as aws from '@aws-sdk/client-s3';
@@ -9,6 +10,7 @@ import { expect, test } from 'vitest';
 import type { SitePair } from '../../admin/sites/api.ts';
 import { Cluster } from '../harness/cluster.ts';
 import { askAdmin } from '../harness/cluster_status.ts';
+import { Disk } from '../harness/disks.ts';
 import type { Endpoint } from '../harness/endpoint.ts';
 import { remoteFlags } from '../harness/remote_flags.ts';
 import { Site } from '../harness/replication/site.ts';
@@ -77,6 +79,35 @@ test("a drill at the original's address changes nothing at the other site, and t
   await east.start();
   await east.admin('site', 'status', '-wait');
   expect(await keysAt(east)).toEqual(['first', 'of west']);
+});
+
+test("a drill on the snapshot of a site's disk sends nothing, and the original needs no confirmation", async () => {
+  await using cleanUp = new AsyncDisposableStack();
+  const parent = cleanUp.adopt(await mkdtemp(join(tmpdir(), 's3d-clone-')), (path) =>
+    rm(path, { recursive: true }),
+  );
+  const disk = cleanUp.adopt(await Disk.mount(parent), (one) => one.close());
+  await using east = await Site.open({ ...filesystem, parent });
+  await using west = await Site.open(filesystem);
+  await using drill = await Site.open(filesystem);
+  await pairUp(east, west);
+  await Promise.all([east.stop(), drill.stop()]);
+  await disk.takeSnapshot();
+  await rm(drill.config.basePath, { recursive: true });
+  await symlink(east.config.basePath, drill.config.basePath);
+  await drill.start();
+
+  await put(drill, 'of the drill');
+  await expect.poll(async () => (await drill.route(Bucket)).last_error ?? '').toContain('reached this store');
+  expect((await attempt(drill, 'site', 'unpair')).stderr).toContain('clone');
+  await drill.admin('site', 'unpair', '-force');
+  await drill.stop();
+
+  await disk.rollBack();
+  await east.start();
+  await put(east, 'of the original');
+  await east.admin('site', 'status', '-wait');
+  expect(await keysAt(west)).toEqual(['first', 'of the original']);
 });
 
 test('a store that was moved to other disks gets what it has missed, once it is confirmed', async () => {

@@ -4,7 +4,7 @@ import type { SitePair } from '../../../admin/sites/api.ts';
 import { recheckRow } from '../../../backend/engine/rows/replication_rows.ts';
 import { auditHaltedKey, Lineage } from '../../../backend/state/lineage.ts';
 import { quietLogger as logger } from '../../../base/testing/quiet_logger.ts';
-import { pairReadiness, readPairStatus } from '../../../control/sites/status.ts';
+import { pairReadiness, pairWarnings, readPairStatus } from '../../../control/sites/status.ts';
 import { calls } from '../../../control/sites/protocol.ts';
 import { World } from '../world.ts';
 import { changeIdentity } from './clients.ts';
@@ -102,6 +102,50 @@ it.each(['restored', 'copied'])('takes no bucket, version or order from a site t
   expect((await statusAt(west)).here.writes).toBe('open');
   // The original would never get a version that a copy has taken.
   expect(await has(east, '/fixed/of-west')).toBe(kind === 'restored');
+});
+
+it.each(['runs', 'is stopped'])(
+  "holds a disk's clone back, and warns, while the original %s",
+  async (original) => {
+    const { world, east, west } = await twoSites();
+    await using clone = await east.copy({ isClone: true });
+    east.isReachable = original === 'runs';
+    await clone.send('PUT /fixed/k', { key });
+    for (let round = 0; round < 15; round++) {
+      for (const site of [clone, ...(east.isReachable ? [east] : []), west]) {
+        world.nowMs += 5000;
+        await site.sites.exchange.round(signal);
+      }
+      await clone.replicator.runNow();
+    }
+    expect(await has(west, '/fixed/k')).toBe(false);
+    expect(await pairWarnings(clone.sites.own.engine)).toContainEqual(expect.stringContaining('clone'));
+    if (east.isReachable) expect(await pairWarnings(east.sites.own.engine)).toEqual([]);
+    await expect(clone.sites.unpair({ force: false, signal })).rejects.toThrow('clone');
+    await clone.sites.unpair({ force: true, signal });
+    expect((await statusAt(west)).is_ending).toBe(false);
+  },
+);
+
+it('sends again after a restart, as soon as the other site has reached it', async () => {
+  const { east, west, exchange } = await twoSites();
+  await east.restart();
+  await east.send('PUT /fixed/k', { key });
+  await exchange();
+  await east.replicator.runNow();
+  expect(await has(west, '/fixed/k')).toBe(true);
+});
+
+it('lets any gateway unpair once the other site has reached the store', async () => {
+  const { world, east, west, exchange } = await twoSites();
+  await east.restart();
+  const idle = east.newGateway();
+  await idle.exchange.round(signal);
+  await exchange();
+  world.nowMs += 11_000;
+  await east.sites.exchange.round(signal);
+  await idle.unpair({ force: true, signal });
+  expect((await statusAt(west)).is_ending).toBe(true);
 });
 
 it('fences a copy, because it may be the real site after a move', async () => {

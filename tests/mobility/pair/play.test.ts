@@ -154,6 +154,10 @@ describe('what clients see', () => {
     keepsAllPromises(...pair, { at, do: 'copy', acts: [act] }),
   );
 
+  it.each(['put', 'unpair'] as const)("keeps the %s of a disk's clone from the other site", (act) =>
+    keepsAllPromises(...pair, { at, do: 'copy', acts: [act], isClone: true }),
+  );
+
   it.each<Step>([publish, { at, do: 'lifecycle', bucket, prefixes: ['a'] }])(
     "keeps a bucket's $do from the objects of one that the other site has made",
     (setting) => keepsAllPromises(...pair, make, inWest(make), inWest(put), setting, sync, ...expire),

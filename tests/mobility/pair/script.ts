@@ -61,7 +61,7 @@ interface Arguments {
   /** Ends the halt after a restore. */
   resume: object;
   /** Starts a copy of the store, which runs its jobs after each of these, and is thrown away. */
-  copy: { acts: readonly ('put' | 'delete' | 'failover' | 'unpair')[] };
+  copy: { acts: readonly ('put' | 'delete' | 'failover' | 'unpair')[]; isClone?: boolean };
   /** Replaces the site by a new store with the same config. */
   destroy: object;
   pair: object;
@@ -226,6 +226,7 @@ function features(random: Random): Record<Feature, Draw[]> {
         (at) => ({
           ...{ at, do: 'copy' },
           acts: (['put', 'delete', 'failover', 'unpair'] as const).filter(() => random.chance(0.5)),
+          isClone: random.chance(0.5),
         }),
       ],
     ],

@@ -41,6 +41,8 @@ export class PairedSite implements AsyncDisposable {
   engine!: Engine;
   replicator!: Replicator;
   sites!: Sites;
+  /** Returns the pair as another gateway of this store has it, which then does the replication. */
+  newGateway!: () => Sites;
   iam!: ReturnType<typeof memoryDirectory>;
   #s3!: S3App;
   #clusterSecret: Uint8Array = Buffer.alloc(0);
@@ -70,10 +72,10 @@ export class PairedSite implements AsyncDisposable {
     await this.#start(new Machine(this.#world, rows, this.machine.contents));
   }
 
-  /** Starts a copy of the store's rows and contents on another disk. Nobody calls its address. */
-  async copy(): Promise<PairedSite> {
+  /** Starts a copy of the store's rows and contents. Nobody calls its address. The clone of a disk has that disk's ID. */
+  async copy({ isClone = false } = {}): Promise<PairedSite> {
     const copy = new PairedSite(this.#world, this.#region);
-    copy.disk = 'copy';
+    copy.disk = isClone ? this.disk : 'copy';
     copy.#clusterSecret = this.#clusterSecret;
     await copy.#start(new Machine(this.#world, this.machine.state.rows, this.machine.contents));
     return copy;
@@ -170,14 +172,16 @@ export class PairedSite implements AsyncDisposable {
       observers: [removalObserver],
       workers: [
         (engine) => {
-          this.sites = new Sites({
-            ...this.iam,
-            ...{ engine, accounts: credentials, served: [] },
-            remotes: new RemoteControl({ stored, state, uses: [] }),
-            checkSetting: () => undefined,
-            otherUses: () => Promise.resolve([]),
-            ownAuthority: () => Promise.resolve(undefined),
-          });
+          this.newGateway = () =>
+            new Sites({
+              ...this.iam,
+              ...{ engine, accounts: credentials, served: [] },
+              remotes: new RemoteControl({ stored, state, uses: [] }),
+              checkSetting: () => undefined,
+              otherUses: () => Promise.resolve([]),
+              ownAuthority: () => Promise.resolve(undefined),
+            });
+          this.sites = this.newGateway();
           return (this.replicator = new Replicator(Object.assign(engine, { sleep })));
         },
       ],
