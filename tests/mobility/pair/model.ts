@@ -88,7 +88,7 @@ export class PairModel {
     this.#hasLost = true;
     for (const permit of this.#revoked.keys()) {
       const isShared = idsIn(permit).every((id) => sides.every((at) => this.views[at].names.has(id)));
-      if (!isShared || permit.includes('/')) this.#revoked.delete(permit);
+      if (!isShared) this.#revoked.delete(permit);
     }
   }
 
