@@ -126,5 +126,6 @@ export function failureOf(
     isRefusal,
     isPermanent,
     blocksKey: !mayBeOvertaken,
+    ...(error instanceof RemoteError && error.code === 'OperationAborted' && { isPostponed: true }),
   };
 }

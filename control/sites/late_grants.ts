@@ -31,8 +31,9 @@ export async function readDebt(
   // The walk for a new life of the other site is stored before that life.
   const { otherLife } = await readProgress(engine.state, pair);
   const route = routeOf(pair, asked.bucket);
-  const isOlder = ({ isCatchingUp, queuedMs }: QueueEntry): boolean =>
-    isCatchingUp === true || queuedMs <= asked.beforeMs;
+  // A postponed version waits for one from the other site, which may wait for this answer.
+  const isOlder = ({ isCatchingUp, queuedMs, failure }: QueueEntry): boolean =>
+    failure?.isRefusal !== true && (isCatchingUp === true || queuedMs <= asked.beforeMs);
   const isOwed =
     (await engine.state.exists('state', backfillRow(route).key)) || (await hasEntry(engine, route, isOlder));
   return { isOwed, lifeSinceMs: otherLife.sinceMs };
@@ -76,7 +77,8 @@ function routeOf({ remote }: Pair, bucket: string): Route {
 
 /**
  * Returns whether the queue has such an entry, or a walk may still add one. A version that is refused doesn't count, and
- * neither does one whose bytes are at the source of a migration, because they may never arrive.
+ * neither does one whose bytes are at the source of a migration, because they may never arrive. A postponed version is
+ * known to be deleted at the other site, so it can count.
  */
 async function hasEntry(
   engine: EngineContext,
@@ -87,7 +89,7 @@ async function hasEntry(
   if (await state.exists('state', recheckRow(route).key)) return true;
   let count = 0;
   for await (const { row } of queueEntries.withKey(queuePrefix(route)).scan(state)) {
-    if (row.failure?.isRefusal === true) continue;
+    if (row.failure?.isRefusal === true && row.failure.isPostponed !== true) continue;
     if (++count > maxEntries) return true;
     if (!counts(row)) continue;
     const local = await findLocal(engine, { bucket: route.bucket, key: row.key, versionId: row.versionId });

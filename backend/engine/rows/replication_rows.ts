@@ -79,6 +79,8 @@ export interface Failure {
   readonly blocksKey: boolean;
   /** Whether a lock at the destination has stopped a deletion. */
   readonly isLocked?: true;
+  /** Whether the other site has deleted the version, and says so once this site has the one that replaces it. */
+  readonly isPostponed?: true;
 }
 
 export interface RouteProgress {
@@ -161,6 +163,7 @@ export const queueEntries = defineRow<QueueEntry>({
         isPermanent: boolean,
         blocksKey: boolean,
         isLocked: flag,
+        isPostponed: flag,
       }),
     ),
     deletion: optional(
