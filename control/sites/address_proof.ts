@@ -1,45 +1,73 @@
 /** Tells a site from the clone of its disks or its virtual machine, which has the same files, inodes and keys. */
-import { isDeepStrictEqual } from 'node:util';
-import type { Progress } from './progress.ts';
-import type { Report } from './protocol.ts';
+import { hasFormat, type EngineContext } from '../../backend/engine/context.ts';
+import { integer } from '../../backend/state/fields.ts';
+import { defineRow } from '../../backend/state/row.ts';
+import { readableDuration } from '../../base/text/durations.ts';
+import { essential } from '../../s3db/database.ts';
+
+/** Exists from the start of a process until the other site's next call. */
+export const challengeRow = defineRow({
+  key: 'site:challenge',
+  kind: 'challenge for the other site',
+  version: 1,
+  fields: { sinceMs: integer },
+});
+
+/** The other site calls each second, and at least twice in this time if it has very many users or buckets. */
+const overdueMs = 60_000;
+/** How long a process waits while the calls may be reaching a gateway that doesn't know the row. */
+const upgradeMs = 15_000;
 
 /** It names no site, because `/health` is public. */
 export const unreachedAdvice =
-  "either it can't reach this site's address, or this store is a clone of a disk or machine";
-
-/** Returns whether the other site has heard of this store's life as it is now. Its time is exact to the millisecond. */
-export function hasHeard(theirs: Report, { life }: Progress): boolean {
-  return isDeepStrictEqual(theirs.otherLife, life);
-}
+  "either it can't reach this site's address, or this store is the clone of a disk or machine";
 
 /**
- * The other site calls only the address of the real one. So a process knows that it belongs to the real site once the other
- * one has heard of a life that was stored after the process started. Every release reports what it has heard.
+ * The other site calls only the address of the real one. So a process belongs to the real site if any gateway with the same
+ * metadata has had a call since the process started.
  */
 export class AddressProof {
-  /** How far the life had come when this process first read it. */
-  #startMs: number | undefined;
+  readonly #engine: EngineContext;
+  /** By the monotonic clock. */
+  #askedMs: number | undefined;
   #isProven = false;
 
-  /** The earlier a process calls this, the sooner it has its proof. */
-  begin({ life }: Progress): number {
-    return (this.#startMs ??= life.untilMs);
+  constructor(engine: EngineContext) {
+    this.#engine = engine;
   }
 
-  /** A pairing checks the address itself. */
+  /** Spares a process the proof, if it has seen the store unpaired or has paired it. A pairing checks both addresses. */
   assume(): void {
     this.#isProven = true;
   }
 
-  /** @param theirs a new report of the other site. A gateway before release 0.20.1 doesn't store `heardMs`. */
-  holds(progress: Progress, theirs?: Report): boolean {
-    const { life, heardMs = 0 } = progress;
-    const knownMs = theirs !== undefined && hasHeard(theirs, progress) ? life.untilMs : heardMs;
-    return (this.#isProven ||= knownMs > this.begin(progress));
+  /** The first call stores the challenge. */
+  async holds(): Promise<boolean> {
+    if (this.#isProven) return true;
+    const { state, clock, monotonicMs } = this.#engine;
+    if (this.#askedMs === undefined) {
+      // An earlier challenge serves as well, and keeps its age.
+      const to = { sinceMs: Math.floor(clock()) };
+      await challengeRow.replace(state, { from: undefined, to, conditions: [essential] });
+      this.#askedMs ??= monotonicMs();
+      return false;
+    }
+    if (!(await state.exists('state', challengeRow.key))) return (this.#isProven = true);
+    return monotonicMs() - this.#askedMs > upgradeMs && !(await hasFormat(this.#engine, 14));
   }
 
-  /** Returns whether the life must advance before there can be a proof. */
-  needsLife(progress: Progress): boolean {
-    return !this.holds(progress) && progress.life.untilMs === this.#startMs;
+  /** Records that the other site has called, or that an operator vouches for this store. */
+  async answer(): Promise<void> {
+    const { state } = this.#engine;
+    if (await state.exists('state', challengeRow.key))
+      await state.batch({ conditions: [essential], operations: [challengeRow.delete()] });
   }
+}
+
+/** Returns a warning if the other site should have called by now. */
+export async function unreachedWarning(engine: EngineContext): Promise<string | undefined> {
+  const { sinceMs = Infinity } = (await challengeRow.read(engine.state)) ?? {};
+  const ageMs = engine.clock() - sinceMs;
+  if (ageMs <= overdueMs || !(await hasFormat(engine, 14))) return undefined;
+  return `the paired site hasn't reached this store for ${readableDuration(ageMs / 1000)}, so versions wait: ${unreachedAdvice}`;
 }

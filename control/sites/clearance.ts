@@ -65,6 +65,8 @@ export class Clearance {
   /** Returns undefined if the other site may not get a version now, or doesn't answer. */
   async admits(shipment: Shipment): Promise<Admission | undefined> {
     const { bucket, queuedMs } = shipment;
+    // The other site would never send the writes of a clone back to the original.
+    if (!(await this.#site.address.holds())) return undefined;
     try {
       const found = (await this.#clearIdentities(queuedMs)) ? await this.#clearBucket(bucket) : undefined;
       if (found?.isMoreOpen !== true) return found && { terms: found.terms };
@@ -107,9 +109,6 @@ export class Clearance {
     const scan = { fromMs: isCurrent ? nowMs : scannedMs, untilMs: clock() };
     const other = this.#site.other(pair, AbortSignal.timeout(timeoutMs));
     const theirs = await other.call('hello', { orderId: pair.order.id, wantsQueue: false });
-    // The other site would never send the writes of a clone back to the original.
-    if (!this.#site.address.holds(await readProgress(state, pair), theirs))
-      return { atMs, clearedMark: undefined };
     let oldestMs =
       root === theirs.identities.root ? Infinity : await oldestNewsMs(identities, { other, theirs });
     if (!mark.startsWith(`${theirs.dialect.name} `)) oldestMs = 0;

@@ -10,7 +10,7 @@ import { tryBatch } from '../../backend/state/state_rows.ts';
 import { Job } from '../../base/async/job.ts';
 import { messageOf } from '../../base/text/error_causes.ts';
 import { essential } from '../../s3db/database.ts';
-import { hasHeard } from './address_proof.ts';
+import { challengeRow } from './address_proof.ts';
 import { bucketOf } from './buckets.ts';
 import { asValues } from './entries.ts';
 import { isEarly } from './late_grants.ts';
@@ -98,8 +98,9 @@ export class Exchange {
     }
     await this.#markPlace(true);
     if (pair.isEnding === true) return this.#end(pair);
+    // Every gateway does a round when it starts, and so has its proof before it needs it.
+    await this.#site.address.holds();
     const run = { progress: await readProgress(state, pair) };
-    this.#site.address.begin(run.progress);
     let stored = run.progress;
     const note = async (fields: Partial<Progress>): Promise<void> => {
       const all = [...this.#outcomes.values()].flatMap((outcome) => outcome.problems);
@@ -163,10 +164,7 @@ export class Exchange {
     await note({ dialect: theirs.dialect.name, isOtherRefilling: theirs.isRefilling });
     // The life that the other site knows of is that of the original.
     if ((await site.engine.place.holdOfCopy()) === undefined)
-      await note({
-        ...this.#hearing(meeting, run.progress()),
-        ...(await this.#lives(meeting, run.progress())),
-      });
+      await note(await this.#lives(meeting, run.progress()));
     if (theirs.queue !== undefined)
       await note({ theirs: { atMs: clock(), queue: { ...theirs.queue, failures: undefined } } });
     if (theirs.tried === undefined) await note(await this.#noteDeleted(meeting, run.progress()));
@@ -246,23 +244,15 @@ export class Exchange {
     };
   }
 
-  #hearing({ theirs }: Meeting, progress: Progress): Partial<Progress> {
-    return hasHeard(theirs, progress)
-      ? { heardMs: progress.life.untilMs, unheardSinceMs: undefined }
-      : { unheardSinceMs: progress.unheardSinceMs ?? this.#site.engine.clock() };
-  }
-
   /** Notices a restore of either site. The queue of the other one knows nothing of the versions that it has lost. */
-  async #lives({ pair, theirs }: Meeting, progress: Progress): Promise<Partial<Progress>> {
-    const { engine, buckets, address } = this.#site;
-    const { life, otherLife } = progress;
+  async #lives({ pair, theirs }: Meeting, { life, otherLife }: Progress): Promise<Partial<Progress>> {
+    const { engine, buckets } = this.#site;
     const isNews = theirs.life.untilMs > otherLife.untilMs;
     if (isNews && theirs.life.sinceMs !== otherLife.sinceMs) await buckets.recheck(pair);
     const heard = isNews ? { otherLife: theirs.life } : {};
     const untilMs = Math.max(Math.floor(engine.clock()), theirs.otherLife.untilMs + 1);
-    const isDue = untilMs - life.untilMs > (address.needsLife(progress) ? 0 : slowMs);
     if (theirs.otherLife.untilMs <= life.untilMs)
-      return isDue ? { ...heard, life: { ...life, untilMs } } : heard;
+      return untilMs - life.untilMs > slowMs ? { ...heard, life: { ...life, untilMs } } : heard;
     return {
       ...heard,
       ...(await this.#beginLife(pair, { afterMs: theirs.otherLife.untilMs, isRestored: life.untilMs > 0 })),
@@ -313,7 +303,7 @@ export class Exchange {
     await keys.keep(() => false);
     const [problem] = await buckets.align(pair);
     if (problem !== undefined) throw new Error(problem);
-    const rows = [pairRow, progressRow, remoteRows.at(pair.remote), sharerRows.at(pair.remote)];
+    const rows = [pairRow, progressRow, challengeRow, remoteRows.at(pair.remote), sharerRows.at(pair.remote)];
     const operations = rows.map((row) => row.delete());
     await tryBatch(engine.state, { conditions: [pairRow.unchanged(stored), essential], operations });
     this.#outcomes.clear();

@@ -66,7 +66,7 @@ export class OwnSite {
   readonly keys: SiteKeys;
   readonly buckets: Buckets;
   readonly shared: Readonly<Record<SubjectName, SharedSubject>>;
-  readonly address = new AddressProof();
+  readonly address: AddressProof;
 
   constructor(options: SiteOptions) {
     const { engine, sealer } = options;
@@ -79,6 +79,7 @@ export class OwnSite {
     this.state = options.state;
     this.directory = options.directory;
     this.keys = options.siteKeys;
+    this.address = new AddressProof(engine);
     this.buckets = new Buckets(options);
     this.shared = {
       identities: share(new Identities(options), options.state),

@@ -20,10 +20,6 @@ export interface Progress {
   readonly isRefilling?: boolean | undefined;
   /** The same of the other site, at the last exchange. */
   readonly isOtherRefilling?: boolean | undefined;
-  /** The last `untilMs` of this site's life that the other site is known to have heard from it. */
-  readonly heardMs?: number | undefined;
-  /** Since when the other site answers, but hasn't heard of this site's life. */
-  readonly unheardSinceMs?: number | undefined;
   /** The last order that every bucket follows, and since when. */
   readonly followed?: { readonly id: string; readonly atMs: number } | undefined;
   /** Whether this site has once had all that the other one had at the pairing. */

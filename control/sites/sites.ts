@@ -11,7 +11,7 @@ import { checkShape } from '../../base/parsing/check_shape.ts';
 import { answerOf } from '../error_answers.ts';
 import { ControlRefusedError } from '../refused_error.ts';
 import type { PairRequest } from './shapes.ts';
-import { unreachedAdvice } from './address_proof.ts';
+import { unreachedAdvice, unreachedWarning } from './address_proof.ts';
 import { Clearance } from './clearance.ts';
 import { readDebt } from './late_grants.ts';
 import { readPast } from './earlier_pair.ts';
@@ -29,7 +29,7 @@ import {
   type CallName,
   type Report,
 } from './protocol.ts';
-import { beginProgress, readProgress } from './progress.ts';
+import { beginProgress } from './progress.ts';
 import { askForSendable } from './sendable.ts';
 import { Pairing, type Paired, type PairingOptions } from './pairing.ts';
 import { subjectNames } from './subject.ts';
@@ -86,7 +86,9 @@ export class Sites {
   async confirm(): Promise<boolean> {
     const { engine } = this.own;
     if (!(await engine.place.isMarked())) await requirePair(engine);
-    if ((await engine.place.hold()) === undefined) return false;
+    const wasUnreached = (await unreachedWarning(engine)) !== undefined;
+    await this.own.address.answer();
+    if ((await engine.place.hold()) === undefined) return wasUnreached;
     if (!(await engine.place.confirm(Buffer.from(engine.randomBytes(8)).toString('hex'))))
       throw refusal("the disks can't be recorded now; see 's3d admin health', and try again");
     this.exchange.wake();
@@ -139,9 +141,10 @@ export class Sites {
     const hold = await this.own.engine.place.hold();
     if (hold !== undefined && !force)
       throw refusal(`${holdTexts[hold]}; in a drill, -force unpairs it without telling the other site`);
+    const isReal = pair.isEnding !== true && hold === undefined && (await this.own.address.holds());
     if (!force && pair.isEnding !== true) {
       const { theirs } = await this.#meet(pair, signal, '-force unpairs this site alone');
-      if (!(await this.#isReached(pair, theirs)))
+      if (!isReal)
         throw refusal(
           `the other site hasn't reached this store since its start; try again in a minute. If that doesn't help, ${unreachedAdvice}, and -force unpairs it alone`,
         );
@@ -154,7 +157,12 @@ export class Sites {
         throw refusal("not all is replicated yet; see 's3d admin site status', or use -force");
     }
     try {
-      if (pair.isEnding !== true && hold === undefined) await this.#leave(pair, signal);
+      if (isReal) await this.own.other(pair, signal).call('leave', {});
+      else if (pair.isEnding !== true)
+        this.own.engine.logger.warn(
+          { reason: 'this store may be a copy' },
+          'the other site was not told that the pair ends',
+        );
     } catch (error) {
       if (!force || !(error instanceof RemoteError)) throw error;
       this.own.engine.logger.warn(
@@ -215,6 +223,7 @@ export class Sites {
     ping: () => Promise.resolve({}),
     hello: async ({ orderId, wantsQueue, sendableWithout }) => {
       const pair = await requirePair(this.own.engine);
+      await this.own.address.answer();
       // A drill has the other site's key, but not its address. So an order counts only in the answer to our own call.
       if (pair.order.id !== orderId) this.exchange.wake();
       const report = await this.own.report(pair, { withQueue: wantsQueue, sendableWithout });
@@ -250,23 +259,6 @@ export class Sites {
     if (await engine.state.exists('state', pairRow.key)) return;
     const isRefilling = mayOtherHaveData && (await buckets.isEmpty());
     await beginProgress(engine.state, { origin: await engine.place.origin(), isRefilling });
-  }
-
-  async #isReached(pair: Pair, theirs: Report): Promise<boolean> {
-    return this.own.address.holds(await readProgress(this.own.engine.state, pair), theirs);
-  }
-
-  /** @throws RemoteError if the other site isn't told */
-  async #leave(pair: Pair, signal: AbortSignal): Promise<void> {
-    const other = this.own.other(pair, signal);
-    if (
-      !(await this.#isReached(pair, await other.call('hello', { orderId: pair.order.id, wantsQueue: false })))
-    )
-      throw new RemoteError("it hasn't reached this store since its start", {
-        code: 'Unreached',
-        isTransient: true,
-      });
-    await other.call('leave', {});
   }
 
   async #refuseIfHeld(): Promise<void> {

@@ -7,7 +7,7 @@ import { remoteRows } from '../../backend/remotes/remote_rows.ts';
 import { readableDuration } from '../../base/text/durations.ts';
 import { isoTime } from '../../base/time/iso_time.ts';
 import { ControlRefusedError } from '../refused_error.ts';
-import { unreachedAdvice } from './address_proof.ts';
+import { unreachedWarning } from './address_proof.ts';
 import type { SitePair, SiteState } from './shapes.ts';
 import { agreeOn, hasCaughtUp, isQueueComplete, type Meeting, type OwnSite } from './own_site.ts';
 import { readProgress } from './progress.ts';
@@ -17,7 +17,6 @@ import { readDialect } from '../../backend/state/dialect_row.ts';
 
 /** Times after which `health` warns. */
 const silentMs = 60_000;
-const unheardMs = 2 * 60_000;
 const unequalMs = 5 * 60_000;
 
 const fenced = 'this site is fenced, and takes no writes';
@@ -39,6 +38,7 @@ export async function readPairStatus(site: OwnSite, signal: AbortSignal): Promis
   const ours = await site.report(pair, { withQueue: true });
   const progress = await readProgress(state, pair);
   const hasArrived = theirs && (await readArrival(site, { pair, ours, theirs }, signal));
+  const unreached = theirs && (await unreachedWarning(site.engine));
   const atMs = clock();
   const toHere = theirs?.queue === undefined ? progress.theirs : { atMs, queue: theirs.queue };
   const sideOf = (
@@ -71,6 +71,7 @@ export async function readPairStatus(site: OwnSite, signal: AbortSignal): Promis
     here: {
       writes: pair.order.here,
       ...sideOf(ours, theirs),
+      ...(unreached !== undefined && { problems: [unreached, ...ours.problems] }),
       has_all_sendable: hasArrived?.here === true,
       lacks: lackOf(toHere, toHere !== undefined && isQueueComplete(ours, toHere)),
     },
@@ -143,7 +144,8 @@ export async function pairReadiness({
 }
 
 /** Returns the warnings for `/health`. They name no site, bucket or user, because they are public. */
-export async function pairWarnings({ state, clock, place }: EngineContext): Promise<string[]> {
+export async function pairWarnings(engine: EngineContext): Promise<string[]> {
+  const { state, clock, place } = engine;
   const pair = await pairRow.read(state);
   if (pair === undefined) return [];
   const {
@@ -153,22 +155,18 @@ export async function pairWarnings({ state, clock, place }: EngineContext): Prom
     problems,
     error,
     dialect,
-    unheardSinceMs = Infinity,
   } = await readProgress(state, pair);
   const hasOtherDialect = dialect !== undefined && dialect !== (await readDialect(state)).name;
   const [silent = 0, unequal = 0] = [exchangedMs, agreedMs].map((atMs = pair.pairedMs) => clock() - atMs);
-  const unheard = clock() - unheardSinceMs;
   const hold = await place.hold();
+  // If the other site is down, that is the news.
+  const unreached = silent > silentMs ? undefined : await unreachedWarning(engine);
   const warnings = [
     ...(pair.order.here === 'open' ? [] : [fenced]),
     ...(isFilled ? [] : [unfilled]),
     ...(hasOtherDialect ? ['the paired site has another dialect'] : []),
     ...(problems.length > 0 ? ["this site can't follow some changes of its paired site"] : []),
-    ...(unheard > unheardMs && silent <= silentMs
-      ? [
-          `the paired site hasn't reached this store for ${readableDuration(unheard / 1000)}: ${unreachedAdvice}`,
-        ]
-      : []),
+    ...(unreached === undefined ? [] : [unreached]),
     // A short outage is no news, unless this site has taken over.
     ...(silent > silentMs || (error !== undefined && pair.order.there !== 'open')
       ? [`nothing was exchanged with the paired site for ${readableDuration(silent / 1000)}`]

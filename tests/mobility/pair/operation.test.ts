@@ -2,6 +2,7 @@
 import { expect, it, onTestFinished } from 'vitest';
 import type { SitePair } from '../../../admin/sites/api.ts';
 import { recheckRow } from '../../../backend/engine/rows/replication_rows.ts';
+import { BackendError } from '../../../backend/errors.ts';
 import { auditHaltedKey, Lineage } from '../../../backend/state/lineage.ts';
 import { quietLogger as logger } from '../../../base/testing/quiet_logger.ts';
 import { pairReadiness, pairWarnings, readPairStatus } from '../../../control/sites/status.ts';
@@ -134,6 +135,73 @@ it('sends again after a restart, as soon as the other site has reached it', asyn
   await exchange();
   await east.replicator.runNow();
   expect(await has(west, '/fixed/k')).toBe(true);
+});
+
+it('lets an operator vouch for a site that the other one cannot reach', async () => {
+  const { world, east, west, exchange } = await twoSites();
+  await east.restart();
+  east.isReachable = false;
+  await east.send('PUT /fixed/k', { key });
+  await exchange();
+  world.nowMs += 61_000;
+  await exchange();
+  expect((await statusAt(east)).here.problems).toEqual([expect.stringContaining("hasn't reached")]);
+  expect(await east.sites.confirm()).toBe(true);
+  await east.replicator.runNow();
+  expect(await has(west, '/fixed/k')).toBe(true);
+  expect(await pairWarnings(east.sites.own.engine)).toEqual([]);
+});
+
+it("doesn't wait long for a call that a gateway of an earlier release may have got", async () => {
+  const { world, east, west, exchange } = await twoSites();
+  await east.restart();
+  east.isReachable = false;
+  Object.assign(east.sites.own.engine, {
+    requireFormat: (version: number) =>
+      version < 14 ? Promise.resolve() : Promise.reject(new BackendError('ServiceUnavailable', 'Upgrade.')),
+  });
+  await east.send('PUT /fixed/k', { key });
+  await exchange();
+  world.nowMs += 61_000;
+  await exchange();
+  await east.replicator.runNow();
+  expect(await has(west, '/fixed/k')).toBe(true);
+  expect(await pairWarnings(east.sites.own.engine)).toEqual([]);
+});
+
+it('opens no bucket at a restored site while a deleted version waits to be withdrawn', async () => {
+  const { world, east, west, sync, exchange } = await twoSites();
+  const { headers } = await east.send('PUT /fixed/k', { key, body: 'secret' });
+  await sync();
+  const backup = new Map(east.machine.state.rows);
+  await west.send(`DELETE /fixed/k?versionId=${headers['x-amz-version-id']}`, { key });
+  await sync();
+  world.nowMs += 5000;
+  const grant = { Effect: 'Allow', Principal: '*', Action: 's3:GetObject', Resource: 'arn:aws:s3:::fixed/*' };
+  await west.send('PUT /fixed?policy=', {
+    key,
+    body: JSON.stringify({ Version: '2012-10-17', Statement: [grant] }),
+  });
+  await sync();
+  await east.restore(backup);
+  await east.sites.confirm();
+  await exchange();
+  await west.replicator.runNow();
+  world.nowMs += 11_000;
+  await west.send('PUT /fixed/k', { key, body: 'public' });
+  const read = async () => (await east.send('GET /fixed/k', { key: undefined })).body.toString();
+  for (let round = 0; round < 2; round++) {
+    await exchange();
+    await east.replicator.runNow();
+    world.nowMs += 11_000;
+    await exchange();
+    expect(await read()).not.toBe('secret');
+  }
+  for (let round = 0; round < 3; round++) {
+    world.nowMs += 120_000;
+    await sync();
+  }
+  expect(await read()).toBe('public');
 });
 
 it('lets any gateway unpair once the other site has reached the store', async () => {
