@@ -16,6 +16,6 @@ export interface Shipment {
 
 /** Says that a shipment may go. */
 export interface Admission {
-  /** Hash of the settings for access that the other site had. It refuses the version if it has opened the bucket since. */
-  readonly terms?: string;
+  /** Hashes of the settings for access that each site had. The other one refuses the shipment if it has changed them since. */
+  readonly terms?: readonly string[];
 }

@@ -2,6 +2,7 @@
 import { hash } from 'node:crypto';
 import { given } from '../../base/given.ts';
 import type { Bucket, BucketSetting } from '../backend.ts';
+import { BackendError } from '../errors.ts';
 import type { RemoteUses } from '../remotes/remote.ts';
 import type { ReplicationConfiguration } from '../replication_configuration.ts';
 import { boolean, integer, mapOf, number, oneOf, optional, text } from '../state/fields.ts';
@@ -72,6 +73,18 @@ export function accessTerms(textOf: (setting: BucketSetting) => unknown): string
 
 export function termsOf({ settings }: Pick<Bucket, 'settings'>): string {
   return accessTerms((setting) => settings.get(setting));
+}
+
+/**
+ * @param terms those under which the other site has sent something that shows a version here
+ * @throws BackendError ServiceUnavailable if the bucket has others by now
+ */
+export function requireTerms(bucket: Pick<Bucket, 'settings'>, terms: readonly string[] | undefined): void {
+  if (terms?.includes(termsOf(bucket)) === false)
+    throw new BackendError(
+      'ServiceUnavailable',
+      "The version waits until both sites have the same settings for the bucket's access.",
+    );
 }
 
 export const pairUses: RemoteUses = async (state, remote) =>

@@ -1,6 +1,5 @@
 import { backoffMs } from '../../base/async/backoff.ts';
 import { essential } from '../../s3db/database.ts';
-import { termsOf } from '../engine/paired_buckets.ts';
 import { contentOf } from '../engine/content/find_content.ts';
 import type { EngineContext } from '../engine/context.ts';
 import type { Admission } from '../engine/other_site.ts';
@@ -74,7 +73,7 @@ export async function attemptToSend(context: EngineContext, attempt: Attempt): P
       rules,
       rule: ruleFor(rules, { key, row }),
       isToSite: isPaired(local.bucket.row),
-      terms: attempt.terms === undefined ? undefined : [attempt.terms, termsOf(local.bucket.row)],
+      terms: attempt.terms,
       content,
       entry,
       remember,

@@ -93,8 +93,10 @@ export function encodeReplica(version: Omit<ForeignVersion, 'kind' | 'rows'>): R
 
 /** Returns the header of a DeleteObject that replicates a deletion. A release that doesn't know its kind refuses it. */
 export function encodeDeletion(version: DeletedVersion): RemoteHeaders {
-  const { notice = true, wasNewest, revivedMs, atMs } = version;
-  const fields = Object.entries(given({ deleted: notice, newest: wasNewest, revived: revivedMs, at: atMs }));
+  const { notice = true, wasNewest, revivedMs, atMs, terms } = version;
+  const fields = Object.entries(
+    given({ deleted: notice, newest: wasNewest, revived: revivedMs, at: atMs, terms }),
+  );
   const more = fields.map(([name, value]) => `&${name}=${String(value)}`).join('');
   return { [REPLICA_HEADER]: `${encodeReplica(version)[REPLICA_HEADER]}${more}` };
 }
@@ -111,6 +113,7 @@ export function decodeDeletion(text: string): DeletedVersion | undefined {
   return {
     ...{ versionId, mtimeMs, etag: etag ?? refuseField('etag') },
     ...given({ isImported, notice, revivedMs: numberOf(fields, 'revived'), atMs: numberOf(fields, 'at') }),
+    ...given({ terms: fields.get('terms')?.split(',') }),
     ...(fields.get('newest') === 'true' && { wasNewest: true }),
   };
 }

@@ -339,8 +339,9 @@ export class RouteSender {
     const destination = await this.#destination(source);
     if (destination instanceof RemoteError && destination.isTransient) return 'blocked';
     // The removal of a marker shows an object.
-    if ((await this.#admission(source, entry)) === undefined) return 'blocked';
-    const attempt = { route, stored, destination, epoch, signal: this.#stop.signal };
+    const admission = await this.#admission(source, entry);
+    if (admission === undefined) return 'blocked';
+    const attempt = { ...admission, route, stored, destination, epoch, signal: this.#stop.signal };
     const result = await attemptToDelete(context, { ...attempt, entry: asSent(entry, source, route) });
     this.#count(entry, result.failure);
     await this.#results.commit(result, lingerMs);

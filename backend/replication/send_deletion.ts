@@ -132,13 +132,16 @@ async function withdrawExpired(
   }
 }
 
-async function deleteCopy({ remote }: Destination, { entry, signal }: DeletionAttempt): Promise<void> {
+async function deleteCopy({ remote }: Destination, { entry, terms, signal }: DeletionAttempt): Promise<void> {
   const { key, versionId, deletion } = entry;
   const { mtimeMs, etag, isImported, releasedMs } = deletion;
   const version = { versionId, mtimeMs, etag, ...given({ isImported }) };
   const send = async (): Promise<void> => {
     const name = { key, versionId: deletionQueryId(versionId), signal };
-    const { headers } = await remote.delete({ ...name, headers: encodeDeletion({ ...deletion, versionId }) });
+    const { headers } = await remote.delete({
+      ...name,
+      headers: encodeDeletion({ ...deletion, versionId, ...given({ terms }) }),
+    });
     if (headers[DELETIONS_HEADER] === undefined) throw unfit("the destination didn't confirm it");
   };
   try {

@@ -105,6 +105,8 @@ export interface DeletedVersion extends Pick<ForeignVersion, 'versionId' | 'mtim
   readonly wasNewest?: true;
   /** `Original.revivedMs` of the deleted version. */
   readonly revivedMs?: number;
+  /** As `Original.terms`. They count for the deletion of a newest version, which shows the one below it. */
+  readonly terms?: readonly string[];
   /** For `expired`: when the rule has acted. */
   readonly atMs?: number;
 }

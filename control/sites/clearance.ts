@@ -1,7 +1,13 @@
 /** Holds versions back while the other site would open them to somebody, or expire them, against the settings here. */
 import { isDeepStrictEqual } from 'node:util';
 import type { Bucket } from '../../backend/backend.ts';
-import { accessSettings, accessTerms, pairRow, type Pair } from '../../backend/engine/paired_buckets.ts';
+import {
+  accessSettings,
+  accessTerms,
+  pairRow,
+  termsOf,
+  type Pair,
+} from '../../backend/engine/paired_buckets.ts';
 import type { Admission, Shipment } from '../../backend/engine/other_site.ts';
 import { RemoteError } from '../../backend/remotes/remote.ts';
 import { readDialect } from '../../backend/state/dialect_row.ts';
@@ -69,10 +75,10 @@ export class Clearance {
     if (!(await this.#site.address.holds())) return undefined;
     try {
       const found = (await this.#clearIdentities(queuedMs)) ? await this.#clearBucket(bucket) : undefined;
-      if (found?.isMoreOpen !== true) return found && { terms: found.terms };
+      if (found?.isMoreOpen !== true) return found && admission(found, bucket);
       // A restored site takes the grant only after it has checked its versions.
       const progress = await readProgress(this.#site.engine.state, found.pair);
-      return mayBeStale(shipment, progress) ? { terms: found.terms } : undefined;
+      return mayBeStale(shipment, progress) ? admission(found, bucket) : undefined;
     } catch (error) {
       if (error instanceof RemoteError) return undefined;
       throw error;
@@ -164,6 +170,10 @@ export class Clearance {
       isMoreOpen: wider.some((fact) => fact !== 'lifecycle') && accessSettings.every(isKnownThere),
     };
   }
+}
+
+function admission({ terms }: Finding, bucket: Bucket): Admission {
+  return { terms: [terms, termsOf(bucket)] };
 }
 
 /**

@@ -10,6 +10,7 @@ import type { VersionRow } from '../rows/version_row.ts';
 import { hasFormat, refuse, type EngineContext } from '../context.ts';
 import { isPlainFolder, markDeleted, shownVersionId } from '../versions/current_version.ts';
 import { removesCurrent, type VersionChange } from '../versions/version_change.ts';
+import { requireTerms } from '../paired_buckets.ts';
 import { checkKey } from '../object_keys.ts';
 import {
   isDeletedVersion,
@@ -239,6 +240,7 @@ async function removeReplicated(
     const lock = version.row.lock?.legalHold === true ? 'A legal hold' : 'A retention';
     refuse('VersionIsLocked', `${lock} protects this version.`, { Key: key, VersionId: versionId });
   }
+  if (headOf(target)?.row.versionId === versionId) requireTerms(bucket.row, deleted.terms);
   const change = await (isPaired(bucket.row)
     ? removeShared(context, target, { version, by: isFromSite ? 'site' : 'client', isKept })
     : removeVersion(context, target, version));

@@ -3,7 +3,7 @@ import type { Operation } from '../../../s3db/database.ts';
 import type { Bucket, ForeignVersion } from '../../backend.ts';
 import { defaultRetentionAt } from '../../object_lock_configuration.ts';
 import { isPaired } from '../../replication_configuration.ts';
-import { termsOf } from '../paired_buckets.ts';
+import { requireTerms } from '../paired_buckets.ts';
 import { refuse, type EngineContext } from '../context.ts';
 import { timeOfVersionId } from '../ids.ts';
 import { rowUnchanged, type ReadRow } from '../read_bucket.ts';
@@ -73,11 +73,7 @@ export async function checkForeign(
   checkIdentity(foreign, kind === 'replica' ? context.clock() + maxAheadMs : maxTimeMs);
   const bucket = target.bucket.row;
   if (versionId !== NULL_VERSION && versioningOf(bucket) === 'Never') refuseUnversioned();
-  if (foreign.original?.terms?.includes(termsOf(bucket)) === false)
-    refuse(
-      'ServiceUnavailable',
-      "The version waits until both sites have the same settings for the bucket's access.",
-    );
+  requireTerms(bucket, foreign.original?.terms);
   if (foreign.lock !== undefined) requireLockOf(bucket);
   await context.requireFormat(foreign.original?.withdrawn === undefined ? 3 : 13);
   const found = await readExisting(context, target, versionId);
