@@ -21,6 +21,8 @@ interface Made {
   /** The sites that know of such a deletion, and so must never make it current again. */
   readonly buriedAt: Set<Side>;
   deletedMs?: number;
+  /** Whether a client has deleted it by its ID while it was the current version. */
+  isDeletedAsCurrent?: true;
   /** Whether a rule has hidden it as the current version, at either site. */
   isHidden?: true;
   /** Whether a rule has removed it, at either site. */
@@ -59,7 +61,10 @@ export class History {
     // To remove a marker that no client made brings back the version that a site has kept below it.
     for (const marker of gone.filter(({ name }) => !this.#made.has(name)))
       for (const { buriedAt } of this.#ofKey(marker)) buriedAt.clear();
-    for (const made of gone.flatMap(({ name }) => this.#made.get(name) ?? [])) {
+    for (const { name, isLatest } of gone) {
+      const made = this.#made.get(name);
+      if (made === undefined) continue;
+      if (isLatest) made.isDeletedAsCurrent = true;
       made.deletedAt.add(at);
       made.buriedAt.add(at);
       made.deletedMs ??= this.#clock();
@@ -185,7 +190,10 @@ export class History {
     for (const version of after.versions.values()) {
       const [made, former] = [this.#made.get(version.name), latestOf(before, version)];
       if (!version.isLatest || former?.name === version.name || made?.buriedAt.has(at) !== true) continue;
-      if (former?.write !== undefined && after.versions.has(former.name))
+      // Between two pairs, a client may have deleted the former one at the other site, which then shows this one.
+      const isGivenUp =
+        made.mayReturn === true && this.#made.get(former?.name ?? '')?.isDeletedAsCurrent === true;
+      if (former?.write !== undefined && after.versions.has(former.name) && !isGivenUp)
         fail('an undelete holds', at, version);
       const isForgotten = this.#clock() - (made.deletedMs ?? 0) > dayMs;
       const mayReturn =

@@ -295,3 +295,34 @@ it("doesn't uncover an old version when a deleted one is offered to a site that 
   const setup = { seed: 2530, sites: 'paired', deletions: true } as const;
   expect((await play({ setup, steps }))?.message).toBeUndefined();
 });
+
+it('uncovers no version under a grant that the deleting site has yet to get', async () => {
+  const steps: Step[] = [
+    { at: 'east', do: 'make bucket', bucket: 'one', account: '1' },
+    { at: 'east', do: 'put', bucket: 'one', key: 'a' },
+    { at: 'east', do: 'pair' },
+    { at: 'east', do: 'sync' },
+    { at: 'west', do: 'put', bucket: 'one', key: 'a' },
+    { at: 'west', do: 'sync' },
+    { at: 'west', do: 'delete version', bucket: 'one', key: 'a', index: 0 },
+    { at: 'east', do: 'bucket policy', bucket: 'one', says: { allow: ['read'] } },
+    { at: 'west', do: 'replicate' },
+  ];
+  const setup = { seed: 7210, sites: 'paired', deletions: true } as const;
+  expect((await play({ setup, steps }))?.message).toBeUndefined();
+});
+
+it('hides an object that one site has deleted while apart, also under a marker that the other one has deleted', async () => {
+  const steps: Step[] = [
+    { at: 'east', do: 'make bucket', bucket: 'one', account: '1' },
+    { at: 'east', do: 'delete', bucket: 'one', key: 'a' },
+    { at: 'east', do: 'put', bucket: 'one', key: 'a' },
+    { at: 'east', do: 'pair' },
+    { at: 'east', do: 'sync' },
+    { at: 'east', do: 'unpair', force: true },
+    { at: 'east', do: 'delete version', bucket: 'one', key: 'a', index: 0 },
+    { at: 'west', do: 'delete version', bucket: 'one', key: 'a', index: 1 },
+  ];
+  const setup = { seed: 266, sites: 'paired', deletions: true } as const;
+  expect((await play({ setup, steps }))?.message).toBeUndefined();
+});
