@@ -2,6 +2,7 @@ import { given } from '../../base/given.ts';
 import { commit } from '../engine/commit.ts';
 import type { EngineContext } from '../engine/context.ts';
 import {
+  mayBeOlder,
   backfillRow,
   identityRow,
   recheckRow,
@@ -32,7 +33,7 @@ export async function readStatus(context: EngineContext, route: Route): Promise<
   const isWalking = isChecking || (await state.exists('state', backfillRow(route).key));
   const { entries, scale } = await sampleQueue(context, route);
   // Their age says nothing about their writes, so a failover can't tell by it whether to wait for them.
-  const owed = entries.filter(({ isCatchingUp, failure }) => isCatchingUp && failure?.isPermanent !== true);
+  const owed = entries.filter((entry) => mayBeOlder(entry) && entry.failure?.isPermanent !== true);
   const isBackfilling = isWalking || owed.some(({ failure }) => failure?.isRefusal !== true);
   const isStuck = (lastError?.atMs ?? 0) > (lastSuccessMs ?? 0);
   const isUnconfirmed =

@@ -8,6 +8,7 @@ import type { Shipment } from '../../backend/engine/other_site.ts';
 import {
   backfillRow,
   isOfWalk,
+  mayBeOlder,
   queueEntries,
   queuePrefix,
   recheckRow,
@@ -32,8 +33,8 @@ export async function readDebt(
   const { otherLife } = await readProgress(engine.state, pair);
   const route = routeOf(pair, asked.bucket);
   // A postponed version waits for one from the other site, which may wait for this answer.
-  const isOlder = ({ isCatchingUp, queuedMs, failure }: QueueEntry): boolean =>
-    failure?.isRefusal !== true && (isCatchingUp === true || queuedMs <= asked.beforeMs);
+  const isOlder = (entry: QueueEntry): boolean =>
+    entry.failure?.isRefusal !== true && (mayBeOlder(entry) || entry.queuedMs <= asked.beforeMs);
   const isOwed =
     (await engine.state.exists('state', backfillRow(route).key)) || (await hasEntry(engine, route, isOlder));
   return { isOwed, lifeSinceMs: otherLife.sinceMs };
@@ -77,8 +78,8 @@ function routeOf({ remote }: Pair, bucket: string): Route {
 
 /**
  * Returns whether the queue has such an entry, or a walk may still add one. A version that is refused doesn't count, and
- * neither does one whose bytes are at the source of a migration, because they may never arrive. A postponed version is
- * known to be deleted at the other site, so it can count.
+ * neither does one whose bytes are at the source of a migration, because they may never arrive. A postponed version may
+ * be deleted at the other site, and soon gets its answer, so it can count.
  */
 async function hasEntry(
   engine: EngineContext,

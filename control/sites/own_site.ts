@@ -5,6 +5,7 @@ import { holdTexts } from '../../backend/engine/place.ts';
 import type { BucketRow } from '../../backend/engine/rows/bucket_row.ts';
 import {
   identityRow,
+  mayBeOlder,
   progressRow,
   queueEntries,
   queuePrefix,
@@ -214,7 +215,7 @@ async function readSendable(
     if ((found.isEstimate = ++count > maxRefused)) break;
     if (row.failure?.isRefusal === true) continue;
     found.oldestMs = Math.min(found.oldestMs, row.queuedMs);
-    found.isBackfilling ||= row.isCatchingUp === true;
+    found.isBackfilling ||= mayBeOlder(row);
   }
   const { refusal = '' } = (await progressRow(route).read(state)) ?? {};
   return { ...found, oldestAgeMs: Math.max(0, clock() - found.oldestMs), isUnconfirmed: refusal !== '' };

@@ -29,6 +29,8 @@ export interface QueueEntry {
   readonly isRepeat?: true;
   /** Whether a walk over a paired bucket has queued the version. `queuedMs` then understates how long it has been missing. */
   readonly isCatchingUp?: true;
+  /** Whether it replaces an earlier entry for a paired site, whose `queuedMs` is lost. */
+  readonly wasWaiting?: true;
   /**
    * ID of the key's newest version at the destination before a write was sent there, or empty if it had none. If it is
    * present, that write may have been applied.
@@ -45,13 +47,18 @@ export interface QueueEntry {
   readonly deletion?: Deletion;
 }
 
+/** Returns whether the paired site may have lacked the version for longer than `queuedMs` says. */
+export function mayBeOlder({ isCatchingUp, wasWaiting }: QueueEntry): boolean {
+  return isCatchingUp === true || wasWaiting === true;
+}
+
 /** Returns whether a walk has queued a version that a paired site once had. */
 export function isOfWalk({ isCatchingUp, isRepeat }: QueueEntry): boolean {
   return isCatchingUp === true && isRepeat === true;
 }
 
 /** What is left of a version whose deletion waits. */
-export interface Deletion extends Omit<DeletedVersion, 'versionId'> {
+export interface Deletion extends Omit<DeletedVersion, 'versionId' | 'terms'> {
   /** Empty with a `notice`. An earlier release then drops the entry, which it would take for a deletion. */
   readonly bucketId: Uint8Array;
   readonly noticeBucketId?: Uint8Array;
@@ -79,7 +86,7 @@ export interface Failure {
   readonly blocksKey: boolean;
   /** Whether a lock at the destination has stopped a deletion. */
   readonly isLocked?: true;
-  /** Whether the other site has deleted the version, and says so once this site has the one that replaces it. */
+  /** Whether the other site decides on the version only after it has sent a change of the same key. */
   readonly isPostponed?: true;
 }
 
@@ -148,6 +155,7 @@ export const queueEntries = defineRow<QueueEntry>({
     queuedMs: integer,
     isRepeat: flag,
     isCatchingUp: flag,
+    wasWaiting: flag,
     sentAbove: optional(text),
     mayCover: optional(arrayOf(text)),
     lostAbove: optional(text),

@@ -7,7 +7,7 @@ import type { Growth } from '../../object_changes.ts';
 import { versionKey } from '../rows/row_keys.ts';
 import { encodeContent, type ContentRow } from '../rows/content_row.ts';
 import { encodeVersion, type VersionRow } from '../rows/version_row.ts';
-import { awaitsNewerDeletion } from './deleted_versions.ts';
+import { newerDeletions } from './deleted_versions.ts';
 import { currentOf } from './find_version.ts';
 import { headAbove, putHead, withHead } from './heads.ts';
 import { insertVersion } from './insert_version.ts';
@@ -111,7 +111,7 @@ export async function keepDeleted(context: EngineContext, target: Target, change
   )
     return change;
   // The replica is about to become current at its sender too.
-  if (change.row.withdrawn === undefined && (await awaitsNewerDeletion(context, target, change.row)))
+  if (change.row.withdrawn === undefined && (await newerDeletions(context, target, change.row)).length > 0)
     return change;
   // A gateway of an earlier release would leave a newer replica below the marker.
   await context.requireFormat(5);

@@ -16,6 +16,7 @@ import {
   queueEntries,
   tombstoneRow,
   type Deletion,
+  type QueueEntry,
   type Tombstone,
 } from '../rows/replication_rows.ts';
 import type { VersionRow } from '../rows/version_row.ts';
@@ -88,7 +89,7 @@ export function queueAgain(
   const { bucket, key } = target;
   const [route] = isPaired(bucket.row) ? routesOf(bucket.row) : [];
   if (route !== undefined && row.isExpiry !== true)
-    return enqueue(context, { route, key, row, isRepeat: true });
+    return enqueue(context, { route, key, row, isRepeat: true, wasWaiting: isWaiting(copyOn(route, row)) });
   if (row.expired === undefined || isCover(row)) return { row, operations: [] };
   return { row, operations: queueExpiry(context, target, { ...row.expired, atMs: row.mtimeMs }) };
 }
@@ -102,22 +103,20 @@ function putDeletion(
   return deletionRow(route, { ...deletion, key, versionId }).put(entry);
 }
 
-/** Returns whether a client has deleted a newer version or marker of the key, and another site has yet to learn of that. */
-export async function awaitsNewerDeletion(
+/** Returns the deletions of newer versions or markers of the key that clients have made, and another site has yet to learn of. */
+export async function newerDeletions(
   { state }: EngineContext,
   { bucket, key }: Target,
-  row: VersionRow,
-): Promise<boolean> {
-  for (const route of deletingRoutes(bucket.row)) {
-    const { items } = await state.scan({
-      table: 'state',
-      prefix: deletionsOfKey(route, key),
-      limit: maxDeletions,
-    });
-    const deletions = items.map(({ value }) => queueEntries.decode(value).deletion).filter(isOfClient);
-    if (deletions.some(({ mtimeMs }) => mtimeMs > row.mtimeMs)) return true;
-  }
-  return false;
+  { mtimeMs }: Pick<VersionRow, 'mtimeMs'>,
+): Promise<QueueEntry[]> {
+  const pages = await Promise.all(
+    deletingRoutes(bucket.row).map((route) =>
+      state.scan({ table: 'state', prefix: deletionsOfKey(route, key), limit: maxDeletions }),
+    ),
+  );
+  return pages
+    .flatMap(({ items }) => items.map(({ value }) => queueEntries.decode(value)))
+    .filter(({ deletion }) => isOfClient(deletion) && deletion.mtimeMs > mtimeMs);
 }
 
 function isOfClient(deletion: Deletion | undefined): deletion is Deletion {
@@ -181,10 +180,11 @@ export async function admitReplica(
   const places = deletingRoutes(bucket.row).map((route) => deletionRow(route, version));
   const tombstonePlace = tombstoneRow(bucket.row.id, version);
   const recordPlace = original && removalRow(bucket.row.id, version);
-  const [tombstone, entries, record] = await Promise.all([
+  const [tombstone, entries, record, isEarly] = await Promise.all([
     tombstonePlace.find(context.state),
     Promise.all(places.map((place) => place.find(context.state))),
     recordPlace?.find(context.state),
+    awaitsUndelete(context, target, replica),
   ]);
   const waiting = entries.flatMap((entry) => (isOfClient(entry?.row.deletion) ? [entry.row] : []));
   const hasTombstone = tombstone !== undefined && !hasExpired(context, tombstone.row);
@@ -206,6 +206,8 @@ export async function admitReplica(
       refuseDeleted(key, replica);
     }
   }
+  if (isEarly)
+    refuse('OperationAborted', 'This version waits until the deletion of a newer one has been sent.');
   return {
     conditions: [
       tombstonePlace.unchanged(tombstone),
@@ -217,6 +219,22 @@ export async function admitReplica(
       ...(recordPlace !== undefined && record !== undefined ? [recordPlace.delete()] : []),
     ],
   };
+}
+
+/**
+ * Returns whether an object of the paired site would become current here only because a client has deleted a newer version.
+ * Until that site knows of the deletion, it hides the object, which may never have been open to this bucket's readers.
+ */
+async function awaitsUndelete(
+  context: EngineContext,
+  target: Target,
+  replica: ForeignVersion,
+): Promise<boolean> {
+  const { original, mtimeMs, etag = '' } = replica;
+  if (original === undefined || original.withdrawn !== undefined || etag === '') return false;
+  if ((headOf(target)?.row.mtimeMs ?? 0) > mtimeMs) return false;
+  // A refused deletion may never arrive, and the version would stay at one site.
+  return (await newerDeletions(context, target, replica)).some(({ failure }) => failure?.isRefusal !== true);
 }
 
 /**

@@ -101,6 +101,7 @@ export interface VersionToQueue {
   /** ID of a version at the destination that it may hide. */
   readonly mayCover?: string | undefined;
   readonly isCatchingUp?: boolean;
+  readonly wasWaiting?: boolean;
 }
 
 /** Queues a version on a route. An entry that it already has stays, with its age, unless the version is repeated. */
@@ -122,6 +123,7 @@ export function enqueue(
     queuedMs: Math.floor(context.clock()),
     ...(isRepeat ? { isRepeat } : {}),
     ...(version.isCatchingUp === true ? { isCatchingUp: true } : {}),
+    ...(version.wasWaiting === true ? { wasWaiting: true } : {}),
     ...(mayCover.length > 0 ? { mayCover } : {}),
   });
   return { row: withCopy(row, { route, status: 'PENDING', versionId: copyId }), operations: [put] };

@@ -326,3 +326,20 @@ it('hides an object that one site has deleted while apart, also under a marker t
   const setup = { seed: 266, sites: 'paired', deletions: true } as const;
   expect((await play({ setup, steps }))?.message).toBeUndefined();
 });
+
+it("doesn't show a replaced version before the site that wrote it has learnt of the undelete", async () => {
+  const steps: Step[] = [
+    { at: 'east', do: 'make bucket', bucket: 'one', account: '2' },
+    { at: 'east', do: 'pair' },
+    { at: 'east', do: 'sync' },
+    { at: 'east', do: 'bucket policy', bucket: 'one', says: { allow: ['read'] } },
+    { at: 'west', do: 'put', bucket: 'one', key: 'a' },
+    { at: 'east', do: 'put', bucket: 'one', key: 'a' },
+    { at: 'east', do: 'sync' },
+    { at: 'east', do: 'delete version', bucket: 'one', key: 'a', index: 0 },
+    { at: 'west', do: 'exchange' },
+    { at: 'west', do: 'replicate' },
+  ];
+  const setup = { seed: 2635, sites: 'paired', deletions: false } as const;
+  expect((await play({ setup, steps }))?.message).toBeUndefined();
+});
