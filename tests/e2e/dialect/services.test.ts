@@ -272,14 +272,15 @@ test('receivers get the same events and audit entries', async () => {
   expect(postsAt('/env')).toHaveLength(5);
 });
 
-test('health warns while a rule has no destination, or names an event that is never sent', async () => {
+test('health warns while a rule has no destination, and only notes an event that is never sent', async () => {
   expect(await health()).toContain('are not sent');
   await mc(`event rm new/files arn:minio:sqs:${testRegion}:gone:webhook --event delete`);
   await mc('event add new/files arn:minio:sqs::stored:webhook --prefix x');
   expect(await mc('event ls new/files')).toContain('s3:ObjectAccessed:*');
   await expect.poll(health, patient).not.toContain('are not sent');
   await mc('event add new/files arn:minio:sqs::stored:webhook --event scanner');
-  await expect.poll(health, patient).toContain('are not sent');
+  await expect.poll(async () => (await s3d.admin('health')).text, patient).toContain('which s3d never sends');
+  expect(await health()).not.toContain('are not sent');
 });
 
 test('logins get the same rights', async () => {
