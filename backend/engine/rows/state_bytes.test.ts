@@ -87,6 +87,9 @@ const recorded: Readonly<Record<string, readonly string[]>> = {
     'replication:work:bbb:far:a%253Ab%252Fc/q%82T%c3)%a9(P%f6%d59%dd7oH%16%ee%ff%01%a3%18\\P%00%e0%a3%01%ee%11%e3#%e9%ce%f8%aa%d6%99%08%07%08 01a5636b657944efbbbf6b6864656c6574696f6ea364657461676165676d74696d654d731b000001a3185c5001686275636b6574496450a1a1a1a1a1a1a1a1a1a1a1a1a1a1a1a1687175657565644d731b000001a3185c50006973697a654279746573096976657273696f6e49646176',
     'replication:work:bbb:far:a%253Ab%252Fc/q%82T%c3)%a9(P%f6%d59%dd7oH%16%ee%ff%01%a3%18\\P%00%e0%a3%01%ee%11%e3#%e9%ce%f8%aa%d6%99%08%07%08 01a6636b657944efbbbf6b676661696c757265a86461744d731b000001a3185c50006565706f63686165676d657373616765646177617968617474656d707473026869734c6f636b6564f569626c6f636b734b6579f46969735265667573616cf56b69735065726d616e656e74f46864656c6574696f6ea564657461676165676d74696d654d731b000001a3185c5001686275636b6574496450a1a1a1a1a1a1a1a1a1a1a1a1a1a1a1a16a6973496d706f72746564f56a72656c65617365644d731b000001a3185c5000687175657565644d731b000001a3185c50006973697a654279746573096976657273696f6e49646176',
   ],
+  'a version that is queued again and postponed': [
+    'replication:work:bbb:far:a%253Ab%252Fc/q 01a6636b657944efbbbf6b676661696c757265a86461744d731b000001a3185c50006565706f63686165676d657373616765646177617968617474656d7074730269626c6f636b734b6579f46969735265667573616cf56b69735065726d616e656e74f46b6973506f7374706f6e6564f5687175657565644d731b000001a3185c50006973697a654279746573096976657273696f6e496461766a77617357616974696e67f5',
+  ],
   'a tombstone': [
     'replication:deleted:%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%01%a3%18\\P%00%e0%a3%01%ee%11%e3#%e9%ce%f8%aa%d6%99%08%07%08 01a16461744d731b000001a3185c5000',
   ],
@@ -301,6 +304,17 @@ describe('the bytes', () => {
       failure: { ...failure, isRefusal: true, isPermanent: false, blocksKey: false, isLocked: true },
     },
   ]);
+  codec(
+    'a version that is queued again and postponed',
+    replication.queueEntries.withKey(replication.queuePrefix(route)),
+    [
+      {
+        ...entry,
+        wasWaiting: true,
+        failure: { ...failure, isRefusal: true, isPermanent: false, blocksKey: false, isPostponed: true },
+      },
+    ],
+  );
   codec('a tombstone', replication.tombstoneRow(id, deleted), [{ atMs: nowMs }]);
   codec("a route's refusal", replication.progressRow(route), [{ epoch: 'e', refusal: 'denied' }]);
   codec("a route's recheck", replication.recheckRow(route), [
