@@ -2,6 +2,7 @@ import { given } from '../../base/given.ts';
 import { rename, rm } from 'node:fs/promises';
 import { createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
+import { inspect } from 'node:util';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { TestAuthority } from '../../transport/testing/certificates.ts';
 import { DatabaseClient } from '../client/client.ts';
@@ -375,7 +376,8 @@ describe('membership', () => {
     const server = await cluster.startServer(1, { onFatal });
     await server.ready(60_000);
     await rename(cluster.directoryOf(1), `${cluster.directoryOf(1)}.away`);
-    expect((await failed).message).toContain('ENOENT');
+    // The log may notice it first, and its error names the reason as its cause.
+    expect(inspect(await failed, { depth: Infinity })).toContain('ENOENT');
     await server.abandon(await failed);
   });
 });
