@@ -70,11 +70,12 @@ test.each([
   expect(chosen({ has, free }, { state: 'down' }, { replicas: 5 })).toBeUndefined();
 });
 
+const voter = (slot: number): SeenReplica => ({
+  ...{ slot, incarnation: `${slot}`, place: place(`xa${slot}`), troubleMs: 0 },
+  ...{ isVoter: true, state: 'current', hasFailedDisk: false, isOwn: false },
+});
+
 test('a retired voter that works stays while another slot is between two directories', () => {
-  const voter = (slot: number): SeenReplica => ({
-    ...{ slot, incarnation: `${slot}`, place: place(`xa${slot}`), troubleMs: 0 },
-    ...{ isVoter: true, state: 'current', hasFailedDisk: false, isOwn: false },
-  });
   const view = {
     replicas: [1, 3, 5].map(voter),
     record: { retired: [1], leaving: [], move: { slot: 4, from: 4, former: '4', node: 2 } },
@@ -82,6 +83,16 @@ test('a retired voter that works stays while another slot is between two directo
   expect(nextRemoval(view)).toBeUndefined();
   expect(nextRemoval({ ...view, replicas: [{ ...voter(1), ...dead }, voter(3), voter(5)] })).toBe(1);
   expect(nextRemoval({ ...view, record: { retired: [1], leaving: [] } })).toBe(1);
+});
+
+test('a replica on a failed disk takes a new slot while a retired voter works', () => {
+  const replicas = [voter(1), { ...voter(2), ...dead, hasFailedDisk: true, isOwn: true }, voter(3), voter(4)];
+  const slotWith = (retired: number[]) => {
+    const policy = { movesDead: true, failedMs: 10 };
+    const view = { replicas, record: { retired, leaving: [] }, freeSlot: 9, policy } as unknown as MoveView;
+    return nextMove(view, [{ node: 7, place: place('xa7'), isOffered: true }])?.slot;
+  };
+  expect([slotWith([]), slotWith([1])]).toEqual([2, 9]);
 });
 
 test.each([

@@ -171,7 +171,7 @@ export function nextMove(view: MoveView, targets: readonly Target[]): Move | und
   for (const source of dueReplicas(view)) {
     const target = targetsFor(source, view, targets).find(({ isOffered }) => isOffered);
     if (target === undefined) continue;
-    const slot = moveRules.mayMoveInPlace(source) ? source.slot : view.freeSlot;
+    const slot = moveRules.mayMoveInPlace(source) && !hasRetiredVoter(view) ? source.slot : view.freeSlot;
     return { slot, from: source.slot, former: source.incarnation, node: target.node };
   }
   const isWhole = view.replicas.every(({ isVoter, state }) => isVoter && state === 'current');
@@ -188,6 +188,16 @@ export function nextMove(view: MoveView, targets: readonly Target[]): Move | und
       former: spread.from.incarnation,
       node: spread.to.node,
     }
+  );
+}
+
+/**
+ * Returns whether a working voter waits for its removal. A move in place could then be given up, and still empty its slot
+ * later, when the record no longer holds that removal back.
+ */
+function hasRetiredVoter({ replicas, record }: MoveView): boolean {
+  return replicas.some(
+    ({ slot, isVoter, state }) => record.retired.includes(slot) && isVoter && state !== 'down',
   );
 }
 

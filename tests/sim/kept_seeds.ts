@@ -18,4 +18,5 @@ export const keptSeeds: readonly { readonly seed: number; readonly found: string
     found: 'with --driver, the simulated movers saw a learner before its entry was committed',
   },
   { seed: 11_213_038, found: 'with --driver, a working voter left while another slot moved in place' },
+  { seed: 80_150_353, found: 'with --driver, a working voter left after a move in place was given up' },
 ];
