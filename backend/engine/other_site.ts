@@ -10,6 +10,8 @@ export interface Shipment {
   /** The bucket as it was read after the version. */
   readonly bucket: Bucket;
   readonly queuedMs: number;
+  /** Earliest time at which the version may have been queued, also by an entry that this one has replaced. */
+  readonly waitingSinceMs: number;
   /** Whether a walk has queued a version that the other site once had. */
   readonly isOfWalk: boolean;
 }

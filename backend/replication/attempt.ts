@@ -125,6 +125,6 @@ export function failureOf(
     isRefusal,
     isPermanent,
     blocksKey: !mayBeOvertaken,
-    ...(error instanceof RemoteError && error.code === 'OperationAborted' && { isPostponed: true }),
+    ...(isRefusal && !isLeftOut && { isUndecided: true }),
   };
 }

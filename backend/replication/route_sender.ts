@@ -7,7 +7,7 @@ import {
   queueEntries,
   entriesOfKey,
   entryKey,
-  isOfWalk,
+  ageOf,
   progressRow,
   queuePrefix,
   type QueueEntry,
@@ -352,9 +352,7 @@ export class RouteSender {
   async #admission(bucket: Bucket, entry: QueueEntry): Promise<Admission | undefined> {
     const { admits } = this.#context.pair;
     const admission =
-      admits === undefined || !isPaired(bucket)
-        ? {}
-        : await admits({ bucket, queuedMs: entry.queuedMs, isOfWalk: isOfWalk(entry) });
+      admits === undefined || !isPaired(bucket) ? {} : await admits({ bucket, ...ageOf(entry) });
     if (admission !== undefined) return admission;
     const message =
       "versions wait until the other site has reached this store, and has the bucket's settings and this site's revocations";

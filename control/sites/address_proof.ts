@@ -17,6 +17,8 @@ export const challengeRow = defineRow({
 const overdueMs = 60_000;
 /** How long a process waits while the calls may be reaching a gateway that doesn't know the row. */
 const upgradeMs = 15_000;
+/** A larger change of the wall clock counts as a step. */
+const stepMs = 10_000;
 
 /** It names no site, because `/health` is public. */
 export const unreachedAdvice =
@@ -25,12 +27,17 @@ export const unreachedAdvice =
 /**
  * The other site calls only the address of the real one. So a process belongs to the real site if any gateway with the same
  * metadata has had a call since the process started.
+ *
+ * A clone that resumes a machine's memory inherits the proof. But the other site refuses its signatures once they are 15
+ * minutes old, so it needs its clock set. Therefore a proof ends when the clock steps.
  */
 export class AddressProof {
   readonly #engine: EngineContext;
   /** By the monotonic clock. */
   #askedMs: number | undefined;
   #isProven = false;
+  /** Distance of the wall clock from the monotonic one at the last use. */
+  #offsetMs: number | undefined;
 
   constructor(engine: EngineContext) {
     this.#engine = engine;
@@ -38,22 +45,38 @@ export class AddressProof {
 
   /** Spares a process the proof, if it has seen the store unpaired or has paired it. A pairing checks both addresses. */
   assume(): void {
+    this.#forgetAfterStep();
     this.#isProven = true;
   }
 
-  /** The first call stores the challenge. */
-  async holds(): Promise<boolean> {
-    if (this.#isProven) return true;
+  /** Stores the challenge, unless this process has a proof or waits for one. */
+  async begin(): Promise<void> {
+    this.#forgetAfterStep();
+    if (this.#isProven || this.#askedMs !== undefined) return;
     const { state, clock, monotonicMs } = this.#engine;
-    if (this.#askedMs === undefined) {
-      // An earlier challenge serves as well, and keeps its age.
-      const to = { sinceMs: Math.floor(clock()) };
-      await challengeRow.replace(state, { from: undefined, to, conditions: [essential] });
-      this.#askedMs ??= monotonicMs();
-      return false;
+    // An earlier challenge serves as well, and keeps its age.
+    const to = { sinceMs: Math.floor(clock()) };
+    await challengeRow.replace(state, { from: undefined, to, conditions: [essential] });
+    this.#askedMs ??= monotonicMs();
+  }
+
+  async holds(): Promise<boolean> {
+    await this.begin();
+    const askedMs = this.#askedMs;
+    if (this.#isProven || askedMs === undefined) return this.#isProven;
+    const { state, monotonicMs } = this.#engine;
+    if (await state.exists('state', challengeRow.key))
+      return monotonicMs() - askedMs > upgradeMs && !(await hasFormat(this.#engine, 14));
+    return (this.#isProven ||= this.#askedMs === askedMs);
+  }
+
+  #forgetAfterStep(): void {
+    const offsetMs = this.#engine.clock() - this.#engine.monotonicMs();
+    if (Math.abs(offsetMs - (this.#offsetMs ?? offsetMs)) > stepMs) {
+      this.#isProven = false;
+      this.#askedMs = undefined;
     }
-    if (!(await state.exists('state', challengeRow.key))) return (this.#isProven = true);
-    return monotonicMs() - this.#askedMs > upgradeMs && !(await hasFormat(this.#engine, 14));
+    this.#offsetMs = offsetMs;
   }
 
   /** Records that the other site has called, or that an operator vouches for this store. */

@@ -99,7 +99,7 @@ export class Exchange {
     await this.#markPlace(true);
     if (pair.isEnding === true) return this.#end(pair);
     // Every gateway does a round when it starts, and so has its proof before it needs it.
-    await this.#site.address.holds();
+    await this.#site.address.begin();
     const run = { progress: await readProgress(state, pair) };
     let stored = run.progress;
     const note = async (fields: Partial<Progress>): Promise<void> => {

@@ -6,8 +6,8 @@ import type { Pair } from '../../backend/engine/paired_buckets.ts';
 import type { EngineContext } from '../../backend/engine/context.ts';
 import type { Shipment } from '../../backend/engine/other_site.ts';
 import {
+  ageOf,
   backfillRow,
-  isOfWalk,
   mayBeOlder,
   queueEntries,
   queuePrefix,
@@ -23,6 +23,12 @@ import type { AnswerOf, BodyOf, OtherSite } from './protocol.ts';
 /** Number of queue entries that are read. Any further ones count as older than the grant. */
 const maxEntries = 20_000;
 
+interface Search {
+  /** These entries are left out of `maxEntries`, too. */
+  readonly skips: (entry: QueueEntry) => boolean;
+  readonly counts: (entry: QueueEntry) => boolean;
+}
+
 /** Answers the call `owes`. */
 export async function readDebt(
   engine: EngineContext,
@@ -32,11 +38,13 @@ export async function readDebt(
   // The walk for a new life of the other site is stored before that life.
   const { otherLife } = await readProgress(engine.state, pair);
   const route = routeOf(pair, asked.bucket);
-  // A postponed version waits for one from the other site, which may wait for this answer.
-  const isOlder = (entry: QueueEntry): boolean =>
-    entry.failure?.isRefusal !== true && (mayBeOlder(entry) || entry.queuedMs <= asked.beforeMs);
+  const older: Search = {
+    // A refused version may never arrive, or wait for one from the other site, which waits for this answer.
+    skips: ({ failure }) => failure?.isRefusal === true,
+    counts: (entry) => mayBeOlder(entry) || entry.queuedMs <= asked.beforeMs,
+  };
   const isOwed =
-    (await engine.state.exists('state', backfillRow(route).key)) || (await hasEntry(engine, route, isOlder));
+    (await engine.state.exists('state', backfillRow(route).key)) || (await hasEntry(engine, route, older));
   return { isOwed, lifeSinceMs: otherLife.sinceMs };
 }
 
@@ -45,10 +53,10 @@ export async function readDebt(
  * Only sending it tells.
  */
 export function mayBeStale(
-  entry: Pick<Shipment, 'queuedMs' | 'isOfWalk'>,
+  entry: Pick<Shipment, 'waitingSinceMs' | 'isOfWalk'>,
   { restoredMs }: Progress,
 ): boolean {
-  return restoredMs !== undefined && (entry.isOfWalk || entry.queuedMs < restoredMs);
+  return restoredMs !== undefined && (entry.isOfWalk || entry.waitingSinceMs < restoredMs);
 }
 
 /** Returns whether a grant that the other site has made by `beforeMs` must wait. */
@@ -60,11 +68,11 @@ export async function isEarly(
     const { isOwed, lifeSinceMs } = await other.call('owes', asked);
     const progress = await readProgress(engine.state, pair);
     if (isOwed || lifeSinceMs !== progress.life.sinceMs) return true;
-    const isStale = (entry: QueueEntry): boolean =>
-      mayBeStale({ ...entry, isOfWalk: isOfWalk(entry) }, progress);
-    return (
-      progress.restoredMs !== undefined && (await hasEntry(engine, routeOf(pair, asked.bucket), isStale))
-    );
+    const stale: Search = {
+      skips: ({ failure }) => failure?.isRefusal === true && failure.isUndecided !== true,
+      counts: (entry) => mayBeStale(ageOf(entry), progress),
+    };
+    return progress.restoredMs !== undefined && (await hasEntry(engine, routeOf(pair, asked.bucket), stale));
   } catch (error) {
     // An earlier release can't tell, and the grant would wait for ever.
     if (error instanceof RemoteError) return !error.message.includes('older release');
@@ -77,20 +85,15 @@ function routeOf({ remote }: Pair, bucket: string): Route {
 }
 
 /**
- * Returns whether the queue has such an entry, or a walk may still add one. A version that is refused doesn't count, and
- * neither does one whose bytes are at the source of a migration, because they may never arrive. A postponed version may
- * be deleted at the other site, and soon gets its answer, so it can count.
+ * Returns whether the queue has such an entry, or a walk may still add one. A version whose bytes are at the source of a
+ * migration doesn't count, because they may never arrive.
  */
-async function hasEntry(
-  engine: EngineContext,
-  route: Route,
-  counts: (entry: QueueEntry) => boolean,
-): Promise<boolean> {
+async function hasEntry(engine: EngineContext, route: Route, { skips, counts }: Search): Promise<boolean> {
   const { state } = engine;
   if (await state.exists('state', recheckRow(route).key)) return true;
   let count = 0;
   for await (const { row } of queueEntries.withKey(queuePrefix(route)).scan(state)) {
-    if (row.failure?.isRefusal === true && row.failure.isPostponed !== true) continue;
+    if (skips(row)) continue;
     if (++count > maxEntries) return true;
     if (!counts(row)) continue;
     const local = await findLocal(engine, { bucket: route.bucket, key: row.key, versionId: row.versionId });

@@ -214,7 +214,8 @@ export class Sites {
     admits: async ({ bucket: name }) => {
       const { engine } = this.own;
       const bucket = (await findBucket(engine, name))?.row;
-      const shipment = bucket && { bucket, queuedMs: engine.clock(), isOfWalk: false };
+      const queuedMs = engine.clock();
+      const shipment = bucket && { bucket, queuedMs, waitingSinceMs: queuedMs, isOfWalk: false };
       return { isAdmitted: (shipment && (await this.#clearance.admits(shipment))) !== undefined };
     },
     owes: async (asked) => readDebt(this.own.engine, await requirePair(this.own.engine), asked),

@@ -15,6 +15,7 @@ import {
 } from '../../state/fields.ts';
 import { defineRow, type StateRow } from '../../state/row.ts';
 import { timeOfVersionId } from '../ids.ts';
+import type { Shipment } from '../other_site.ts';
 import { positionOf } from './row_keys.ts';
 
 // backend/replication/FORMAT.md describes these rows of table `state`.
@@ -57,6 +58,13 @@ export function isOfWalk({ isCatchingUp, isRepeat }: QueueEntry): boolean {
   return isCatchingUp === true && isRepeat === true;
 }
 
+/** Returns what decides when an entry may go to the paired site. */
+export function ageOf(entry: QueueEntry): Omit<Shipment, 'bucket'> {
+  const { queuedMs, wasWaiting, versionId } = entry;
+  const waitingSinceMs = wasWaiting === true ? (timeOfVersionId(versionId) ?? 0) : queuedMs;
+  return { queuedMs, waitingSinceMs, isOfWalk: isOfWalk(entry) };
+}
+
 /** What is left of a version whose deletion waits. */
 export interface Deletion extends Omit<DeletedVersion, 'versionId' | 'terms'> {
   /** Empty with a `notice`. An earlier release then drops the entry, which it would take for a deletion. */
@@ -86,8 +94,8 @@ export interface Failure {
   readonly blocksKey: boolean;
   /** Whether a lock at the destination has stopped a deletion. */
   readonly isLocked?: true;
-  /** Whether the other site decides on the version only after it has sent a change of the same key. */
-  readonly isPostponed?: true;
+  /** Whether the version is readable, and was refused before the destination could say if it has deleted it. */
+  readonly isUndecided?: true;
 }
 
 export interface RouteProgress {
@@ -171,7 +179,7 @@ export const queueEntries = defineRow<QueueEntry>({
         isPermanent: boolean,
         blocksKey: boolean,
         isLocked: flag,
-        isPostponed: flag,
+        isUndecided: flag,
       }),
     ),
     deletion: optional(

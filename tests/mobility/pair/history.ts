@@ -190,7 +190,8 @@ export class History {
     for (const version of after.versions.values()) {
       const [made, former] = [this.#made.get(version.name), latestOf(before, version)];
       if (!version.isLatest || former?.name === version.name || made?.buriedAt.has(at) !== true) continue;
-      // Between two pairs, a client may have deleted the former one at the other site, which then shows this one.
+      // While the sites were unpaired, a client may have deleted the current version at the other site.
+      // Pairing again then rightly makes the version below it current here too.
       const isGivenUp =
         made.mayReturn === true && this.#made.get(former?.name ?? '')?.isDeletedAsCurrent === true;
       if (former?.write !== undefined && after.versions.has(former.name) && !isGivenUp)

@@ -1,11 +1,14 @@
 /** Copies, restores and planned failovers of a pair. */
 import { expect, it, onTestFinished } from 'vitest';
 import type { SitePair } from '../../../admin/sites/api.ts';
-import { recheckRow } from '../../../backend/engine/rows/replication_rows.ts';
+import { queueEntries, queuePrefix, recheckRow } from '../../../backend/engine/rows/replication_rows.ts';
+import { pairRow } from '../../../backend/engine/paired_buckets.ts';
 import { BackendError } from '../../../backend/errors.ts';
 import { auditHaltedKey, Lineage } from '../../../backend/state/lineage.ts';
 import { quietLogger as logger } from '../../../base/testing/quiet_logger.ts';
 import { pairReadiness, pairWarnings, readPairStatus } from '../../../control/sites/status.ts';
+import { isEarly } from '../../../control/sites/late_grants.ts';
+import { progressRow, readProgress } from '../../../control/sites/progress.ts';
 import { calls } from '../../../control/sites/protocol.ts';
 import { World } from '../world.ts';
 import { changeIdentity } from './clients.ts';
@@ -413,3 +416,54 @@ it('sends clients away from a moved site until it has the writes that it has mis
   await sync();
   expect([await has(east, '/fixed/missed'), ...(await probe(east))]).toEqual([true, true]);
 });
+
+it('sends nothing after a step of its clock until it is called, because it may be a resumed snapshot', async () => {
+  const { east, west, sync } = await twoSites();
+  east.steppedMs += 3_600_000;
+  await east.send('PUT /fixed/k', { key });
+  await east.replicator.runNow();
+  expect(await has(west, '/fixed/k')).toBe(false);
+  await sync();
+  expect(await has(west, '/fixed/k')).toBe(true);
+});
+
+const refused = { message: 'full', atMs: 1, attempts: 1, epoch: 'e', isRefusal: true, isPermanent: false };
+
+it.each([
+  { entry: 'is from before the restore', laterMs: 0, change: {}, waits: true },
+  { entry: 'is from after the restore', laterMs: 2000, change: {}, waits: false },
+  {
+    entry: 'has replaced one from before the restore',
+    laterMs: 2000,
+    change: { wasWaiting: true },
+    waits: true,
+  },
+  {
+    entry: 'was refused',
+    laterMs: 0,
+    change: { failure: { ...refused, blocksKey: false, isUndecided: true } },
+    waits: true,
+  },
+  { entry: 'is unreadable', laterMs: 0, change: { failure: { ...refused, blocksKey: false } }, waits: false },
+] as const)(
+  'a grant for a restored site whose entry $entry waits: $waits',
+  async ({ laterMs, change, waits }) => {
+    const { world, east } = await twoSites();
+    const { engine } = east.sites.own;
+    const pair = (await pairRow.read(engine.state))!;
+    const { headers } = await east.send('PUT /fixed/k', { key });
+    const progress = await readProgress(engine.state, pair);
+    await progressRow.write(engine.state, { json: { ...progress, restoredMs: world.nowMs + 1000 } });
+    const route = { bucket: 'fixed', remote: pair.remote, destination: 'fixed' };
+    const row = (await engine.state.scan({ table: 'state', prefix: queuePrefix(route), limit: 1 })).items[0]!;
+    const entry = queueEntries.decode(row.value);
+    expect(entry.versionId).toBe(headers['x-amz-version-id']);
+    await queueEntries
+      .withKey(row.key)
+      .write(engine.state, { ...entry, ...change, queuedMs: entry.queuedMs + laterMs });
+    const other = {
+      call: () => Promise.resolve({ isOwed: false, lifeSinceMs: progress.life.sinceMs }),
+    } as never;
+    expect(await isEarly(engine, { pair, other, bucket: 'fixed', beforeMs: 0 })).toBe(waits);
+  },
+);

@@ -37,6 +37,8 @@ export class PairedSite implements AsyncDisposable {
   isReachable = true;
   /** ID of its disk. A restart with another one starts a copy. */
   disk = 'first';
+  /** How far its wall clock has been set ahead. The monotonic clock didn't follow. */
+  steppedMs = 0;
   machine!: Machine;
   engine!: Engine;
   replicator!: Replicator;
@@ -165,7 +167,7 @@ export class PairedSite implements AsyncDisposable {
     });
     this.engine = await openEngine({
       ...{ type: 'filesystem', state, data, region, logger },
-      ...{ clock, monotonicClock: clock, randomBytes, runsBackgroundJobs: false },
+      ...{ clock, monotonicClock: () => clock() - this.steppedMs, randomBytes, runsBackgroundJobs: false },
       remotes: () => stored,
       place: () => Promise.resolve({ disk: this.disk }),
       gcDelayMs: hourMs,
