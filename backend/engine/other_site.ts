@@ -14,6 +14,8 @@ export interface Shipment {
   readonly waitingSinceMs: number;
   /** Whether a walk has queued a version that the other site once had. */
   readonly isOfWalk: boolean;
+  /** Whether an entry of the key that goes before it is held back. It then goes only if a grant waits for it. */
+  readonly isOutOfTurn?: boolean;
 }
 
 /** Says that a shipment may go. */

@@ -117,7 +117,8 @@ export function failureOf(
     isLeftOut || error instanceof KeyRefusedError || (error instanceof RemoteError && !error.isTransient);
   // Another s3d puts a late version at its place, so the newer ones needn't wait long for it.
   const mayBeOvertaken = isLeftOut || (isRefusal && 'isS3d' in destination && destination.isS3d);
-  const before = queueEntries.decode(stored.value).failure;
+  const { failure: before, deletion } = queueEntries.decode(stored.value);
+  const isPostponed = error instanceof RemoteError && error.code === 'OperationAborted';
   return {
     message: messageOf(error),
     attempts: before?.isRefusal === isRefusal ? before.attempts + 1 : 1,
@@ -125,6 +126,6 @@ export function failureOf(
     isRefusal,
     isPermanent,
     blocksKey: !mayBeOvertaken,
-    ...(isRefusal && !isLeftOut && { isUndecided: true }),
+    ...(isRefusal && (deletion === undefined ? !isLeftOut : isPostponed) && { isUndecided: true }),
   };
 }

@@ -64,6 +64,12 @@ interface RouteSenderOptions {
   readonly onError: (error: unknown) => void;
 }
 
+/** The place of an entry among those of its key. */
+type Turn = 'first' | 'later' | 'out of turn';
+
+/** `blocked` and `held` end the turn of a key. `held` means that the paired site may not get the entry yet. */
+type Outcome = 'passed' | 'sent below newest' | 'blocked' | 'held';
+
 /** Works off the queue of one route: several keys at a time, and the versions of each key in their order. */
 export class RouteSender {
   readonly #context: EngineContext;
@@ -220,7 +226,11 @@ export class RouteSender {
     lanes.running++;
     const rivals = [...this.#keys].filter(([other]) => mayCollide(key, other)).map(([, sent]) => sent);
     const sending = Promise.all(rivals)
-      .then(() => this.#sendKey(key))
+      .then(async () => {
+        if ((await this.#sendKey(key)) !== 'held') return;
+        await this.#sendAwaited(key);
+        this.#hold();
+      })
       .catch((error: unknown) => {
         this.#probe = undefined;
         this.#failed(error);
@@ -234,7 +244,7 @@ export class RouteSender {
     this.#keys.set(key, sending);
   }
 
-  async #sendKey(key: string): Promise<void> {
+  async #sendKey(key: string): Promise<Outcome> {
     const { route } = this.#options;
     await backfillKeyNow(this.#context, route, key);
     const prefix = entriesOfKey(route, key);
@@ -249,7 +259,8 @@ export class RouteSender {
       })) {
         const newest: Row | undefined =
           isFirst && items.length > 1 ? await this.#newestForSite(key) : undefined;
-        if (newest !== undefined && (await this.#sendEntry(newest, true)) === 'blocked') return;
+        const ofNewest = newest && (await this.#sendEntry(newest, 'first'));
+        if (ofNewest === 'blocked' || ofNewest === 'held') return ofNewest;
         isFirst &&= newest === undefined;
         for (const stored of items) {
           // Sending an older version can change the entries after it.
@@ -257,12 +268,25 @@ export class RouteSender {
           if (value === undefined) continue;
           // Sending an older version may have queued the newest one, which goes before the deletions.
           if (hasSent && isDeletion(queueEntries.decode(value))) break;
-          const outcome = await this.#sendEntry({ key: stored.key, value }, isFirst);
+          const outcome = await this.#sendEntry({ key: stored.key, value }, isFirst ? 'first' : 'later');
           isFirst = false;
-          if (outcome === 'blocked') return;
+          if (outcome === 'blocked' || outcome === 'held') return outcome;
           hasSent = outcome === 'sent below newest';
         }
       }
+    }
+    return 'passed';
+  }
+
+  /** An entry can wait for a grant that waits for another entry of the same key. So those go out of turn. */
+  async #sendAwaited(key: string): Promise<void> {
+    const { state } = this.#context;
+    const prefix = entriesOfKey(this.#options.route, key);
+    const { items } = await state.scan({ table: 'state', prefix, limit: pageRows });
+    for (const stored of items.length > 1 ? items : []) {
+      const value = await state.get('state', stored.key);
+      if (value === undefined) continue;
+      if ((await this.#sendEntry({ key: stored.key, value }, 'out of turn')) === 'blocked') return;
     }
   }
 
@@ -278,15 +302,15 @@ export class RouteSender {
   }
 
   /** The sweep has already waited for the turn of a key's first entry. */
-  async #sendEntry(stored: Row, isFirst: boolean): Promise<'passed' | 'blocked' | 'sent below newest'> {
+  async #sendEntry(stored: Row, turn: Turn): Promise<Outcome> {
     const context = this.#context;
     const { route } = this.#options;
     const { signal } = this.#stop;
     signal.throwIfAborted();
     const entry = queueEntries.decode(stored.value);
     if (!this.#isDue(entry)) return entry.failure?.blocksKey === true ? 'blocked' : 'passed';
-    if (!isFirst) await this.#makeWay(entry);
-    if (isDeletion(entry)) return this.#sendDeletion(stored, entry);
+    if (turn === 'later') await this.#makeWay(entry);
+    if (isDeletion(entry)) return this.#sendDeletion(stored, entry, turn);
     const epoch = this.#epoch;
     const local = await versionOfEntry(context, route, stored);
     if (local === undefined || !isWanted(route, local)) {
@@ -299,8 +323,8 @@ export class RouteSender {
     if (this.#outages > 0 && this.#isHalted()) return 'blocked';
     const destination = await this.#destination(local.bucket.row);
     if (destination instanceof RemoteError && destination.isTransient) return 'blocked';
-    const admission = await this.#admission(local.bucket.row, entry);
-    if (admission === undefined) return 'blocked';
+    const admission = await this.#admission(local.bucket.row, entry, turn);
+    if (admission === undefined) return 'held';
     const result = await attemptToSend(context, {
       route,
       stored,
@@ -326,7 +350,7 @@ export class RouteSender {
     return isNewest ? 'passed' : 'sent below newest';
   }
 
-  async #sendDeletion(stored: Row, entry: DeletionEntry): Promise<'passed' | 'blocked'> {
+  async #sendDeletion(stored: Row, entry: DeletionEntry, turn: Turn): Promise<Outcome> {
     const context = this.#context;
     const { route } = this.#options;
     const epoch = this.#epoch;
@@ -339,8 +363,8 @@ export class RouteSender {
     const destination = await this.#destination(source);
     if (destination instanceof RemoteError && destination.isTransient) return 'blocked';
     // The removal of a marker shows an object.
-    const admission = await this.#admission(source, entry);
-    if (admission === undefined) return 'blocked';
+    const admission = await this.#admission(source, entry, turn);
+    if (admission === undefined) return 'held';
     const attempt = { ...admission, route, stored, destination, epoch, signal: this.#stop.signal };
     const result = await attemptToDelete(context, { ...attempt, entry: asSent(entry, source, route) });
     this.#count(entry, result.failure);
@@ -349,11 +373,13 @@ export class RouteSender {
   }
 
   /** A paired site gets nothing while its settings would let more happen to a version than those here do. */
-  async #admission(bucket: Bucket, entry: QueueEntry): Promise<Admission | undefined> {
+  async #admission(bucket: Bucket, entry: QueueEntry, turn: Turn): Promise<Admission | undefined> {
     const { admits } = this.#context.pair;
-    const admission =
-      admits === undefined || !isPaired(bucket) ? {} : await admits({ bucket, ...ageOf(entry) });
-    if (admission !== undefined) return admission;
+    if (admits === undefined || !isPaired(bucket)) return {};
+    return admits({ bucket, ...ageOf(entry), isOutOfTurn: turn === 'out of turn' });
+  }
+
+  #hold(): void {
     const message =
       "versions wait until the other site has reached this store, and has the bucket's settings and this site's revocations";
     this.#unreported = {
@@ -361,7 +387,6 @@ export class RouteSender {
       lastError: { message, atMs: Math.floor(this.#context.clock()) },
     };
     this.#pause();
-    return undefined;
   }
 
   #count(entry: QueueEntry, failure: QueueEntry['failure']): void {

@@ -89,8 +89,9 @@ export class AddressProof {
 
 /** Returns a warning if the other site should have called by now. */
 export async function unreachedWarning(engine: EngineContext): Promise<string | undefined> {
-  const { sinceMs = Infinity } = (await challengeRow.read(engine.state)) ?? {};
-  const ageMs = engine.clock() - sinceMs;
+  const challenge = await challengeRow.read(engine.state);
+  // A clock that was set back must not hide the warning.
+  const ageMs = challenge === undefined ? 0 : Math.abs(engine.clock() - challenge.sinceMs);
   if (ageMs <= overdueMs || !(await hasFormat(engine, 14))) return undefined;
   return `the paired site hasn't reached this store for ${readableDuration(ageMs / 1000)}, so versions wait: ${unreachedAdvice}`;
 }

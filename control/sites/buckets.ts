@@ -209,10 +209,11 @@ export class Buckets implements Subject {
 
   /** What a change revokes is applied at once. What it grants waits for the versions and deletions from before it. */
   async #applyInOrder(arrival: Arrival): Promise<Refusal | undefined> {
-    const { name, before, after, isEarly } = arrival;
+    const { name, before, after, waitOfGrant } = arrival;
     const grants = widerFacts(after, before).filter((fact) => fact !== 'lifecycle');
-    if (grants.length === 0 || !(await this.#hasVersions(bucketOf(name))) || (await isEarly?.()) !== true)
-      return this.#apply(arrival);
+    const mayWait = grants.length > 0 && (await this.#hasVersions(bucketOf(name)));
+    const wait = mayWait ? await waitOfGrant?.() : undefined;
+    if (wait === undefined) return this.#apply(arrival);
     const stricter = Object.fromEntries(
       grants.map((fact) => [
         fact,
@@ -222,7 +223,11 @@ export class Buckets implements Subject {
     const refusal = await this.#apply({ ...arrival, after: asValues({ ...after, ...stricter }) });
     if (refusal !== undefined && refusal.facts === undefined) return refusal;
     const narrowed = asValues({ ...before, ...refusal?.narrowed, ...stricter });
-    return { ...refusal, facts: [...(refusal?.facts ?? []), ...grants], narrowed, isWaiting: true };
+    const why =
+      wait.obstacle === undefined
+        ? { isWaiting: true }
+        : { problem: `${this.describe(name)}: ${wait.obstacle}` };
+    return { ...why, ...refusal, facts: [...(refusal?.facts ?? []), ...grants], narrowed };
   }
 
   /** A bucket that has versions here stays, but without the grants and lifecycle rules that have ended with it at the other site. */

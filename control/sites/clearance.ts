@@ -75,7 +75,8 @@ export class Clearance {
     if (!(await this.#site.address.holds())) return undefined;
     try {
       const found = (await this.#clearIdentities(queuedMs)) ? await this.#clearBucket(bucket) : undefined;
-      if (found?.isMoreOpen !== true) return found && admission(found, bucket);
+      if (found === undefined) return undefined;
+      if (!found.isMoreOpen) return shipment.isOutOfTurn === true ? undefined : admission(found, bucket);
       // A restored site takes the grant only after it has checked its versions.
       const progress = await readProgress(this.#site.engine.state, found.pair);
       return mayBeStale(shipment, progress) ? admission(found, bucket) : undefined;

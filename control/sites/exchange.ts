@@ -13,7 +13,7 @@ import { essential } from '../../s3db/database.ts';
 import { challengeRow } from './address_proof.ts';
 import { bucketOf } from './buckets.ts';
 import { asValues } from './entries.ts';
-import { isEarly } from './late_grants.ts';
+import { waitOfGrant } from './late_grants.ts';
 import { OvertakenError } from './ledger.ts';
 import { followOwnersVersioning } from './old_versions.ts';
 import { follow, opened } from './orders.ts';
@@ -67,7 +67,10 @@ export class Exchange {
         this.job.round(async () => {
           this.#isPaired = await engine.state.exists('state', pairRow.key);
           await this.#markPlace(this.#isPaired);
-          if (this.#isPaired && (await keep())) await this.round(signal);
+          if (!this.#isPaired) return;
+          // A gateway without the lease may also need its proof, for `unpair`.
+          await site.address.begin();
+          if (await keep()) await this.round(signal);
         }),
       // With very many users or buckets, the rounds take at most a fifth of the time.
       pauseMs: (runMs) =>
@@ -98,7 +101,6 @@ export class Exchange {
     }
     await this.#markPlace(true);
     if (pair.isEnding === true) return this.#end(pair);
-    // Every gateway does a round when it starts, and so has its proof before it needs it.
     await this.#site.address.begin();
     const run = { progress: await readProgress(state, pair) };
     let stored = run.progress;
@@ -290,7 +292,8 @@ export class Exchange {
     const { problems, conflicts, isWaiting } = await shared.pull(await shared.scan(scanning), {
       other,
       isCurrent: theirs[name].isCurrent,
-      isEarly: (entry, beforeMs) => isEarly(site.engine, { pair, other, bucket: bucketOf(entry), beforeMs }),
+      waitOfGrant: (entry, beforeMs) =>
+        waitOfGrant(site.engine, { pair, other, bucket: bucketOf(entry), beforeMs }),
     });
     this.#outcomes.set(name, { state: isWaiting ? '' : state, atMs, problems });
     return conflicts;

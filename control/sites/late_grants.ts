@@ -19,6 +19,7 @@ import { findLocal } from '../../backend/replication/local_versions.ts';
 import type { Route } from '../../backend/replication_configuration.ts';
 import { readProgress, type Progress } from './progress.ts';
 import type { AnswerOf, BodyOf, OtherSite } from './protocol.ts';
+import type { Wait } from './subject.ts';
 
 /** Number of queue entries that are read. Any further ones count as older than the grant. */
 const maxEntries = 20_000;
@@ -44,7 +45,8 @@ export async function readDebt(
     counts: (entry) => mayBeOlder(entry) || entry.queuedMs <= asked.beforeMs,
   };
   const isOwed =
-    (await engine.state.exists('state', backfillRow(route).key)) || (await hasEntry(engine, route, older));
+    (await engine.state.exists('state', backfillRow(route).key)) ||
+    (await findEntry(engine, route, older)) !== undefined;
   return { isOwed, lifeSinceMs: otherLife.sinceMs };
 }
 
@@ -59,23 +61,28 @@ export function mayBeStale(
   return restoredMs !== undefined && (entry.isOfWalk || entry.waitingSinceMs < restoredMs);
 }
 
-/** Returns whether a grant that the other site has made by `beforeMs` must wait. */
-export async function isEarly(
+/** Returns undefined unless a grant that the other site has made by `beforeMs` must wait. */
+export async function waitOfGrant(
   engine: EngineContext,
   { pair, other, ...asked }: BodyOf<'owes'> & { readonly pair: Pair; readonly other: OtherSite },
-): Promise<boolean> {
+): Promise<Wait | undefined> {
   try {
     const { isOwed, lifeSinceMs } = await other.call('owes', asked);
     const progress = await readProgress(engine.state, pair);
-    if (isOwed || lifeSinceMs !== progress.life.sinceMs) return true;
-    const stale: Search = {
+    if (isOwed || lifeSinceMs !== progress.life.sinceMs) return {};
+    if (progress.restoredMs === undefined) return undefined;
+    const found = await findEntry(engine, routeOf(pair, asked.bucket), {
       skips: ({ failure }) => failure?.isRefusal === true && failure.isUndecided !== true,
       counts: (entry) => mayBeStale(ageOf(entry), progress),
+    });
+    if (found === undefined) return undefined;
+    if (found === 'unknown' || found.failure?.isRefusal !== true) return {};
+    return {
+      obstacle: `its new grant and its new versions wait, because ${pair.remote} refuses version ${found.versionId} of ${JSON.stringify(found.key)}, and may have deleted it before this site was restored; remove the cause, or delete that version here`,
     };
-    return progress.restoredMs !== undefined && (await hasEntry(engine, routeOf(pair, asked.bucket), stale));
   } catch (error) {
     // An earlier release can't tell, and the grant would wait for ever.
-    if (error instanceof RemoteError) return !error.message.includes('older release');
+    if (error instanceof RemoteError) return error.message.includes('older release') ? undefined : {};
     throw error;
   }
 }
@@ -85,19 +92,23 @@ function routeOf({ remote }: Pair, bucket: string): Route {
 }
 
 /**
- * Returns whether the queue has such an entry, or a walk may still add one. A version whose bytes are at the source of a
- * migration doesn't count, because they may never arrive.
+ * Returns such an entry of the queue, or `unknown` if it is too long or a walk may still add one. A version whose bytes are
+ * at the source of a migration doesn't count, because they may never arrive.
  */
-async function hasEntry(engine: EngineContext, route: Route, { skips, counts }: Search): Promise<boolean> {
+async function findEntry(
+  engine: EngineContext,
+  route: Route,
+  { skips, counts }: Search,
+): Promise<QueueEntry | 'unknown' | undefined> {
   const { state } = engine;
-  if (await state.exists('state', recheckRow(route).key)) return true;
+  if (await state.exists('state', recheckRow(route).key)) return 'unknown';
   let count = 0;
   for await (const { row } of queueEntries.withKey(queuePrefix(route)).scan(state)) {
     if (skips(row)) continue;
-    if (++count > maxEntries) return true;
+    if (++count > maxEntries) return 'unknown';
     if (!counts(row)) continue;
     const local = await findLocal(engine, { bucket: route.bucket, key: row.key, versionId: row.versionId });
-    if (local?.version.row.isAtSource !== true) return true;
+    if (local?.version.row.isAtSource !== true) return row;
   }
-  return false;
+  return undefined;
 }

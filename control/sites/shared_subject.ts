@@ -12,7 +12,7 @@ import {
 } from './entries.ts';
 import { digestIfAny, type Ledger, type LedgerView, type Stored } from './ledger.ts';
 import type { AnswerOf, OtherSite } from './protocol.ts';
-import type { Existing, Subject } from './subject.ts';
+import type { Existing, Subject, Wait } from './subject.ts';
 
 /** A removal is remembered for this long, so that a site that is restored from a backup brings nothing back. */
 const keepRemovalsMs = 400 * 86_400_000;
@@ -33,8 +33,8 @@ interface Source {
   readonly other: OtherSite;
   /** Whether its ledger had all of its changes at the start of this round. */
   readonly isCurrent: boolean;
-  /** Returns whether a grant of an entry with this date must wait. */
-  readonly isEarly: (name: string, atMs: number) => Promise<boolean>;
+  /** Returns undefined unless a grant of an entry with this date must wait. */
+  readonly waitOfGrant: (name: string, atMs: number) => Promise<Wait | undefined>;
 }
 
 /** Keeps the ledger of a subject in step with this site, and this site in step with the other one's ledger. */
@@ -95,7 +95,7 @@ export class SharedSubject {
   }
 
   /** Fetches the entries that differ at the other site, merges them, and changes this site accordingly. */
-  async pull(view: LedgerView, { other, isCurrent, isEarly }: Source): Promise<Pulled> {
+  async pull(view: LedgerView, { other, isCurrent, waitOfGrant }: Source): Promise<Pulled> {
     const { subject } = this;
     const pulled: Pulled = { problems: [], conflicts: [], isWaiting: false };
     const merged = new Map<string, Stored & { readonly incoming: Entry }>();
@@ -132,7 +132,7 @@ export class SharedSubject {
       after: valuesOf({ ...entry, ...incoming }),
       recreated: isRecreation(entry, incoming) ? valuesOf(incoming) : undefined,
       twin: twins.get(name),
-      isEarly: () => isEarly(name, Math.max(...Object.values(incoming).map(({ atMs }) => atMs))),
+      waitOfGrant: () => waitOfGrant(name, Math.max(...Object.values(incoming).map(({ atMs }) => atMs))),
     }));
     const refusals = await subject.apply(
       arrivals.filter(

@@ -13,8 +13,13 @@ export interface Arrival {
   readonly recreated?: Values | undefined;
   /** Present if each site has made its own of this name: the values that only the other site has ever set. */
   readonly twin?: Values | undefined;
-  /** Returns whether versions from before the change are still on their way. */
-  readonly isEarly?: () => Promise<boolean>;
+  /** Returns undefined unless versions from before the change are still on their way. */
+  readonly waitOfGrant?: () => Promise<Wait | undefined>;
+}
+
+export interface Wait {
+  /** What the operator must do. Absent if the wait ends by itself. */
+  readonly obstacle?: string;
 }
 
 /** Something that exists at this site. */

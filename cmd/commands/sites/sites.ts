@@ -108,7 +108,8 @@ export async function unpairSite(call: Call): Promise<number> {
       text: 'the buckets leave the pair',
     }),
   });
-  if (left === undefined) call.output.result({ status: 'done' }, 'this store is no longer paired');
+  const advice = call.has('force') ? "; if the other site wasn't reached, unpair it too" : '';
+  if (left === undefined) call.output.result({ status: 'done' }, `this store is no longer paired${advice}`);
   return left ?? exitCodes.ok;
 }
 

@@ -7,7 +7,7 @@ import { BackendError } from '../../../backend/errors.ts';
 import { auditHaltedKey, Lineage } from '../../../backend/state/lineage.ts';
 import { quietLogger as logger } from '../../../base/testing/quiet_logger.ts';
 import { pairReadiness, pairWarnings, readPairStatus } from '../../../control/sites/status.ts';
-import { isEarly } from '../../../control/sites/late_grants.ts';
+import { waitOfGrant } from '../../../control/sites/late_grants.ts';
 import { progressRow, readProgress } from '../../../control/sites/progress.ts';
 import { calls } from '../../../control/sites/protocol.ts';
 import { World } from '../world.ts';
@@ -464,6 +464,89 @@ it.each([
     const other = {
       call: () => Promise.resolve({ isOwed: false, lifeSinceMs: progress.life.sinceMs }),
     } as never;
-    expect(await isEarly(engine, { pair, other, bucket: 'fixed', beforeMs: 0 })).toBe(waits);
+    expect((await waitOfGrant(engine, { pair, other, bucket: 'fixed', beforeMs: 0 })) !== undefined).toBe(
+      waits,
+    );
   },
 );
+
+const publicPolicy = JSON.stringify({
+  Version: '2012-10-17',
+  Statement: [{ Effect: 'Allow', Principal: '*', Action: 's3:GetObject', Resource: 'arn:aws:s3:::fixed/*' }],
+});
+
+async function settle({ world, sync }: Awaited<ReturnType<typeof twoSites>>): Promise<void> {
+  for (let round = 0; round < 5; round++) {
+    world.nowMs += 1_000_000;
+    await sync();
+  }
+}
+
+it.each(['deleted', 'unsent'])(
+  'gives a restored site its grant, although a client has overwritten the key "%s" that the grant waits for',
+  async (name) => {
+    const sites = await twoSites();
+    const { world, east, west, sync, exchange } = sites;
+    const { headers } = await east.send('PUT /fixed/deleted', { key, body: 'secret' });
+    await sync();
+    const backup = new Map(east.machine.state.rows);
+    await west.send(`DELETE /fixed/deleted?versionId=${headers['x-amz-version-id']}`, { key });
+    await sync();
+    world.nowMs += 5000;
+    await west.send('PUT /fixed?policy=', { key, body: publicPolicy });
+    await sync();
+    await east.restore(backup);
+    await exchange();
+    await east.send('PUT /fixed/unsent', { key, body: 'old' });
+    await east.resume();
+    await exchange();
+    world.nowMs += 2000;
+    await east.send(`PUT /fixed/${name}`, { key, body: 'new' });
+    const read = async () => String((await west.send(`GET /fixed/${name}`, { key: undefined })).body);
+    await east.replicator.runNow();
+    expect(await read()).not.toBe('new');
+    await settle(sites);
+    expect([await has(east, '/fixed?policy='), await read()]).toEqual([true, 'new']);
+  },
+);
+
+/** Returns a pair whose restored and fenced site has a version that the other one refuses, and then gets a grant. */
+async function withRefusedVersion() {
+  const sites = await twoSites();
+  const { world, east, west, sync } = sites;
+  const { headers } = await east.send('PUT /fixed/k', { key, body: 'x' });
+  const put = west.engine.putObject.bind(west.engine);
+  west.engine.putObject = (request) =>
+    request.key === 'k' ? Promise.reject(new BackendError('InvalidArgument', 'refused')) : put(request);
+  await sync();
+  const backup = new Map(east.machine.state.rows);
+  await west.sites.failOver({ force: true, signal });
+  world.nowMs += 5000;
+  await west.send('PUT /fixed?policy=', { key, body: publicPolicy });
+  await east.restore(backup);
+  await east.resume();
+  await settle(sites);
+  return { ...sites, versionId: headers['x-amz-version-id'] };
+}
+
+it('names the refused version that a grant waits for, and fails over only if the operator accepts that', async () => {
+  const sites = await withRefusedVersion();
+  const { east, versionId } = sites;
+  const failOver = (accept: boolean) => east.sites.failOver({ force: false, accept, signal });
+  await expect(failOver(false)).rejects.toThrow(`refuses version ${versionId} of "k"`);
+  await failOver(true);
+  await settle(sites);
+  expect((await east.send('PUT /fixed/later', { key })).status).toBe(200);
+  expect(await has(east, '/fixed?policy=')).toBe(false);
+  await east.send(`DELETE /fixed/k?versionId=${versionId}`, { key });
+  await settle(sites);
+  expect([await has(east, '/fixed?policy='), await has(sites.west, '/fixed/later')]).toEqual([true, true]);
+});
+
+it('warns at a clone whose clock was set back', async () => {
+  const { world, east } = await twoSites();
+  await using clone = await east.copy({ isClone: true });
+  await clone.sites.exchange.round(signal);
+  world.nowMs -= 7_200_000;
+  expect(await pairWarnings(clone.sites.own.engine)).toContainEqual(expect.stringContaining('clone'));
+});
