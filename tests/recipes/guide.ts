@@ -177,7 +177,7 @@ const buckets: Recipe = {
     assert.match(await terminal.shell(`${browse}/missing`), /^sorry\n404$/);
     assert.match(await terminal.shell(`${browse}/index.html -X DELETE`), /405$/);
 
-    assert.match(await terminal.next(), /of 10737418240\n.* of 1000000$/);
+    assert.match(await terminal.next(), /of 10737418240\n.* of 1000000\nuploads +0 bytes, which count too$/);
 
     await terminal.serve(
       `node -e "http.createServer((from, to) => from.on('end', () => to.end()).pipe(fs.createWriteStream('events', { flags: 'a' }))).listen(8080, '127.0.0.1')"`,
