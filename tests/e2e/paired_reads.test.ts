@@ -56,6 +56,8 @@ test('paired sites read from each other, and their comparison finds damage but n
 
   await east.s3.send(new aws.DeleteObjectCommand({ Bucket, Key: 'small', VersionId }));
   expect(await read(east, { Key: 'small' })).toBe('NoSuchKey');
+  // Until west has the notice of that deletion, it lists the version as incoming.
+  await east.admin('replication', 'status', '-wait');
   expect(await west.admin('replication', 'compare', Bucket, '-sample', '100%')).toContain(
     '2 versions compared, 1 of them by their bytes: 0 differences, 0 queued, 1 deleted on one side',
   );
