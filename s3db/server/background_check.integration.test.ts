@@ -46,7 +46,9 @@ test('a replica whose check fails after its start is set aside and filled again'
   await failInBackground(3);
   expect(cluster.failures[0]?.message).toContain('fails its checksum');
   const server = await cluster.startServer(1);
-  expect(await server.database().get(row.table, row.key, patience)).toEqual(row.value);
+  // A replica refuses reads while it receives a snapshot.
+  const read = () => server.database().get(row.table, row.key, patience);
+  expect(await vi.waitFor(read, { timeout: 30_000 })).toEqual(row.value);
   expect(await readdir(cluster.directoryOf(1))).toContain('damaged-000001');
 });
 

@@ -29,6 +29,12 @@ async function write(text: string, times: number): Promise<void> {
   for (let left = times; left > 0; left--) await database().batch({ conditions: [], operations });
 }
 
+/** Returns the first answer. A replica refuses reads while it receives a snapshot. */
+async function valueAt3(): Promise<string> {
+  const value = await vi.waitFor(() => database(3).get('t', key), { timeout: 30_000 });
+  return Buffer.from(value!).toString();
+}
+
 /** Leaves replicas 1 and 2 running from older copies, with writes of their own. */
 async function fork(writes: number): Promise<void> {
   const directories = [1, 2].map((id) => cluster.directoryOf(id));
@@ -93,7 +99,7 @@ describe('a replica that returns to a majority of older copies', { timeout: 90_0
     const value = Buffer.from(String((await loadIdentity(cluster.directoryOf(3), 3)).replicaId));
     await database().batch({ conditions: [], operations: [{ type: 'put', ...givenUpReplicas, value }] });
     await start(3);
-    expect(Buffer.from((await database(3).get('t', key))!).toString()).toBe('fork');
+    expect(await valueAt3()).toBe('fork');
     expect(await readdir(cluster.directoryOf(3))).toContain('damaged-000001');
     expect(await database().get(auditHalted.table, auditHalted.key)).toBeUndefined();
   });
@@ -101,7 +107,6 @@ describe('a replica that returns to a majority of older copies', { timeout: 90_0
 
 describe('a replica that returns to logs that were compacted past its end', { timeout: 90_000 }, () => {
   const hasDamaged = async () => (await readdir(cluster.directoryOf(3))).includes('damaged-000001');
-  const valueAt3 = async () => Buffer.from((await database(3).get('t', key))!).toString();
   const compact = () => write('long'.repeat(1000), 60);
 
   beforeEach(async () => {
