@@ -35,6 +35,7 @@ export type BackendErrorCode =
   | 'PreconditionFailed'
   | 'QuotaExceeded'
   | 'ServiceUnavailable'
+  | 'SiteSettingsDiffer'
   | 'SlowDown'
   | 'VersionAlreadyExists'
   | 'VersionIsLocked'

@@ -274,6 +274,10 @@ const answers = {
       'The request signature we calculated does not match the signature you provided. Check your key and signing ' +
       'method.',
   },
+  SiteSettingsDiffer: {
+    status: 503,
+    message: "The paired sites have different settings for the bucket's access.",
+  },
   SlowDown: { status: 503, message: 'Please reduce your request rate.' },
   UnexpectedContent: { status: 400, message: 'This request does not support content' },
   UnresolvableGrantByEmailAddress: {

@@ -77,14 +77,18 @@ export function termsOf({ settings }: Pick<Bucket, 'settings'>): string {
 
 /**
  * @param terms those under which the other site has sent something that shows a version here
- * @throws BackendError ServiceUnavailable if the bucket has others by now
+ * @throws BackendError SiteSettingsDiffer if the bucket has others by now
  */
 export function requireTerms(bucket: Pick<Bucket, 'settings'>, terms: readonly string[] | undefined): void {
-  if (terms?.includes(termsOf(bucket)) === false)
+  if (!meetsTerms(bucket, terms))
     throw new BackendError(
-      'ServiceUnavailable',
+      'SiteSettingsDiffer',
       "The version waits until both sites have the same settings for the bucket's access.",
     );
+}
+
+export function meetsTerms(bucket: Pick<Bucket, 'settings'>, terms: readonly string[] | undefined): boolean {
+  return terms?.includes(termsOf(bucket)) !== false;
 }
 
 export const pairUses: RemoteUses = async (state, remote) =>

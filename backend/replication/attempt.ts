@@ -13,7 +13,7 @@ import { isPaired, ruleFor, rulesOf, type Route } from '../replication_configura
 import { unchanged, type Row } from '../state/state_rows.ts';
 import { ConflictError, type Destination } from './destination.ts';
 import type { Result } from './attempt_result.ts';
-import { isUnwanted } from './follow_deletion.ts';
+import { fateOfUnreadable, isUnwanted } from './follow_deletion.ts';
 import type { LocalVersion } from './local_versions.ts';
 import { sendToOther } from './send_to_other.ts';
 import { sendToS3d } from './send_to_s3d.ts';
@@ -86,11 +86,25 @@ export async function attemptToSend(context: EngineContext, attempt: Attempt): P
     return { stored, sent: { row, copyId } };
   } catch (error) {
     signal.throwIfAborted();
-    const takesNotices = 'takesNotices' in destination && destination.takesNotices;
-    if (takesNotices && error instanceof RemoteError && error.code === 'VersionWasDeleted')
-      return { stored, unwanted: row };
-    return { stored, failure: { ...failureOf(error, attempt), atMs: Math.floor(context.clock()) } };
+    const atMs = Math.floor(context.clock());
+    if (isAnswerToProbe(error, attempt)) return { stored, checkedMs: atMs };
+    const failure = { ...failureOf(error, attempt), atMs };
+    if (destination instanceof RemoteError || !destination.takesNotices) return { stored, failure };
+    if (error instanceof RemoteError && error.code === 'VersionWasDeleted') return { stored, unwanted: row };
+    if (!isUnreadable(error)) return { stored, failure };
+    const fate = await fateOfUnreadable(destination, local, signal);
+    if (fate === 'deleted') return { stored, unwanted: row };
+    return { stored, failure: { ...failure, ...(fate === 'unknown' && { isUndecided: true }) } };
   }
+}
+
+/** A site before 0.20.2 answers with another code, and hasn't looked for a deletion. That counts as an outage. */
+export function isAnswerToProbe(error: unknown, { isProbe }: Admission): boolean {
+  return isProbe === true && error instanceof RemoteError && error.code === 'SiteSettingsDiffer';
+}
+
+function isUnreadable(error: unknown): boolean {
+  return [CustomerKeyError, ContentMismatchError, ContentMissingError].some((kind) => error instanceof kind);
 }
 
 export function messageOf(error: unknown): string {
@@ -108,10 +122,7 @@ export function failureOf(
   error: unknown,
   { stored, destination, epoch }: Omit<Attempt, 'local'>,
 ): Omit<Failure, 'atMs'> {
-  const isPermanent = error instanceof CustomerKeyError;
-  const isUnreadable =
-    isPermanent || error instanceof ContentMismatchError || error instanceof ContentMissingError;
-  const isLeftOut = isUnreadable || error instanceof ConflictError;
+  const isLeftOut = isUnreadable(error) || error instanceof ConflictError;
   // As an outage, each version under a revoked key would pause the route for all others.
   const isRefusal =
     isLeftOut || error instanceof KeyRefusedError || (error instanceof RemoteError && !error.isTransient);
@@ -119,13 +130,15 @@ export function failureOf(
   const mayBeOvertaken = isLeftOut || (isRefusal && 'isS3d' in destination && destination.isS3d);
   const { failure: before, deletion } = queueEntries.decode(stored.value);
   const isPostponed = error instanceof RemoteError && error.code === 'OperationAborted';
+  // The other site may have refused a version before it has looked for its deletion. A deletion is open only if it was postponed.
+  const isUndecided = isRefusal && !isLeftOut && (deletion === undefined || isPostponed);
   return {
     message: messageOf(error),
     attempts: before?.isRefusal === isRefusal ? before.attempts + 1 : 1,
     epoch,
     isRefusal,
-    isPermanent,
+    isPermanent: error instanceof CustomerKeyError,
     blocksKey: !mayBeOvertaken,
-    ...(isRefusal && (deletion === undefined ? !isLeftOut : isPostponed) && { isUndecided: true }),
+    ...(isUndecided && { isUndecided }),
   };
 }

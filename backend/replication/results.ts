@@ -2,7 +2,7 @@ import { given } from '../../base/given.ts';
 import type { Proposal } from '../engine/commit.ts';
 import { commitMany } from '../engine/commit_many.ts';
 import type { EngineContext } from '../engine/context.ts';
-import { queueEntries, entryKey, identityRow } from '../engine/rows/replication_rows.ts';
+import { checked, queueEntries, entryKey, identityRow } from '../engine/rows/replication_rows.ts';
 import type { Copy } from '../engine/rows/version_row.ts';
 import { sharedAcl } from '../engine/versions/acl_writes.ts';
 import { hasSameChanges } from '../engine/versions/attributes.ts';
@@ -86,6 +86,13 @@ async function propose(context: EngineContext, route: Route, result: Result): Pr
     if (!(await isAbsenceCertain(context.state))) return noChange;
     return { conditions, operations: [removal], freesSpace: true, result: undefined };
   }
+  if (result.checkedMs !== undefined)
+    return {
+      conditions,
+      operations: [place.put(checked(entry, result.checkedMs))],
+      freesSpace: true,
+      result: undefined,
+    };
   if (result.unwanted !== undefined) {
     // A client has made it current meanwhile.
     if (local.version.row.uncoveredMs !== result.unwanted.uncoveredMs) return noChange;

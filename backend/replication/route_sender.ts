@@ -21,6 +21,7 @@ import { isPaired, type Route } from '../replication_configuration.ts';
 import type { Bucket } from '../requests/buckets.ts';
 import { scanPages, type Row } from '../state/state_rows.ts';
 import { attemptToSend, isDue, messageOf } from './attempt.ts';
+import type { Result } from './attempt_result.ts';
 import { backfillKeyNow, backfillPage } from './backfill.ts';
 import type { ClientPriority } from './client_priority.ts';
 import { addWitness, recognizeDestination, type KnownDestination } from './identity.ts';
@@ -67,8 +68,15 @@ interface RouteSenderOptions {
 /** The place of an entry among those of its key. */
 type Turn = 'first' | 'later' | 'out of turn';
 
-/** `blocked` and `held` end the turn of a key. `held` means that the paired site may not get the entry yet. */
-type Outcome = 'passed' | 'sent below newest' | 'blocked' | 'held';
+/**
+ * The last three end the turn of a key. `held` means that the paired site may not get the entry yet, and `checked` that it
+ * has only answered a probe.
+ */
+type Outcome = 'passed' | 'sent below newest' | 'blocked' | 'held' | 'checked';
+
+function endsTurn(outcome: Outcome): boolean {
+  return outcome !== 'passed' && outcome !== 'sent below newest';
+}
 
 /** Works off the queue of one route: several keys at a time, and the versions of each key in their order. */
 export class RouteSender {
@@ -227,9 +235,9 @@ export class RouteSender {
     const rivals = [...this.#keys].filter(([other]) => mayCollide(key, other)).map(([, sent]) => sent);
     const sending = Promise.all(rivals)
       .then(async () => {
-        if ((await this.#sendKey(key)) !== 'held') return;
-        await this.#sendAwaited(key);
-        this.#hold();
+        const outcome = await this.#sendKey(key);
+        if (outcome === 'held' || outcome === 'checked') await this.#sendAwaited(key);
+        if (outcome === 'held') this.#hold();
       })
       .catch((error: unknown) => {
         this.#probe = undefined;
@@ -260,7 +268,7 @@ export class RouteSender {
         const newest: Row | undefined =
           isFirst && items.length > 1 ? await this.#newestForSite(key) : undefined;
         const ofNewest = newest && (await this.#sendEntry(newest, 'first'));
-        if (ofNewest === 'blocked' || ofNewest === 'held') return ofNewest;
+        if (ofNewest !== undefined && endsTurn(ofNewest)) return ofNewest;
         isFirst &&= newest === undefined;
         for (const stored of items) {
           // Sending an older version can change the entries after it.
@@ -270,7 +278,7 @@ export class RouteSender {
           if (hasSent && isDeletion(queueEntries.decode(value))) break;
           const outcome = await this.#sendEntry({ key: stored.key, value }, isFirst ? 'first' : 'later');
           isFirst = false;
-          if (outcome === 'blocked' || outcome === 'held') return outcome;
+          if (endsTurn(outcome)) return outcome;
           hasSent = outcome === 'sent below newest';
         }
       }
@@ -280,14 +288,23 @@ export class RouteSender {
 
   /** An entry can wait for a grant that waits for another entry of the same key. So those go out of turn. */
   async #sendAwaited(key: string): Promise<void> {
+    if (!(await this.#doesGrantWait())) return;
     const { state } = this.#context;
     const prefix = entriesOfKey(this.#options.route, key);
-    const { items } = await state.scan({ table: 'state', prefix, limit: pageRows });
-    for (const stored of items.length > 1 ? items : []) {
-      const value = await state.get('state', stored.key);
-      if (value === undefined) continue;
-      if ((await this.#sendEntry({ key: stored.key, value }, 'out of turn')) === 'blocked') return;
+    for await (const { items } of scanPages(state, { table: 'state', prefix, limit: pageRows })) {
+      for (const stored of items) {
+        const value = await state.get('state', stored.key);
+        if (value === undefined) continue;
+        if ((await this.#sendEntry({ key: stored.key, value }, 'out of turn')) === 'blocked') return;
+      }
     }
+  }
+
+  /** Returns whether the oldest possible entry could go out of turn. */
+  async #doesGrantWait(): Promise<boolean> {
+    const bucket = (await findBucket(this.#context, this.#options.route.bucket))?.row;
+    const oldest = { queuedMs: 0, knownMs: 0, isOfWalk: false, isOutOfTurn: true };
+    return bucket !== undefined && (await this.#context.pair.admits?.({ bucket, ...oldest })) !== undefined;
   }
 
   /** A paired site gets the newest version first, so that it never shows one that was replaced long ago. */
@@ -334,6 +351,7 @@ export class RouteSender {
       signal,
       ...admission,
     });
+    if (result.checkedMs !== undefined) return this.#noteCheck(result);
     const { failure, sent } = result;
     if (sent !== undefined && sent.copyId !== entry.versionId) await handOver(context, route, result);
     const known = destination instanceof RemoteError ? undefined : destination;
@@ -367,9 +385,15 @@ export class RouteSender {
     if (admission === undefined) return 'held';
     const attempt = { ...admission, route, stored, destination, epoch, signal: this.#stop.signal };
     const result = await attemptToDelete(context, { ...attempt, entry: asSent(entry, source, route) });
+    if (result.checkedMs !== undefined) return this.#noteCheck(result);
     this.#count(entry, result.failure);
     await this.#results.commit(result, lingerMs);
     return result.failure?.blocksKey === true ? 'blocked' : 'passed';
+  }
+
+  async #noteCheck(result: Result): Promise<Outcome> {
+    await this.#results.commit(result, lingerMs);
+    return 'checked';
   }
 
   /** A paired site gets nothing while its settings would let more happen to a version than those here do. */

@@ -7,7 +7,7 @@ import type { Proposal } from '../engine/commit.ts';
 import type { EngineContext } from '../engine/context.ts';
 import { findBucket } from '../engine/read_bucket.ts';
 import { isAbout, removalRow } from '../engine/rows/comparison_rows.ts';
-import { queueEntries, type Deletion, type QueueEntry } from '../engine/rows/replication_rows.ts';
+import { checked, queueEntries, type Deletion, type QueueEntry } from '../engine/rows/replication_rows.ts';
 import { isDeletedVersion, putTombstone } from '../engine/versions/deleted_versions.ts';
 import { offerHead } from '../engine/versions/site_removals.ts';
 import { readTarget } from '../engine/versions/targets.ts';
@@ -15,7 +15,7 @@ import { RemoteError } from '../remotes/remote.ts';
 import { isPaired, mayDeleteVersions, rulesOf, type Route } from '../replication_configuration.ts';
 import { auditHaltedKey } from '../state/lineage.ts';
 import { isAbsenceCertain } from '../state/state_rows.ts';
-import { failureOf, type Attempt } from './attempt.ts';
+import { failureOf, isAnswerToProbe, type Attempt } from './attempt.ts';
 import type { Result } from './attempt_result.ts';
 import { forgetVerdict } from './comparison_results.ts';
 import { ConflictError, unfit, type Destination } from './destination.ts';
@@ -89,6 +89,7 @@ export async function attemptToDelete(context: EngineContext, attempt: DeletionA
     return { stored, isDeleted: true };
   } catch (error) {
     signal.throwIfAborted();
+    if (isAnswerToProbe(error, attempt)) return { stored, checkedMs: Math.floor(context.clock()) };
     // These are the answers of a site that is being upgraded.
     if (isNotice && error instanceof RemoteError && ['NotImplemented', 'InvalidRequest'].includes(error.code))
       return { stored, isUnknown: true };
@@ -168,6 +169,7 @@ export async function proposeDeletionResult(
     failure,
     isDeleted = false,
     isUnknown = false,
+    checkedMs,
     entry,
   }: Result & { readonly entry: DeletionEntry },
 ): Promise<Proposal<undefined>> {
@@ -178,6 +180,7 @@ export async function proposeDeletionResult(
   const base = { conditions: [place.unchanged({ bytes: value })], freesSpace: true, result: undefined };
   const { key, versionId, deletion } = entry;
   if (isUnknown) return { ...base, operations: [place.delete(), ...(await forgetVerdict(context, route))] };
+  if (checkedMs !== undefined) return { ...base, operations: [place.put(checked(entry, checkedMs))] };
   if (isDeleted) {
     // The other site may have begun to send the version just before.
     const isGone = deletion.notice !== 'lost' && deletion.notice !== 'expired';

@@ -67,10 +67,7 @@ export class Exchange {
         this.job.round(async () => {
           this.#isPaired = await engine.state.exists('state', pairRow.key);
           await this.#markPlace(this.#isPaired);
-          if (!this.#isPaired) return;
-          // A gateway without the lease may also need its proof, for `unpair`.
-          await site.address.begin();
-          if (await keep()) await this.round(signal);
+          if (this.#isPaired) await this.round(signal, keep);
         }),
       // With very many users or buckets, the rounds take at most a fifth of the time.
       pauseMs: (runMs) =>
@@ -92,7 +89,7 @@ export class Exchange {
   }
 
   /** Does one exchange. The lease only avoids duplicate work: of two rounds at once, one gives up. */
-  async round(signal: AbortSignal): Promise<void> {
+  async round(signal: AbortSignal, keepLease = () => Promise.resolve(true)): Promise<void> {
     const { state, clock, logger } = this.#site.engine;
     const pair = await pairRow.read(state);
     if (pair === undefined) {
@@ -100,8 +97,10 @@ export class Exchange {
       return;
     }
     await this.#markPlace(true);
+    // A gateway without the lease may also need its proof, for `unpair`.
+    if (pair.isEnding !== true) await this.#site.address.begin();
+    if (!(await keepLease())) return;
     if (pair.isEnding === true) return this.#end(pair);
-    await this.#site.address.begin();
     const run = { progress: await readProgress(state, pair) };
     let stored = run.progress;
     const note = async (fields: Partial<Progress>): Promise<void> => {

@@ -54,11 +54,8 @@ export async function readDebt(
  * Returns whether an entry may be about a version that a restore has brought back, although a client has deleted it since.
  * Only sending it tells.
  */
-export function mayBeStale(
-  entry: Pick<Shipment, 'waitingSinceMs' | 'isOfWalk'>,
-  { restoredMs }: Progress,
-): boolean {
-  return restoredMs !== undefined && (entry.isOfWalk || entry.waitingSinceMs < restoredMs);
+export function mayBeStale(entry: Pick<Shipment, 'knownMs' | 'isOfWalk'>, { restoredMs }: Progress): boolean {
+  return restoredMs !== undefined && (entry.isOfWalk || entry.knownMs < restoredMs);
 }
 
 /** Returns undefined unless a grant that the other site has made by `beforeMs` must wait. */
@@ -72,8 +69,9 @@ export async function waitOfGrant(
     if (isOwed || lifeSinceMs !== progress.life.sinceMs) return {};
     if (progress.restoredMs === undefined) return undefined;
     const found = await findEntry(engine, routeOf(pair, asked.bucket), {
-      skips: ({ failure }) => failure?.isRefusal === true && failure.isUndecided !== true,
-      counts: (entry) => mayBeStale(ageOf(entry), progress),
+      // The other entries wait for this grant, so no number of them may hold it up.
+      skips: (entry) => !mayBeStale(ageOf(entry), progress) || isSettledRefusal(entry),
+      counts: () => true,
     });
     if (found === undefined) return undefined;
     if (found === 'unknown' || found.failure?.isRefusal !== true) return {};
@@ -85,6 +83,10 @@ export async function waitOfGrant(
     if (error instanceof RemoteError) return error.message.includes('older release') ? undefined : {};
     throw error;
   }
+}
+
+function isSettledRefusal({ failure }: QueueEntry): boolean {
+  return failure?.isRefusal === true && failure.isUndecided !== true;
 }
 
 function routeOf({ remote }: Pair, bucket: string): Route {

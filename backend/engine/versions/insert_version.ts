@@ -3,7 +3,7 @@ import type { Operation } from '../../../s3db/database.ts';
 import type { Bucket, ForeignVersion } from '../../backend.ts';
 import { defaultRetentionAt } from '../../object_lock_configuration.ts';
 import { isPaired } from '../../replication_configuration.ts';
-import { requireTerms } from '../paired_buckets.ts';
+import { meetsTerms, requireTerms } from '../paired_buckets.ts';
 import { refuse, type EngineContext } from '../context.ts';
 import { timeOfVersionId } from '../ids.ts';
 import { rowUnchanged, type ReadRow } from '../read_bucket.ts';
@@ -62,7 +62,8 @@ export async function insertVersion(
 
 /**
  * Checks that the key can take the version. For the kind `content`, returns the version that waits for its bytes.
- * @throws BackendError VersionAlreadyExists, NoSuchVersion, InvalidArgument, InvalidRequest, ServiceUnavailable
+ * @throws BackendError VersionAlreadyExists, NoSuchVersion, InvalidArgument, InvalidRequest, ServiceUnavailable,
+ * SiteSettingsDiffer
  */
 export async function checkForeign(
   context: EngineContext,
@@ -73,7 +74,6 @@ export async function checkForeign(
   checkIdentity(foreign, kind === 'replica' ? context.clock() + maxAheadMs : maxTimeMs);
   const bucket = target.bucket.row;
   if (versionId !== NULL_VERSION && versioningOf(bucket) === 'Never') refuseUnversioned();
-  requireTerms(bucket, foreign.original?.terms);
   if (foreign.lock !== undefined) requireLockOf(bucket);
   await context.requireFormat(foreign.original?.withdrawn === undefined ? 3 : 13);
   const found = await readExisting(context, target, versionId);
@@ -83,6 +83,9 @@ export async function checkForeign(
   } else if (kind !== 'content' || found.row.isAtSource !== true) {
     refuse('VersionAlreadyExists', 'The key already has a version with this ID.', details);
   }
+  // A restored site concludes from `SiteSettingsDiffer` that the version wasn't deleted here, so that is checked first.
+  if (!meetsTerms(bucket, foreign.original?.terms)) await admitReplica(context, target, foreign);
+  requireTerms(bucket, foreign.original?.terms);
   return found;
 }
 

@@ -550,3 +550,99 @@ it('warns at a clone whose clock was set back', async () => {
   world.nowMs -= 7_200_000;
   expect(await pairWarnings(clone.sites.own.engine)).toContainEqual(expect.stringContaining('clone'));
 });
+
+/** Restores east from a backup that has the effects of `before`. West has made a grant after those of `after`. */
+async function restoredBeforeGrant(
+  steps: Partial<
+    Record<'before' | 'after', (sites: Awaited<ReturnType<typeof twoSites>>) => Promise<unknown>>
+  >,
+) {
+  const sites = await twoSites();
+  const { world, east, west, exchange } = sites;
+  await steps.before?.(sites);
+  const backup = new Map(east.machine.state.rows);
+  await steps.after?.(sites);
+  await east.restore(backup);
+  await east.resume();
+  world.nowMs += 5000;
+  await west.send('PUT /fixed?policy=', { key, body: publicPolicy });
+  await exchange();
+  world.nowMs += 2000;
+  return sites;
+}
+
+it("checks a restored site's unsent version without delivering it or calling it failed", async () => {
+  const sites = await restoredBeforeGrant({
+    before: ({ east }) => east.send('PUT /fixed/k', { key, body: 'x' }),
+  });
+  const { east, west, sync } = sites;
+  await east.replicator.runNow();
+  expect(await has(west, '/fixed/k')).toBe(false);
+  expect((await east.send('HEAD /fixed/k', { key })).headers['x-amz-replication-status']).toBe('PENDING');
+  await sync();
+  expect([await has(east, '/fixed?policy='), await has(west, '/fixed/k')]).toEqual([true, true]);
+});
+
+it('withdraws a restored version without bytes, if the other site has deleted it', async () => {
+  let path = '';
+  const sites = await restoredBeforeGrant({
+    before: async ({ east, sync }) => {
+      const { headers } = await east.send('PUT /fixed/secret', { key, body: 'x' });
+      path = `/fixed/secret?versionId=${headers['x-amz-version-id']}`;
+      await sync();
+    },
+    after: async ({ east, west, sync }) => {
+      await west.send(`DELETE ${path}`, { key });
+      await sync();
+      east.machine.contents.clear();
+    },
+  });
+  await settle(sites);
+  expect(await has(sites.east, '/fixed?policy=')).toBe(true);
+  expect(String((await sites.east.send('GET /fixed', { key })).body)).not.toContain('<Key>secret</Key>');
+});
+
+it('gives a restored site its grant, although one key has several pages of unsent versions', async () => {
+  const sites = await restoredBeforeGrant({
+    before: async ({ world, east }) => {
+      for (let count = 0; count < 300; count++, world.nowMs++) await east.send('PUT /fixed/hot', { key });
+    },
+  });
+  await sites.east.send('PUT /fixed/hot', { key, body: 'new' });
+  await settle(sites);
+  expect(String((await sites.west.send('GET /fixed/hot', { key: undefined })).body)).toBe('new');
+});
+
+it('gives a restored site its grant, however many new versions wait for it', async () => {
+  const { world, east } = await restoredBeforeGrant({});
+  await east.replicator.runNow();
+  const { engine } = east.sites.own;
+  const pair = (await pairRow.read(engine.state))!;
+  const prefix = queuePrefix({ bucket: 'fixed', remote: pair.remote, destination: 'fixed' });
+  const operations = Array.from({ length: 20_001 }, (_, at) =>
+    queueEntries
+      .withKey(Buffer.concat([prefix, Buffer.from(String(at))]))
+      .put({ key: String(at), versionId: 'null', sizeBytes: 0, queuedMs: world.nowMs }),
+  );
+  while (operations.length > 0)
+    await engine.state.batch({ conditions: [], operations: operations.splice(0, 500) });
+  const { life } = await readProgress(engine.state, pair);
+  const other = { call: () => Promise.resolve({ isOwed: false, lifeSinceMs: life.sinceMs }) } as never;
+  expect(await waitOfGrant(engine, { pair, other, bucket: 'fixed', beforeMs: 0 })).toBeUndefined();
+});
+
+it('tells the other site of a forced unpair at an idle gateway, long after a step of its clock', async () => {
+  const sites = await twoSites();
+  const { east, west } = sites;
+  const { pair } = east.sites.own.engine;
+  const { admits } = pair;
+  const idle = east.newGateway();
+  pair.admits = admits;
+  await idle.exchange.round(signal);
+  await sites.sync();
+  east.steppedMs += 20_000;
+  await idle.exchange.round(signal, () => Promise.resolve(false));
+  await settle(sites);
+  await idle.unpair({ force: true, signal });
+  expect((await statusAt(west)).is_ending).toBe(true);
+});

@@ -343,3 +343,17 @@ it("doesn't show a replaced version before the site that wrote it has learnt of 
   const setup = { seed: 2635, sites: 'paired', deletions: false } as const;
   expect((await play({ setup, steps }))?.message).toBeUndefined();
 });
+
+it("doesn't open a restored site's unsent version by a grant that this site has yet to get", async () => {
+  const steps: Step[] = [
+    { at: 'east', do: 'make bucket', bucket: 'one', account: '1' },
+    { at: 'east', do: 'pair' },
+    { at: 'east', do: 'sync' },
+    { at: 'west', do: 'put', bucket: 'one', key: 'a' },
+    { at: 'west', do: 'backup' },
+    { at: 'west', do: 'restore' },
+    { at: 'east', do: 'bucket policy', bucket: 'one', says: { allow: ['read'] } },
+  ];
+  const setup = { seed: 12855, sites: 'paired', deletions: false } as const;
+  expect((await play({ setup, steps }))?.message).toBeUndefined();
+});
