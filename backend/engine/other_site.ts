@@ -10,8 +10,10 @@ export interface Shipment {
   /** The bucket as it was read after the version. */
   readonly bucket: Bucket;
   readonly queuedMs: number;
-  /** A time at which the other site had not deleted the version: when it was first queued, or last checked. */
-  readonly knownMs: number;
+  /** Earliest time at which the version may have been queued, also by an entry that this one has replaced. */
+  readonly waitingSinceMs: number;
+  /** `QueueEntry.checkedRestoreMs`. */
+  readonly checkedRestoreMs?: number | undefined;
   /** Whether a walk has queued a version that the other site once had. */
   readonly isOfWalk: boolean;
   /** Whether an entry of the key that goes before it is held back. It then goes only if a grant waits for it. */
@@ -22,6 +24,9 @@ export interface Shipment {
 export interface Admission {
   /** Hashes of the settings for access that each site had. The other one refuses the shipment if it has changed them since. */
   readonly terms?: readonly string[];
-  /** Whether the other site is meant to refuse the terms. The shipment then only asks whether that site has deleted the version. */
-  readonly isProbe?: boolean;
+  /**
+   * Present for a probe, which only asks whether the other site has deleted the version. It is the time of the restore that
+   * has raised this question.
+   */
+  readonly restoreMs?: number;
 }

@@ -13,7 +13,7 @@ import { isPaired, ruleFor, rulesOf, type Route } from '../replication_configura
 import { unchanged, type Row } from '../state/state_rows.ts';
 import { ConflictError, type Destination } from './destination.ts';
 import type { Result } from './attempt_result.ts';
-import { fateOfUnreadable, isUnwanted } from './follow_deletion.ts';
+import { isUnwanted } from './follow_deletion.ts';
 import type { LocalVersion } from './local_versions.ts';
 import { sendToOther } from './send_to_other.ts';
 import { sendToS3d } from './send_to_s3d.ts';
@@ -74,6 +74,7 @@ export async function attemptToSend(context: EngineContext, attempt: Attempt): P
       rule: ruleFor(rules, { key, row }),
       isToSite: isPaired(local.bucket.row),
       terms: attempt.terms,
+      isProbe: attempt.restoreMs !== undefined && destination.takesNotices,
       content,
       entry,
       remember,
@@ -86,21 +87,25 @@ export async function attemptToSend(context: EngineContext, attempt: Attempt): P
     return { stored, sent: { row, copyId } };
   } catch (error) {
     signal.throwIfAborted();
-    const atMs = Math.floor(context.clock());
-    if (isAnswerToProbe(error, attempt)) return { stored, checkedMs: atMs };
-    const failure = { ...failureOf(error, attempt), atMs };
+    const checkedRestoreMs = restoreCheckedBy(error, attempt);
+    if (checkedRestoreMs !== undefined) return { stored, checkedRestoreMs };
+    const failure = { ...failureOf(error, attempt), atMs: Math.floor(context.clock()) };
     if (destination instanceof RemoteError || !destination.takesNotices) return { stored, failure };
     if (error instanceof RemoteError && error.code === 'VersionWasDeleted') return { stored, unwanted: row };
-    if (!isUnreadable(error)) return { stored, failure };
-    const fate = await fateOfUnreadable(destination, local, signal);
-    if (fate === 'deleted') return { stored, unwanted: row };
-    return { stored, failure: { ...failure, ...(fate === 'unknown' && { isUndecided: true }) } };
+    if (!isUnreadable(error) || attempt.restoreMs !== undefined) return { stored, failure };
+    // A restore brings back versions that were deleted after the backup, and their bytes may be gone by now.
+    const probed = await attemptToSend(context, { ...attempt, stored, restoreMs: 0 });
+    if (probed.unwanted !== undefined) return probed;
+    return { stored, failure: { ...failure, ...(probed.failure !== undefined && { isUndecided: true }) } };
   }
 }
 
-/** A site before 0.20.2 answers with another code, and hasn't looked for a deletion. That counts as an outage. */
-export function isAnswerToProbe(error: unknown, { isProbe }: Admission): boolean {
-  return isProbe === true && error instanceof RemoteError && error.code === 'SiteSettingsDiffer';
+/**
+ * Returns the `restoreMs` of a probe if the error says that the other site hasn't deleted the version. A site before 0.20.2
+ * doesn't look for the deletion, and its answer counts as an outage.
+ */
+export function restoreCheckedBy(error: unknown, { restoreMs }: Admission): number | undefined {
+  return error instanceof RemoteError && error.code === 'SiteSettingsDiffer' ? restoreMs : undefined;
 }
 
 function isUnreadable(error: unknown): boolean {

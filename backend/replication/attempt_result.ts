@@ -13,8 +13,8 @@ export interface Result {
   readonly unwanted?: VersionRow;
   /** Whether the destination doesn't know the notice. A comparison finds the difference once it does. */
   readonly isUnknown?: boolean;
-  /** When the other site has answered a probe: it hasn't deleted the version. */
-  readonly checkedMs?: number;
+  /** `Admission.restoreMs` of a probe, if the other site hasn't deleted the version. */
+  readonly checkedRestoreMs?: number;
   readonly failure?: Failure;
   /** `Identity.generation` of the bucket that the version was sent to. */
   readonly generation?: string | undefined;

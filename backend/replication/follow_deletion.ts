@@ -6,10 +6,8 @@ import { removeShared } from '../engine/versions/remove_version.ts';
 import { withCopy } from '../engine/versions/replication_queue.ts';
 import { headOf } from '../engine/versions/targets.ts';
 import { removesCurrent } from '../engine/versions/version_change.ts';
-import { RemoteError } from '../remotes/remote.ts';
 import type { Route } from '../replication_configuration.ts';
 import { askAbout } from './description.ts';
-import type { Destination } from './destination.ts';
 import { rewrite, type LocalVersion } from './local_versions.ts';
 import type { Transfer } from './upload.ts';
 
@@ -21,29 +19,6 @@ export async function isUnwanted(
   if (row.withdrawn === undefined) return false;
   const question = { source: bucket.row, key, versionId: row.versionId, etag: row.etag, signal };
   return (await askAbout(remote, question))?.removedBy !== undefined;
-}
-
-/**
- * Asks what has become of a version that can't be sent for lack of its bytes. A restore of the metadata brings back such
- * versions if they were deleted after the backup.
- */
-export async function fateOfUnreadable(
-  { remote }: Destination,
-  { bucket, key, version: { row } }: LocalVersion,
-  signal: AbortSignal,
-): Promise<'deleted' | 'wanted' | 'unknown'> {
-  // The answer doesn't say whether the deletion came before or after a client took an earlier one back.
-  if (row.revivedMs !== undefined) return 'wanted';
-  try {
-    const question = { source: bucket.row, key, versionId: row.versionId, etag: row.etag, signal };
-    const answer = await askAbout(remote, question);
-    if (answer?.removedBy !== 'client') return 'wanted';
-    // Until the key's newer version has arrived, a withdrawal would uncover an older one.
-    return answer.isBusy === true ? 'unknown' : 'deleted';
-  } catch (error) {
-    if (error instanceof RemoteError) return 'unknown';
-    throw error;
-  }
 }
 
 /** Returns the batch that withdraws a version that the other site has refused as deleted. A marker has no bytes to keep, and is removed. */

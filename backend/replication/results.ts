@@ -86,10 +86,10 @@ async function propose(context: EngineContext, route: Route, result: Result): Pr
     if (!(await isAbsenceCertain(context.state))) return noChange;
     return { conditions, operations: [removal], freesSpace: true, result: undefined };
   }
-  if (result.checkedMs !== undefined)
+  if (result.checkedRestoreMs !== undefined)
     return {
       conditions,
-      operations: [place.put(checked(entry, result.checkedMs))],
+      operations: [place.put(checked(entry, result.checkedRestoreMs))],
       freesSpace: true,
       result: undefined,
     };

@@ -303,7 +303,7 @@ export class RouteSender {
   /** Returns whether the oldest possible entry could go out of turn. */
   async #doesGrantWait(): Promise<boolean> {
     const bucket = (await findBucket(this.#context, this.#options.route.bucket))?.row;
-    const oldest = { queuedMs: 0, knownMs: 0, isOfWalk: false, isOutOfTurn: true };
+    const oldest = { queuedMs: 0, waitingSinceMs: 0, isOfWalk: false, isOutOfTurn: true };
     return bucket !== undefined && (await this.#context.pair.admits?.({ bucket, ...oldest })) !== undefined;
   }
 
@@ -351,7 +351,7 @@ export class RouteSender {
       signal,
       ...admission,
     });
-    if (result.checkedMs !== undefined) return this.#noteCheck(result);
+    if (result.checkedRestoreMs !== undefined) return this.#noteCheck(result);
     const { failure, sent } = result;
     if (sent !== undefined && sent.copyId !== entry.versionId) await handOver(context, route, result);
     const known = destination instanceof RemoteError ? undefined : destination;
@@ -385,7 +385,7 @@ export class RouteSender {
     if (admission === undefined) return 'held';
     const attempt = { ...admission, route, stored, destination, epoch, signal: this.#stop.signal };
     const result = await attemptToDelete(context, { ...attempt, entry: asSent(entry, source, route) });
-    if (result.checkedMs !== undefined) return this.#noteCheck(result);
+    if (result.checkedRestoreMs !== undefined) return this.#noteCheck(result);
     this.#count(entry, result.failure);
     await this.#results.commit(result, lingerMs);
     return result.failure?.blocksKey === true ? 'blocked' : 'passed';

@@ -15,7 +15,7 @@ import { RemoteError } from '../remotes/remote.ts';
 import { isPaired, mayDeleteVersions, rulesOf, type Route } from '../replication_configuration.ts';
 import { auditHaltedKey } from '../state/lineage.ts';
 import { isAbsenceCertain } from '../state/state_rows.ts';
-import { failureOf, isAnswerToProbe, type Attempt } from './attempt.ts';
+import { failureOf, restoreCheckedBy, type Attempt } from './attempt.ts';
 import type { Result } from './attempt_result.ts';
 import { forgetVerdict } from './comparison_results.ts';
 import { ConflictError, unfit, type Destination } from './destination.ts';
@@ -89,7 +89,8 @@ export async function attemptToDelete(context: EngineContext, attempt: DeletionA
     return { stored, isDeleted: true };
   } catch (error) {
     signal.throwIfAborted();
-    if (isAnswerToProbe(error, attempt)) return { stored, checkedMs: Math.floor(context.clock()) };
+    const checkedRestoreMs = restoreCheckedBy(error, attempt);
+    if (checkedRestoreMs !== undefined) return { stored, checkedRestoreMs };
     // These are the answers of a site that is being upgraded.
     if (isNotice && error instanceof RemoteError && ['NotImplemented', 'InvalidRequest'].includes(error.code))
       return { stored, isUnknown: true };
@@ -169,7 +170,7 @@ export async function proposeDeletionResult(
     failure,
     isDeleted = false,
     isUnknown = false,
-    checkedMs,
+    checkedRestoreMs,
     entry,
   }: Result & { readonly entry: DeletionEntry },
 ): Promise<Proposal<undefined>> {
@@ -180,7 +181,8 @@ export async function proposeDeletionResult(
   const base = { conditions: [place.unchanged({ bytes: value })], freesSpace: true, result: undefined };
   const { key, versionId, deletion } = entry;
   if (isUnknown) return { ...base, operations: [place.delete(), ...(await forgetVerdict(context, route))] };
-  if (checkedMs !== undefined) return { ...base, operations: [place.put(checked(entry, checkedMs))] };
+  if (checkedRestoreMs !== undefined)
+    return { ...base, operations: [place.put(checked(entry, checkedRestoreMs))] };
   if (isDeleted) {
     // The other site may have begun to send the version just before.
     const isGone = deletion.notice !== 'lost' && deletion.notice !== 'expired';

@@ -1,3 +1,4 @@
+import { Readable } from 'node:stream';
 import { given } from '../../base/given.ts';
 import type { ForeignVersion, Retention } from '../backend.ts';
 import { isOfWalk } from '../engine/rows/replication_rows.ts';
@@ -38,6 +39,7 @@ export async function sendToS3d(transfer: Transfer): Promise<string> {
 
 async function createCopy(transfer: Transfer): Promise<void> {
   const { remote, key, row, signal } = transfer;
+  if (transfer.isProbe === true && row.deleteMarker !== true) return probe(transfer);
   const standing = await standingOf(transfer);
   const headers = { ...encodeReplica({ ...row, standing }), ...originalOf(transfer) };
   const { versionId = 'null' } = await (row.deleteMarker === true
@@ -49,6 +51,17 @@ async function createCopy(transfer: Transfer): Promise<void> {
   // During the upload, the destination may have sent a marker here and then removed its own.
   if (standing !== 'overtaken' && (await standingOf(transfer)) === 'overtaken')
     await updateCopy(transfer, 'overtaken');
+}
+
+/**
+ * Offers the version in a request that can't be stored: it has no bytes, a wrong digest, and terms that no bucket has.
+ * @throws RemoteError VersionAlreadyExists, VersionWasDeleted, or else SiteSettingsDiffer
+ */
+async function probe({ remote, key, row, signal }: Transfer): Promise<never> {
+  const headers = { ...encodeReplica(row), ...encodeOriginal(row, ['none']) };
+  const noBytes = { sizeBytes: 0, body: Readable.from([]), contentMd5: new Uint8Array(16) };
+  await remote.put({ key, headers, signal, ...noBytes });
+  throw unfit('the destination has accepted a request with a wrong digest; check the proxies before it');
 }
 
 function originalOf({ isToSite, row, terms }: Transfer): RemoteHeaders {

@@ -38,6 +38,8 @@ export interface Transfer extends KeyVersion, Destination {
   readonly isToSite: boolean;
   /** `Original.terms` for that site. */
   readonly terms?: readonly string[] | undefined;
+  /** Whether that site is only asked if it has deleted the version, and gets no bytes. */
+  readonly isProbe?: boolean;
   /** Undefined for a delete marker. */
   readonly content: ContentRow | undefined;
   /** The entry as it was before this attempt. */

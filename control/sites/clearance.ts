@@ -79,9 +79,9 @@ export class Clearance {
       if (!found.isMoreOpen) return shipment.isOutOfTurn === true ? undefined : admission(found, bucket);
       // A restored site takes the grant only after it has checked its versions.
       const progress = await readProgress(this.#site.engine.state, found.pair);
-      if (!mayBeStale(shipment, progress)) return undefined;
-      // What the other site has never had must not arrive there under the grant.
-      return shipment.isOfWalk ? admission(found, bucket) : { terms: [termsOf(bucket)], isProbe: true };
+      // They must not arrive under the grant, so they name only the settings here.
+      const probe = { terms: [termsOf(bucket)], restoreMs: progress.restoredMs ?? 0 };
+      return mayBeStale(shipment, progress) ? probe : undefined;
     } catch (error) {
       if (error instanceof RemoteError) return undefined;
       throw error;

@@ -52,10 +52,14 @@ export async function readDebt(
 
 /**
  * Returns whether an entry may be about a version that a restore has brought back, although a client has deleted it since.
- * Only sending it tells.
+ * Only the other site can tell.
  */
-export function mayBeStale(entry: Pick<Shipment, 'knownMs' | 'isOfWalk'>, { restoredMs }: Progress): boolean {
-  return restoredMs !== undefined && (entry.isOfWalk || entry.knownMs < restoredMs);
+export function mayBeStale(
+  entry: Pick<Shipment, 'waitingSinceMs' | 'isOfWalk' | 'checkedRestoreMs'>,
+  { restoredMs }: Progress,
+): boolean {
+  if (restoredMs === undefined || entry.checkedRestoreMs === restoredMs) return false;
+  return entry.isOfWalk || entry.waitingSinceMs < restoredMs;
 }
 
 /** Returns undefined unless a grant that the other site has made by `beforeMs` must wait. */

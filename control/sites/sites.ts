@@ -215,7 +215,7 @@ export class Sites {
       const { engine } = this.own;
       const bucket = (await findBucket(engine, name))?.row;
       const queuedMs = engine.clock();
-      const shipment = bucket && { bucket, queuedMs, knownMs: queuedMs, isOfWalk: false };
+      const shipment = bucket && { bucket, queuedMs, waitingSinceMs: queuedMs, isOfWalk: false };
       return { isAdmitted: (shipment && (await this.#clearance.admits(shipment))) !== undefined };
     },
     owes: async (asked) => readDebt(this.own.engine, await requirePair(this.own.engine), asked),

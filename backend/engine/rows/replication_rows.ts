@@ -32,8 +32,8 @@ export interface QueueEntry {
   readonly isCatchingUp?: true;
   /** Whether it replaces an earlier entry for a paired site, whose `queuedMs` is lost. */
   readonly wasWaiting?: true;
-  /** When a restored site has learnt that the paired site hasn't deleted the version. */
-  readonly checkedMs?: number;
+  /** Time of the restore after which the paired site has said that it hasn't deleted the version. */
+  readonly checkedRestoreMs?: number;
   /**
    * ID of the key's newest version at the destination before a write was sent there, or empty if it had none. If it is
    * present, that write may have been applied.
@@ -62,14 +62,14 @@ export function isOfWalk({ isCatchingUp, isRepeat }: QueueEntry): boolean {
 
 /** Returns what decides when an entry may go to the paired site. */
 export function ageOf(entry: QueueEntry): Omit<Shipment, 'bucket'> {
-  const { queuedMs, wasWaiting, versionId, checkedMs } = entry;
+  const { queuedMs, wasWaiting, versionId, checkedRestoreMs } = entry;
   const waitingSinceMs = wasWaiting === true ? (timeOfVersionId(versionId) ?? 0) : queuedMs;
-  return { queuedMs, knownMs: checkedMs ?? waitingSinceMs, isOfWalk: isOfWalk(entry) };
+  return { queuedMs, waitingSinceMs, checkedRestoreMs, isOfWalk: isOfWalk(entry) };
 }
 
 /** Returns the entry after the paired site has answered a probe. That ends an earlier failure. */
-export function checked({ failure: _, ...entry }: QueueEntry, checkedMs: number): QueueEntry {
-  return { ...entry, checkedMs };
+export function checked({ failure: _, ...entry }: QueueEntry, checkedRestoreMs: number): QueueEntry {
+  return { ...entry, checkedRestoreMs };
 }
 
 /** What is left of a version whose deletion waits. */
@@ -171,7 +171,7 @@ export const queueEntries = defineRow<QueueEntry>({
     isRepeat: flag,
     isCatchingUp: flag,
     wasWaiting: flag,
-    checkedMs: optional(integer),
+    checkedRestoreMs: optional(integer),
     sentAbove: optional(text),
     mayCover: optional(arrayOf(text)),
     lostAbove: optional(text),

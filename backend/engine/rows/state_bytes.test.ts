@@ -91,7 +91,7 @@ const recorded: Readonly<Record<string, readonly string[]>> = {
     'replication:work:bbb:far:a%253Ab%252Fc/q 01a6636b657944efbbbf6b676661696c757265a86461744d731b000001a3185c50006565706f63686165676d657373616765646177617968617474656d7074730269626c6f636b734b6579f46969735265667573616cf56b69735065726d616e656e74f46b6973556e64656369646564f5687175657565644d731b000001a3185c50006973697a654279746573096976657273696f6e496461766a77617357616974696e67f5',
   ],
   'a version that a restored site has checked': [
-    'replication:work:bbb:far:a%253Ab%252Fc/q 01a5636b657944efbbbf6b687175657565644d731b000001a3185c500069636865636b65644d731b000001a3185c50006973697a654279746573096976657273696f6e49646176',
+    'replication:work:bbb:far:a%253Ab%252Fc/q 01a5636b657944efbbbf6b687175657565644d731b000001a3185c50006973697a654279746573096976657273696f6e4964617670636865636b6564526573746f72654d731b000001a3185c5000',
   ],
   'a tombstone': [
     'replication:deleted:%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%a1%01%a3%18\\P%00%e0%a3%01%ee%11%e3#%e9%ce%f8%aa%d6%99%08%07%08 01a16461744d731b000001a3185c5000',
@@ -321,7 +321,7 @@ describe('the bytes', () => {
   codec(
     'a version that a restored site has checked',
     replication.queueEntries.withKey(replication.queuePrefix(route)),
-    [{ ...entry, checkedMs: nowMs }],
+    [{ ...entry, checkedRestoreMs: nowMs }],
   );
   codec('a tombstone', replication.tombstoneRow(id, deleted), [{ atMs: nowMs }]);
   codec("a route's refusal", replication.progressRow(route), [{ epoch: 'e', refusal: 'denied' }]);

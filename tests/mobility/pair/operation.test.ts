@@ -583,24 +583,28 @@ it("checks a restored site's unsent version without delivering it or calling it 
   expect([await has(east, '/fixed?policy='), await has(west, '/fixed/k')]).toEqual([true, true]);
 });
 
-it('withdraws a restored version without bytes, if the other site has deleted it', async () => {
-  let path = '';
-  const sites = await restoredBeforeGrant({
-    before: async ({ east, sync }) => {
-      const { headers } = await east.send('PUT /fixed/secret', { key, body: 'x' });
-      path = `/fixed/secret?versionId=${headers['x-amz-version-id']}`;
-      await sync();
-    },
-    after: async ({ east, west, sync }) => {
-      await west.send(`DELETE ${path}`, { key });
-      await sync();
-      east.machine.contents.clear();
-    },
-  });
-  await settle(sites);
-  expect(await has(sites.east, '/fixed?policy=')).toBe(true);
-  expect(String((await sites.east.send('GET /fixed', { key })).body)).not.toContain('<Key>secret</Key>');
-});
+it.each([true, false])(
+  'withdraws a restored version without bytes that the other site has deleted; with a grant: %s',
+  async (hasGrant) => {
+    let path = '';
+    const sites = await restoredBeforeGrant({
+      before: async ({ east, sync }) => {
+        const { headers } = await east.send('PUT /fixed/secret', { key, body: 'x' });
+        path = `/fixed/secret?versionId=${headers['x-amz-version-id']}`;
+        await sync();
+      },
+      after: async ({ east, west, sync }) => {
+        await west.send(`DELETE ${path}`, { key });
+        await sync();
+        east.machine.contents.clear();
+      },
+    });
+    if (!hasGrant) await sites.west.send('DELETE /fixed?policy=', { key });
+    await settle(sites);
+    expect(await has(sites.east, '/fixed?policy=')).toBe(hasGrant);
+    expect(String((await sites.east.send('GET /fixed', { key })).body)).not.toContain('<Key>secret</Key>');
+  },
+);
 
 it('gives a restored site its grant, although one key has several pages of unsent versions', async () => {
   const sites = await restoredBeforeGrant({
@@ -645,4 +649,76 @@ it('tells the other site of a forced unpair at an idle gateway, long after a ste
   await settle(sites);
   await idle.unpair({ force: true, signal });
   expect((await statusAt(west)).is_ending).toBe(true);
+});
+
+it.each(['PUT', 'DELETE'])(
+  'opens no version that a %s has replaced, if both sites were restored',
+  async (method) => {
+    const { world, east, west, sync, exchange } = await twoSites();
+    const withoutSecret = new Map(west.machine.state.rows);
+    await east.send('PUT /fixed/k', { key, body: 'secret' });
+    await sync();
+    await east.send(`${method} /fixed/k`, { key });
+    await east.restore(new Map(east.machine.state.rows));
+    await west.restore(withoutSecret);
+    for (const site of [east, west]) await site.resume();
+    world.nowMs += 5000;
+    await west.send('PUT /fixed?policy=', { key, body: publicPolicy });
+    for (let round = 0; round < 4; round++, world.nowMs += 2000) {
+      await exchange();
+      await east.replicator.runNow();
+      expect(String((await west.send('GET /fixed/k', { key: undefined })).body)).not.toBe('secret');
+      await west.replicator.runNow();
+    }
+    expect(await has(east, '/fixed?policy=')).toBe(true);
+  },
+);
+
+it('gives a restored site its grant, although its clock was set back', async () => {
+  const { world, east, west, sync } = await restoredBeforeGrant({
+    before: (sites) => sites.east.send('PUT /fixed/k', { key, body: 'x' }),
+  });
+  world.nowMs -= 3_600_000;
+  for (const site of [east, west]) site.steppedMs -= 3_600_000;
+  for (let round = 0; round < 5; round++, world.nowMs += 30_000) await sync();
+  expect([await has(east, '/fixed?policy='), await has(west, '/fixed/k')]).toEqual([true, true]);
+});
+
+it('gives a restored site its grant, although it refuses the successor of a version without bytes', async () => {
+  let path = '';
+  const sites = await restoredBeforeGrant({
+    before: async ({ east, sync }) => {
+      const { headers } = await east.send('PUT /fixed/k', { key, body: 'first' });
+      path = `/fixed/k?versionId=${headers['x-amz-version-id']}`;
+      await sync();
+    },
+    after: async ({ east, west, sync }) => {
+      await west.send('PUT /fixed/k', { key, body: 'second' });
+      await west.send(`DELETE ${path}`, { key });
+      await sync();
+      east.machine.contents.clear();
+    },
+  });
+  const { east, west } = sites;
+  const { headers } = await east.send('PUT /fixed/k', { key, body: 'third' });
+  await east.send(`DELETE /fixed/k?versionId=${headers['x-amz-version-id']}`, { key });
+  await west.replicator.runNow();
+  await settle(sites);
+  expect(String((await east.send('GET /fixed/k', { key: undefined })).body)).toBe('second');
+});
+
+it("checks a restored site's multipart version without beginning an upload", async () => {
+  const { east, west, sync } = await restoredBeforeGrant({
+    before: async (sites) => {
+      const begun = await sites.east.send('POST /fixed/k?uploads=', { key });
+      const path = `/fixed/k?uploadId=${/<UploadId>(.*?)</.exec(String(begun.body))![1]}`;
+      const { headers } = await sites.east.send(`PUT ${path}&partNumber=1`, { key, body: 'x' });
+      const body = `<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>${headers['etag']}</ETag></Part></CompleteMultipartUpload>`;
+      await sites.east.send(`POST ${path}`, { key, body });
+    },
+  });
+  await east.replicator.runNow();
+  expect(west.machine.contents.size).toBe(0);
+  await sync();
+  expect(await has(west, '/fixed/k')).toBe(true);
 });
