@@ -78,6 +78,29 @@ test.each([
   },
 );
 
+test("a restored site's unsent version goes only once that site has the other one's new grant", async () => {
+  await using east = await Site.open(filesystem);
+  await using west = await Site.open(cluster);
+  const [atEast, atWest] = both('photos', east, west);
+  await east.pair('east west', { there: west });
+  await atEast.create();
+  await equal(east);
+  await west.stop();
+  await atEast.put('unsent', 'private');
+  const backup = join(east.config.directory, 'metadata.backup');
+  await east.admin('db', 'backup', backup);
+  await east.stop();
+  await west.start();
+  await atWest.publish({ allow: [''] });
+
+  await s3dOutput(['recover', '-backup', backup, '-config', east.config.file, '-yes']);
+  await east.start();
+  await east.admin('audit', 'resume');
+  await expect.poll(() => atWest.getAnonymously('unsent'), { ...soon, interval: 10 }).toBe(200);
+  expect(await atEast.getAnonymously('unsent')).toBe(200);
+  await equal(east);
+});
+
 test('a new pairing after the spare site was cleared deletes nothing', async () => {
   await using east = await Site.open(filesystem);
   await using west = await Site.open(cluster);
