@@ -77,9 +77,9 @@ export class Clearance {
       const found = (await this.#clearIdentities(queuedMs)) ? await this.#clearBucket(bucket) : undefined;
       if (found === undefined) return undefined;
       if (!found.isMoreOpen) return shipment.isOutOfTurn === true ? undefined : admission(found, bucket);
-      // A restored site takes the grant only after it has checked its versions.
+      // A restored site takes the grant only after it has checked its versions. A probe names only the settings here, so
+      // nothing arrives under the grant.
       const progress = await readProgress(this.#site.engine.state, found.pair);
-      // They must not arrive under the grant, so they name only the settings here.
       const probe = { terms: [termsOf(bucket)], restoreMs: progress.restoredMs ?? 0 };
       return mayBeStale(shipment, progress) ? probe : undefined;
     } catch (error) {

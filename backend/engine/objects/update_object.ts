@@ -3,7 +3,7 @@ import type { Bucket, ObjectLock, ObjectUpdated, UpdateObjectRequest } from '../
 import { BackendError } from '../../errors.ts';
 import { commit } from '../commit.ts';
 import type { EngineContext } from '../context.ts';
-import { pairBeganMs } from '../paired_buckets.ts';
+import { pairBeganMs, requireTerms } from '../paired_buckets.ts';
 import { mergeAccess } from '../versions/acl_writes.ts';
 import { mergeAttributes } from '../versions/attributes.ts';
 import { checkInFuture, checkRetentionChange, requireLockOf } from '../versions/object_lock.ts';
@@ -16,7 +16,7 @@ import { updateVersion } from '../versions/update_version.ts';
 /**
  * Sets tags, retention and legal hold of a version.
  * @throws BackendError NoSuchKey, NoSuchVersion, MethodNotAllowed, NoSuchBucket; InvalidRequest when the bucket has no
- *   object lock; AccessDenied when a retention would be weakened; or what `authorize` throws
+ *   object lock; AccessDenied when a retention would be weakened; SiteSettingsDiffer; or what `authorize` throws
  */
 export async function updateObject(
   context: EngineContext,
@@ -65,6 +65,7 @@ async function followRevival(context: EngineContext, request: UpdateObjectReques
     const isUndeleted = headOf(target)?.row.removedAbove?.some((one) => one.versionId === versionId) === true;
     const isOfEarlierPair = !isUndeleted && version.row.withdrawn.atMs < (await pairBeganMs(context.state));
     if (!isOfEarlierPair && !outlives(original, version.row)) return refused;
+    requireTerms(target.bucket.row, original.terms);
     const revivedMs = Math.max(original.revivedMs ?? 0, version.row.revivedMs ?? 0);
     return { ...(await reviveVersion(context, target, { version, revivedMs, isSent: false })), result: true };
   });
@@ -78,6 +79,7 @@ function merged(
 ): VersionRow {
   const isDeleted = version.row.withdrawn !== undefined && foreign?.original?.withdrawn === undefined;
   if (isDeleted && foreign !== undefined) refuseDeleted(key, { ...version.row, ...foreign });
+  requireTerms(version.bucket, foreign?.original?.terms);
   const attributes = mergeAttributes(version.row, { ...foreign, ...given({ tags }) });
   if (attributes.lock !== undefined) requireLockOf(version.bucket);
   checkRetentionChange(context, { key, ...version }, { to: attributes.lock?.retention, bypassGovernance });

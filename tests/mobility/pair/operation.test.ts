@@ -556,6 +556,7 @@ async function restoredBeforeGrant(
   steps: Partial<
     Record<'before' | 'after', (sites: Awaited<ReturnType<typeof twoSites>>) => Promise<unknown>>
   >,
+  policy = publicPolicy,
 ) {
   const sites = await twoSites();
   const { world, east, west, exchange } = sites;
@@ -565,7 +566,7 @@ async function restoredBeforeGrant(
   await east.restore(backup);
   await east.resume();
   world.nowMs += 5000;
-  await west.send('PUT /fixed?policy=', { key, body: publicPolicy });
+  await west.send('PUT /fixed?policy=', { key, body: policy });
   await exchange();
   world.nowMs += 2000;
   return sites;
@@ -722,3 +723,30 @@ it("checks a restored site's multipart version without beginning an upload", asy
   await sync();
   expect(await has(west, '/fixed/k')).toBe(true);
 });
+
+it.each(['tag', 'undelete'])(
+  "opens nothing by a restored site's unsent %s before that site has the grant",
+  async (change) => {
+    const Condition = { StringEquals: { 's3:ExistingObjectTag/open': 'yes' } };
+    const byTag = publicPolicy.replace('"Effect"', `"Condition":${JSON.stringify(Condition)},"Effect"`);
+    const tags = '<Tagging><TagSet><Tag><Key>open</Key><Value>yes</Value></Tag></TagSet></Tagging>';
+    const before = async ({ east, sync }: Awaited<ReturnType<typeof twoSites>>) => {
+      await east.send('PUT /fixed/k', { key, body: 'x' });
+      const marker =
+        change === 'undelete' && (await east.send('DELETE /fixed/k', { key })).headers['x-amz-version-id'];
+      await sync();
+      await (marker === false
+        ? east.send('PUT /fixed/k?tagging=', { key, body: tags })
+        : east.send(`DELETE /fixed/k?versionId=${marker}`, { key }));
+    };
+    const { east, west, sync } = await restoredBeforeGrant(
+      { before },
+      change === 'tag' ? byTag : publicPolicy,
+    );
+    const isOpen = async () => (await west.send('GET /fixed/k', { key: undefined })).status === 200;
+    await east.replicator.runNow();
+    expect(await isOpen()).toBe(false);
+    await sync();
+    expect(await isOpen()).toBe(true);
+  },
+);
