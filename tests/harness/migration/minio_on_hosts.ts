@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { installConda } from '../../e2e/programs.ts';
 import { Disk } from '../disks.ts';
+import type { S3Answer } from '../s3_caller.ts';
 import { ServerHosts } from '../server_hosts.ts';
 import type { ServerProcess } from '../server_process.ts';
 import { minioEnv, uploadParts } from './minio_on_disks.ts';
@@ -85,7 +86,10 @@ export class MinioOnHosts implements AsyncDisposable {
   /** Returns a client for whichever store runs on the host. */
   clientOf(host: number): PlainClient {
     const url = `http://${this.hosts.address(host)}:9000`;
-    const client = this.#clients.get(host) ?? new PlainClient({ url, keys: sourceKeys });
+    // Soon after its start, MinIO can give this answer to a whole body, although it calls all its disks online.
+    const isPassing = ({ status, body }: S3Answer): boolean =>
+      this.#servers.length > 0 && status === 400 && body.includes('<Code>IncompleteBody<');
+    const client = this.#clients.get(host) ?? new PlainClient({ url, keys: sourceKeys, isPassing });
     this.#clients.set(host, client);
     return client;
   }

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
 import aws4 from 'aws4';
 import { Pool, type Dispatcher } from 'undici';
 import { readXml } from '../../../s3/xml/read.ts';
@@ -33,19 +34,24 @@ export class PlainClient implements AsyncDisposable {
   readonly #pool: Pool;
   readonly #host: string;
   readonly #keys: typeof testKeys;
+  readonly #isPassing: (answer: S3Answer) => boolean;
 
   constructor({
     url,
     keys,
     ca,
+    isPassing = () => false,
   }: {
     readonly url: string;
     readonly keys: typeof testKeys;
     readonly ca?: string;
+    /** Selects the failures after which `ok` sends its request again. */
+    readonly isPassing?: (answer: S3Answer) => boolean;
   }) {
     this.#pool = new Pool(url, { connect: { ca } });
     this.#host = new URL(url).host;
     this.#keys = keys;
+    this.#isPassing = isPassing;
   }
 
   async send(method: string, request: Request): Promise<S3Answer> {
@@ -83,7 +89,11 @@ export class PlainClient implements AsyncDisposable {
 
   /** Sends a request that must succeed. */
   async ok(method: string, request: Request): Promise<S3Answer> {
-    const answer = await this.send(method, request);
+    let answer = await this.send(method, request);
+    for (let repeats = 0; repeats < 100 && this.#isPassing(answer); repeats++) {
+      await sleep(200);
+      answer = await this.send(method, request);
+    }
     if (answer.status < 300) return answer;
     const { bucket, key = '', query = {} } = request;
     assert.fail(
