@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { narrowerPolicy } from './narrower.ts';
+import { commonPolicy, narrowerPolicy, withoutAllows } from './narrower.ts';
 
 /** Each letter is a statement: a small one allows, and a capital one denies. */
 function policy(letters: string | undefined): string | undefined {
@@ -11,18 +11,43 @@ function policy(letters: string | undefined): string | undefined {
   return letters && JSON.stringify({ Version: '2012-10-17', Statement });
 }
 
-it('keeps each Deny of either policy, and each Allow of both', () => {
-  const all = [undefined, 'a', 'b', 'ab', 'aa', 'aab', 'aac', 'X', 'aX', 'bY', 'XX', 'abXY'];
-  for (const [earlier, later] of all.flatMap((one) => all.map((other) => [one, other]))) {
-    const text = narrowerPolicy(policy(earlier), policy(later));
-    const { Statement } = JSON.parse(text ?? '{"Statement":[]}') as { Statement: Record<string, string>[] };
-    const wanted = Array.from(`${earlier ?? ''}${later ?? ''}`).filter(
-      (letter) => letter < 'a' || (earlier?.includes(letter) === true && later?.includes(letter) === true),
-    );
-    const inForce = Statement.filter((one) => !('Condition' in one)).map((one) => one['Action']);
-    expect(new Set(inForce), `${earlier} and ${later}`).toEqual(new Set(wanted));
-    const sids = Statement.flatMap((one) => one['Sid'] ?? []);
-    expect(new Set(sids).size).toBe(sids.length);
-    expect(Statement.length > 0 || earlier === undefined || later === undefined).toBe(true);
-  }
+it.each([narrowerPolicy, commonPolicy])(
+  'keeps each Deny of either policy, and each Allow of both',
+  (narrow) => {
+    const all = [undefined, 'a', 'b', 'ab', 'aa', 'aab', 'aac', 'X', 'aX', 'bY', 'XX', 'abXY'];
+    for (const [earlier, later] of all.flatMap((one) => all.map((other) => [one, other]))) {
+      const text = narrow(policy(earlier), policy(later));
+      const { Statement } = JSON.parse(text ?? '{"Statement":[]}') as { Statement: Record<string, string>[] };
+      const wanted = Array.from(`${earlier ?? ''}${later ?? ''}`).filter(
+        (letter) => letter < 'a' || (earlier?.includes(letter) === true && later?.includes(letter) === true),
+      );
+      const inForce = Statement.filter((one) => !('Condition' in one)).map((one) => one['Action']);
+      expect(new Set(inForce), `${earlier} and ${later}`).toEqual(new Set(wanted));
+      const sids = Statement.flatMap((one) => one['Sid'] ?? []);
+      expect(new Set(sids).size).toBe(sids.length);
+      expect(Statement.length > 0 || earlier === undefined || later === undefined).toBe(true);
+    }
+  },
+);
+
+const allowing = (Action: string[], Resource: string[], more = {}) =>
+  JSON.stringify({ Version: '2012-10-17', Statement: [{ Effect: 'Allow', Action, Resource, ...more }] });
+
+it.each([
+  [allowing(['get'], ['a/*']), allowing(['get', 'put'], ['a/*', 'b/*']), allowing(['get'], ['a/*'])],
+  [allowing(['*'], ['a/x']), allowing(['get'], ['a/*']), allowing(['get'], ['a/x'])],
+  [allowing(['get'], ['a', 'b']), allowing(['get'], ['b', 'c']), allowing(['get'], ['b'])],
+  [allowing(['get'], ['a/${x}']), allowing(['get'], ['a/*']), allowing(['get'], ['a/${x}'])],
+])('finds what %s and %s share, and then changes nothing', (one, other, shared) => {
+  expect([commonPolicy(one, other), commonPolicy(other, one)]).toEqual([shared, shared]);
+  expect(commonPolicy(shared, other)).toBe(shared);
+});
+
+it.each([
+  [allowing(['get'], ['a/?']), allowing(['get'], ['a/*x'])],
+  [allowing(['get'], ['a/${x}']), allowing(['get'], ['a/????'])],
+  [allowing(['get'], ['a']), allowing(['get', 'put'], ['a'], { Condition: { Bool: { tls: 'true' } } })],
+])('allows nothing for %s and %s', (one, other) => {
+  expect(commonPolicy(one, other)).toBe(withoutAllows(other));
+  expect(withoutAllows(other)).toContain('1970');
 });
