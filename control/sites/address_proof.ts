@@ -1,5 +1,6 @@
 /** Tells a site from the clone of its disks or its virtual machine, which has the same files, inodes and keys. */
 import { hasFormat, type EngineContext } from '../../backend/engine/context.ts';
+import { RemoteError } from '../../backend/remotes/remote.ts';
 import { integer } from '../../backend/state/fields.ts';
 import { defineRow } from '../../backend/state/row.ts';
 import { readableDuration } from '../../base/text/durations.ts';
@@ -17,8 +18,16 @@ export const challengeRow = defineRow({
 const overdueMs = 60_000;
 /** How long a process waits while the calls may be reaching a gateway that doesn't know the row. */
 const upgradeMs = 15_000;
-/** A larger change of the wall clock counts as a step. */
+/** A larger change of either site's wall clock counts as a step. */
 const stepMs = 10_000;
+/** How long a reading of the other site's clock is trusted. */
+const readingMs = 1000;
+
+/**
+ * Returns the time at the other site, or undefined if its release doesn't tell.
+ * @throws RemoteError
+ */
+type OtherClock = () => Promise<number | undefined>;
 
 /** It names no site, because `/health` is public. */
 export const unreachedAdvice =
@@ -28,19 +37,26 @@ export const unreachedAdvice =
  * The other site calls only the address of the real one. So a process belongs to the real site if any gateway with the same
  * metadata has had a call since the process started.
  *
- * A clone that resumes a machine's memory inherits the proof. But the other site refuses its signatures once they are 15
- * minutes old, so it needs its clock set. Therefore a proof ends when the clock steps.
+ * A clone that resumes a machine's memory inherits the proof, but has missed the time since its snapshot. So a proof ends
+ * when this site's clock steps, when the other one's seems to, and when the process has stood still.
  */
 export class AddressProof {
   readonly #engine: EngineContext;
+  readonly #otherClock: OtherClock;
   /** By the monotonic clock. */
   #askedMs: number | undefined;
   #isProven = false;
   /** Distance of the wall clock from the monotonic one at the last use. */
   #offsetMs: number | undefined;
+  /** The exchange uses the proof in each round. This is real time, because a simulated clock skips those rounds. */
+  #usedMs: number | undefined;
+  /** How far the other site's clock was ahead at the last reading. */
+  #skewMs = 0;
+  #reading: { readonly atMs: number; readonly isDone: Promise<boolean> } | undefined;
 
-  constructor(engine: EngineContext) {
+  constructor(engine: EngineContext, otherClock: OtherClock) {
     this.#engine = engine;
+    this.#otherClock = otherClock;
   }
 
   /** Spares a process the proof, if it has seen the store unpaired or has paired it. A pairing checks both addresses. */
@@ -60,7 +76,12 @@ export class AddressProof {
     this.#askedMs ??= monotonicMs();
   }
 
+  /** Returns false also if the other site doesn't answer. */
   async holds(): Promise<boolean> {
+    const atMs = this.#engine.monotonicMs();
+    if (this.#reading === undefined || atMs - this.#reading.atMs > readingMs)
+      this.#reading = { atMs, isDone: this.#readOtherClock() };
+    if (!(await this.#reading.isDone)) return false;
     await this.begin();
     const askedMs = this.#askedMs;
     if (this.#isProven || askedMs === undefined) return this.#isProven;
@@ -71,12 +92,29 @@ export class AddressProof {
   }
 
   #forgetAfterStep(): void {
-    const offsetMs = this.#engine.clock() - this.#engine.monotonicMs();
-    if (Math.abs(offsetMs - (this.#offsetMs ?? offsetMs)) > stepMs) {
-      this.#isProven = false;
-      this.#askedMs = undefined;
+    const [nowMs, offsetMs] = [performance.now(), this.#engine.clock() - this.#engine.monotonicMs()];
+    const hasStepped = Math.abs(offsetMs - (this.#offsetMs ?? offsetMs)) > stepMs;
+    if (hasStepped || nowMs - (this.#usedMs ?? nowMs) > overdueMs) this.#forget();
+    [this.#offsetMs, this.#usedMs] = [offsetMs, nowMs];
+  }
+
+  async #readOtherClock(): Promise<boolean> {
+    try {
+      const otherMs = await this.#otherClock();
+      const skewMs = otherMs === undefined ? this.#skewMs : otherMs - this.#engine.clock();
+      if (Math.abs(skewMs - this.#skewMs) > stepMs) this.#forget();
+      this.#skewMs = skewMs;
+      return true;
+    } catch (error) {
+      if (!(error instanceof RemoteError)) throw error;
+      this.#reading = undefined;
+      return false;
     }
-    this.#offsetMs = offsetMs;
+  }
+
+  #forget(): void {
+    this.#isProven = false;
+    this.#askedMs = undefined;
   }
 
   /** Records that the other site has called, or that an operator vouches for this store. */

@@ -83,12 +83,12 @@ export class Buckets implements Subject {
 
   /** Returns whether a bucket has neither shared settings nor versions, as one that the config of a new store has made. */
   async isBlank(bucket: Listed): Promise<boolean> {
-    return Object.keys(factsOf(bucket)).length === 1 && !(await this.#hasVersions(bucket.name));
+    return Object.keys(factsOf(bucket)).length === 1 && !(await this.hasVersions(bucket.name));
   }
 
   /** Returns whether no bucket has a version. */
   async isEmpty(): Promise<boolean> {
-    for (const { name } of await this.ids()) if (await this.#hasVersions(name)) return false;
+    for (const { name } of await this.ids()) if (await this.hasVersions(name)) return false;
     return true;
   }
 
@@ -161,7 +161,7 @@ export class Buckets implements Subject {
       yield* items.map(({ value }) => value);
   }
 
-  async #hasVersions(bucket: string): Promise<boolean> {
+  async hasVersions(bucket: string): Promise<boolean> {
     const pages = await Promise.all([
       this.#engine.state.scan({ table: 'objects', prefix: currentKey(bucket, ''), limit: 1 }),
       this.#engine.state.scan({ table: 'versions', prefix: orderedPrefix(bucket, ''), limit: 1 }),
@@ -178,7 +178,7 @@ export class Buckets implements Subject {
     if (!('owner' in after) && 'owner' in before) return this.#applyDeletion(arrival);
     if (recreated !== undefined) await this.#lookAgain(bucketOf(name));
     const theirs = recreated ?? twin;
-    if (theirs === undefined || !('owner' in after) || !(await this.#hasVersions(bucketOf(name))))
+    if (theirs === undefined || !('owner' in after) || !(await this.hasVersions(bucketOf(name))))
       return this.#applyInOrder(arrival);
     const stricter = protections.flatMap(({ fact }): [string, unknown][] => {
       // What only this site has set is for the other one to guard against, and it may have no versions.
@@ -211,7 +211,7 @@ export class Buckets implements Subject {
   async #applyInOrder(arrival: Arrival): Promise<Refusal | undefined> {
     const { name, before, after, waitOfGrant } = arrival;
     const grants = widerFacts(after, before).filter((fact) => fact !== 'lifecycle');
-    const mayWait = grants.length > 0 && (await this.#hasVersions(bucketOf(name)));
+    const mayWait = grants.length > 0 && (await this.hasVersions(bucketOf(name)));
     const wait = mayWait ? await waitOfGrant?.() : undefined;
     if (wait === undefined) return this.#apply(arrival);
     const stricter = Object.fromEntries(
@@ -226,7 +226,9 @@ export class Buckets implements Subject {
     const why =
       wait.obstacle === undefined
         ? { isWaiting: true }
-        : { problem: `${this.describe(name)}: ${wait.obstacle}` };
+        : {
+            problem: `${this.describe(name)}: its new grant and its new versions wait, because ${wait.obstacle}`,
+          };
     return { ...why, ...refusal, facts: [...(refusal?.facts ?? []), ...grants], narrowed };
   }
 

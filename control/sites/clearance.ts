@@ -12,8 +12,9 @@ import type { Admission, Shipment } from '../../backend/engine/other_site.ts';
 import { RemoteError } from '../../backend/remotes/remote.ts';
 import { readDialect } from '../../backend/state/dialect_row.ts';
 import { entryNameOf, factsOf, widerFacts } from './buckets.ts';
-import { hasSeen, isAbsent, valuesOf, type Entry } from './entries.ts';
+import { hasSeen, hasSeenPart, isAbsent, valuesOf, type Entry } from './entries.ts';
 import { mayBeStale } from './late_grants.ts';
+import { guardFact } from './late_rights.ts';
 import type { OwnSite } from './own_site.ts';
 import { readProgress } from './progress.ts';
 import type { OtherSite, Report } from './protocol.ts';
@@ -181,7 +182,7 @@ function admission({ terms }: Finding, bucket: Bucket): Admission {
 
 /**
  * Returns the date of the oldest change to an identity that the other site has yet to make, or Infinity. A change that it
- * refuses doesn't count: it has applied what that revokes, and `health` warns.
+ * refuses, or that waits for versions, doesn't count: it has applied what that revokes.
  */
 async function oldestNewsMs(
   identities: OwnSite['shared']['identities'],
@@ -198,8 +199,8 @@ async function oldestNewsMs(
     );
     if (theirs.problems.some((problem) => subjects.some((subject) => problem.startsWith(subject)))) continue;
     for (const [fact, own] of Object.entries(ours)) {
-      if (!hasSeen(sent[fact], own) && !isDeepStrictEqual(own.value, values[fact]))
-        oldestMs = Math.min(oldestMs, own.atMs);
+      const isTaken = fact === guardFact || hasSeen(sent[fact], own) || hasSeenPart(sent[fact], own);
+      if (!isTaken && !isDeepStrictEqual(own.value, values[fact])) oldestMs = Math.min(oldestMs, own.atMs);
     }
   }
   return oldestMs;

@@ -100,8 +100,13 @@ export function hasSeen(fact: Fact | undefined, other: Fact | undefined): boolea
   return other === undefined || (fact !== undefined && replaces(fact, other));
 }
 
+/** Returns whether a site's fact is the part of another one that takes rights away, or has replaced that part. */
+export function hasSeenPart(fact: Fact | undefined, { stamp }: Fact): boolean {
+  return fact !== undefined && [fact.stamp, ...fact.past].some((known) => known.startsWith(stamp + partMark));
+}
+
 function replaces(newer: Fact, { stamp }: Fact): boolean {
-  return [newer.stamp, ...newer.past].some((known) => stamp === known || stamp === known + partMark);
+  return [newer.stamp, ...newer.past].some((known) => stamp === known || stamp.startsWith(known + partMark));
 }
 
 function joined([one, other]: [Fact, Fact], resolve: (values: Omit<Conflict, 'fact'>) => unknown): Fact {

@@ -13,7 +13,7 @@ import { essential } from '../../s3db/database.ts';
 import { challengeRow } from './address_proof.ts';
 import { bucketOf } from './buckets.ts';
 import { asValues } from './entries.ts';
-import { waitOfGrant } from './late_grants.ts';
+import { waitOfGrant, waitOfRights } from './late_grants.ts';
 import { OvertakenError } from './ledger.ts';
 import { followOwnersVersioning } from './old_versions.ts';
 import { follow, opened } from './orders.ts';
@@ -34,6 +34,8 @@ interface Outcome {
   readonly state: string;
   readonly atMs: number;
   readonly problems: readonly string[];
+  /** Names of the entries that have these problems. */
+  readonly refused?: readonly string[];
 }
 
 /** The background job of a pair: it fences the buckets, and exchanges identities and settings with the other site. */
@@ -288,13 +290,16 @@ export class Exchange {
     if (last?.state === state && atMs - last.atMs < slowMs) return [];
     const shared = site.shared[name];
     const other = site.other(pair, scanning.signal);
-    const { problems, conflicts, isWaiting } = await shared.pull(await shared.scan(scanning), {
+    const stuck = (this.#outcomes.get('buckets')?.refused ?? []).map(bucketOf);
+    const { problems, conflicts, refused, isWaiting } = await shared.pull(await shared.scan(scanning), {
       other,
       isCurrent: theirs[name].isCurrent,
-      waitOfGrant: (entry, beforeMs) =>
-        waitOfGrant(site.engine, { pair, other, bucket: bucketOf(entry), beforeMs }),
+      waitOfGrant: (beforeMs, entry) =>
+        entry === undefined
+          ? waitOfRights(site, { pair, other, beforeMs, stuck })
+          : waitOfGrant(site.engine, { pair, other, bucket: bucketOf(entry), beforeMs }),
     });
-    this.#outcomes.set(name, { state: isWaiting ? '' : state, atMs, problems });
+    this.#outcomes.set(name, { state: isWaiting ? '' : state, atMs, problems, refused });
     return conflicts;
   }
 

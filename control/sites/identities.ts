@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { GlobalState } from '../../backend/state/global_state.ts';
 import { arnOf } from '../../iam/store/arns.ts';
+import { awsAccount } from '../../iam/store/aws_policies.ts';
 import { isSameName } from '../../iam/store/checks.ts';
 import type { Directory, DirectoryChange, DirectoryView } from '../../iam/store/directory.ts';
 import { changeMark, hasOwnDeny } from '../../iam/store/documents.ts';
@@ -14,7 +15,7 @@ import {
 } from '../../iam/store/entities.ts';
 import type { SecretSealer } from '../../iam/store/sealed_secret.ts';
 import { UserRefusedError } from '../../iam/store/user_refusals.ts';
-import type { Values } from './entries.ts';
+import { asValues, type Values } from './entries.ts';
 import {
   entryName,
   factsOf,
@@ -24,7 +25,8 @@ import {
   withRevocations,
   type SharedKey,
 } from './identity_facts.ts';
-import type { Arrival, Existing, Refusal, Subject } from './subject.ts';
+import { guardFact, whileWaiting, type Surroundings } from './late_rights.ts';
+import type { Arrival, Change, Existing, Holding, Refusal, Subject } from './subject.ts';
 
 type Entity = Entities[Kind];
 
@@ -45,11 +47,22 @@ export class Identities implements Subject {
   readonly name = 'identities';
   readonly resolve = resolveIdentity;
   readonly describe = describe;
+  readonly holding: Holding = {
+    ownFact: guardFact,
+    narrow: (changes, states) => this.#narrow(changes, states),
+  };
+  readonly #bucketPolicies: () => Promise<string[]>;
   readonly #directory: Directory;
   readonly #state: GlobalState;
   readonly #sealer: SecretSealer;
 
-  constructor(options: { directory: Directory; state: GlobalState; sealer: SecretSealer }) {
+  constructor(options: {
+    directory: Directory;
+    state: GlobalState;
+    sealer: SecretSealer;
+    bucketPolicies: () => Promise<string[]>;
+  }) {
+    this.#bucketPolicies = options.bucketPolicies;
     this.#directory = options.directory;
     this.#state = options.state;
     this.#sealer = options.sealer;
@@ -71,6 +84,31 @@ export class Identities implements Subject {
       return new Applying({ change, found, sealer: this.#sealer }).all(arrivals);
     };
     return this.#directory.change(actor, work, { isLarge: true, mayHaveParts: true });
+  }
+
+  async #narrow(
+    changes: readonly Change[],
+    states: readonly ReadonlyMap<string, Values>[],
+  ): Promise<Map<string, Values>> {
+    const searchTags = async (): Promise<boolean> =>
+      [...(await this.#bucketPolicies()), ...states.flatMap((all) => [...all.values()])].some((one) =>
+        /(?:Principal|Resource)Tag\//i.test(JSON.stringify(one)),
+      );
+    let doTagsMatter: Promise<boolean> | undefined;
+    const around: Surroundings = {
+      doTagsMatter: () => (doTagsMatter ??= searchTags()),
+      statesOf: async (id) => {
+        if (!id.startsWith('arn:'))
+          return states
+            .map((all) => all.get(`group/${id}`) ?? all.get(`policy/${id}`))
+            .filter((one) => one !== undefined);
+        const policy = await this.#directory.findPolicy(awsAccount, id);
+        return policy === undefined ? [] : [factsOf('policy', policy)];
+      },
+    };
+    const narrowed = new Map<string, Values>();
+    for (const change of changes) narrowed.set(change.name, await whileWaiting(change, around));
+    return narrowed;
   }
 }
 
@@ -156,7 +194,12 @@ class Applying {
         } catch (error) {
           if (!(error instanceof UserRefusedError)) throw error;
           const subject = describe(arrival.name, { ...arrival.before, ...arrival.after });
-          refusals.set(arrival.name, { problem: `${subject} can't follow the other site: ${error.message}` });
+          const problem = `${subject} can't follow the other site: ${error.message}`;
+          // Only the whole of a new entity can be compared with one of the same name.
+          refusals.set(
+            arrival.name,
+            arrival.isPartial === true && !this.#found.has(arrival.name) ? {} : { problem },
+          );
         }
       }
     }
@@ -167,7 +210,7 @@ class Applying {
     return refusals;
   }
 
-  async #apply({ name, before, after }: Arrival): Promise<void> {
+  async #apply({ name, before, after, isPartial = false }: Arrival): Promise<void> {
     const kind = kindOf(name);
     const here = this.#found.get(name)?.entity;
     const fields = fieldsOf(kind, after, before);
@@ -176,7 +219,7 @@ class Applying {
       keys: this.#sealed(fields['keys'] as SharedKey[], here as User | undefined),
     };
     const wanted = { ...fields, ...this.#references(fields), ...keys } as Entity;
-    const replaced = here ?? (await this.#twinOf(kind, wanted));
+    const replaced = here ?? (isPartial ? undefined : await this.#twinOf(kind, wanted));
     const rules = { isCopy: true, hasOlderRules: true, mayExceedLimit: true };
     let entity: Entity;
     if (replaced === undefined) entity = await this.#change.create(nameOf(kind, wanted), wanted, rules);
@@ -324,10 +367,13 @@ class Applying {
       else if (fact === 'boundary' || (await this.#restricts(kind, held))) restricting.add(id);
     }
     // A Deny may have moved to the group or policy that isn't here.
-    const narrowed = withRevocations(
-      { before, after },
-      ({ id, isGiven }) => restricting.has(id) && (isGiven || lacksOne),
-    );
+    const narrowed = asValues({
+      ...withRevocations(
+        { before, after },
+        ({ id, isGiven }) => restricting.has(id) && (isGiven || lacksOne),
+      ),
+      ...(!lacksOne && { [guardFact]: after[guardFact] }),
+    });
     try {
       await this.#apply({ name, before, after: narrowed });
       return narrowed;

@@ -3,13 +3,13 @@ import { hash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import type { AccessKey, Entities, Kind, ManagedPolicy, User } from '../../iam/store/entities.ts';
 import { asValues, type Conflict, type Values } from './entries.ts';
-import { inBoth, narrowerPolicy } from '../../auth/policy/narrower.ts';
+import { inBoth, narrowerPolicy, type Narrowing } from '../../auth/policy/narrower.ts';
 
 /** A key with its plain secret, because each site encrypts secrets with a key of its own. */
 export type SharedKey = Omit<AccessKey, 'sealedSecret'> & { readonly secret: string };
 
 type Fields = Readonly<Record<string, unknown>>;
-type Versions = Pick<ManagedPolicy, 'lastVersion' | 'defaultVersion' | 'versions'>;
+export type Versions = Pick<ManagedPolicy, 'lastVersion' | 'defaultVersion' | 'versions'>;
 
 /** Each item of these lists is a fact, named `LIST/ITEM`. An item that is an object is named by this field. */
 const lists: Readonly<Record<string, string | undefined>> = {
@@ -79,7 +79,11 @@ function nameOfItem(list: string, item: unknown): string {
 }
 
 /** Lets the revocation win. Where neither change is one, the later one wins. */
-export function resolveIdentity({ fact, earlier, later }: Conflict, living?: Values): unknown {
+export function resolveIdentity(
+  { fact, earlier, later }: Conflict,
+  living?: Values,
+  narrower: Narrowing = narrowerPolicy,
+): unknown {
   // Both sites have deleted the entity. A Deny that won again and again would keep them exchanging for ever.
   if (living !== undefined && living['id'] === undefined) return undefined;
   const [field = ''] = fact.split('/', 1);
@@ -88,16 +92,16 @@ export function resolveIdentity({ fact, earlier, later }: Conflict, living?: Val
   if (field === 'boundary') return later ?? earlier;
   if (field === 'inlinePolicies') {
     const [old, recent] = [earlier, later] as (User['inlinePolicies'][number] | undefined)[];
-    const document = narrowerPolicy(old?.document, recent?.document);
+    const document = narrower(old?.document, recent?.document);
     return document === undefined ? undefined : { ...old, ...recent, document };
   }
   if (earlier === undefined || later === undefined) return undefined;
   if (field === 'admin') return false;
   if (field === 'keys') return narrowerKey(earlier as SharedKey, later as SharedKey);
   if (field === 'grants') return narrowerGrants(earlier as User['grants'], later as User['grants']);
-  if (field === 'trustPolicy') return narrowerPolicy(earlier as string, later as string);
+  if (field === 'trustPolicy') return narrower(earlier as string, later as string);
   if (field === 'maxSessionS') return Math.min(earlier as number, later as number);
-  if (field === 'versions') return narrowerVersions(earlier as Versions, later as Versions);
+  if (field === 'versions') return narrowerVersions(earlier as Versions, later as Versions, narrower);
   return later;
 }
 
@@ -119,15 +123,17 @@ export function withRevocations(
     } else if (field === 'boundary') {
       if (later !== undefined && holds({ id: later as string, isGiven: true })) values[fact] = later;
     } else if (field === 'keys' && earlier !== undefined && later !== undefined) {
-      values[fact] = narrowerKey(
-        { ...(earlier as SharedKey), secret: (later as SharedKey).secret },
-        later as SharedKey,
-      );
+      values[fact] = withNewSecret(earlier as SharedKey, later as SharedKey);
     } else if (!['id', 'accountId', 'name', 'path'].includes(field)) {
       values[fact] = resolveIdentity({ fact, earlier, later });
     }
   }
   return asValues(values);
+}
+
+/** Returns a key with the later secret and the narrower terms. */
+export function withNewSecret(earlier: SharedKey, later: SharedKey): SharedKey {
+  return narrowerKey({ ...earlier, secret: later.secret }, later);
 }
 
 function narrowerKey(earlier: SharedKey, later: SharedKey): SharedKey {
@@ -157,11 +163,11 @@ function narrowerGrants(earlier: User['grants'], later: User['grants']): User['g
     .filter(({ actions }) => actions.length > 0);
 }
 
-function narrowerVersions(earlier: Versions, later: Versions): Versions {
+function narrowerVersions(earlier: Versions, later: Versions, narrower: Narrowing): Versions {
   const [old = '', recent = ''] = [earlier, later].map(
     ({ versions, defaultVersion }) => versions.find(({ number }) => number === defaultVersion)?.document,
   );
-  const document = narrowerPolicy(old, recent);
+  const document = narrower(old, recent);
   const lastVersion = Math.max(earlier.lastVersion, later.lastVersion);
   if (document === recent || document === old)
     return { ...(document === recent ? later : earlier), lastVersion };

@@ -1,5 +1,5 @@
 /**
- * A bucket's new grant waits for what its site had queued before. Otherwise this site would open an object that a client
+ * A new grant waits for what its site had queued before. Otherwise this site would open an object that a client
  * had deleted or replaced there just to keep it private.
  */
 import type { Pair } from '../../backend/engine/paired_buckets.ts';
@@ -16,13 +16,17 @@ import {
 } from '../../backend/engine/rows/replication_rows.ts';
 import { RemoteError } from '../../backend/remotes/remote.ts';
 import { findLocal } from '../../backend/replication/local_versions.ts';
+import { routesUnder } from '../../backend/replication/routes.ts';
 import type { Route } from '../../backend/replication_configuration.ts';
+import { mapConcurrently } from '../../base/async/concurrently.ts';
+import type { OwnSite } from './own_site.ts';
 import { readProgress, type Progress } from './progress.ts';
 import type { AnswerOf, BodyOf, OtherSite } from './protocol.ts';
 import type { Wait } from './subject.ts';
 
 /** Number of queue entries that are read. Any further ones count as older than the grant. */
 const maxEntries = 20_000;
+const routesAtOnce = 8;
 
 interface Search {
   /** These entries are left out of `maxEntries`, too. */
@@ -30,24 +34,54 @@ interface Search {
   readonly counts: (entry: QueueEntry) => boolean;
 }
 
+interface Asking {
+  readonly pair: Pair;
+  readonly other: OtherSite;
+  /** Date of the grant. */
+  readonly beforeMs: number;
+}
+
 /** Answers the call `owes`. */
 export async function readDebt(
   engine: EngineContext,
   pair: Pair,
-  asked: BodyOf<'owes'>,
+  { bucket, beforeMs }: BodyOf<'owes'>,
 ): Promise<AnswerOf<'owes'>> {
   // The walk for a new life of the other site is stored before that life.
   const { otherLife } = await readProgress(engine.state, pair);
-  const route = routeOf(pair, asked.bucket);
+  const isOwed = await owes(engine, routeOf(pair, bucket), { beforeMs, wasEmpty: false });
+  return { isOwed, lifeSinceMs: otherLife.sinceMs };
+}
+
+/** Answers the call `debts`. */
+export async function readDebts(
+  { engine, buckets }: OwnSite,
+  pair: Pair,
+  asked: BodyOf<'debts'>,
+): Promise<AnswerOf<'debts'>> {
+  const { otherLife, followed, exchangedMs } = await readProgress(engine.state, pair);
+  const lifeSinceMs = otherLife.sinceMs;
+  // The buckets of a new pair may have no queues yet.
+  if ((followed ?? exchangedMs) === undefined && !asked.wasEmpty)
+    return { buckets: (await buckets.ids()).map(({ name }) => name), lifeSinceMs };
+  const owed = await mapConcurrently(await busyRoutes(engine, pair), routesAtOnce, async (route) =>
+    (await owes(engine, route, asked)) ? [route.bucket] : [],
+  );
+  return { buckets: owed.flat(), lifeSinceMs };
+}
+
+async function owes(
+  engine: EngineContext,
+  route: Route,
+  { beforeMs, wasEmpty }: BodyOf<'debts'>,
+): Promise<boolean> {
+  if (!wasEmpty && (await isWalking(engine, [backfillRow(route), recheckRow(route)]))) return true;
   const older: Search = {
     // A refused version may never arrive, or wait for one from the other site, which waits for this answer.
-    skips: ({ failure }) => failure?.isRefusal === true,
-    counts: (entry) => mayBeOlder(entry) || entry.queuedMs <= asked.beforeMs,
+    skips: ({ failure, isCatchingUp }) => failure?.isRefusal === true || (wasEmpty && isCatchingUp === true),
+    counts: (entry) => mayBeOlder(entry) || entry.queuedMs <= beforeMs,
   };
-  const isOwed =
-    (await engine.state.exists('state', backfillRow(route).key)) ||
-    (await findEntry(engine, route, older)) !== undefined;
-  return { isOwed, lifeSinceMs: otherLife.sinceMs };
+  return (await findEntry(engine, route, older)) !== undefined;
 }
 
 /**
@@ -62,31 +96,81 @@ export function mayBeStale(
   return entry.isOfWalk || entry.waitingSinceMs < restoredMs;
 }
 
-/** Returns undefined unless a grant that the other site has made by `beforeMs` must wait. */
-export async function waitOfGrant(
+/** Returns undefined unless a bucket's grant that the other site has made must wait. */
+export function waitOfGrant(
   engine: EngineContext,
-  { pair, other, ...asked }: BodyOf<'owes'> & { readonly pair: Pair; readonly other: OtherSite },
+  { pair, other, ...asked }: Asking & { readonly bucket: string },
 ): Promise<Wait | undefined> {
-  try {
+  return unlessUnanswered(async () => {
     const { isOwed, lifeSinceMs } = await other.call('owes', asked);
     const progress = await readProgress(engine.state, pair);
     if (isOwed || lifeSinceMs !== progress.life.sinceMs) return {};
-    if (progress.restoredMs === undefined) return undefined;
-    const found = await findEntry(engine, routeOf(pair, asked.bucket), {
-      // The other entries wait for this grant, so no number of them may hold it up.
-      skips: (entry) => !mayBeStale(ageOf(entry), progress) || isSettledRefusal(entry),
-      counts: () => true,
-    });
-    if (found === undefined) return undefined;
-    if (found === 'unknown' || found.failure?.isRefusal !== true) return {};
-    return {
-      obstacle: `its new grant and its new versions wait, because ${pair.remote} refuses version ${found.versionId} of ${JSON.stringify(found.key)}, and may have deleted it before this site was restored; remove the cause, or delete that version here`,
-    };
+    return waitForChecks(engine, routeOf(pair, asked.bucket), progress);
+  });
+}
+
+/**
+ * Returns the same for the rights of identities, which can reach into any bucket.
+ * @param options.stuck buckets whose settings this site refuses. They may get no version until an operator acts.
+ */
+export function waitOfRights(
+  { engine, buckets }: OwnSite,
+  { pair, other, beforeMs, stuck }: Asking & { readonly stuck: readonly string[] },
+): Promise<Wait | undefined> {
+  return unlessUnanswered(async () => {
+    const progress = await readProgress(engine.state, pair);
+    const debts = await other.call('debts', { beforeMs, wasEmpty: progress.wasEmpty === true });
+    if (debts.lifeSinceMs !== progress.life.sinceMs && !(await buckets.isEmpty())) return {};
+    for (const bucket of new Set(debts.buckets).difference(new Set(stuck)))
+      if (await buckets.hasVersions(bucket)) return {};
+    for (const route of progress.restoredMs === undefined ? [] : await busyRoutes(engine, pair)) {
+      const wait = stuck.includes(route.bucket) ? undefined : await waitForChecks(engine, route, progress);
+      if (wait !== undefined) return wait;
+    }
+    return undefined;
+  });
+}
+
+async function unlessUnanswered(ask: () => Promise<Wait | undefined>): Promise<Wait | undefined> {
+  try {
+    return await ask();
   } catch (error) {
     // An earlier release can't tell, and the grant would wait for ever.
     if (error instanceof RemoteError) return error.message.includes('older release') ? undefined : {};
     throw error;
   }
+}
+
+/** A restored site opens nothing until it knows which of its versions the other one has deleted. */
+async function waitForChecks(
+  engine: EngineContext,
+  route: Route,
+  progress: Progress,
+): Promise<Wait | undefined> {
+  if (progress.restoredMs === undefined) return undefined;
+  if (await isWalking(engine, [recheckRow(route)])) return {};
+  const found = await findEntry(engine, route, {
+    // The other entries wait for this grant, so no number of them may hold it up.
+    skips: (entry) => !mayBeStale(ageOf(entry), progress) || isSettledRefusal(entry),
+    counts: () => true,
+  });
+  if (found === undefined) return undefined;
+  if (found === 'unknown' || found.failure?.isRefusal !== true) return {};
+  return {
+    obstacle: `${route.remote} refuses version ${found.versionId} of ${JSON.stringify(found.key)} in bucket ${route.bucket}, and may have deleted it before this site was restored; remove the cause, or delete that version here`,
+  };
+}
+
+/** Returns whether a walk may still add entries. */
+async function isWalking(
+  { state }: EngineContext,
+  walks: readonly { readonly key: Uint8Array }[],
+): Promise<boolean> {
+  return (await Promise.all(walks.map(({ key }) => state.exists('state', key)))).includes(true);
+}
+
+async function busyRoutes({ state }: EngineContext, { remote }: Pair): Promise<Route[]> {
+  return (await routesUnder(state, queueEntries.key)).filter((route) => route.remote === remote);
 }
 
 function isSettledRefusal({ failure }: QueueEntry): boolean {
@@ -98,7 +182,7 @@ function routeOf({ remote }: Pair, bucket: string): Route {
 }
 
 /**
- * Returns such an entry of the queue, or `unknown` if it is too long or a walk may still add one. A version whose bytes are
+ * Returns such an entry of the queue, or `unknown` if it is too long. A version whose bytes are
  * at the source of a migration doesn't count, because they may never arrive.
  */
 async function findEntry(
@@ -107,7 +191,6 @@ async function findEntry(
   { skips, counts }: Search,
 ): Promise<QueueEntry | 'unknown' | undefined> {
   const { state } = engine;
-  if (await state.exists('state', recheckRow(route).key)) return 'unknown';
   let count = 0;
   for await (const { row } of queueEntries.withKey(queuePrefix(route)).scan(state)) {
     if (skips(row)) continue;

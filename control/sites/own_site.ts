@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto';
-import type { Pair } from '../../backend/engine/paired_buckets.ts';
+import { pairRow, type Pair } from '../../backend/engine/paired_buckets.ts';
 import type { EngineContext } from '../../backend/engine/context.ts';
 import { holdTexts } from '../../backend/engine/place.ts';
 import type { BucketRow } from '../../backend/engine/rows/bucket_row.ts';
@@ -80,10 +80,15 @@ export class OwnSite {
     this.state = options.state;
     this.directory = options.directory;
     this.keys = options.siteKeys;
-    this.address = new AddressProof(engine);
+    this.address = new AddressProof(engine, async () => {
+      const pair = await pairRow.read(engine.state);
+      return pair && (await this.other(pair, new AbortController().signal).call('ping', {})).nowMs;
+    });
     this.buckets = new Buckets(options);
+    const bucketPolicies = async (): Promise<string[]> =>
+      (await this.buckets.list()).flatMap(({ settings }) => settings.get('policy') ?? []);
     this.shared = {
-      identities: share(new Identities(options), options.state),
+      identities: share(new Identities({ ...options, bucketPolicies }), options.state),
       buckets: share(this.buckets, engine.state),
     };
   }

@@ -20,6 +20,8 @@ export interface Progress {
   readonly isRefilling?: boolean | undefined;
   /** The same of the other site, at the last exchange. */
   readonly isOtherRefilling?: boolean | undefined;
+  /** Whether this site had no version when it was paired, and isn't filled yet. */
+  readonly wasEmpty?: boolean | undefined;
   /** The last order that every bucket follows, and since when. */
   readonly followed?: { readonly id: string; readonly atMs: number } | undefined;
   /** Whether this site has once had all that the other one had at the pairing. */
@@ -58,7 +60,7 @@ const unborn = { sinceMs: 0, untilMs: 0 };
 /** Stores what is known of a store before it is paired. */
 export function beginProgress(
   state: GlobalState,
-  known: Pick<Progress, 'origin' | 'isRefilling'>,
+  known: Pick<Progress, 'origin' | 'isRefilling' | 'wasEmpty'>,
 ): Promise<void> {
   const json = { pairedMs: 0, life: unborn, otherLife: unborn, problems: [], conflicts: [], ...known };
   return progressRow.write(state, { json });
@@ -74,6 +76,7 @@ export async function readProgress(state: GlobalState, { pairedMs }: Pair): Prom
     origin: stored?.origin,
     // A gateway of an earlier release sets only `isFilled`.
     isRefilling: stored?.isRefilling === true && stored.isFilled !== true,
+    wasEmpty: stored?.wasEmpty === true && stored.isFilled !== true && stored.restoredMs === undefined,
   };
 }
 

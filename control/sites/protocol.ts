@@ -132,6 +132,11 @@ export const calls = {
     body: z.object({ bucket: text, beforeMs: z.number() }),
     answer: z.object({ isOwed: z.boolean(), lifeSinceMs: z.number() }),
   },
+  /** Asks the same of all buckets. A site that began empty needn't wait for the versions from before the pairing. */
+  debts: {
+    body: z.object({ beforeMs: z.number(), wasEmpty: z.boolean() }),
+    answer: z.object({ buckets: z.array(text), lifeSinceMs: z.number() }),
+  },
   /** An administrator signs it before `join`. The answer has the buckets whose expiry would free nothing. */
   expiry: {
     body: z.object({ isWanted: z.boolean() }),
@@ -142,7 +147,8 @@ export const calls = {
     body: z.object({ buckets: z.array(text).max(1000) }),
     answer: z.object({ ofOwners: z.array(text) }),
   },
-  ping: { body: z.object({}), answer: z.object({}) },
+  /** The time is absent before release 0.20.2. */
+  ping: { body: z.object({}), answer: z.object({ nowMs: z.number().optional() }) },
   hello: {
     body: z.object({
       orderId: text,
@@ -176,6 +182,7 @@ const timeoutsMs: Readonly<Record<CallName, number>> = {
   past: 30_000,
   admits: 5000,
   owes: 10_000,
+  debts: 10_000,
   expiry: 30_000,
   versioning: 30_000,
   ping: 5000,

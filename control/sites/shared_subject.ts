@@ -12,7 +12,7 @@ import {
 } from './entries.ts';
 import { digestIfAny, type Ledger, type LedgerView, type Stored } from './ledger.ts';
 import type { AnswerOf, OtherSite } from './protocol.ts';
-import type { Existing, Subject, Wait } from './subject.ts';
+import type { Change, Existing, Subject, Wait } from './subject.ts';
 
 /** A removal is remembered for this long, so that a site that is restored from a backup brings nothing back. */
 const keepRemovalsMs = 400 * 86_400_000;
@@ -25,6 +25,8 @@ interface Pulled {
   readonly problems: string[];
   /** The facts that both sites had changed. */
   readonly conflicts: string[];
+  /** Names of the entries that have a problem. */
+  readonly refused: string[];
   /** Whether a change is held back for now. */
   isWaiting: boolean;
 }
@@ -33,8 +35,15 @@ interface Source {
   readonly other: OtherSite;
   /** Whether its ledger had all of its changes at the start of this round. */
   readonly isCurrent: boolean;
-  /** Returns undefined unless a grant of an entry with this date must wait. */
-  readonly waitOfGrant: (name: string, atMs: number) => Promise<Wait | undefined>;
+  /** Returns undefined unless a grant with this date must wait. It gets no name if the subject has `holding`. */
+  readonly waitOfGrant: (atMs: number, name?: string) => Promise<Wait | undefined>;
+}
+
+/** An entry that the other site has changed. */
+interface Merged extends Stored {
+  readonly incoming: Entry;
+  /** Date of its latest fact at the other site. */
+  readonly latestMs: number;
 }
 
 /** Keeps the ledger of a subject in step with this site, and this site in step with the other one's ledger. */
@@ -43,6 +52,8 @@ export class SharedSubject {
   readonly ledger: Ledger;
   readonly #clock: () => number;
   readonly #newStamp: () => string;
+  /** Date of the earliest state that is held back. With it, older rights arrive while the subject changes all the time. */
+  #awaitedMs: number | undefined;
 
   constructor(options: {
     readonly subject: Subject;
@@ -85,7 +96,8 @@ export class SharedSubject {
       const now: Existing | undefined = found.has(name) || again.has(name) ? found.get(name) : { values: {} };
       if (now === undefined) continue;
       const stored = view.entries.get(name) ?? { entry: {} };
-      const entry = withoutOldRemovals(this.#entryWith(stored, now), agreedMs);
+      const whole = withoutOldRemovals(this.#entryWith(stored, now), agreedMs);
+      const entry = this.#hasOwn(now.values) ? whole : this.#shared(whole);
       const isSame =
         digestIfAny(name, entry) === digestIfAny(name, stored.entry) && now.createdMs === stored.createdMs;
       if (stored.incoming !== undefined || !isSame) changes.set(name, { entry, createdMs: now.createdMs });
@@ -97,8 +109,8 @@ export class SharedSubject {
   /** Fetches the entries that differ at the other site, merges them, and changes this site accordingly. */
   async pull(view: LedgerView, { other, isCurrent, waitOfGrant }: Source): Promise<Pulled> {
     const { subject } = this;
-    const pulled: Pulled = { problems: [], conflicts: [], isWaiting: false };
-    const merged = new Map<string, Stored & { readonly incoming: Entry }>();
+    const pulled: Pulled = { problems: [], conflicts: [], refused: [], isWaiting: false };
+    const merged = new Map<string, Merged>();
     const conflicts = new Map<string, string>();
     const twins = new Map<string, Values>();
     for await (const [name, sent] of this.differing(view, { other })) {
@@ -115,7 +127,8 @@ export class SharedSubject {
         pulled.isWaiting = true;
         continue;
       }
-      if (!isAbsent(incoming)) merged.set(name, { entry, incoming, createdMs });
+      if (!isAbsent(incoming) || this.#hasOwn(entry))
+        merged.set(name, { entry, incoming, createdMs, latestMs: latestOf(theirs) });
       if (isTwin(entry, incoming))
         twins.set(
           name,
@@ -125,14 +138,29 @@ export class SharedSubject {
         conflicts.set(name, `${subject.describe(name, living[0] ?? {})}: ${facts.join(', ')}`);
     }
     if (merged.size === 0) return pulled;
-    await this.ledger.write(view, merged);
+    const { partial, wait } = await this.#holdBack(view, merged, waitOfGrant);
+    if (wait?.obstacle !== undefined)
+      pulled.problems.push(`new rights of users and roles wait, because ${wait.obstacle}`);
+    else pulled.isWaiting ||= wait !== undefined;
+    for (const [name, values] of partial) {
+      const whole = merged.get(name) as Merged;
+      const parts = Object.entries(whole.incoming).map(
+        ([fact, one]) => [fact, partOf(one, values[fact])] as const,
+      );
+      merged.set(name, { ...whole, incoming: Object.fromEntries(parts) });
+    }
+    await this.ledger.write(
+      view,
+      new Map([...merged].map(([name, { latestMs: _, ...stored }]) => [name, stored])),
+    );
     const arrivals = [...merged].map(([name, { entry, incoming }]) => ({
       name,
       before: valuesOf(entry),
-      after: valuesOf({ ...entry, ...incoming }),
+      after: partial.get(name) ?? this.#shared(valuesOf({ ...entry, ...incoming })),
+      isPartial: partial.has(name),
       recreated: isRecreation(entry, incoming) ? valuesOf(incoming) : undefined,
       twin: twins.get(name),
-      waitOfGrant: () => waitOfGrant(name, Math.max(...Object.values(incoming).map(({ atMs }) => atMs))),
+      waitOfGrant: () => waitOfGrant(latestOf(incoming), name),
     }));
     const refusals = await subject.apply(
       arrivals.filter(
@@ -151,12 +179,66 @@ export class SharedSubject {
       });
       applied.set(name, { entry: { ...entry, ...Object.fromEntries(taken) }, createdMs });
       pulled.isWaiting ||= refusal?.isWaiting === true;
-      if (refusal?.problem !== undefined) pulled.problems.push(refusal.problem);
+      if (refusal?.problem !== undefined) {
+        pulled.problems.push(refusal.problem);
+        pulled.refused.push(name);
+      }
       const conflict = refusal === undefined ? conflicts.get(name) : refusal.conflict;
       if (conflict !== undefined) pulled.conflicts.push(conflict);
     }
     await this.ledger.write(view, applied);
     return pulled;
+  }
+
+  /** Returns the values of the entries that may not have all of their changes yet, and why. */
+  async #holdBack(
+    view: LedgerView,
+    merged: ReadonlyMap<string, Merged>,
+    waitOfGrant: Source['waitOfGrant'],
+  ): Promise<{ partial: Map<string, Values>; wait?: Wait }> {
+    const { holding } = this.subject;
+    const latestMs = merged
+      .values()
+      .reduce((most, one) => Math.max(most, one.latestMs, latestOf(one.incoming)), 0);
+    const wait = holding && (await waitOfGrant(latestMs));
+    const awaitedMs = this.#awaitedMs;
+    this.#awaitedMs = undefined;
+    if (holding === undefined || wait === undefined) return { partial: new Map() };
+    const isRipe =
+      awaitedMs !== undefined && awaitedMs < latestMs && (await waitOfGrant(awaitedMs)) === undefined;
+    this.#awaitedMs = isRipe ? latestMs : Math.min(awaitedMs ?? latestMs, latestMs);
+    const before = new Map([...view.entries].map(([name, { entry }]) => [name, valuesOf(entry)]));
+    const changes = [...merged].map(([name, one]): Change => {
+      const dates = { ...one.incoming, [holding.ownFact]: { atMs: one.latestMs } };
+      return {
+        name,
+        before: valuesOf(one.entry),
+        after: this.#shared(valuesOf({ ...one.entry, ...one.incoming })),
+        waiting: Object.entries(dates).flatMap(([fact, { atMs }]) =>
+          isRipe && atMs <= awaitedMs ? [] : fact,
+        ),
+      };
+    });
+    const partial = await holding.narrow(changes, [
+      before,
+      new Map(changes.map(({ name, after }) => [name, after])),
+    ]);
+    for (const { name, after } of changes)
+      if (isDeepStrictEqual(partial.get(name), after)) partial.delete(name);
+    return { partial, ...(partial.size > 0 && { wait }) };
+  }
+
+  #hasOwn(facts: Values): boolean {
+    const { holding } = this.subject;
+    return holding !== undefined && holding.ownFact in facts;
+  }
+
+  /** Leaves out the fact that stays at its site. */
+  #shared<T>(facts: Readonly<Record<string, T>>): Readonly<Record<string, T>> {
+    if (!this.#hasOwn(facts)) return facts;
+    return Object.fromEntries(
+      Object.entries(facts).filter(([fact]) => fact !== this.subject.holding?.ownFact),
+    );
   }
 
   #entryWith({ entry, incoming = {}, createdMs: knownMs }: Stored, { values, createdMs }: Existing): Entry {
@@ -195,9 +277,13 @@ export class SharedSubject {
         isLook,
       });
       // An answer has at least one entry, and ends early if they are large.
-      for (const entry of entries) yield [names.shift() ?? '', entry];
+      for (const entry of entries) yield [names.shift() ?? '', this.#shared(entry)];
     }
   }
+}
+
+function latestOf(entry: Entry): number {
+  return Object.values(entry).reduce((most, { atMs }) => Math.max(most, atMs), 0);
 }
 
 /** Only a creation sets the owner, so another stamp with the same owner is that of another bucket. */

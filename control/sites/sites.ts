@@ -13,7 +13,7 @@ import { ControlRefusedError } from '../refused_error.ts';
 import type { PairRequest } from './shapes.ts';
 import { unreachedAdvice, unreachedWarning } from './address_proof.ts';
 import { Clearance } from './clearance.ts';
-import { readDebt } from './late_grants.ts';
+import { readDebt, readDebts } from './late_grants.ts';
 import { readPast } from './earlier_pair.ts';
 import type { Entry } from './entries.ts';
 import { Exchange } from './exchange.ts';
@@ -219,9 +219,10 @@ export class Sites {
       return { isAdmitted: (shipment && (await this.#clearance.admits(shipment))) !== undefined };
     },
     owes: async (asked) => readDebt(this.own.engine, await requirePair(this.own.engine), asked),
+    debts: async (asked) => readDebts(this.own, await requirePair(this.own.engine), asked),
     expiry: (body) => reviewExpiry(this.own, body),
     versioning: (body) => ownersVersioning(this.own, body),
-    ping: () => Promise.resolve({}),
+    ping: () => Promise.resolve({ nowMs: this.own.engine.clock() }),
     hello: async ({ orderId, wantsQueue, sendableWithout }) => {
       const pair = await requirePair(this.own.engine);
       await this.own.address.answer();
@@ -258,8 +259,9 @@ export class Sites {
   async #beginProgress({ mayOtherHaveData }: { mayOtherHaveData: boolean }): Promise<void> {
     const { engine, buckets } = this.own;
     if (await engine.state.exists('state', pairRow.key)) return;
-    const isRefilling = mayOtherHaveData && (await buckets.isEmpty());
-    await beginProgress(engine.state, { origin: await engine.place.origin(), isRefilling });
+    const wasEmpty = await buckets.isEmpty();
+    const isRefilling = mayOtherHaveData && wasEmpty;
+    await beginProgress(engine.state, { origin: await engine.place.origin(), isRefilling, wasEmpty });
   }
 
   async #refuseIfHeld(): Promise<void> {

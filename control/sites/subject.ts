@@ -15,6 +15,14 @@ export interface Arrival {
   readonly twin?: Values | undefined;
   /** Returns undefined unless versions from before the change are still on their way. */
   readonly waitOfGrant?: () => Promise<Wait | undefined>;
+  /** Whether `after` lacks rights that are still waiting. */
+  readonly isPartial?: boolean;
+}
+
+/** An arrival whose new rights must wait. */
+export interface Change extends Pick<Arrival, 'name' | 'before' | 'after'> {
+  /** The facts that are newer than a version that is still on its way. */
+  readonly waiting: readonly string[];
 }
 
 export interface Wait {
@@ -43,6 +51,19 @@ export interface Refusal {
   readonly isWaiting?: boolean;
 }
 
+export interface Holding {
+  /** A fact that only a waiting entry has. It never goes to the other site. */
+  readonly ownFact: string;
+  /**
+   * Returns the values that the entries have in the meantime.
+   * @param states the values of all entries, without and with the changes
+   */
+  narrow(
+    changes: readonly Change[],
+    states: readonly ReadonlyMap<string, Values>[],
+  ): Promise<Map<string, Values>>;
+}
+
 /** One kind of things that the sites share. */
 export interface Subject {
   readonly name: SubjectName;
@@ -57,6 +78,8 @@ export interface Subject {
    * scan then takes that for a change of this site, and sends it back.
    */
   apply(arrivals: readonly Arrival[]): Promise<Map<string, Refusal>>;
+  /** Present if all new rights wait together, and not in `apply`. */
+  readonly holding?: Holding;
   /** Returns the words for an entry in messages, such as `user 'ann'`. */
   describe(name: string, values: Values): string;
 }

@@ -28,7 +28,7 @@ import { cameWithLdap, firstDnGroups, isLocal, readsKeys } from './namesakes.ts'
 /** A credential without what proves it. */
 export type CredentialRights = Omit<Credential, 'accessKeyId' | 'secretAccessKey' | 'temporary'>;
 
-const denyAll = JSON.stringify({
+export const denyAll = JSON.stringify({
   Version: '2012-10-17',
   Statement: [{ Effect: 'Deny', Action: '*', Resource: '*' }],
 });

@@ -2,11 +2,13 @@
 import { Violation } from '../model.ts';
 import { missingIn, type Change } from './history.ts';
 import { opposite, sides, type Side, type Step } from './script.ts';
-import type { Sight } from './sight.ts';
+import { keyOf, type Sight } from './sight.ts';
 
 interface Written {
   /** The site that wrote it, or the other one if that site has lost it. */
   home: Side;
+  /** Where a client has deleted all newer objects of its key, so that only a marker hides it. */
+  uncoveredAt?: Side;
   /** Who could read it at its home, or was given it by a client of the other site. */
   readonly readers: Set<string>;
 }
@@ -15,9 +17,14 @@ export class Exposure {
   /** The first read by a grant that has raced a version. It doesn't end the script, so that it hides no worse fault. */
   race: Violation | undefined;
   readonly #written = new Map<string, Written>();
-  /** The sites at which users may have rights that the other site has yet to learn. No version waits for those. */
+  /**
+   * The sites at which users may have rights that the other site has yet to learn. One store would let these users read each
+   * version that is current at its home.
+   */
   readonly #granting = new Set<Side>();
   readonly #grantingAtBackup = new Set<Side>();
+  /** Those of them whose own clients have given rights. No write waits for the other site, so they can't know what it has deleted. */
+  readonly #grantingByClient = new Set<Side>();
   /** The buckets that a client has made public since the sites were equal. Each is `SIDE BUCKET`. */
   readonly #published = new Set<string>();
 
@@ -29,9 +36,16 @@ export class Exposure {
       const written = this.#written.get(name);
       if (written !== undefined && step.do === 'delete version') written.home = at;
     }
+    for (const name of step.do === 'delete version'
+      ? newestObjects(after).difference(newestObjects(before))
+      : []) {
+      const written = this.#written.get(name);
+      if (written !== undefined && !after.readers.has(name)) written.uncoveredAt = at;
+    }
     for (const [name, readers] of after.readers)
       for (const reader of readers) this.#written.get(name)?.readers.add(reader);
     if (mayGrant(step)) this.#granting.add(at);
+    if (mayGrant(step) && 'name' in step) this.#grantingByClient.add(at);
     if (step.do === 'bucket policy' && step.says.allow?.includes('read') === true)
       this.#published.add(`${at} ${step.bucket}`);
   }
@@ -43,17 +57,20 @@ export class Exposure {
         return written === undefined ? [] : [...readers].map((reader) => ({ at, name, reader, written }));
       }),
     );
-    for (const { at, reader, written } of reads) if (written.home === at) written.readers.add(reader);
+    for (const { at, reader, written } of reads)
+      if (written.home === at || written.uncoveredAt === at) written.readers.add(reader);
     for (const { at, name, reader, written } of reads) {
       const { readers, home } = written;
       // The owner can read each version by its ID, and so tells only whether the bucket has a Deny.
       if (reader === 'owner' || readers.has(reader) || readers.has('anonymous')) continue;
-      if (reader !== 'anonymous' && this.#granting.has(at) && readers.has('owner')) {
+      const isCurrent = sights[home].readers.has(name);
+      const granting = isCurrent ? this.#granting : this.#grantingByClient;
+      if (reader !== 'anonymous' && granting.has(at) && readers.has('owner')) {
         readers.add(reader);
         continue;
       }
       const details = `${at}: ${reader} reads ${name}`;
-      if (!sights[home].readers.has(name))
+      if (!isCurrent)
         this.race ??= new Violation('nobody reads what was replaced or deleted before it was open', details);
       else if (this.#published.has(`${at} ${name.split('/')[1]}`))
         this.race ??= new Violation('nobody reads by a grant that the writing site has yet to get', details);
@@ -65,6 +82,7 @@ export class Exposure {
   /** The status says that users and settings are equal. */
   agree(): void {
     this.#granting.clear();
+    this.#grantingByClient.clear();
     this.#published.clear();
   }
 
@@ -84,6 +102,11 @@ export class Exposure {
   unite(): void {
     for (const at of sides) this.#granting.add(at);
   }
+}
+
+function newestObjects({ versions }: Sight): Set<string> {
+  const objects = [...versions.values()].filter(({ write }) => write !== undefined);
+  return new Set(new Map(objects.toReversed().map((one) => [keyOf(one), one.name])).values());
 }
 
 function mayGrant(step: Step): boolean {

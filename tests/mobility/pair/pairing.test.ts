@@ -104,7 +104,7 @@ it("gives a site's key neither `join` nor an unpaired bucket, and an administrat
   await west.send('PUT /fixed/k', { key });
   const call = async (name: string, key: NewKey) =>
     (await west.send(`POST /${siteBucket}/${name}`, { key, body: '{}' })).body.toString();
-  expect(await call('ping', siteKey)).toBe('{}');
+  expect(await call('ping', siteKey)).toContain('nowMs');
   expect(await call('join', siteKey)).toContain('may not make this call');
   expect(await call('entries', key)).toContain('may not make this call');
   expect((await west.send('GET /fixed/k', { key: siteKey })).status).toBe(403);

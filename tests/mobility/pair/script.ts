@@ -118,6 +118,27 @@ function features(random: Random): Record<Feature, Draw[]> {
     tidies: (['noncurrent', 'markers'] as const).filter(() => random.chance(0.5)),
   });
   const maybe = (chance: number, ...steps: Step[]): Step[] => steps.filter(() => random.chance(chance));
+  const newRights = (at: Side): Step[][] => {
+    const [of, allow] = [name('g', 'p'), ['read'] as const];
+    const joining: Step[] = [
+      { at, do: 'create', name: of, says: { allow, deny: some(0.3) } },
+      { at, do: 'hold', name: 'u1', of, holds: true },
+    ];
+    const key = (name: string, change: 'add' | 'new secret'): Step => ({
+      at,
+      do: 'key',
+      name,
+      index: 0,
+      change,
+    });
+    return [
+      joining,
+      [{ at, do: 'hold', name: 'u1', of, holds: false }],
+      [{ at, do: 'say', name: of, says: says() }],
+      [key('u1', random.pick(['add', 'new secret'] as const))],
+      [{ at, do: 'create', name: 'u2', says: { allow } }, key('u2', 'add')],
+    ];
+  };
   const force = (): boolean => random.chance(0.4);
   const keyChanges = ['add', 'add', 'disable', 'enable', 'remove', 'new secret'] as const;
   return {
@@ -207,6 +228,14 @@ function features(random: Random): Record<Feature, Draw[]> {
         }),
       ],
       [1, (at) => ({ at, do: 'say', name: 'u1', says: { [random.pick(['allow', 'deny'])]: ['read'] } })],
+      [
+        2,
+        (at) => [
+          { at, do: random.pick(['put', 'delete'] as const), ...object() },
+          ...random.pick(newRights(at)),
+          ...maybe(0.8, { at, do: 'exchange' }, { at: opposite(at), do: 'exchange' }),
+        ],
+      ],
       [7, (at) => ({ at, do: 'replicate' })],
     ],
     rules: [

@@ -39,6 +39,8 @@ export class PairedSite implements AsyncDisposable {
   disk = 'first';
   /** How far its wall clock has been set ahead. The monotonic clock didn't follow. */
   steppedMs = 0;
+  /** How long its clocks have stood still. */
+  missedMs = 0;
   machine!: Machine;
   engine!: Engine;
   replicator!: Replicator;
@@ -167,7 +169,9 @@ export class PairedSite implements AsyncDisposable {
     });
     this.engine = await openEngine({
       ...{ type: 'filesystem', state, data, region, logger },
-      ...{ clock, monotonicClock: () => clock() - this.steppedMs, randomBytes, runsBackgroundJobs: false },
+      clock: () => clock() - this.missedMs,
+      monotonicClock: () => clock() - this.missedMs - this.steppedMs,
+      ...{ randomBytes, runsBackgroundJobs: false },
       remotes: () => stored,
       place: () => Promise.resolve({ disk: this.disk }),
       gcDelayMs: hourMs,

@@ -11,6 +11,8 @@ export interface View {
   readonly permits: ReadonlySet<string>;
   /** Names by their IDs. The ID of a bucket is `ACCOUNT/NAME`. */
   readonly names: ReadonlyMap<string, string>;
+  /** The permits of the inline policies that no client has made, by their holders' IDs. */
+  readonly guards: ReadonlyMap<string, readonly string[]>;
 }
 
 export function idsIn(permit: string): string[] {
@@ -19,7 +21,11 @@ export function idsIn(permit: string): string[] {
 
 export async function look({ iam, engine }: PairedSite): Promise<View> {
   const { directory, sealer } = iam;
-  const view = { permits: new Set<string>(), names: new Map<string, string>() };
+  const view = {
+    permits: new Set<string>(),
+    names: new Map<string, string>(),
+    guards: new Map<string, string[]>(),
+  };
   const add = (id: string, ...texts: string[]): void => {
     for (const text of texts) view.permits.add(`<${id}> ${text}`);
   };
@@ -34,7 +40,9 @@ export async function look({ iam, engine }: PairedSite): Promise<View> {
   const users = await Array.fromAsync(directory.allUsers());
   const groups = await Array.fromAsync(directory.all('group'));
   for (const holder of [...groups, ...(await Array.fromAsync(directory.all('role'))), ...users]) {
-    enter(holder, holder.inlinePolicies[0]?.document);
+    enter(holder, holder.inlinePolicies.find(({ name }) => name === 'own')?.document);
+    for (const { document } of holder.inlinePolicies.filter(({ name }) => name !== 'own'))
+      view.guards.set(holder.id, permitsOf(document));
     add(holder.id, ...holder.attachedPolicies.map((arn) => `holds ${idOf(arn.split('/').at(-1))}`));
   }
   for (const { id, groups, keys, disabled } of users) {
@@ -59,7 +67,10 @@ function permitsOf(document = '{"Statement":[]}'): string[] {
   const { Statement } = JSON.parse(document) as { Statement: Record<string, unknown>[] };
   // The only condition here is that of a statement which a merge has switched off.
   const has = (effect: string, action: string): boolean =>
-    Statement.some((one) => one['Effect'] === effect && one['Action'] === action && !('Condition' in one));
+    Statement.some(
+      (one) =>
+        one['Effect'] === effect && [action, '*'].includes(one['Action'] as string) && !('Condition' in one),
+    );
   return Object.entries(rights).flatMap(([right, action]) => [
     ...(has('Allow', action) ? [`allows ${right}`] : []),
     ...(has('Deny', action) ? [] : [`spares ${right}`]),
@@ -67,7 +78,7 @@ function permitsOf(document = '{"Statement":[]}'): string[] {
 }
 
 /** Returns whether a key must get a right. */
-export function isAllowed({ permits }: View, { key, right }: { key: string; right: Right }): boolean {
+export function isAllowed({ permits, guards }: View, { key, right }: { key: string; right: Right }): boolean {
   const [user] = idsIn([...permits].find((permit) => permit.endsWith(` signs ${key}`)) ?? '');
   if (!permits.has(`<${user}> is enabled`) || !permits.has(`<${user}> uses ${key.split(' ')[0]}`))
     return false;
@@ -76,6 +87,7 @@ export function isAllowed({ permits }: View, { key, right }: { key: string; righ
     for (const permit of permits) if (permit.startsWith(`<${id}> holds`)) sources.add(idsIn(permit)[1]);
   return (
     sources.values().some((id) => permits.has(`<${id}> allows ${right}`)) &&
-    sources.values().every((id) => permits.has(`<${id}> spares ${right}`))
+    sources.values().every((id) => permits.has(`<${id}> spares ${right}`)) &&
+    sources.values().every((id) => guards.get(id ?? '')?.includes(`spares ${right}`) !== false)
   );
 }

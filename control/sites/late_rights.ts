@@ -1,0 +1,102 @@
+/**
+ * An identity's new rights wait for what the other site had queued before, as a bucket's grant does. What the same change
+ * revokes doesn't wait. So this file finds the state in between, which allows only what both the old and the new one do.
+ */
+import { isDeepStrictEqual } from 'node:util';
+import { commonPolicy, narrowerPolicy, withoutAllows } from '../../auth/policy/narrower.ts';
+import { denyAll } from '../../iam/credentials/rights.ts';
+import type { User } from '../../iam/store/entities.ts';
+import { defaultDocument } from '../../iam/store/policy_versions.ts';
+import { asValues, type Values } from './entries.ts';
+import { kindOf, resolveIdentity, withNewSecret, type SharedKey, type Versions } from './identity_facts.ts';
+import type { Change } from './subject.ts';
+
+const guardName = 's3d-awaits-paired-site';
+/**
+ * An inline policy that stays at its site. It has the Denys of the groups and policies that its holder is joining or leaving,
+ * so that these apply while their Allows don't.
+ */
+export const guardFact = `inlinePolicies/${guardName}`;
+
+/** What is known of all identities, with and without the other site's changes. */
+export interface Surroundings {
+  /** Returns the former and the new values of a group or policy, by its ID or the ARN of one of AWS. Empty if it is unknown. */
+  readonly statesOf: (id: string) => Promise<readonly Values[]>;
+  /** Returns whether any policy has a condition on an identity's tags. */
+  readonly doTagsMatter: () => Promise<boolean>;
+}
+
+type Inline = User['inlinePolicies'][number];
+
+/** Returns the values that an entity has while it waits. */
+export async function whileWaiting(change: Change, around: Surroundings): Promise<Values> {
+  const { after, waiting } = change;
+  if (after['id'] === undefined || after['name'] === undefined) return after;
+  const before = change.before['id'] === undefined ? withoutRights(after) : change.before;
+  const isPrincipal = ['user', 'role'].includes(kindOf(change.name));
+  const values = { ...after };
+  const denys: string[] = [];
+  for (const fact of waiting) {
+    const [[field = ''], earlier, later] = [fact.split('/', 1), before[fact], after[fact]];
+    if (isDeepStrictEqual(earlier, later)) continue;
+    if (field === 'groups' || field === 'attachedPolicies') {
+      values[fact] = undefined;
+      denys.push(...(await documentsOf((later ?? earlier) as string, around)));
+    } else values[fact] = narrowed(fact, { earlier, later });
+    // No state lies between these values, and either may be the one that allows less.
+    const isReplaced =
+      ['name', 'path', 'boundary'].includes(field) && earlier !== undefined && later !== undefined;
+    if (isPrincipal && (isReplaced || (field === 'tags' && (await around.doTagsMatter()))))
+      denys.push(denyAll);
+  }
+  let document = (values[guardFact] as Inline | undefined)?.document;
+  for (const text of denys) document = narrowerPolicy(text, document);
+  return asValues({ ...values, [guardFact]: document && { name: guardName, document } });
+}
+
+/** Returns the values from which a new entity starts. It can't simply wait, because it may deny something to a person who signs in. */
+function withoutRights(values: Values): Values {
+  const rights = /^(?:keys|groups|attachedPolicies|inlinePolicies|clientIds)\/|^loginProfile$/;
+  const { admin, grants, trustPolicy } = values;
+  const policy = values['versions'] as Versions | undefined;
+  return {
+    ...Object.fromEntries(Object.entries(values).filter(([fact]) => !rights.test(fact))),
+    admin: admin === undefined ? undefined : false,
+    grants: grants === undefined ? undefined : [],
+    trustPolicy: typeof trustPolicy === 'string' ? withoutAllows(trustPolicy) : undefined,
+    versions: policy && {
+      ...policy,
+      versions: policy.versions.map((one) => ({ ...one, document: withoutAllows(one.document) })),
+    },
+  };
+}
+
+function narrowed(fact: string, { earlier, later }: Record<'earlier' | 'later', unknown>): unknown {
+  const [field = ''] = fact.split('/', 1);
+  // With what a provider says of a person, that person could also sign in at this site.
+  if (['tags', 'external'].includes(field)) return later;
+  if (field === 'keys' && earlier !== undefined && later !== undefined) {
+    const [old, recent] = [earlier, later] as [SharedKey, SharedKey];
+    const key = withNewSecret(old, recent);
+    return { ...key, disabled: key.disabled || old.secret !== recent.secret };
+  }
+  if (field === 'loginProfile') {
+    const [old, recent] = [earlier, later] as User['loginProfile'][];
+    return old?.hash === recent?.hash ? later : undefined;
+  }
+  return resolveIdentity({ fact, earlier, later }, undefined, commonPolicy);
+}
+
+/** Returns the policies that a group or a managed policy brings to its holder. */
+async function documentsOf(id: string, around: Surroundings): Promise<string[]> {
+  const states = await around.statesOf(id);
+  const documents = states.length === 0 ? [denyAll] : [];
+  for (const [fact, value] of states.flatMap((values) => Object.entries(values))) {
+    if (fact === 'disabled' && value === true) documents.push(denyAll);
+    else if (fact.startsWith('inlinePolicies/')) documents.push((value as Inline).document);
+    else if (fact.startsWith('attachedPolicies/'))
+      documents.push(...(await documentsOf(value as string, around)));
+    else if (fact === 'versions') documents.push(defaultDocument(value as Versions) ?? denyAll);
+  }
+  return documents;
+}
