@@ -48,6 +48,19 @@ export function isAbsent(values: Values): boolean {
   return Object.keys(values).length === 0;
 }
 
+export function withoutFact<T>(
+  facts: Readonly<Record<string, T>>,
+  name: string | undefined,
+): Readonly<Record<string, T>> {
+  if (name === undefined || !(name in facts)) return facts;
+  return Object.fromEntries(Object.entries(facts).filter(([fact]) => fact !== name));
+}
+
+/** Returns the date of the latest fact, or 0. */
+export function latestOf(entry: Entry): number {
+  return Object.values(entry).reduce((most, { atMs }) => Math.max(most, atMs), 0);
+}
+
 /** Returns the facts that must change for the entry to have these values. All values of a recreated whole are new. */
 export function changedFacts(
   entry: Entry,
@@ -93,6 +106,10 @@ export function mergedFacts(ours: Entry, theirs: Entry, resolve: (conflict: Conf
 /** Returns a fact for the part of a change that could be applied. The whole change replaces it without a conflict. */
 export function partOf(whole: Fact, value: unknown): Fact {
   return isDeepStrictEqual(whole.value, value) ? whole : { ...whole, value, stamp: whole.stamp + partMark };
+}
+
+export function isPart({ stamp }: Fact): boolean {
+  return stamp.endsWith(partMark);
 }
 
 /** Returns whether a site's fact is another one, or has replaced it. True if there is no other one. */

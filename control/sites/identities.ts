@@ -1,7 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { GlobalState } from '../../backend/state/global_state.ts';
 import { arnOf } from '../../iam/store/arns.ts';
-import { awsAccount } from '../../iam/store/aws_policies.ts';
 import { isSameName } from '../../iam/store/checks.ts';
 import type { Directory, DirectoryChange, DirectoryView } from '../../iam/store/directory.ts';
 import { changeMark, hasOwnDeny } from '../../iam/store/documents.ts';
@@ -25,8 +24,8 @@ import {
   withRevocations,
   type SharedKey,
 } from './identity_facts.ts';
-import { guardFact, whileWaiting, type Surroundings } from './late_rights.ts';
-import type { Arrival, Change, Existing, Holding, Refusal, Subject } from './subject.ts';
+import { guardFact, holdingOfRights, type PolicySources } from './late_rights.ts';
+import type { Arrival, Existing, Holding, Refusal, Subject } from './subject.ts';
 
 type Entity = Entities[Kind];
 
@@ -47,22 +46,13 @@ export class Identities implements Subject {
   readonly name = 'identities';
   readonly resolve = resolveIdentity;
   readonly describe = describe;
-  readonly holding: Holding = {
-    ownFact: guardFact,
-    narrow: (changes, states) => this.#narrow(changes, states),
-  };
-  readonly #bucketPolicies: () => Promise<string[]>;
+  readonly holding: Holding;
   readonly #directory: Directory;
   readonly #state: GlobalState;
   readonly #sealer: SecretSealer;
 
-  constructor(options: {
-    directory: Directory;
-    state: GlobalState;
-    sealer: SecretSealer;
-    bucketPolicies: () => Promise<string[]>;
-  }) {
-    this.#bucketPolicies = options.bucketPolicies;
+  constructor(options: PolicySources & { readonly state: GlobalState; readonly sealer: SecretSealer }) {
+    this.holding = holdingOfRights(options);
     this.#directory = options.directory;
     this.#state = options.state;
     this.#sealer = options.sealer;
@@ -84,31 +74,6 @@ export class Identities implements Subject {
       return new Applying({ change, found, sealer: this.#sealer }).all(arrivals);
     };
     return this.#directory.change(actor, work, { isLarge: true, mayHaveParts: true });
-  }
-
-  async #narrow(
-    changes: readonly Change[],
-    states: readonly ReadonlyMap<string, Values>[],
-  ): Promise<Map<string, Values>> {
-    const searchTags = async (): Promise<boolean> =>
-      [...(await this.#bucketPolicies()), ...states.flatMap((all) => [...all.values()])].some((one) =>
-        /(?:Principal|Resource)Tag\//i.test(JSON.stringify(one)),
-      );
-    let doTagsMatter: Promise<boolean> | undefined;
-    const around: Surroundings = {
-      doTagsMatter: () => (doTagsMatter ??= searchTags()),
-      statesOf: async (id) => {
-        if (!id.startsWith('arn:'))
-          return states
-            .map((all) => all.get(`group/${id}`) ?? all.get(`policy/${id}`))
-            .filter((one) => one !== undefined);
-        const policy = await this.#directory.findPolicy(awsAccount, id);
-        return policy === undefined ? [] : [factsOf('policy', policy)];
-      },
-    };
-    const narrowed = new Map<string, Values>();
-    for (const change of changes) narrowed.set(change.name, await whileWaiting(change, around));
-    return narrowed;
   }
 }
 

@@ -5,11 +5,20 @@
 import { isDeepStrictEqual } from 'node:util';
 import { commonPolicy, narrowerPolicy, withoutAllows } from '../../auth/policy/narrower.ts';
 import { denyAll } from '../../iam/credentials/rights.ts';
+import { awsAccount } from '../../iam/store/aws_policies.ts';
+import type { Directory } from '../../iam/store/directory.ts';
 import type { User } from '../../iam/store/entities.ts';
 import { defaultDocument } from '../../iam/store/policy_versions.ts';
 import { asValues, type Values } from './entries.ts';
-import { kindOf, resolveIdentity, withNewSecret, type SharedKey, type Versions } from './identity_facts.ts';
-import type { Change } from './subject.ts';
+import {
+  factsOf,
+  kindOf,
+  resolveIdentity,
+  withNewSecret,
+  type SharedKey,
+  type Versions,
+} from './identity_facts.ts';
+import type { Change, Holding } from './subject.ts';
 
 const guardName = 's3d-awaits-paired-site';
 /**
@@ -18,8 +27,13 @@ const guardName = 's3d-awaits-paired-site';
  */
 export const guardFact = `inlinePolicies/${guardName}`;
 
+export interface PolicySources {
+  readonly directory: Directory;
+  readonly bucketPolicies: () => Promise<string[]>;
+}
+
 /** What is known of all identities, with and without the other site's changes. */
-export interface Surroundings {
+interface Surroundings {
   /** Returns the former and the new values of a group or policy, by its ID or the ARN of one of AWS. Empty if it is unknown. */
   readonly statesOf: (id: string) => Promise<readonly Values[]>;
   /** Returns whether any policy has a condition on an identity's tags. */
@@ -28,8 +42,42 @@ export interface Surroundings {
 
 type Inline = User['inlinePolicies'][number];
 
+export function holdingOfRights(sources: PolicySources): Holding {
+  return {
+    ownFact: guardFact,
+    narrow: async (changes, states) => {
+      const around = surroundingsOf(sources, states);
+      const narrowed = new Map<string, Values>();
+      for (const change of changes) narrowed.set(change.name, await whileWaiting(change, around));
+      return narrowed;
+    },
+  };
+}
+
+function surroundingsOf(
+  { directory, bucketPolicies }: PolicySources,
+  states: readonly ReadonlyMap<string, Values>[],
+): Surroundings {
+  const searchTags = async (): Promise<boolean> =>
+    [...(await bucketPolicies()), ...states.flatMap((all) => [...all.values()])].some((one) =>
+      /(?:Principal|Resource)Tag\//i.test(JSON.stringify(one)),
+    );
+  let doTagsMatter: Promise<boolean> | undefined;
+  return {
+    doTagsMatter: () => (doTagsMatter ??= searchTags()),
+    statesOf: async (id) => {
+      if (!id.startsWith('arn:'))
+        return states
+          .map((all) => all.get(`group/${id}`) ?? all.get(`policy/${id}`))
+          .filter((one) => one !== undefined);
+      const policy = await directory.findPolicy(awsAccount, id);
+      return policy === undefined ? [] : [factsOf('policy', policy)];
+    },
+  };
+}
+
 /** Returns the values that an entity has while it waits. */
-export async function whileWaiting(change: Change, around: Surroundings): Promise<Values> {
+async function whileWaiting(change: Change, around: Surroundings): Promise<Values> {
   const { after, waiting } = change;
   if (after['id'] === undefined || after['name'] === undefined) return after;
   const before = change.before['id'] === undefined ? withoutRights(after) : change.before;
@@ -42,7 +90,7 @@ export async function whileWaiting(change: Change, around: Surroundings): Promis
     if (field === 'groups' || field === 'attachedPolicies') {
       values[fact] = undefined;
       denys.push(...(await documentsOf((later ?? earlier) as string, around)));
-    } else values[fact] = narrowed(fact, { earlier, later });
+    } else values[fact] = between(fact, { earlier, later });
     // No state lies between these values, and either may be the one that allows less.
     const isReplaced =
       ['name', 'path', 'boundary'].includes(field) && earlier !== undefined && later !== undefined;
@@ -71,7 +119,7 @@ function withoutRights(values: Values): Values {
   };
 }
 
-function narrowed(fact: string, { earlier, later }: Record<'earlier' | 'later', unknown>): unknown {
+function between(fact: string, { earlier, later }: Record<'earlier' | 'later', unknown>): unknown {
   const [field = ''] = fact.split('/', 1);
   // With what a provider says of a person, that person could also sign in at this site.
   if (['tags', 'external'].includes(field)) return later;

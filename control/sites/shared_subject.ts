@@ -3,16 +3,20 @@ import { isDeepStrictEqual } from 'node:util';
 import {
   changedFacts,
   isAbsent,
+  isPart,
+  latestOf,
   mergedFacts,
   partOf,
   valuesOf,
+  withoutFact,
   type Entry,
   type Fact,
   type Values,
 } from './entries.ts';
+import { HeldChanges, type Merged } from './held_changes.ts';
 import { digestIfAny, type Ledger, type LedgerView, type Stored } from './ledger.ts';
 import type { AnswerOf, OtherSite } from './protocol.ts';
-import type { Change, Existing, Subject, Wait } from './subject.ts';
+import type { Existing, Subject, Wait } from './subject.ts';
 
 /** A removal is remembered for this long, so that a site that is restored from a backup brings nothing back. */
 const keepRemovalsMs = 400 * 86_400_000;
@@ -39,21 +43,14 @@ interface Source {
   readonly waitOfGrant: (atMs: number, name?: string) => Promise<Wait | undefined>;
 }
 
-/** An entry that the other site has changed. */
-interface Merged extends Stored {
-  readonly incoming: Entry;
-  /** Date of its latest fact at the other site. */
-  readonly latestMs: number;
-}
-
 /** Keeps the ledger of a subject in step with this site, and this site in step with the other one's ledger. */
 export class SharedSubject {
   readonly subject: Subject;
   readonly ledger: Ledger;
   readonly #clock: () => number;
   readonly #newStamp: () => string;
-  /** Date of the earliest state that is held back. With it, older rights arrive while the subject changes all the time. */
-  #awaitedMs: number | undefined;
+  readonly #held: HeldChanges | undefined;
+  readonly #ownFact: string | undefined;
 
   constructor(options: {
     readonly subject: Subject;
@@ -65,6 +62,9 @@ export class SharedSubject {
     this.ledger = options.ledger;
     this.#clock = options.clock;
     this.#newStamp = options.newStamp;
+    const { holding } = options.subject;
+    this.#held = holding && new HeldChanges(holding);
+    this.#ownFact = holding?.ownFact;
   }
 
   /** Returns the digest of all entries, and whether they have every change of this site. */
@@ -97,7 +97,7 @@ export class SharedSubject {
       if (now === undefined) continue;
       const stored = view.entries.get(name) ?? { entry: {} };
       const whole = withoutOldRemovals(this.#entryWith(stored, now), agreedMs);
-      const entry = this.#hasOwn(now.values) ? whole : this.#shared(whole);
+      const entry = this.#hasOwn(now.values) ? whole : withoutFact(whole, this.#ownFact);
       const isSame =
         digestIfAny(name, entry) === digestIfAny(name, stored.entry) && now.createdMs === stored.createdMs;
       if (stored.incoming !== undefined || !isSame) changes.set(name, { entry, createdMs: now.createdMs });
@@ -138,26 +138,18 @@ export class SharedSubject {
         conflicts.set(name, `${subject.describe(name, living[0] ?? {})}: ${facts.join(', ')}`);
     }
     if (merged.size === 0) return pulled;
-    const { partial, wait } = await this.#holdBack(view, merged, waitOfGrant);
-    if (wait?.obstacle !== undefined)
-      pulled.problems.push(`new rights of users and roles wait, because ${wait.obstacle}`);
-    else pulled.isWaiting ||= wait !== undefined;
-    for (const [name, values] of partial) {
-      const whole = merged.get(name) as Merged;
-      const parts = Object.entries(whole.incoming).map(
-        ([fact, one]) => [fact, partOf(one, values[fact])] as const,
-      );
-      merged.set(name, { ...whole, incoming: Object.fromEntries(parts) });
-    }
-    await this.ledger.write(
-      view,
-      new Map([...merged].map(([name, { latestMs: _, ...stored }]) => [name, stored])),
-    );
-    const arrivals = [...merged].map(([name, { entry, incoming }]) => ({
+    const wait = await this.#held?.holdBack(view, merged, waitOfGrant);
+    if (wait?.obstacle === undefined) pulled.isWaiting ||= wait !== undefined;
+    else pulled.problems.push(`new rights of users and roles wait, because ${wait.obstacle}`);
+    const noted = merged
+      .entries()
+      .map(([name, { entry, incoming, createdMs }]) => [name, { entry, incoming, createdMs }] as const);
+    await this.ledger.write(view, new Map(noted));
+    const arrivals = [...merged].map(([name, { entry, incoming, partial }]) => ({
       name,
       before: valuesOf(entry),
-      after: partial.get(name) ?? this.#shared(valuesOf({ ...entry, ...incoming })),
-      isPartial: partial.has(name),
+      after: partial ?? withoutFact(valuesOf({ ...entry, ...incoming }), this.#ownFact),
+      isPartial: partial !== undefined,
       recreated: isRecreation(entry, incoming) ? valuesOf(incoming) : undefined,
       twin: twins.get(name),
       waitOfGrant: () => waitOfGrant(latestOf(incoming), name),
@@ -190,63 +182,16 @@ export class SharedSubject {
     return pulled;
   }
 
-  /** Returns the values of the entries that may not have all of their changes yet, and why. */
-  async #holdBack(
-    view: LedgerView,
-    merged: ReadonlyMap<string, Merged>,
-    waitOfGrant: Source['waitOfGrant'],
-  ): Promise<{ partial: Map<string, Values>; wait?: Wait }> {
-    const { holding } = this.subject;
-    const latestMs = merged
-      .values()
-      .reduce((most, one) => Math.max(most, one.latestMs, latestOf(one.incoming)), 0);
-    const wait = holding && (await waitOfGrant(latestMs));
-    const awaitedMs = this.#awaitedMs;
-    this.#awaitedMs = undefined;
-    if (holding === undefined || wait === undefined) return { partial: new Map() };
-    const isRipe =
-      awaitedMs !== undefined && awaitedMs < latestMs && (await waitOfGrant(awaitedMs)) === undefined;
-    this.#awaitedMs = isRipe ? latestMs : Math.min(awaitedMs ?? latestMs, latestMs);
-    const before = new Map([...view.entries].map(([name, { entry }]) => [name, valuesOf(entry)]));
-    const changes = [...merged].map(([name, one]): Change => {
-      const dates = { ...one.incoming, [holding.ownFact]: { atMs: one.latestMs } };
-      return {
-        name,
-        before: valuesOf(one.entry),
-        after: this.#shared(valuesOf({ ...one.entry, ...one.incoming })),
-        waiting: Object.entries(dates).flatMap(([fact, { atMs }]) =>
-          isRipe && atMs <= awaitedMs ? [] : fact,
-        ),
-      };
-    });
-    const partial = await holding.narrow(changes, [
-      before,
-      new Map(changes.map(({ name, after }) => [name, after])),
-    ]);
-    for (const { name, after } of changes)
-      if (isDeepStrictEqual(partial.get(name), after)) partial.delete(name);
-    return { partial, ...(partial.size > 0 && { wait }) };
-  }
-
   #hasOwn(facts: Values): boolean {
-    const { holding } = this.subject;
-    return holding !== undefined && holding.ownFact in facts;
-  }
-
-  /** Leaves out the fact that stays at its site. */
-  #shared<T>(facts: Readonly<Record<string, T>>): Readonly<Record<string, T>> {
-    if (!this.#hasOwn(facts)) return facts;
-    return Object.fromEntries(
-      Object.entries(facts).filter(([fact]) => fact !== this.subject.holding?.ownFact),
-    );
+    return this.#ownFact !== undefined && this.#ownFact in facts;
   }
 
   #entryWith({ entry, incoming = {}, createdMs: knownMs }: Stored, { values, createdMs }: Existing): Entry {
     // A value that this site had before doesn't show that the change was applied, so it is fetched again.
     const arrived = Object.entries(incoming).filter(
-      ([fact, { value }]) =>
-        isDeepStrictEqual(value, values[fact]) &&
-        (value === undefined || !isDeepStrictEqual(value, entry[fact]?.value)),
+      ([name, fact]) =>
+        isDeepStrictEqual(fact.value, values[name]) &&
+        ((fact.value === undefined && !isPart(fact)) || !isDeepStrictEqual(fact.value, entry[name]?.value)),
     );
     const known = { ...entry, ...Object.fromEntries(arrived) };
     const atMs = Math.floor(this.#clock());
@@ -277,13 +222,9 @@ export class SharedSubject {
         isLook,
       });
       // An answer has at least one entry, and ends early if they are large.
-      for (const entry of entries) yield [names.shift() ?? '', this.#shared(entry)];
+      for (const entry of entries) yield [names.shift() ?? '', withoutFact(entry, this.#ownFact)];
     }
   }
-}
-
-function latestOf(entry: Entry): number {
-  return Object.values(entry).reduce((most, { atMs }) => Math.max(most, atMs), 0);
 }
 
 /** Only a creation sets the owner, so another stamp with the same owner is that of another bucket. */

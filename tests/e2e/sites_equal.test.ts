@@ -1,10 +1,13 @@
 /** When the status of two real stores says "equal", their clients see the same. */
+import { AttachUserPolicyCommand, CreatePolicyCommand, IAMClient } from '@aws-sdk/client-iam';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { awsSdk } from '../harness/aws_sdk.ts';
 import { Link } from '../harness/replication/link.ts';
 import { BucketAt } from '../harness/replication/paired_clients.ts';
 import { Site } from '../harness/replication/site.ts';
 import { runS3d, s3dOutput } from '../harness/run_s3d.ts';
+import { testKeys, testRegion } from '../harness/test_config.ts';
 
 const extra = '[lifecycle]\ndebug_day = "2s"';
 const filesystem = { nodes: 0, databases: 0, extra };
@@ -223,3 +226,67 @@ test.each(['off', 'on'])(
     ]);
   },
 );
+
+test.each([
+  { name: 'filesystem', store: { ...filesystem, top: 'gateways = 2' } },
+  { name: 'PostgreSQL', store: { ...cluster, databases: 'postgres' } },
+] as const)("a user's new right waits for a deletion, and its new Deny doesn't: $name", async ({ store }) => {
+  await using east = await Site.open(filesystem);
+  await using west = await Site.open(store);
+  await using stack = new AsyncDisposableStack();
+  const account = ['-account', '111111111111'];
+  const own = JSON.stringify([{ bucket: 'notes', actions: ['s3:GetObject'] }]);
+  const key = JSON.parse(
+    await east.admin('user', 'add', 'ann', ...account, '-policy', own, '-json'),
+  ) as Record<'access_key_id' | 'secret_access_key', string>;
+  const s3 = awsSdk({
+    ...west.endpoint,
+    keys: { accessKeyId: key.access_key_id, secretAccessKey: key.secret_access_key },
+  });
+  stack.defer(() => s3.destroy());
+  const asAnn = (bucket: string, name: string) =>
+    new BucketAt({ s3, config: west.config, endpoint: west.endpoint }, bucket).get(name);
+  const [photos, notes] = [new BucketAt(east, 'photos'), new BucketAt(east, 'notes')];
+  await east.pair('east west', { there: west });
+  await Promise.all([photos.create(), notes.create()]);
+  await Promise.all([photos.put('secret', 'secret'), photos.put('open', 'open'), notes.put('note', 'note')]);
+  await equal(east);
+  expect(await asAnn('notes', 'note')).toBe('note');
+
+  await east.admin('jobs', 'pause', 'replication');
+  await photos.delete('secret');
+  const statement = (Effect: string, bucket: string) => ({
+    Effect,
+    Action: 's3:GetObject',
+    Resource: `arn:aws:s3:::${bucket}/*`,
+  });
+  const Statement = [statement('Allow', 'photos'), statement('Deny', 'notes')];
+  const { requestHandler } = east.s3.config;
+  const iam = new IAMClient({
+    endpoint: east.endpoint.url,
+    region: testRegion,
+    credentials: testKeys,
+    maxAttempts: 1,
+    requestHandler,
+  });
+  const PolicyDocument = JSON.stringify({ Version: '2012-10-17', Statement });
+  const { Policy } = await iam.send(new CreatePolicyCommand({ PolicyName: 'moved', PolicyDocument }));
+  await iam.send(new AttachUserPolicyCommand({ UserName: 'ann', PolicyArn: Policy!.Arn }));
+  await expect.poll(() => asAnn('notes', 'note'), soon).toBe('AccessDenied');
+  expect(await asAnn('photos', 'secret')).toBe('AccessDenied');
+  await west.kill();
+  await west.start();
+  expect([await asAnn('notes', 'note'), await asAnn('photos', 'secret')]).toEqual([
+    'AccessDenied',
+    'AccessDenied',
+  ]);
+  expect(await status(east)).not.toContain('users and policies: equal');
+
+  await east.admin('jobs', 'resume', 'replication');
+  await equal(east);
+  await expect.poll(() => asAnn('photos', 'open'), soon).toBe('open');
+  expect([await asAnn('notes', 'note'), await asAnn('photos', 'secret')]).toEqual([
+    'AccessDenied',
+    'AccessDenied',
+  ]);
+});

@@ -4,11 +4,13 @@ import { readFile } from 'node:fs/promises';
 import { rawRequest } from '../raw_request.ts';
 import type { Site } from './site.ts';
 
+type Entrance = Pick<Site, 's3' | 'config' | 'endpoint'>;
+
 export class BucketAt {
-  readonly #site: Site;
+  readonly #site: Entrance;
   readonly #Bucket: string;
 
-  constructor(site: Site, name: string) {
+  constructor(site: Entrance, name: string) {
     this.#site = site;
     this.#Bucket = name;
   }

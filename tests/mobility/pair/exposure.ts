@@ -9,6 +9,8 @@ interface Written {
   home: Side;
   /** Where a client has deleted all newer objects of its key, so that only a marker hides it. */
   uncoveredAt?: Side;
+  /** Whether a new pairing brings it back to its home, which has deleted it for good. */
+  isReturning?: boolean;
   /** Who could read it at its home, or was given it by a client of the other site. */
   readonly readers: Set<string>;
 }
@@ -64,7 +66,7 @@ export class Exposure {
       // The owner can read each version by its ID, and so tells only whether the bucket has a Deny.
       if (reader === 'owner' || readers.has(reader) || readers.has('anonymous')) continue;
       const isCurrent = sights[home].readers.has(name);
-      const granting = isCurrent ? this.#granting : this.#grantingByClient;
+      const granting = isCurrent || written.isReturning === true ? this.#granting : this.#grantingByClient;
       if (reader !== 'anonymous' && granting.has(at) && readers.has('owner')) {
         readers.add(reader);
         continue;
@@ -98,8 +100,10 @@ export class Exposure {
       if (written.home === at && !sight.versions.has(name)) written.home = opposite(at);
   }
 
-  /** A new pairing brings back the users that one site has deleted. */
-  unite(): void {
+  /** A new pairing brings back the users and objects that one site has deleted. */
+  unite(sights: Readonly<Record<Side, Sight>>): void {
+    for (const [name, written] of this.#written)
+      written.isReturning = !sights[written.home].versions.has(name);
     for (const at of sides) this.#granting.add(at);
   }
 }

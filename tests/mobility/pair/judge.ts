@@ -239,7 +239,9 @@ export class Judge {
   }
 
   #unite(): void {
-    for (const part of [this.history, this.#exposure, this.#namesakes]) part.unite();
+    this.history.unite();
+    this.#exposure.unite(this.sights);
+    this.#namesakes.unite();
   }
 
   async #look(at: Side): Promise<Change> {
