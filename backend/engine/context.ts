@@ -44,8 +44,13 @@ export interface EngineContext {
   readonly remotes: Remotes;
   /** `source` is set by the worker that has one, before the engine serves requests. */
   readonly migration: { source?: MigrationSource | undefined };
-  /** `admits` is set in the thread that runs the jobs. It says whether the paired site's settings are ready for a version. */
-  readonly pair: { admits?: ((shipment: Shipment) => Promise<Admission | undefined>) | undefined };
+  /** These are set in the thread that runs the jobs. */
+  readonly pair: {
+    /** Says whether the paired site's settings are ready for a version. */
+    admits?: ((shipment: Shipment) => Promise<Admission | undefined>) | undefined;
+    /** Says whether the paired site answers, and this store is no clone. */
+    isReal?: (() => Promise<boolean>) | undefined;
+  };
   /**
    * Resolves if every process of the store can read this format version. 3 has foreign versions, remote content,
    * replication and transitions; 5 has what guards them against each other; 6 has blocked encryption types;

@@ -25,6 +25,7 @@ import type { Result } from './attempt_result.ts';
 import { backfillKeyNow, backfillPage } from './backfill.ts';
 import type { ClientPriority } from './client_priority.ts';
 import { addWitness, recognizeDestination, type KnownDestination } from './identity.ts';
+import { sendLastNotice } from './last_notices.ts';
 import { asStore } from './local_versions.ts';
 import { recheckPage } from './recheck.ts';
 import { isWanted, Results, versionOfEntry } from './results.ts';
@@ -374,6 +375,7 @@ export class RouteSender {
     const epoch = this.#epoch;
     const source = await sourceOfDeletion(context, route, entry);
     if (source === undefined) {
+      if (!(await sendLastNotice(context, { route, entry, signal: this.#stop.signal }))) return 'held';
       await this.#results.commit({ stored }, 0);
       return 'passed';
     }

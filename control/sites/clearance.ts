@@ -12,9 +12,8 @@ import type { Admission, Shipment } from '../../backend/engine/other_site.ts';
 import { RemoteError } from '../../backend/remotes/remote.ts';
 import { readDialect } from '../../backend/state/dialect_row.ts';
 import { entryNameOf, factsOf, widerFacts } from './buckets.ts';
-import { hasSeen, hasSeenPart, isAbsent, valuesOf, type Entry } from './entries.ts';
+import { hasSeen, isAbsent, valuesOf } from './entries.ts';
 import { mayBeStale } from './late_grants.ts';
-import { guardFact } from './late_rights.ts';
 import type { OwnSite } from './own_site.ts';
 import { readProgress } from './progress.ts';
 import type { OtherSite, Report } from './protocol.ts';
@@ -192,15 +191,15 @@ async function oldestNewsMs(
   let oldestMs = Infinity;
   for await (const [name, sent] of identities.differing(view, { other, isLook: true })) {
     const values = valuesOf(sent);
-    const ours: Entry = view.entries.get(name)?.entry ?? {};
+    const ours = identities.told(view.entries.get(name) ?? { entry: {} });
     if (isAbsent(values)) continue;
     const subjects = [values, { ...values, ...valuesOf(ours) }].map((one) =>
       identities.subject.describe(name, one),
     );
     if (theirs.problems.some((problem) => subjects.some((subject) => problem.startsWith(subject)))) continue;
     for (const [fact, own] of Object.entries(ours)) {
-      const isTaken = fact === guardFact || hasSeen(sent[fact], own) || hasSeenPart(sent[fact], own);
-      if (!isTaken && !isDeepStrictEqual(own.value, values[fact])) oldestMs = Math.min(oldestMs, own.atMs);
+      if (!hasSeen(sent[fact], own) && !isDeepStrictEqual(own.value, values[fact]))
+        oldestMs = Math.min(oldestMs, own.atMs);
     }
   }
   return oldestMs;

@@ -19,10 +19,11 @@ export async function readPast({ engine, shared }: OwnSite): Promise<Past> {
   const isPaired = await engine.state.exists('state', pairRow.key);
   const hasEnded = !isPaired && Object.values(views).some(({ head }) => head !== undefined);
   const found = await shared.identities.subject.read();
-  const revoked = [...views.identities.entries].flatMap(([name, { entry }]) => {
+  const revoked = [...views.identities.entries].flatMap(([name, { entry, awaited = {} }]) => {
     const values = found.get(name)?.values;
     const facts = Object.keys(entry).filter(
-      (fact) => values?.[fact] === undefined && !restrictions.includes(fact),
+      // What stands in for a waiting change would win against that change.
+      (fact) => fact in awaited || (values?.[fact] === undefined && !restrictions.includes(fact)),
     );
     return values === undefined ? [] : facts.map((fact): [string, string] => [name, fact]);
   });

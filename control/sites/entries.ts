@@ -103,23 +103,31 @@ export function mergedFacts(ours: Entry, theirs: Entry, resolve: (conflict: Conf
   return merged;
 }
 
-/** Returns a fact for the part of a change that could be applied. The whole change replaces it without a conflict. */
-export function partOf(whole: Fact, value: unknown): Fact {
-  return isDeepStrictEqual(whole.value, value) ? whole : { ...whole, value, stamp: whole.stamp + partMark };
+/**
+ * Returns a fact for the part of a change that could be applied. The whole change replaces it without a conflict.
+ * @param tag tells it from the other site's part of the same change
+ */
+export function partOf(whole: Fact, value: unknown, tag = ''): Fact {
+  return isDeepStrictEqual(whole.value, value)
+    ? whole
+    : { ...whole, value, stamp: whole.stamp + partMark + tag };
 }
 
 export function isPart({ stamp }: Fact): boolean {
-  return stamp.endsWith(partMark);
+  return stamp.includes(partMark);
+}
+
+/** Returns those of the facts of which the entry has a part. Undefined if there are none. */
+export function wholesOf(entry: Entry, facts: Entry = {}): Entry | undefined {
+  const wholes = Object.entries(facts).filter(([name, { stamp }]) =>
+    entry[name]?.stamp.startsWith(stamp + partMark),
+  );
+  return wholes.length === 0 ? undefined : Object.fromEntries(wholes);
 }
 
 /** Returns whether a site's fact is another one, or has replaced it. True if there is no other one. */
 export function hasSeen(fact: Fact | undefined, other: Fact | undefined): boolean {
   return other === undefined || (fact !== undefined && replaces(fact, other));
-}
-
-/** Returns whether a site's fact is the part of another one that takes rights away, or has replaced that part. */
-export function hasSeenPart(fact: Fact | undefined, { stamp }: Fact): boolean {
-  return fact !== undefined && [fact.stamp, ...fact.past].some((known) => known.startsWith(stamp + partMark));
 }
 
 function replaces(newer: Fact, { stamp }: Fact): boolean {

@@ -14,6 +14,7 @@ import { challengeRow } from './address_proof.ts';
 import { bucketOf } from './buckets.ts';
 import { asValues } from './entries.ts';
 import { waitOfGrant, waitOfRights } from './late_grants.ts';
+import { partAdvice } from './late_rights.ts';
 import { OvertakenError } from './ledger.ts';
 import { followOwnersVersioning } from './old_versions.ts';
 import { follow, opened } from './orders.ts';
@@ -34,7 +35,7 @@ interface Outcome {
   readonly state: string;
   readonly atMs: number;
   readonly problems: readonly string[];
-  /** Names of the entries that have these problems. */
+  /** Names of the entries that were refused as a whole. */
   readonly refused?: readonly string[];
 }
 
@@ -310,6 +311,8 @@ export class Exchange {
     await keys.keep(() => false);
     const [problem] = await buckets.align(pair);
     if (problem !== undefined) throw new Error(problem);
+    for (const what of await this.#site.shared.identities.waiting())
+      engine.logger.warn({ what }, `this has only a part of the other site's last change; ${partAdvice}`);
     const rows = [pairRow, progressRow, challengeRow, remoteRows.at(pair.remote), sharerRows.at(pair.remote)];
     const operations = rows.map((row) => row.delete());
     await tryBatch(engine.state, { conditions: [pairRow.unchanged(stored), essential], operations });

@@ -25,8 +25,10 @@ import type { AnswerOf, BodyOf, OtherSite } from './protocol.ts';
 import type { Wait } from './subject.ts';
 
 /** Number of queue entries that are read. Any further ones count as older than the grant. */
-const maxEntries = 20_000;
+const maxEntries = 100_000;
 const routesAtOnce = 8;
+/** After this time, the status names the bucket that rights wait for. */
+const patienceMs = 5 * 60_000;
 
 interface Search {
   /** These entries are left out of `maxEntries`, too. */
@@ -111,7 +113,7 @@ export function waitOfGrant(
 
 /**
  * Returns the same for the rights of identities, which can reach into any bucket.
- * @param options.stuck buckets whose settings this site refuses. They may get no version until an operator acts.
+ * @param options.stuck buckets that this site refuses as a whole, so that it gets none of their versions
  */
 export function waitOfRights(
   { engine, buckets }: OwnSite,
@@ -121,11 +123,16 @@ export function waitOfRights(
     const progress = await readProgress(engine.state, pair);
     const debts = await other.call('debts', { beforeMs, wasEmpty: progress.wasEmpty === true });
     if (debts.lifeSinceMs !== progress.life.sinceMs && !(await buckets.isEmpty())) return {};
-    for (const bucket of new Set(debts.buckets).difference(new Set(stuck)))
-      if (await buckets.hasVersions(bucket)) return {};
+    for (const bucket of new Set(debts.buckets).difference(new Set(stuck))) {
+      if (!(await buckets.hasVersions(bucket))) continue;
+      const obstacle = `${pair.remote} has yet to send earlier changes of bucket ${bucket}; there, 's3d admin replication status' says why`;
+      return engine.clock() - beforeMs > patienceMs ? { obstacle } : {};
+    }
     for (const route of progress.restoredMs === undefined ? [] : await busyRoutes(engine, pair)) {
       const wait = stuck.includes(route.bucket) ? undefined : await waitForChecks(engine, route, progress);
-      if (wait !== undefined) return wait;
+      const obstacle = `this site was restored, and has yet to check the versions of bucket ${route.bucket}; 's3d admin replication status' says why`;
+      if (wait !== undefined)
+        return engine.clock() - (progress.restoredMs ?? 0) > patienceMs ? { obstacle, ...wait } : wait;
     }
     return undefined;
   });

@@ -7,7 +7,7 @@ import { commonPolicy, narrowerPolicy, withoutAllows } from '../../auth/policy/n
 import { denyAll } from '../../iam/credentials/rights.ts';
 import { awsAccount } from '../../iam/store/aws_policies.ts';
 import type { Directory } from '../../iam/store/directory.ts';
-import type { User } from '../../iam/store/entities.ts';
+import type { Kind, User } from '../../iam/store/entities.ts';
 import { defaultDocument } from '../../iam/store/policy_versions.ts';
 import { asValues, type Values } from './entries.ts';
 import {
@@ -26,6 +26,8 @@ const guardName = 's3d-awaits-paired-site';
  * so that these apply while their Allows don't.
  */
 export const guardFact = `inlinePolicies/${guardName}`;
+
+export const partAdvice = `make it again here, and delete the inline policy '${guardName}' if there is one`;
 
 export interface PolicySources {
   readonly directory: Directory;
@@ -81,7 +83,6 @@ async function whileWaiting(change: Change, around: Surroundings): Promise<Value
   const { after, waiting } = change;
   if (after['id'] === undefined || after['name'] === undefined) return after;
   const before = change.before['id'] === undefined ? withoutRights(after) : change.before;
-  const isPrincipal = ['user', 'role'].includes(kindOf(change.name));
   const values = { ...after };
   const denys: string[] = [];
   for (const fact of waiting) {
@@ -91,15 +92,32 @@ async function whileWaiting(change: Change, around: Surroundings): Promise<Value
       values[fact] = undefined;
       denys.push(...(await documentsOf((later ?? earlier) as string, around)));
     } else values[fact] = between(fact, { earlier, later });
-    // No state lies between these values, and either may be the one that allows less.
-    const isReplaced =
-      ['name', 'path', 'boundary'].includes(field) && earlier !== undefined && later !== undefined;
-    if (isPrincipal && (isReplaced || (field === 'tags' && (await around.doTagsMatter()))))
+    if (await hasNoMiddle(kindOf(change.name), { field, earlier, later }, around)) {
+      values[fact] = later;
       denys.push(denyAll);
+    }
   }
   let document = (values[guardFact] as Inline | undefined)?.document;
   for (const text of denys) document = narrowerPolicy(text, document);
   return asValues({ ...values, [guardFact]: document && { name: guardName, document } });
+}
+
+/** Returns whether no state allows only what both values do. The holder then has the new one, and is denied everything. */
+async function hasNoMiddle(
+  kind: Kind,
+  { field, earlier, later }: { readonly field: string; readonly earlier: unknown; readonly later: unknown },
+  around: Surroundings,
+): Promise<boolean> {
+  // People who sign in get their groups by name.
+  if (kind === 'group') return field === 'name' && earlier !== undefined;
+  if (kind !== 'user' && kind !== 'role') return false;
+  if (field === 'tags') return around.doTagsMatter();
+  if (earlier === undefined) return false;
+  if (field !== 'boundary') return field === 'name' || field === 'path';
+  // A boundary that is deleted can't stay meanwhile.
+  return (
+    later !== undefined || (await around.statesOf(earlier as string)).some((values) => !('id' in values))
+  );
 }
 
 /** Returns the values from which a new entity starts. It can't simply wait, because it may deny something to a person who signs in. */

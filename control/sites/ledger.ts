@@ -29,6 +29,8 @@ export interface Stored {
   readonly entry: Entry;
   /** Facts of the other site that are being applied. After a crash, they tell its changes from those of this site. */
   readonly incoming?: Entry | undefined;
+  /** The whole facts of which `entry` has only parts, because they wait for versions. The other site may lose them meanwhile. */
+  readonly awaited?: Entry | undefined;
   /** `Existing.createdMs` at the last scan. */
   readonly createdMs?: number | undefined;
 }
@@ -105,10 +107,6 @@ export class Ledger {
       digests: items.map(({ key, value }) => [this.#nameOf(key), entryRows.decode(value).digest]),
       ...given({ next: next && this.#nameOf(next) }),
     };
-  }
-
-  async entry(name: string): Promise<Entry> {
-    return (await this.stored(name)).entry;
   }
 
   async stored(name: string): Promise<Stored> {

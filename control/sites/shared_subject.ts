@@ -8,6 +8,7 @@ import {
   mergedFacts,
   partOf,
   valuesOf,
+  wholesOf,
   withoutFact,
   type Entry,
   type Fact,
@@ -29,7 +30,7 @@ interface Pulled {
   readonly problems: string[];
   /** The facts that both sites had changed. */
   readonly conflicts: string[];
-  /** Names of the entries that have a problem. */
+  /** Names of the entries that were refused as a whole. */
   readonly refused: string[];
   /** Whether a change is held back for now. */
   isWaiting: boolean;
@@ -63,7 +64,7 @@ export class SharedSubject {
     this.#clock = options.clock;
     this.#newStamp = options.newStamp;
     const { holding } = options.subject;
-    this.#held = holding && new HeldChanges(holding);
+    this.#held = holding && new HeldChanges(holding, options.newStamp);
     this.#ownFact = holding?.ownFact;
   }
 
@@ -100,7 +101,8 @@ export class SharedSubject {
       const entry = this.#hasOwn(now.values) ? whole : withoutFact(whole, this.#ownFact);
       const isSame =
         digestIfAny(name, entry) === digestIfAny(name, stored.entry) && now.createdMs === stored.createdMs;
-      if (stored.incoming !== undefined || !isSame) changes.set(name, { entry, createdMs: now.createdMs });
+      if (stored.incoming !== undefined || !isSame)
+        changes.set(name, { entry, awaited: wholesOf(entry, stored.awaited), createdMs: now.createdMs });
     }
     await this.ledger.write(view, changes, { mark: isStill ? mark : undefined, scannedMs });
     return view;
@@ -114,21 +116,30 @@ export class SharedSubject {
     const conflicts = new Map<string, string>();
     const twins = new Map<string, Values>();
     for await (const [name, sent] of this.differing(view, { other })) {
-      const { entry = {}, createdMs } = view.entries.get(name) ?? {};
+      const stored = view.entries.get(name);
+      const { entry = {}, createdMs } = stored ?? {};
+      const awaited = wholesOf(entry, stored?.awaited);
       const theirs = withoutOldRemovals(sent, this.#clock(), entry);
       const living = [entry, theirs].map(valuesOf).filter((values) => !isAbsent(values));
       const facts: string[] = [];
-      const incoming = mergedFacts(entry, theirs, (conflict) => {
+      const news = mergedFacts({ ...entry, ...awaited }, theirs, (conflict) => {
         facts.push(conflict.fact);
         return subject.resolve(conflict, living.length === 1 ? living[0] : undefined);
       });
+      const incoming = { ...awaited, ...news };
       // A setting that the ledger still lacks would later count as made for both buckets.
       if (!isCurrent && isTwin(entry, incoming) && !isRecreation(entry, incoming)) {
         pulled.isWaiting = true;
         continue;
       }
       if (!isAbsent(incoming) || this.#hasOwn(entry))
-        merged.set(name, { entry, incoming, createdMs, latestMs: latestOf(theirs) });
+        merged.set(name, {
+          entry,
+          incoming,
+          awaited,
+          createdMs,
+          latestMs: latestOf({ ...theirs, ...incoming }),
+        });
       if (isTwin(entry, incoming))
         twins.set(
           name,
@@ -143,7 +154,7 @@ export class SharedSubject {
     else pulled.problems.push(`new rights of users and roles wait, because ${wait.obstacle}`);
     const noted = merged
       .entries()
-      .map(([name, { entry, incoming, createdMs }]) => [name, { entry, incoming, createdMs }] as const);
+      .map(([name, { latestMs: _, partial: __, ...stored }]) => [name, stored] as const);
     await this.ledger.write(view, new Map(noted));
     const arrivals = [...merged].map(([name, { entry, incoming, partial }]) => ({
       name,
@@ -161,7 +172,7 @@ export class SharedSubject {
       ),
     );
     const applied = new Map<string, Stored>();
-    for (const [name, { entry, incoming, createdMs }] of merged) {
+    for (const [name, { entry, incoming, awaited, createdMs }] of merged) {
       const refusal = refusals.get(name);
       const taken = Object.entries(incoming).flatMap(([name, fact]): [string, Fact][] => {
         if (refusal === undefined || refusal.facts?.includes(name) === false) return [[name, fact]];
@@ -169,17 +180,30 @@ export class SharedSubject {
         const isKept = narrowed === undefined || isDeepStrictEqual(narrowed[name], entry[name]?.value);
         return isKept ? [] : [[name, partOf(fact, narrowed[name])]];
       });
-      applied.set(name, { entry: { ...entry, ...Object.fromEntries(taken) }, createdMs });
+      const now = { ...entry, ...Object.fromEntries(taken) };
+      applied.set(name, { entry: now, awaited: wholesOf(now, awaited), createdMs });
       pulled.isWaiting ||= refusal?.isWaiting === true;
       if (refusal?.problem !== undefined) {
         pulled.problems.push(refusal.problem);
-        pulled.refused.push(name);
+        if ((refusal.facts ?? refusal.narrowed) === undefined) pulled.refused.push(name);
       }
       const conflict = refusal === undefined ? conflicts.get(name) : refusal.conflict;
       if (conflict !== undefined) pulled.conflicts.push(conflict);
     }
     await this.ledger.write(view, applied);
     return pulled;
+  }
+
+  /** Returns an entry as the other site gets it. What only stands in for a waiting change must never replace that change there. */
+  told({ entry, awaited }: Stored): Entry {
+    return withoutFact({ ...entry, ...wholesOf(entry, awaited) }, this.#ownFact);
+  }
+
+  /** Names the entries of which this site has only a part, because they wait for versions. */
+  async waiting(): Promise<string[]> {
+    return [...(await this.ledger.read()).entries]
+      .filter(([, { entry, awaited }]) => awaited !== undefined || this.#hasOwn(entry))
+      .map(([name, { entry }]) => this.subject.describe(name, valuesOf(entry)));
   }
 
   #hasOwn(facts: Values): boolean {
@@ -222,7 +246,7 @@ export class SharedSubject {
         isLook,
       });
       // An answer has at least one entry, and ends early if they are large.
-      for (const entry of entries) yield [names.shift() ?? '', withoutFact(entry, this.#ownFact)];
+      for (const entry of entries) yield [names.shift() ?? '', entry];
     }
   }
 }

@@ -68,6 +68,7 @@ export class Sites {
     this.#pairing = new Pairing(this.own, options);
     this.#clearance = new Clearance(this.own);
     options.engine.pair.admits = (shipment) => this.#clearance.admits(shipment);
+    options.engine.pair.isReal = () => this.own.address.holds();
   }
 
   async pair(request: PairRequest, signal: AbortSignal): Promise<Paired> {
@@ -240,9 +241,10 @@ export class Sites {
     },
     entries: async ({ subject, names, isLook }) => {
       if (isLook !== true) await this.#refuseIfHeld();
+      const shared = this.own.shared[subject];
       const entries: Entry[] = [];
       for (let sizeBytes = 0; entries.length < names.length && sizeBytes < maxAnswerBytes;) {
-        const entry = await this.own.shared[subject].ledger.entry(names[entries.length] ?? '');
+        const entry = shared.told(await shared.ledger.stored(names[entries.length] ?? ''));
         sizeBytes += JSON.stringify(entry).length;
         entries.push(entry);
       }

@@ -8,6 +8,7 @@ import { readableDuration } from '../../base/text/durations.ts';
 import { isoTime } from '../../base/time/iso_time.ts';
 import { ControlRefusedError } from '../refused_error.ts';
 import { unreachedWarning } from './address_proof.ts';
+import { partAdvice } from './late_rights.ts';
 import type { SitePair, SiteState } from './shapes.ts';
 import { agreeOn, hasCaughtUp, isQueueComplete, type Meeting, type OwnSite } from './own_site.ts';
 import { readProgress } from './progress.ts';
@@ -18,6 +19,8 @@ import { readDialect } from '../../backend/state/dialect_row.ts';
 /** Times after which `health` warns. */
 const silentMs = 60_000;
 const unequalMs = 5 * 60_000;
+
+const maxWaiting = 20;
 
 const fenced = 'this site is fenced, and takes no writes';
 const unfilled = "this site doesn't yet have all that its paired site has";
@@ -39,6 +42,14 @@ export async function readPairStatus(site: OwnSite, signal: AbortSignal): Promis
   const progress = await readProgress(state, pair);
   const hasArrived = theirs && (await readArrival(site, { pair, ours, theirs }, signal));
   const unreached = theirs && (await unreachedWarning(site.engine));
+  const waiting = theirs === undefined ? (await site.shared.identities.waiting()).slice(0, maxWaiting) : [];
+  const problems = [
+    ...(unreached === undefined ? [] : [unreached]),
+    ...waiting.map(
+      (what) => `a change of ${what} waits for ${pair.remote}; if that site is lost, ${partAdvice}`,
+    ),
+    ...ours.problems,
+  ];
   const atMs = clock();
   const toHere = theirs?.queue === undefined ? progress.theirs : { atMs, queue: theirs.queue };
   const sideOf = (
@@ -71,7 +82,7 @@ export async function readPairStatus(site: OwnSite, signal: AbortSignal): Promis
     here: {
       writes: pair.order.here,
       ...sideOf(ours, theirs),
-      ...(unreached !== undefined && { problems: [unreached, ...ours.problems] }),
+      problems,
       has_all_sendable: hasArrived?.here === true,
       lacks: lackOf(toHere, toHere !== undefined && isQueueComplete(ours, toHere)),
     },

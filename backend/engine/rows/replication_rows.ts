@@ -77,6 +77,8 @@ export interface Deletion extends Omit<DeletedVersion, 'versionId' | 'terms'> {
   /** Empty with a `notice`. An earlier release then drops the entry, which it would take for a deletion. */
   readonly bucketId: Uint8Array;
   readonly noticeBucketId?: Uint8Array;
+  /** With a `notice`: the bucket's account, which the other site asks for even if the bucket is gone here. */
+  readonly owner?: string;
   /** When a client released the version's legal hold, if that change may not have been sent. */
   readonly releasedMs?: number;
 }
@@ -199,6 +201,7 @@ export const queueEntries = defineRow<QueueEntry>({
         releasedMs: optional(integer),
         notice: optional(oneOf(notices)),
         noticeBucketId: optional(bytes),
+        owner: optional(text),
         wasNewest: flag,
         revivedMs: optional(integer),
         atMs: optional(integer),

@@ -63,7 +63,7 @@ export function queueNotice(
   { bucket, key }: Pick<Target, 'bucket' | 'key'>,
   version: DeletedVersion & Required<Pick<DeletedVersion, 'notice'>>,
 ): Operation[] {
-  const ids = { bucketId: new Uint8Array(0), noticeBucketId: bucket.row.id };
+  const ids = { bucketId: new Uint8Array(0), noticeBucketId: bucket.row.id, owner: bucket.row.owner.id };
   const routes = isPaired(bucket.row) ? routesOf(bucket.row) : [];
   return routes.map((route) => putDeletion(context, route, { ...version, ...ids, key }));
 }

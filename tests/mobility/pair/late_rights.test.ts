@@ -1,5 +1,5 @@
 /** When a site takes the new rights of an identity. */
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import type { DirectoryChange } from '../../../iam/store/directory.ts';
 import type { NewKey } from '../../../iam/store/key_pair.ts';
 import { testActor } from '../../../iam/testing/memory_directory.ts';
@@ -238,4 +238,97 @@ it('opens a fenced site only with the rights that have waited', async () => {
   expect((await statusAt(west)).here.writes).toBe('opening');
   await sync();
   expect([(await statusAt(west)).here.writes, await status('/open')]).toEqual(['open', 200]);
+});
+
+it.each(['restored', 'replaced'])('completes a waiting change after its site was %s', async (how) => {
+  const sites = await withUnsentDeletion(
+    say('u1', { allow: ['read', 'location'] }),
+    create('p1', { deny: ['read'] }),
+  );
+  const { east, west, exchange, change, status } = sites;
+  const backup = new Map(east.machine.state.rows);
+  await change(hold('p1'), keyOf('u1', 'new secret'));
+  await exchange();
+  east.isReachable = false;
+  expect((await statusAt(west)).here.problems).toEqual([expect.stringContaining("user 'u1'")]);
+  east.isReachable = true;
+  if (how === 'restored') {
+    await east.restore(backup);
+    await exchange();
+    await east.resume();
+  } else {
+    await east.replace();
+    const places = { name: 'east', endpoint: east.endpoint, own_name: 'west', own_endpoint: west.endpoint };
+    await west.sites.pair(
+      { ...places, access_key_id: key.accessKeyId, secret_access_key: key.secretAccessKey },
+      signal,
+    );
+  }
+  await settle(sites);
+  expect([await status('/open'), await status('?location')]).toEqual([403, 200]);
+  await expectEqualUsers(sites);
+});
+
+it("doesn't bring back a boundary that was removed and deleted", async () => {
+  const sites = await withUnsentDeletion(say('u1', reads), create('p1', { allow: ['location'] }));
+  const { east, exchange, sync, change, status } = sites;
+  await edit(east, (one) => one.update(ann, () => ({ boundary: 'p1' })));
+  await sync();
+  await east.send('DELETE /fixed/open', { key });
+  await edit(east, (one) => one.update(ann, () => ({ boundary: undefined })));
+  await change({ at, do: 'remove', name: 'p1' });
+  await exchange();
+  expect(await status('/open')).toBe(403);
+  await settle(sites);
+  expect(await east.iam.directory.find({ ...ann, kind: 'policy', name: 'p1' })).toBeUndefined();
+  await expectEqualUsers(sites);
+});
+
+it('keeps the later of two passwords, although the site that waits decides first', async () => {
+  const sites = await withUnsentDeletion();
+  const { world, east, west } = sites;
+  east.isReachable = west.isReachable = false;
+  for (const [site, hash] of [
+    [west, 'earlier'],
+    [east, 'later'],
+  ] as const) {
+    await edit(site, (one) =>
+      one.update(ann, () => ({ loginProfile: { hash, mustChange: false, createdMs: 1 } })),
+    );
+    world.nowMs += 1000;
+    await site.sites.exchange.round(signal);
+  }
+  east.isReachable = west.isReachable = true;
+  await west.sites.exchange.round(signal);
+  await settle(sites);
+  for (const site of [east, west])
+    expect((await site.iam.directory.find(ann))?.loginProfile?.hash).toBe('later');
+});
+
+it('refuses a new pairing that would let the part of a change win against the whole', async () => {
+  const { east, exchange, change, pair } = await withUnsentDeletion();
+  await change(create('p1', reads));
+  await exchange();
+  await east.sites.unpair({ force: true, signal });
+  await exchange();
+  await expect(pair()).rejects.toThrow("policy 'p1'");
+});
+
+it('names the bucket that rights have long been waiting for', async () => {
+  const { world, west, exchange, change } = await withUnsentDeletion();
+  await change(say('u1', reads));
+  await exchange();
+  expect((await statusAt(west)).here.problems).toEqual([]);
+  world.nowMs += 301_000;
+  await exchange();
+  expect((await statusAt(west)).here.problems).toEqual([expect.stringContaining('of bucket fixed')]);
+});
+
+it("applies a revocation without asking for the other site's queues", async () => {
+  const { east, exchange, change, status } = await withUnsentDeletion(say('u1', reads));
+  const answer = vi.spyOn(east.sites, 'answer');
+  await change(keyOf('u1', 'remove'));
+  await exchange();
+  expect(await status('/open')).toBe(403);
+  expect(answer.mock.calls.map(([{ name }]) => name)).not.toContain('debts');
 });
