@@ -43,7 +43,13 @@ it.each([
   expect(commonPolicy(shared, other)).toBe(shared);
 });
 
+it('keeps the principals of a statement that gets another one', () => {
+  const [old, recent] = [['a'], ['a', 'b']].map((AWS) => allowing(['get'], ['*'], { Principal: { AWS } }));
+  expect([commonPolicy(old, recent), commonPolicy(recent, old)]).toEqual([old, old]);
+});
+
 it.each([
+  [allowing(['get'], ['a'], { Principal: { AWS: 'a' } }), allowing(['get'], ['a'], { Principal: '*' })],
   [allowing(['get'], ['a/?']), allowing(['get'], ['a/*x'])],
   [allowing(['get'], ['a/${x}']), allowing(['get'], ['a/????'])],
   [allowing(['get'], ['a']), allowing(['get', 'put'], ['a'], { Condition: { Bool: { tls: 'true' } } })],

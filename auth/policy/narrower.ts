@@ -79,16 +79,18 @@ function isIn(statements: readonly Statement[], statement: Statement): boolean {
   return statements.some((other) => isDeepStrictEqual({ ...other, Sid: '' }, { ...statement, Sid: '' }));
 }
 
-/** Returns what two Allows share if they differ only in actions and resources. That is `allow` itself if the other one covers it. */
+/** Returns what two Allows share if they differ only in actions and resources, or if the other one has more principals. That is `allow` itself if the other one covers it. */
 function overlapOf(allow: Statement, other: Statement): Statement | undefined {
   const fields = ['Action', 'Resource'] as const;
   const rest = (one: Statement): object => ({
     ...one,
     Sid: '',
+    Principal: 'Principal' in one,
     Action: 'Action' in one,
     Resource: 'Resource' in one,
   });
   if (!isDeepStrictEqual(rest(allow), rest(other))) return undefined;
+  if (!principalsOf(allow).isSubsetOf(principalsOf(other))) return undefined;
   let overlap = allow;
   for (const field of fields) {
     const [own, theirs] = [[allow[field] ?? []].flat(), [other[field] ?? []].flat()];
@@ -99,6 +101,13 @@ function overlapOf(allow: Statement, other: Statement): Statement | undefined {
     overlap = { ...overlap, [field]: names };
   }
   return overlap;
+}
+
+function principalsOf({ Principal = {} }: Statement): Set<string> {
+  const byType = Object.entries(typeof Principal === 'string' ? { '': Principal } : (Principal as object));
+  return new Set(
+    byType.flatMap(([type, names]) => [names as string[]].flat().map((name) => `${type} ${name}`)),
+  );
 }
 
 function coveredBy(patterns: readonly string[], names: readonly string[]): string[] {

@@ -5,7 +5,7 @@ import { findBucket } from '../engine/read_bucket.ts';
 import { RemoteError } from '../remotes/remote.ts';
 import type { Route } from '../replication_configuration.ts';
 import { deletionQueryId, encodeDeletion, NOTICES_HEADER, PROBE_HEADER } from './protocol.ts';
-import type { DeletionEntry } from './send_deletion.ts';
+import { outlastsBucket, withdrawExpired, type DeletionEntry } from './send_deletion.ts';
 
 /**
  * Returns false if the notice must be tried again. It needs no clearance: the entries of a key go from the oldest version to
@@ -21,29 +21,30 @@ export async function sendLastNotice(
 ): Promise<boolean> {
   const { state, remotes, place } = context;
   const { key, versionId, deletion, queuedMs } = entry;
-  const { notice, owner } = deletion;
-  // A bucket that is made again gets what the other site has, and a notice could cross that.
-  if (owner === undefined || notice === 'lost' || (await findBucket(context, route.bucket)) !== undefined)
-    return true;
+  if (!outlastsBucket(deletion) || (await findBucket(context, route.bucket)) !== undefined) return true;
   const pair = await pairRow.read(state);
   if (pair?.remote !== route.remote || pair.isEnding === true || queuedMs < (await pairBeganMs(state)))
     return true;
   if ((await place.hold()) !== undefined || (await context.pair.isReal?.()) === false) return false;
   try {
-    const remote = await remotes.bucket({ remote: route.remote, bucket: route.destination }, { owner });
+    const remote = await remotes.bucket(
+      { remote: route.remote, bucket: route.destination },
+      { owner: deletion.owner },
+    );
     const probe = { query: { versioning: '' }, headers: { [PROBE_HEADER]: '1' }, signal };
     const { headers } = await remote.send({ method: 'GET', ...probe });
-    if (NOTICES_HEADER in headers && (await hasFormat(context, 13)))
-      await remote.delete({
-        key,
-        versionId: deletionQueryId(versionId),
-        headers: encodeDeletion({ ...deletion, versionId }),
-        signal,
-      });
+    if (!(NOTICES_HEADER in headers && (await hasFormat(context, 13)))) return true;
+    await withdrawExpired(context, { remote }, { route, entry, signal });
+    await remote.delete({
+      key,
+      versionId: deletionQueryId(versionId),
+      headers: encodeDeletion({ ...deletion, versionId }),
+      signal,
+    });
     return true;
   } catch (error) {
-    // If the other site refuses, it has no such bucket, or warns that it keeps one.
-    if (error instanceof RemoteError) return !error.isTransient;
-    throw error;
+    if (!(error instanceof RemoteError)) throw error;
+    // These say that the other site has no such bucket of this account.
+    return ['NoSuchBucket', 'AccessDenied'].includes(error.code);
   }
 }

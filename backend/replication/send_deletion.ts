@@ -43,13 +43,20 @@ export async function sourceOfDeletion(
   const local = await findLocal(context, { bucket: route.bucket, key, versionId: entry.versionId });
   if (local !== undefined && isBack(local, entry)) return undefined;
   const bucket = (await findBucket(context, route.bucket))?.row;
-  if (bucket === undefined || Buffer.compare(bucket.id, bucketIdOf(deletion)) !== 0) return undefined;
+  if (bucket === undefined) return undefined;
+  const isSuccessor = outlastsBucket(deletion) && deletion.owner === bucket.owner.id;
+  if (!isSuccessor && Buffer.compare(bucket.id, bucketIdOf(deletion)) !== 0) return undefined;
   if (!isPaired(bucket))
     return deletion.notice === undefined && mayDeleteVersions(rulesOf(bucket, route), key)
       ? bucket
       : undefined;
   const isOfThisPair = entry.queuedMs >= (await pairBeganMs(context.state));
   return isOfThisPair && rulesOf(bucket, route).length > 0 ? bucket : undefined;
+}
+
+/** Returns whether a notice is sent even if its bucket is deleted. The object would otherwise stay current at the other site. */
+export function outlastsBucket(deletion: Deletion): deletion is Deletion & { readonly owner: string } {
+  return deletion.owner !== undefined && deletion.notice !== 'lost';
 }
 
 function isBack(
@@ -83,8 +90,7 @@ export async function attemptToDelete(context: EngineContext, attempt: DeletionA
     // A restored store may be a drill beside the original, and its queue may be out of date.
     if (await context.state.exists('state', auditHaltedKey))
       throw new ConflictError("deletion is halted in this store; see 's3d admin health'");
-    if (destination.takesNotices && attempt.entry.deletion.wasNewest === true)
-      await withdrawExpired(context, destination, attempt);
+    if (destination.takesNotices) await withdrawExpired(context, destination, attempt);
     await deleteCopy(destination, attempt);
     return { stored, isDeleted: true };
   } catch (error) {
@@ -112,11 +118,12 @@ export async function attemptToDelete(context: EngineContext, attempt: DeletionA
  * Keeps the deletion of a key's newest version from uncovering one at the other site that a rule has removed here. That site
  * may not have run the rule yet, and the object would come back.
  */
-async function withdrawExpired(
+export async function withdrawExpired(
   context: EngineContext,
-  { remote }: Destination,
-  { route, entry: { key, versionId, deletion }, signal }: DeletionAttempt,
+  { remote }: Pick<Destination, 'remote'>,
+  { route, entry: { key, versionId, deletion }, signal }: Pick<DeletionAttempt, 'route' | 'entry' | 'signal'>,
 ): Promise<void> {
+  if (deletion.wasNewest !== true) return;
   const { versions } = await remote.listVersions({ prefix: key, maxKeys: maxUncovered, signal });
   const history = versions.filter((version) => version.key === key);
   const at = history.findIndex((version) => version.versionId === versionId);
@@ -186,7 +193,11 @@ export async function proposeDeletionResult(
   if (isDeleted) {
     // The other site may have begun to send the version just before.
     const isGone = deletion.notice !== 'lost' && deletion.notice !== 'expired';
-    const tombstone = putTombstone(context, bucketIdOf(deletion), { ...deletion, key, versionId });
+    // The bucket may have been made again.
+    const bucketId =
+      (outlastsBucket(deletion) ? (await findBucket(context, route.bucket))?.row.id : undefined) ??
+      bucketIdOf(deletion);
+    const tombstone = putTombstone(context, bucketId, { ...deletion, key, versionId });
     const offer = deletion.wasNewest === true ? await offerAfter(context, route, key) : noChange;
     return {
       ...base,

@@ -1,13 +1,14 @@
 /** Splits users, groups, roles and policies into facts, puts them together again, and decides their conflicts. */
 import { hash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
-import type { AccessKey, Entities, Kind, ManagedPolicy, User } from '../../iam/store/entities.ts';
+import type { AccessKey, Entities, KeyTerms, Kind, ManagedPolicy, User } from '../../iam/store/entities.ts';
 import { asValues, type Conflict, type Values } from './entries.ts';
-import { inBoth, narrowerPolicy, type Narrowing } from '../../auth/policy/narrower.ts';
+import { commonPolicy, inBoth, narrowerPolicy, type Narrowing } from '../../auth/policy/narrower.ts';
 
 /** A key with its plain secret, because each site encrypts secrets with a key of its own. */
 export type SharedKey = Omit<AccessKey, 'sealedSecret'> & { readonly secret: string };
 
+type KeyPolicy = NonNullable<KeyTerms['policy']>;
 type Fields = Readonly<Record<string, unknown>>;
 export type Versions = Pick<ManagedPolicy, 'lastVersion' | 'defaultVersion' | 'versions'>;
 
@@ -123,7 +124,10 @@ export function withRevocations(
     } else if (field === 'boundary') {
       if (later !== undefined && holds({ id: later as string, isGiven: true })) values[fact] = later;
     } else if (field === 'keys' && earlier !== undefined && later !== undefined) {
-      values[fact] = withNewSecret(earlier as SharedKey, later as SharedKey);
+      values[fact] = narrowerKey(
+        { ...(earlier as SharedKey), secret: (later as SharedKey).secret },
+        later as SharedKey,
+      );
     } else if (!['id', 'accountId', 'name', 'path'].includes(field)) {
       values[fact] = resolveIdentity({ fact, earlier, later });
     }
@@ -131,17 +135,35 @@ export function withRevocations(
   return asValues(values);
 }
 
-/** Returns a key with the later secret and the narrower terms. */
-export function withNewSecret(earlier: SharedKey, later: SharedKey): SharedKey {
-  return narrowerKey({ ...earlier, secret: later.secret }, later);
+/** Returns a key that allows only what both do. It isn't disabled for that, or an administrator's own disabling would change nothing. */
+export function keyBetween(earlier: SharedKey, later: SharedKey): SharedKey {
+  const [old, recent] = [earlier.terms?.policy, later.terms?.policy];
+  const { terms, disabled } = narrowerKey(
+    { ...later, terms: { ...earlier.terms, policy: recent }, disabled: earlier.disabled },
+    later,
+  );
+  const policy = old === undefined || recent === undefined ? (old ?? recent) : commonTerms(old, recent);
+  return {
+    ...later,
+    secret: earlier.secret === later.secret ? later.secret : unknownSecret([later.secret]),
+    disabled,
+    terms: policy === undefined ? terms : { ...terms, policy },
+  };
+}
+
+function commonTerms(earlier: KeyPolicy, later: KeyPolicy): KeyPolicy {
+  if (typeof earlier === 'string') return typeof later === 'string' ? commonPolicy(earlier, later) : [];
+  return typeof later === 'string' ? [] : narrowerGrants(earlier, later);
+}
+
+function unknownSecret(secrets: readonly string[]): string {
+  return hash('sha256', JSON.stringify(secrets), 'base64url').slice(0, 40);
 }
 
 function narrowerKey(earlier: SharedKey, later: SharedKey): SharedKey {
   // Either secret may be the one that was replaced, so neither may work again when somebody enables the key.
   const secret =
-    earlier.secret === later.secret
-      ? later.secret
-      : hash('sha256', JSON.stringify([earlier.secret, later.secret]), 'base64url').slice(0, 40);
+    earlier.secret === later.secret ? later.secret : unknownSecret([earlier.secret, later.secret]);
   // Neither policy need lie within the other.
   const isDisputed =
     secret !== later.secret || !isDeepStrictEqual(earlier.terms?.policy, later.terms?.policy);

@@ -3,7 +3,7 @@
  * had deleted or replaced there just to keep it private.
  */
 import type { Pair } from '../../backend/engine/paired_buckets.ts';
-import type { EngineContext } from '../../backend/engine/context.ts';
+import { hasFormat, type EngineContext } from '../../backend/engine/context.ts';
 import type { Shipment } from '../../backend/engine/other_site.ts';
 import {
   ageOf,
@@ -63,6 +63,8 @@ export async function readDebts(
 ): Promise<AnswerOf<'debts'>> {
   const { otherLife, followed, exchangedMs } = await readProgress(engine.state, pair);
   const lifeSinceMs = otherLife.sinceMs;
+  // A gateway of an earlier release may hold versions back until the rights have arrived.
+  if (!(await hasFormat(engine, 15))) return { buckets: [], lifeSinceMs };
   // The buckets of a new pair may have no queues yet.
   if ((followed ?? exchangedMs) === undefined && !asked.wasEmpty)
     return { buckets: (await buckets.ids()).map(({ name }) => name), lifeSinceMs };
@@ -120,6 +122,8 @@ export function waitOfRights(
   { pair, other, beforeMs, stuck }: Asking & { readonly stuck: readonly string[] },
 ): Promise<Wait | undefined> {
   return unlessUnanswered(async () => {
+    // A gateway of an earlier release would share what only stands in for a change.
+    if (!(await hasFormat(engine, 15))) return undefined;
     const progress = await readProgress(engine.state, pair);
     const debts = await other.call('debts', { beforeMs, wasEmpty: progress.wasEmpty === true });
     if (debts.lifeSinceMs !== progress.life.sinceMs && !(await buckets.isEmpty())) return {};

@@ -7,27 +7,26 @@ import { commonPolicy, narrowerPolicy, withoutAllows } from '../../auth/policy/n
 import { denyAll } from '../../iam/credentials/rights.ts';
 import { awsAccount } from '../../iam/store/aws_policies.ts';
 import type { Directory } from '../../iam/store/directory.ts';
-import type { Kind, User } from '../../iam/store/entities.ts';
+import { waitingPolicyName, type Kind, type User } from '../../iam/store/entities.ts';
 import { defaultDocument } from '../../iam/store/policy_versions.ts';
 import { asValues, type Values } from './entries.ts';
 import {
   factsOf,
   kindOf,
   resolveIdentity,
-  withNewSecret,
+  keyBetween,
   type SharedKey,
   type Versions,
 } from './identity_facts.ts';
 import type { Change, Holding } from './subject.ts';
 
-const guardName = 's3d-awaits-paired-site';
 /**
  * An inline policy that stays at its site. It has the Denys of the groups and policies that its holder is joining or leaving,
  * so that these apply while their Allows don't.
  */
-export const guardFact = `inlinePolicies/${guardName}`;
+export const guardFact = `inlinePolicies/${waitingPolicyName}`;
 
-export const partAdvice = `make it again here, and delete the inline policy '${guardName}' if there is one`;
+export const partAdvice = `make it again here, and delete the inline policy '${waitingPolicyName}' if there is one`;
 
 export interface PolicySources {
   readonly directory: Directory;
@@ -81,7 +80,7 @@ function surroundingsOf(
 /** Returns the values that an entity has while it waits. */
 async function whileWaiting(change: Change, around: Surroundings): Promise<Values> {
   const { after, waiting } = change;
-  if (after['id'] === undefined || after['name'] === undefined) return after;
+  if (after['id'] === undefined || after['name'] === undefined) return whileDeleted(change, around);
   const before = change.before['id'] === undefined ? withoutRights(after) : change.before;
   const values = { ...after };
   const denys: string[] = [];
@@ -97,9 +96,22 @@ async function whileWaiting(change: Change, around: Surroundings): Promise<Value
       denys.push(denyAll);
     }
   }
+  return withGuard(values, denys);
+}
+
+/** People who sign in hold groups and policies by name, so the Denys of a deleted one must stay where they are. */
+async function whileDeleted({ name, before, after, waiting }: Change, around: Surroundings): Promise<Values> {
+  const kind = kindOf(name);
+  if ((kind !== 'group' && kind !== 'policy') || !waiting.includes('id') || !('id' in before)) return after;
+  const denys = await documentsOf(before['id'] as string, around);
+  if (denys.every((text) => narrowerPolicy(text, undefined) === undefined)) return after;
+  return withGuard(withoutRights(before), kind === 'group' ? denys : []);
+}
+
+function withGuard(values: Values, policies: readonly string[]): Values {
   let document = (values[guardFact] as Inline | undefined)?.document;
-  for (const text of denys) document = narrowerPolicy(text, document);
-  return asValues({ ...values, [guardFact]: document && { name: guardName, document } });
+  for (const text of policies) document = narrowerPolicy(text, document);
+  return asValues({ ...values, [guardFact]: document && { name: waitingPolicyName, document } });
 }
 
 /** Returns whether no state allows only what both values do. The holder then has the new one, and is denied everything. */
@@ -120,7 +132,7 @@ async function hasNoMiddle(
   );
 }
 
-/** Returns the values from which a new entity starts. It can't simply wait, because it may deny something to a person who signs in. */
+/** A new entity starts from these values. It can't simply wait, because it may deny something to a person who signs in. */
 function withoutRights(values: Values): Values {
   const rights = /^(?:keys|groups|attachedPolicies|inlinePolicies|clientIds)\/|^loginProfile$/;
   const { admin, grants, trustPolicy } = values;
@@ -141,11 +153,8 @@ function between(fact: string, { earlier, later }: Record<'earlier' | 'later', u
   const [field = ''] = fact.split('/', 1);
   // With what a provider says of a person, that person could also sign in at this site.
   if (['tags', 'external'].includes(field)) return later;
-  if (field === 'keys' && earlier !== undefined && later !== undefined) {
-    const [old, recent] = [earlier, later] as [SharedKey, SharedKey];
-    const key = withNewSecret(old, recent);
-    return { ...key, disabled: key.disabled || old.secret !== recent.secret };
-  }
+  if (field === 'keys' && earlier !== undefined && later !== undefined)
+    return keyBetween(earlier as SharedKey, later as SharedKey);
   if (field === 'loginProfile') {
     const [old, recent] = [earlier, later] as User['loginProfile'][];
     return old?.hash === recent?.hash ? later : undefined;

@@ -3,7 +3,14 @@ import { isDeepStrictEqual } from 'node:util';
 import { PolicyError } from '../../auth/errors.ts';
 import { checkDocument } from '../../auth/policy/access.ts';
 import type { Dialect } from '../../base/dialect/dialect.ts';
-import type { Entities, Kind, ManagedPolicy, OidcProvider, User } from './entities.ts';
+import {
+  waitingPolicyName,
+  type Entities,
+  type Kind,
+  type ManagedPolicy,
+  type OidcProvider,
+  type User,
+} from './entities.ts';
 import { importableKeyId, isDotSegment } from './path_names.ts';
 import { UserRefusedError } from './user_refusals.ts';
 
@@ -71,7 +78,7 @@ export function checkEntity(
     [...(changed('clientIds') ?? []), ...(changed('thumbprints') ?? [])].some((id) => !/^.{1,255}$/.test(id))
   )
     invalid('a client ID or thumbprint has 1 to 255 characters');
-  checkInlinePolicies(changed('inlinePolicies') ?? [], subject);
+  checkInlinePolicies(changed('inlinePolicies') ?? [], { subject, before: before.inlinePolicies });
   if ('keys' in change.after) checkExternal(change.after, before);
   if ('versions' in change.after) checkVersions(change.after);
   if ('keys' in change.after && changed('keys') !== undefined) checkKeys(change.after, before);
@@ -138,8 +145,16 @@ function checkTags(tags: User['tags']): void {
     invalid('the keys of tags must differ in more than case');
 }
 
-function checkInlinePolicies(policies: User['inlinePolicies'], subject: string): void {
+function checkInlinePolicies(
+  all: User['inlinePolicies'],
+  { subject, before = [] }: { readonly subject: string; readonly before: User['inlinePolicies'] | undefined },
+): void {
+  const policies = all.filter(
+    (one) => one.name !== waitingPolicyName || !before.some((old) => isDeepStrictEqual(old, one)),
+  );
   for (const { name } of policies) checkName('policy', name);
+  if (policies.some(({ name }) => isSameName(name, waitingPolicyName)))
+    invalid(`the name ${waitingPolicyName} is kept for a paired site`);
   if (hasRepetition(policies.map(({ name }) => name.toLowerCase())))
     invalid(`the names of the inline policies of ${subject} must differ in more than case`);
   const size = policies.reduce((sum, { document }) => sum + document.replaceAll(/\s/g, '').length, 0);

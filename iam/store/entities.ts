@@ -79,6 +79,9 @@ const user = record({
 /** Name of the inline policy of a user whose keys work only while the config has an administrator's key with its name as ID. */
 export const ofConfigKeyPolicyName = 'minio-root-of-config';
 
+/** Name of the inline policy that a paired site gives to an identity while its new rights wait. It removes it afterwards. */
+export const waitingPolicyName = 's3d-awaits-paired-site';
+
 export function isOfConfigKey({ inlinePolicies }: Pick<User, 'inlinePolicies'>): boolean {
   return inlinePolicies.some(({ name }) => name === ofConfigKeyPolicyName);
 }

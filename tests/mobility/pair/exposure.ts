@@ -7,8 +7,6 @@ import { keyOf, type Sight } from './sight.ts';
 interface Written {
   /** The site that wrote it, or the other one if that site has lost it. */
   home: Side;
-  /** Where a client has deleted all newer objects of its key, so that only a marker hides it. */
-  uncoveredAt?: Side;
   /** Whether a new pairing brings it back to its home, which has deleted it for good. */
   isReturning?: boolean;
   /** Who could read it at its home, or was given it by a client of the other site. */
@@ -30,6 +28,9 @@ export class Exposure {
   /** The buckets that a client has made public since the sites were equal. Each is `SIDE BUCKET`. */
   readonly #published = new Set<string>();
 
+  /** The versions and markers that a client has deleted by their IDs. Each is `SIDE NAME`. */
+  readonly #removed = new Set<string>();
+
   changedByClient({ at, before, after }: Change, step: Step): void {
     for (const { name } of missingIn(before, after))
       this.#written.set(name, { home: at, readers: new Set() });
@@ -38,12 +39,8 @@ export class Exposure {
       const written = this.#written.get(name);
       if (written !== undefined && step.do === 'delete version') written.home = at;
     }
-    for (const name of step.do === 'delete version'
-      ? newestObjects(after).difference(newestObjects(before))
-      : []) {
-      const written = this.#written.get(name);
-      if (written !== undefined && !after.readers.has(name)) written.uncoveredAt = at;
-    }
+    for (const { name } of step.do === 'delete version' ? missingIn(after, before) : [])
+      this.#removed.add(`${at} ${name}`);
     for (const [name, readers] of after.readers)
       for (const reader of readers) this.#written.get(name)?.readers.add(reader);
     if (mayGrant(step)) this.#granting.add(at);
@@ -59,8 +56,9 @@ export class Exposure {
         return written === undefined ? [] : [...readers].map((reader) => ({ at, name, reader, written }));
       }),
     );
-    for (const { at, reader, written } of reads)
-      if (written.home === at || written.uncoveredAt === at) written.readers.add(reader);
+    for (const { at, name, reader, written } of reads)
+      if (written.home === at || this.#hasUncovered(at, name, sights[written.home]))
+        written.readers.add(reader);
     for (const { at, name, reader, written } of reads) {
       const { readers, home } = written;
       // The owner can read each version by its ID, and so tells only whether the bucket has a Deny.
@@ -79,6 +77,19 @@ export class Exposure {
       else throw new Violation('nobody reads what was never open', details);
       readers.add(reader);
     }
+  }
+
+  /** Returns whether clients of a site have deleted all that still hides a version at its home. That is an undelete, too. */
+  #hasUncovered(at: Side, name: string, { versions }: Sight): boolean {
+    const version = versions.get(name);
+    const ofKey = [...versions.values()].filter(
+      (one) => version !== undefined && keyOf(one) === keyOf(version),
+    );
+    const above = ofKey.slice(
+      0,
+      ofKey.findIndex((one) => one === version),
+    );
+    return above.length > 0 && above.every((one) => this.#removed.has(`${at} ${one.name}`));
   }
 
   /** The status says that users and settings are equal. */
@@ -106,11 +117,6 @@ export class Exposure {
       written.isReturning = !sights[written.home].versions.has(name);
     for (const at of sides) this.#granting.add(at);
   }
-}
-
-function newestObjects({ versions }: Sight): Set<string> {
-  const objects = [...versions.values()].filter(({ write }) => write !== undefined);
-  return new Set(new Map(objects.toReversed().map((one) => [keyOf(one), one.name])).values());
 }
 
 function mayGrant(step: Step): boolean {

@@ -1,5 +1,6 @@
 /** When a site takes the new rights of an identity. */
 import { expect, it, vi } from 'vitest';
+import { BackendError } from '../../../backend/errors.ts';
 import type { DirectoryChange } from '../../../iam/store/directory.ts';
 import type { NewKey } from '../../../iam/store/key_pair.ts';
 import { testActor } from '../../../iam/testing/memory_directory.ts';
@@ -331,4 +332,75 @@ it("applies a revocation without asking for the other site's queues", async () =
   await exchange();
   expect(await status('/open')).toBe(403);
   expect(answer.mock.calls.map(([{ name }]) => name)).not.toContain('debts');
+});
+
+it('keeps a key disabled that was disabled here while its new secret waited', async () => {
+  const sites = await withUnsentDeletion(say('u1', reads));
+  await sites.change(keyOf('u1', 'new secret'));
+  await sites.exchange();
+  await changeIdentity(sites.west, { at: 'west', do: 'key', name: 'u1', index: 0, change: 'disable' }, []);
+  await settle(sites);
+  expect(await sites.status('/open')).toBe(403);
+});
+
+it("keeps what a key's old and new policy both allow", async () => {
+  const { east, exchange, sync, status } = await withUnsentDeletion(
+    say('u1', { allow: ['read', 'location', 'versioning'] }),
+  );
+  const set = (...actions: string[]) =>
+    edit(east, (one) =>
+      one.update(ann, ({ keys }) => ({
+        keys: keys.map((own) => ({ ...own, terms: { policy: policy(allow(actions)) } })),
+      })),
+    );
+  await set('s3:GetBucketLocation', 's3:GetBucketVersioning');
+  await sync();
+  await east.send('DELETE /fixed/open', { key });
+  await set('s3:GetBucketLocation', 's3:GetObject');
+  await exchange();
+  expect(await Promise.all(['/open', '?location', '?versioning'].map(status))).toEqual([403, 200, 403]);
+});
+
+it('keeps the Deny of a policy that a person holds by name, while its successor waits', async () => {
+  const sites = await withUnsentDeletion(create('p1', { deny: ['read'] }), create('p2', reads));
+  const { east, exchange, sync, change, status } = sites;
+  const person = { provider: 'idp', subject: 's', displayName: 's', admin: false };
+  const external = { ...person, policies: ['p1', 'p2'], groups: [], context: {} };
+  await edit(east, (one) =>
+    one.update(ann, ({ keys }) => ({
+      external,
+      keys: keys.map((own) => ({ ...own, terms: { expiresMs: 9e12 } })),
+    })),
+  );
+  await east.send('PUT /fixed/later', { key });
+  await sync();
+  await east.send('DELETE /fixed/open', { key });
+  await change({ at, do: 'remove', name: 'p1' }, create('p1', { allow: ['location'] }));
+  await exchange();
+  expect(await status('/open')).toBe(403);
+  await sync();
+  expect([await status('/open'), await status('/later')]).toEqual([403, 200]);
+  await expectEqualUsers(sites);
+});
+
+it.each(['east', 'west'] as const)(
+  'holds nothing back while %s has a process of an earlier release',
+  async (side) => {
+    const sites = await withUnsentDeletion();
+    Object.assign(sites[side].sites.own.engine, {
+      requireFormat: (version: number) =>
+        version < 15 ? Promise.resolve() : Promise.reject(new BackendError('ServiceUnavailable', 'Upgrade.')),
+    });
+    await sites.change(say('u1', reads));
+    await sites.exchange();
+    await expectEqualUsers(sites);
+  },
+);
+
+it('lets no client make the inline policy that the pair removes', async () => {
+  const { east } = await withUnsentDeletion();
+  const inlinePolicies = [{ name: 'S3d-awaits-paired-site', document: policy(allow(['s3:GetObject'])) }];
+  await expect(edit(east, (one) => one.update(ann, () => ({ inlinePolicies })))).rejects.toThrow(
+    'paired site',
+  );
 });

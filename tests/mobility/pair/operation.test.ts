@@ -79,24 +79,6 @@ it.each(['runs', 'is stopped'])(
   },
 );
 
-it("withdraws the objects of a bucket that was deleted during an outage, but not for a disk's clone", async () => {
-  const { east, west, sync, exchange } = await twoSites();
-  const { headers } = await east.send('PUT /fixed/k', { key, body: 'x' });
-  const version = `/fixed/k?versionId=${headers['x-amz-version-id']}`;
-  await sync();
-  west.isReachable = false;
-  await east.send(`DELETE ${version}`, { key });
-  expect((await east.send('DELETE /fixed', { key })).status).toBe(204);
-  await east.replicator.runNow();
-  west.isReachable = true;
-  await using clone = await east.copy({ isClone: true });
-  await clone.replicator.runNow();
-  await exchange();
-  expect(await has(west, '/fixed/k')).toBe(true);
-  await sync();
-  expect([await has(west, '/fixed/k'), await has(west, version)]).toEqual([false, true]);
-});
-
 it('sends again after a restart, as soon as the other site has reached it', async () => {
   const { east, west, exchange } = await twoSites();
   await east.restart();

@@ -144,7 +144,8 @@ class Game {
       const roots = await Promise.all(
         sides.flatMap((at) => Object.values(sites[at].sites.own.shared).map((one) => one.summary())),
       );
-      const state = [roots, { ...model.views }, sides.map((at) => judge.sights[at].versions)];
+      const queued = [status?.here, status?.there].map((side) => side?.lacks?.versions);
+      const state = [roots, queued, { ...model.views }, sides.map((at) => judge.sights[at].versions)];
       const isStill = isDeepStrictEqual(last, state);
       last = state;
       const hasProblem = [status?.here, status?.there].some((side) => side?.problems.length !== 0);
