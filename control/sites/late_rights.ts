@@ -96,7 +96,9 @@ async function whileWaiting(change: Change, around: Surroundings): Promise<Value
       denys.push(denyAll);
     }
   }
-  return withGuard(values, denys);
+  let document = (values[guardFact] as Inline | undefined)?.document;
+  for (const text of denys) document = narrowerPolicy(text, document);
+  return asValues({ ...values, [guardFact]: document && { name: waitingPolicyName, document } });
 }
 
 /** People who sign in hold groups and policies by name, so the Denys of a deleted one must stay where they are. */
@@ -105,13 +107,10 @@ async function whileDeleted({ name, before, after, waiting }: Change, around: Su
   if ((kind !== 'group' && kind !== 'policy') || !waiting.includes('id') || !('id' in before)) return after;
   const denys = await documentsOf(before['id'] as string, around);
   if (denys.every((text) => narrowerPolicy(text, undefined) === undefined)) return after;
-  return withGuard(withoutRights(before), kind === 'group' ? denys : []);
-}
-
-function withGuard(values: Values, policies: readonly string[]): Values {
-  let document = (values[guardFact] as Inline | undefined)?.document;
-  for (const text of policies) document = narrowerPolicy(text, document);
-  return asValues({ ...values, [guardFact]: document && { name: waitingPolicyName, document } });
+  return whileWaiting(
+    { name, before, after: asValues(withoutRights(before)), waiting: Object.keys(before) },
+    around,
+  );
 }
 
 /** Returns whether no state allows only what both values do. The holder then has the new one, and is denied everything. */

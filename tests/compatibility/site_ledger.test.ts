@@ -22,7 +22,12 @@ test('a scan finds no change in a ledger of format version 9, and its key of the
     await iam.state.set(table, Buffer.from(key), Buffer.from(value, 'base64'));
   const newStamp = (): string => 'new';
   const ledger = new Ledger({ ...iam, subject: 'identities', newStamp });
-  const shared = new SharedSubject({ subject: new Identities(iam), ledger, clock: Date.now, newStamp });
+  const shared = new SharedSubject({
+    subject: new Identities({ ...iam, bucketPolicies: () => Promise.resolve([]) }),
+    ledger,
+    clock: Date.now,
+    newStamp,
+  });
   const before = await shared.summary();
   const { entries } = await shared.scan({ agreedMs: 0, signal: new AbortController().signal });
   expect(entries.size).toBe(4);
