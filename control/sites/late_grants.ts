@@ -129,7 +129,7 @@ export function waitOfRights(
     if (debts.lifeSinceMs !== progress.life.sinceMs && !(await buckets.isEmpty())) return {};
     for (const bucket of new Set(debts.buckets).difference(new Set(stuck))) {
       if (!(await buckets.hasVersions(bucket))) continue;
-      const obstacle = `${pair.remote} has yet to send earlier changes of bucket ${bucket}; there, 's3d admin replication status' says why`;
+      const obstacle = `${pair.remote} has yet to send earlier changes of bucket ${bucket}; at ${pair.remote}, see 's3d admin health' and 'replication status'`;
       return engine.clock() - beforeMs > patienceMs ? { obstacle } : {};
     }
     for (const route of progress.restoredMs === undefined ? [] : await busyRoutes(engine, pair)) {

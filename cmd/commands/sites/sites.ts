@@ -108,7 +108,9 @@ export async function unpairSite(call: Call): Promise<number> {
       text: 'the buckets leave the pair',
     }),
   });
-  const advice = call.has('force') ? "; if the other site wasn't reached, unpair it too" : '';
+  const advice = call.has('force')
+    ? "; unless this is a drill, unpair the other site too if it wasn't reached"
+    : '';
   if (left === undefined) call.output.result({ status: 'done' }, `this store is no longer paired${advice}`);
   return left ?? exitCodes.ok;
 }
