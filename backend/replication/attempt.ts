@@ -6,15 +6,17 @@ import type { Admission } from '../engine/other_site.ts';
 import { queueEntries, type Failure, type QueueEntry } from '../engine/rows/replication_rows.ts';
 import type { ContentRow } from '../engine/rows/content_row.ts';
 import type { VersionRow } from '../engine/rows/version_row.ts';
+import { copyOn } from '../engine/versions/replication_queue.ts';
 import { KeyRefusedError } from '../content/encryption/errors.ts';
 import { ContentMismatchError, ContentMissingError } from '../data_store.ts';
-import { RemoteError } from '../remotes/remote.ts';
+import { RemoteError, type RemoteVersion } from '../remotes/remote.ts';
 import { isPaired, ruleFor, rulesOf, type Route } from '../replication_configuration.ts';
 import { unchanged, type Row } from '../state/state_rows.ts';
 import { ConflictError, type Destination } from './destination.ts';
 import type { Result } from './attempt_result.ts';
 import { isUnwanted } from './follow_deletion.ts';
 import type { LocalVersion } from './local_versions.ts';
+import { isReplacedBy, withExposure } from './refused_change.ts';
 import { sendToOther } from './send_to_other.ts';
 import { sendToS3d } from './send_to_s3d.ts';
 import { abortLeftover, type Transfer } from './upload.ts';
@@ -89,9 +91,14 @@ export async function attemptToSend(context: EngineContext, attempt: Attempt): P
     signal.throwIfAborted();
     const checkedRestoreMs = restoreCheckedBy(error, attempt);
     if (checkedRestoreMs !== undefined) return { stored, checkedRestoreMs };
-    const failure = { ...failureOf(error, attempt), atMs: Math.floor(context.clock()) };
-    if (destination instanceof RemoteError || !destination.takesNotices) return { stored, failure };
+    const failed = { ...failureOf(error, attempt), atMs: Math.floor(context.clock()) };
+    if (destination instanceof RemoteError || !destination.takesNotices) return { stored, failure: failed };
     if (error instanceof RemoteError && error.code === 'VersionWasDeleted') return { stored, unwanted: row };
+    // A conflict over the retention comes after the tags and the ACL have arrived.
+    const lacksChange = copyOn(route, row)?.versionId !== undefined && !(error instanceof ConflictError);
+    const isAffected = (shown: RemoteVersion): boolean =>
+      shown.versionId === row.versionId ? lacksChange : isReplacedBy(row, shown);
+    const failure = await withExposure(failed, { destination, key, signal, isAffected });
     if (!isUnreadable(error) || attempt.restoreMs !== undefined) return { stored, failure };
     // A restore brings back versions that were deleted after the backup, and their bytes may be gone by now.
     const probed = await attemptToSend(context, { ...attempt, stored, restoreMs: 0 });
@@ -145,5 +152,7 @@ export function failureOf(
     isPermanent: error instanceof CustomerKeyError,
     blocksKey: !mayBeOvertaken,
     ...(isUndecided && { isUndecided }),
+    // It waits for another change of its key, and that may wait for a grant.
+    ...(isPostponed && { exposesNothing: true }),
   };
 }

@@ -8,7 +8,7 @@ import type { EngineContext } from '../engine/context.ts';
 import { findBucket } from '../engine/read_bucket.ts';
 import { isAbout, removalRow } from '../engine/rows/comparison_rows.ts';
 import { checked, queueEntries, type Deletion, type QueueEntry } from '../engine/rows/replication_rows.ts';
-import { isDeletedVersion, putTombstone } from '../engine/versions/deleted_versions.ts';
+import { isDeletedVersion, isOfClient, putTombstone } from '../engine/versions/deleted_versions.ts';
 import { offerHead } from '../engine/versions/site_removals.ts';
 import { readTarget } from '../engine/versions/targets.ts';
 import { RemoteError } from '../remotes/remote.ts';
@@ -21,6 +21,7 @@ import { forgetVerdict } from './comparison_results.ts';
 import { ConflictError, unfit, type Destination } from './destination.ts';
 import { asStore, findLocal, noChange, type LocalVersion } from './local_versions.ts';
 import { DELETIONS_HEADER, deletionQueryId, encodeDeletion, encodeReplica } from './protocol.ts';
+import { requireCover, withExposure } from './refused_change.ts';
 
 /** Number of a key's versions at the other site that a deletion looks at. */
 const maxUncovered = 32;
@@ -80,8 +81,9 @@ export function asSent(entry: DeletionEntry, source: LoadedBucket, route: Route)
 
 /** Sends a queued deletion once. Throws only if the signal aborts. */
 export async function attemptToDelete(context: EngineContext, attempt: DeletionAttempt): Promise<Result> {
-  const { stored, destination, signal } = attempt;
-  const isNotice = attempt.entry.deletion.notice !== undefined;
+  const { route, stored, destination, signal } = attempt;
+  const { key, versionId, deletion } = attempt.entry;
+  const isNotice = deletion.notice !== undefined;
   try {
     if (destination instanceof RemoteError) throw destination;
     if (isNotice && !destination.takesNotices) return { stored, isUnknown: true };
@@ -90,6 +92,8 @@ export async function attemptToDelete(context: EngineContext, attempt: DeletionA
     // A restored store may be a drill beside the original, and its queue may be out of date.
     if (await context.state.exists('state', auditHaltedKey))
       throw new ConflictError("deletion is halted in this store; see 's3d admin health'");
+    if (destination.takesNotices && isOfClient(deletion))
+      await requireCover(context, destination, { route, key, versionId, signal });
     if (destination.takesNotices) await withdrawExpired(context, destination, attempt);
     await deleteCopy(destination, attempt);
     return { stored, isDeleted: true };
@@ -100,13 +104,15 @@ export async function attemptToDelete(context: EngineContext, attempt: DeletionA
     // These are the answers of a site that is being upgraded.
     if (isNotice && error instanceof RemoteError && ['NotImplemented', 'InvalidRequest'].includes(error.code))
       return { stored, isUnknown: true };
-    const failure = failureOf(error, attempt);
+    const failure = await withExposure(
+      { ...failureOf(error, attempt), atMs: Math.floor(context.clock()) },
+      { destination, key, signal, isAffected: (shown) => shown.versionId === versionId },
+    );
     return {
       stored,
       failure: {
         ...failure,
         message: `its deletion ${failure.isRefusal ? 'was refused' : 'failed'}: ${failure.message}`,
-        atMs: Math.floor(context.clock()),
         blocksKey: !failure.isRefusal,
         ...(isLocked(error) ? { isLocked: true } : {}),
       },

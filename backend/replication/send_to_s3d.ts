@@ -8,6 +8,7 @@ import { copyOn } from '../engine/versions/replication_queue.ts';
 import { RemoteError, type RemoteHeaders } from '../remotes/remote.ts';
 import { ConflictError, isSameVersion, lookAt, lostCopy, unfit } from './destination.ts';
 import { encodeReplica } from './protocol.ts';
+import { requireSuccessor } from './refused_change.ts';
 import { encodeOriginal } from './site_protocol.ts';
 import { standingOf } from './standing.ts';
 import { upload, type Transfer } from './upload.ts';
@@ -40,6 +41,7 @@ export async function sendToS3d(transfer: Transfer): Promise<string> {
 async function createCopy(transfer: Transfer): Promise<void> {
   const { remote, key, row, signal } = transfer;
   if (transfer.isProbe === true && row.deleteMarker !== true) return probe(transfer);
+  if (transfer.takesNotices) await requireSuccessor(transfer);
   const standing = await standingOf(transfer);
   const headers = { ...encodeReplica({ ...row, standing }), ...originalOf(transfer) };
   const { versionId = 'null' } = await (row.deleteMarker === true

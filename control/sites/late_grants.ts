@@ -21,7 +21,7 @@ import type { Route } from '../../backend/replication_configuration.ts';
 import { mapConcurrently } from '../../base/async/concurrently.ts';
 import type { OwnSite } from './own_site.ts';
 import { readProgress, type Progress } from './progress.ts';
-import type { AnswerOf, BodyOf, OtherSite } from './protocol.ts';
+import type { AnswerOf, BodyOf, OtherSite, RefusedChange } from './protocol.ts';
 import type { Wait } from './subject.ts';
 
 /** Number of queue entries that are read. Any further ones count as older than the grant. */
@@ -51,8 +51,12 @@ export async function readDebt(
 ): Promise<AnswerOf<'owes'>> {
   // The walk for a new life of the other site is stored before that life.
   const { otherLife } = await readProgress(engine.state, pair);
-  const isOwed = await owes(engine, routeOf(pair, bucket), { beforeMs, wasEmpty: false });
-  return { isOwed, lifeSinceMs: otherLife.sinceMs };
+  const route = routeOf(pair, bucket);
+  const isOwed = await owes(engine, route, { beforeMs, wasEmpty: false });
+  // A gateway of an earlier release doesn't note which refusals expose nothing.
+  const [refused] =
+    isOwed || !(await hasFormat(engine, 15)) ? [] : await findRefused(engine, route, beforeMs);
+  return { isOwed, refused, lifeSinceMs: otherLife.sinceMs };
 }
 
 /** Answers the call `debts`. */
@@ -64,14 +68,18 @@ export async function readDebts(
   const { otherLife, followed, exchangedMs } = await readProgress(engine.state, pair);
   const lifeSinceMs = otherLife.sinceMs;
   // A gateway of an earlier release may hold versions back until the rights have arrived.
-  if (!(await hasFormat(engine, 15))) return { buckets: [], lifeSinceMs };
+  if (!(await hasFormat(engine, 15))) return { buckets: [], refused: [], lifeSinceMs };
   // The buckets of a new pair may have no queues yet.
   if ((followed ?? exchangedMs) === undefined && !asked.wasEmpty)
-    return { buckets: (await buckets.ids()).map(({ name }) => name), lifeSinceMs };
-  const owed = await mapConcurrently(await busyRoutes(engine, pair), routesAtOnce, async (route) =>
+    return { buckets: (await buckets.ids()).map(({ name }) => name), refused: [], lifeSinceMs };
+  const routes = await busyRoutes(engine, pair);
+  const owed = await mapConcurrently(routes, routesAtOnce, async (route) =>
     (await owes(engine, route, asked)) ? [route.bucket] : [],
   );
-  return { buckets: owed.flat(), lifeSinceMs };
+  const refused = await mapConcurrently(routes, routesAtOnce, (route) =>
+    findRefused(engine, route, asked.beforeMs),
+  );
+  return { buckets: owed.flat(), refused: refused.flat(), lifeSinceMs };
 }
 
 async function owes(
@@ -81,11 +89,31 @@ async function owes(
 ): Promise<boolean> {
   if (!wasEmpty && (await isWalking(engine, [backfillRow(route), recheckRow(route)]))) return true;
   const older: Search = {
-    // A refused version may never arrive, or wait for one from the other site, which waits for this answer.
+    // A refused version may never arrive. `findRefused` finds those that a grant must wait for all the same.
     skips: ({ failure, isCatchingUp }) => failure?.isRefusal === true || (wasEmpty && isCatchingUp === true),
-    counts: (entry) => mayBeOlder(entry) || entry.queuedMs <= beforeMs,
+    counts: (entry) => isOlder(entry, beforeMs),
   };
   return (await findEntry(engine, route, older)) !== undefined;
+}
+
+/** Returns the first older change, if there is one, without which the other site shows an object that is replaced or deleted here. */
+async function findRefused(engine: EngineContext, route: Route, beforeMs: number): Promise<RefusedChange[]> {
+  const found = await findEntry(engine, route, {
+    skips: (entry) =>
+      entry.failure?.isRefusal !== true || entry.failure.exposesNothing === true || !isOlder(entry, beforeMs),
+    counts: () => true,
+  });
+  return found === undefined ? [] : [{ bucket: route.bucket, key: found === 'unknown' ? '' : found.key }];
+}
+
+function isOlder(entry: QueueEntry, beforeMs: number): boolean {
+  return mayBeOlder(entry) || entry.queuedMs <= beforeMs;
+}
+
+function waitForRefused({ remote }: Pair, { bucket, key }: RefusedChange): Wait {
+  return {
+    obstacle: `${remote} can't send its change of ${JSON.stringify(key)} in bucket ${bucket}, so this site may show the object from before; at ${remote}, remove the cause that 'replication status' names or delete that object, and run 's3d admin replication retry'`,
+  };
 }
 
 /**
@@ -106,9 +134,10 @@ export function waitOfGrant(
   { pair, other, ...asked }: Asking & { readonly bucket: string },
 ): Promise<Wait | undefined> {
   return unlessUnanswered(async () => {
-    const { isOwed, lifeSinceMs } = await other.call('owes', asked);
+    const { isOwed, refused, lifeSinceMs } = await other.call('owes', asked);
     const progress = await readProgress(engine.state, pair);
     if (isOwed || lifeSinceMs !== progress.life.sinceMs) return {};
+    if (refused !== undefined) return waitForRefused(pair, refused);
     return waitForChecks(engine, routeOf(pair, asked.bucket), progress);
   });
 }
@@ -132,6 +161,9 @@ export function waitOfRights(
       const obstacle = `${pair.remote} has yet to send earlier changes of bucket ${bucket}; at ${pair.remote}, see 's3d admin health' and 'replication status'`;
       return engine.clock() - beforeMs > patienceMs ? { obstacle } : {};
     }
+    for (const refused of debts.refused)
+      if (!stuck.includes(refused.bucket) && (await buckets.hasVersions(refused.bucket)))
+        return waitForRefused(pair, refused);
     for (const route of progress.restoredMs === undefined ? [] : await busyRoutes(engine, pair)) {
       const wait = stuck.includes(route.bucket) ? undefined : await waitForChecks(engine, route, progress);
       const obstacle = `this site was restored, and has yet to check the versions of bucket ${route.bucket}; 's3d admin replication status' says why`;

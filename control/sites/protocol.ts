@@ -106,6 +106,10 @@ const join = z.object({
   ),
 });
 
+/** A key whose change the asking site refuses, so that it may show an object that is replaced or deleted. */
+const refusedChange = z.object({ bucket: text, key: text });
+export type RefusedChange = z.infer<typeof refusedChange>;
+
 export const calls = {
   /** An administrator signs it. The answer has the dialect of the pair. */
   join: {
@@ -127,15 +131,15 @@ export const calls = {
     body: z.object({ bucket: text }),
     answer: z.object({ isAdmitted: z.boolean() }),
   },
-  /** Asks whether anything of a bucket that was queued up to this time has yet to be sent. */
+  /** Asks whether anything of a bucket that was queued up to this time has yet to be sent. `refused` is absent before release 0.20.2. */
   owes: {
     body: z.object({ bucket: text, beforeMs: z.number() }),
-    answer: z.object({ isOwed: z.boolean(), lifeSinceMs: z.number() }),
+    answer: z.object({ isOwed: z.boolean(), refused: refusedChange.optional(), lifeSinceMs: z.number() }),
   },
   /** Asks the same of all buckets. A site that began empty needn't wait for the versions from before the pairing. */
   debts: {
     body: z.object({ beforeMs: z.number(), wasEmpty: z.boolean() }),
-    answer: z.object({ buckets: z.array(text), lifeSinceMs: z.number() }),
+    answer: z.object({ buckets: z.array(text), refused: z.array(refusedChange), lifeSinceMs: z.number() }),
   },
   /** An administrator signs it before `join`. The answer has the buckets whose expiry would free nothing. */
   expiry: {

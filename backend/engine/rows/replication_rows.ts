@@ -105,6 +105,8 @@ export interface Failure {
   readonly isLocked?: true;
   /** Whether the version was refused before the destination could say if it has deleted it. */
   readonly isUndecided?: true;
+  /** Whether a paired site shows no object that the refused entry would replace or remove. New grants wait without it. */
+  readonly exposesNothing?: true;
 }
 
 export interface RouteProgress {
@@ -190,6 +192,7 @@ export const queueEntries = defineRow<QueueEntry>({
         blocksKey: boolean,
         isLocked: flag,
         isUndecided: flag,
+        exposesNothing: flag,
       }),
     ),
     deletion: optional(

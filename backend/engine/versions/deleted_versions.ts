@@ -119,7 +119,7 @@ export async function newerDeletions(
     .filter(({ deletion }) => isOfClient(deletion) && deletion.mtimeMs > mtimeMs);
 }
 
-function isOfClient(deletion: Deletion | undefined): deletion is Deletion {
+export function isOfClient(deletion: Deletion | undefined): deletion is Deletion {
   return deletion !== undefined && (deletion.notice ?? 'withdrawn') === 'withdrawn';
 }
 
