@@ -98,7 +98,7 @@ export async function attemptToSend(context: EngineContext, attempt: Attempt): P
     const lacksChange = copyOn(route, row)?.versionId !== undefined && !(error instanceof ConflictError);
     const isAffected = (shown: RemoteVersion): boolean =>
       shown.versionId === row.versionId ? lacksChange : isReplacedBy(row, shown);
-    const failure = await withExposure(failed, { destination, key, signal, isAffected });
+    const failure = await withExposure(failed, { remote: destination.remote, key, signal, isAffected });
     if (!isUnreadable(error) || attempt.restoreMs !== undefined) return { stored, failure };
     // A restore brings back versions that were deleted after the backup, and their bytes may be gone by now.
     const probed = await attemptToSend(context, { ...attempt, stored, restoreMs: 0 });

@@ -26,18 +26,17 @@ interface KeyThere {
 export async function withExposure(
   failure: Failure,
   {
-    destination,
+    remote,
     isAffected,
     ...name
   }: KeyThere & {
-    readonly destination: Destination | RemoteError;
+    readonly remote: RemoteBucket;
     readonly isAffected: (shown: RemoteVersion) => boolean;
   },
 ): Promise<Failure> {
   if (!failure.isRefusal || failure.exposesNothing === true) return failure;
-  if (destination instanceof RemoteError || !destination.takesNotices) return failure;
   try {
-    const shown = await shownThere(destination.remote, name);
+    const shown = await shownThere(remote, name);
     return shown !== undefined && isAffected(shown) ? failure : { ...failure, exposesNothing: true };
   } catch (error) {
     // Without an answer the grants wait, and the next attempt asks again.

@@ -11,7 +11,7 @@ import { checked, queueEntries, type Deletion, type QueueEntry } from '../engine
 import { isDeletedVersion, isOfClient, putTombstone } from '../engine/versions/deleted_versions.ts';
 import { offerHead } from '../engine/versions/site_removals.ts';
 import { readTarget } from '../engine/versions/targets.ts';
-import { RemoteError } from '../remotes/remote.ts';
+import { RemoteError, type RemoteVersion } from '../remotes/remote.ts';
 import { isPaired, mayDeleteVersions, rulesOf, type Route } from '../replication_configuration.ts';
 import { auditHaltedKey } from '../state/lineage.ts';
 import { isAbsenceCertain } from '../state/state_rows.ts';
@@ -104,10 +104,12 @@ export async function attemptToDelete(context: EngineContext, attempt: DeletionA
     // These are the answers of a site that is being upgraded.
     if (isNotice && error instanceof RemoteError && ['NotImplemented', 'InvalidRequest'].includes(error.code))
       return { stored, isUnknown: true };
-    const failure = await withExposure(
-      { ...failureOf(error, attempt), atMs: Math.floor(context.clock()) },
-      { destination, key, signal, isAffected: (shown) => shown.versionId === versionId },
-    );
+    const failed = { ...failureOf(error, attempt), atMs: Math.floor(context.clock()) };
+    const isAffected = (shown: RemoteVersion): boolean => shown.versionId === versionId;
+    const failure =
+      destination instanceof RemoteError || !destination.takesNotices
+        ? failed
+        : await withExposure(failed, { remote: destination.remote, key, signal, isAffected });
     return {
       stored,
       failure: {

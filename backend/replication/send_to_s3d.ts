@@ -41,8 +41,8 @@ export async function sendToS3d(transfer: Transfer): Promise<string> {
 async function createCopy(transfer: Transfer): Promise<void> {
   const { remote, key, row, signal } = transfer;
   if (transfer.isProbe === true && row.deleteMarker !== true) return probe(transfer);
-  if (transfer.takesNotices) await requireSuccessor(transfer);
   const standing = await standingOf(transfer);
+  if (transfer.takesNotices && standing !== 'current') await requireSuccessor(transfer);
   const headers = { ...encodeReplica({ ...row, standing }), ...originalOf(transfer) };
   const { versionId = 'null' } = await (row.deleteMarker === true
     ? remote.delete({ key, headers, signal })

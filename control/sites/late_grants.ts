@@ -72,14 +72,16 @@ export async function readDebts(
   // The buckets of a new pair may have no queues yet.
   if ((followed ?? exchangedMs) === undefined && !asked.wasEmpty)
     return { buckets: (await buckets.ids()).map(({ name }) => name), refused: [], lifeSinceMs };
-  const routes = await busyRoutes(engine, pair);
-  const owed = await mapConcurrently(routes, routesAtOnce, async (route) =>
-    (await owes(engine, route, asked)) ? [route.bucket] : [],
+  const debts = await mapConcurrently(await busyRoutes(engine, pair), routesAtOnce, async (route) =>
+    (await owes(engine, route, asked))
+      ? { owed: [route.bucket], refused: [] }
+      : { owed: [], refused: await findRefused(engine, route, asked.beforeMs) },
   );
-  const refused = await mapConcurrently(routes, routesAtOnce, (route) =>
-    findRefused(engine, route, asked.beforeMs),
-  );
-  return { buckets: owed.flat(), refused: refused.flat(), lifeSinceMs };
+  return {
+    buckets: debts.flatMap(({ owed }) => owed),
+    refused: debts.flatMap(({ refused }) => refused),
+    lifeSinceMs,
+  };
 }
 
 async function owes(

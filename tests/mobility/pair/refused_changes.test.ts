@@ -1,4 +1,4 @@
-/** What a site shows of an object whose replacement or deletion it refuses. */
+/** Tests that new grants don't expose an old object while a paired site refuses its overwrite or deletion. */
 import { describe, expect, it, vi } from 'vitest';
 import { BackendError } from '../../../backend/errors.ts';
 import type { NewKey } from '../../../iam/store/key_pair.ts';
@@ -198,6 +198,22 @@ describe.each<[string, string | number, (sites: Sites) => Promise<unknown>]>([
     await sites.west.sites.failOver({ force: false, accept: true, signal });
     expect(await sites.read()).toEqual([meanwhile, 'open']);
   });
+});
+
+it('lets a client uncover the version that its own site lists, until the refused one arrives', async () => {
+  const { west, limit, put, grants, pair, read } = await withLimit();
+  await put('old');
+  await pair();
+  await read();
+  await put(tooLarge);
+  const newestId = await put('newest');
+  await grants['bucket policy']();
+  expect(await read()).toEqual(['newest', 'open']);
+  await west.send(`DELETE /fixed/k?versionId=${String(newestId)}`, { key });
+  expect(await read()).toEqual(['old', 'open']);
+  expect((await statusAt(west)).here).toMatchObject({ has_caught_up: false, lacks: { failed: 1 } });
+  limit.bytes = Infinity;
+  expect(await read()).toEqual([tooLarge, 'open']);
 });
 
 it('keeps a version current whose refused successor a restore has undone', async () => {
