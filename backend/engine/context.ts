@@ -48,8 +48,8 @@ export interface EngineContext {
   readonly pair: {
     /** Says whether the paired site's settings are ready for a version. */
     admits?: ((shipment: Shipment) => Promise<Admission | undefined>) | undefined;
-    /** Says whether the paired site answers, and this store is no clone. */
-    isReal?: (() => Promise<boolean>) | undefined;
+    /** Says whether the paired site answers, and a change of this time wasn't made at a clone of this store. */
+    isReal?: ((changedMs: number) => Promise<boolean>) | undefined;
   };
   /**
    * Resolves if every process of the store can read this format version. 3 has foreign versions, remote content,

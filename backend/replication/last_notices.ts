@@ -25,7 +25,7 @@ export async function sendLastNotice(
   const pair = await pairRow.read(state);
   if (pair?.remote !== route.remote || pair.isEnding === true || queuedMs < (await pairBeganMs(state)))
     return true;
-  if ((await place.hold()) !== undefined || (await context.pair.isReal?.()) === false) return false;
+  if ((await place.hold()) !== undefined || (await context.pair.isReal?.(queuedMs)) === false) return false;
   try {
     const remote = await remotes.bucket(
       { remote: route.remote, bucket: route.destination },

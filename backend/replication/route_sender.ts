@@ -15,6 +15,8 @@ import {
 } from '../engine/rows/replication_rows.ts';
 import type { Admission } from '../engine/other_site.ts';
 import { findBucket } from '../engine/read_bucket.ts';
+import type { VersionRow } from '../engine/rows/version_row.ts';
+import { lastChangeMs } from '../engine/versions/attributes.ts';
 import { headOf, readTarget } from '../engine/versions/targets.ts';
 import { RemoteError } from '../remotes/remote.ts';
 import { isPaired, type Route } from '../replication_configuration.ts';
@@ -341,7 +343,7 @@ export class RouteSender {
     if (this.#outages > 0 && this.#isHalted()) return 'blocked';
     const destination = await this.#destination(local.bucket.row);
     if (destination instanceof RemoteError && destination.isTransient) return 'blocked';
-    const admission = await this.#admission(local.bucket.row, entry, turn);
+    const admission = await this.#admission(local.bucket.row, { entry, turn, row: local.version.row });
     if (admission === undefined) return 'held';
     const result = await attemptToSend(context, {
       route,
@@ -383,7 +385,7 @@ export class RouteSender {
     const destination = await this.#destination(source);
     if (destination instanceof RemoteError && destination.isTransient) return 'blocked';
     // The removal of a marker shows an object.
-    const admission = await this.#admission(source, entry, turn);
+    const admission = await this.#admission(source, { entry, turn });
     if (admission === undefined) return 'held';
     const attempt = { ...admission, route, stored, destination, epoch, signal: this.#stop.signal };
     const result = await attemptToDelete(context, { ...attempt, entry: asSent(entry, source, route) });
@@ -399,9 +401,15 @@ export class RouteSender {
   }
 
   /** A paired site gets nothing while its settings would let more happen to a version than those here do. */
-  async #admission(bucket: Bucket, entry: QueueEntry, turn: Turn): Promise<Admission | undefined> {
-    const { admits } = this.#context.pair;
+  async #admission(
+    bucket: Bucket,
+    { entry, turn, row }: { readonly entry: QueueEntry; readonly turn: Turn; readonly row?: VersionRow },
+  ): Promise<Admission | undefined> {
+    const { admits, isReal } = this.#context.pair;
     if (admits === undefined || !isPaired(bucket)) return {};
+    // The other site would never send the writes of a clone back to the original. An entry keeps its time if its version changes.
+    const changedMs = Math.max(entry.queuedMs, row === undefined ? 0 : lastChangeMs(row));
+    if ((await isReal?.(changedMs)) === false) return undefined;
     return admits({ bucket, ...ageOf(entry), isOutOfTurn: turn === 'out of turn' });
   }
 

@@ -207,7 +207,8 @@ export const stateKeys = [
     keys: {
       'site:pair': 'The other site, what is replicated to it, and which of the two takes writes.',
       'site:keys': 'The key with which the other site signs its requests.',
-      'site:challenge': 'Shows that the other site has not called since a process started.',
+      'site:challenge': 'Shows that the other site has not called since a process asked for that.',
+      'site:waiver': "An operator's word that this is the real site, while the other one can't reach it.",
       'site:place': 'The disks of this site, by which it is told from its copies.',
       'site:lease': 'Lease of the gateway that exchanges identities and settings with the other site.',
       'site:progress': 'Result of the last exchange, and what the other site last said of itself.',

@@ -1,4 +1,4 @@
-/** Tells a site from the clone of its disks or its virtual machine, which has the same files, inodes and keys. */
+/** Tells a site from the clone of its disks or its virtual machine, which has the same files, inodes, keys and even memory. */
 import { hasFormat, type EngineContext } from '../../backend/engine/context.ts';
 import { RemoteError } from '../../backend/remotes/remote.ts';
 import { integer } from '../../backend/state/fields.ts';
@@ -6,7 +6,7 @@ import { defineRow } from '../../backend/state/row.ts';
 import { readableDuration } from '../../base/text/durations.ts';
 import { essential } from '../../s3db/database.ts';
 
-/** Exists from the start of a process until the other site's next call. */
+/** Stored by a process that needs a proof, and deleted by the other site's next call. */
 export const challengeRow = defineRow({
   key: 'site:challenge',
   kind: 'challenge for the other site',
@@ -14,114 +14,174 @@ export const challengeRow = defineRow({
   fields: { sinceMs: integer },
 });
 
+/** An operator's word that this store is the real site. The other site's next call deletes it. */
+export const waiverRow = defineRow({
+  key: 'site:waiver',
+  kind: 'waiver of the challenge',
+  version: 1,
+  fields: { sinceMs: integer },
+});
+
 /** The other site calls each second, and at least twice in this time if it has very many users or buckets. */
 const overdueMs = 60_000;
-/** How long a process waits while the calls may be reaching a gateway that doesn't know the row. */
+/** Lifetime of a proof. An old snapshot's queue has changes that the real site has taken back long ago. */
+const proofMs = 10_000;
+/** How long a process waits while the calls may be reaching a gateway that doesn't know the challenge. */
 const upgradeMs = 15_000;
-/** A larger change of either site's wall clock counts as a step. */
-const stepMs = 10_000;
-/** How long a reading of the other site's clock is trusted. */
-const readingMs = 1000;
+/** A snapshot keeps the waiver, so it must not last for ever. */
+const waiverMs = 86_400_000;
+/** Before release 0.20.3, a gateway neither calls back nor counts a call back. The proof then waits for the next exchange. */
+const polls = { count: 30, pauseMs: 100 };
 
 /**
- * Returns the time at the other site, or undefined if its release doesn't tell.
+ * Asks the other site to call this site's address. Returns whether any store has answered there, or undefined if the other
+ * site's release doesn't call back.
  * @throws RemoteError
  */
-type OtherClock = () => Promise<number | undefined>;
+type CallBack = () => Promise<boolean | undefined>;
+
+/** A reading of both clocks. */
+interface Moment {
+  readonly wallMs: number;
+  readonly monotonicMs: number;
+}
 
 /** It names no site, because `/health` is public. */
 export const unreachedAdvice =
   "either it can't reach this site's address, or this store is the clone of a disk or machine";
 
 /**
- * The other site calls only the address of the real one. So a process belongs to the real site if any gateway with the same
- * metadata has had a call since the process started.
+ * The other site calls only the address of the real one. So if a call deletes the challenge, all that the store had when the
+ * challenge was stored belongs to the real site.
  *
- * A clone that resumes a machine's memory inherits the proof, but has missed the time since its snapshot. So a proof ends
- * when this site's clock steps, when the other one's seems to, and when the process has stood still.
+ * A proof says nothing about later changes, because the machine can be cloned at any moment, together with the proof.
  */
 export class AddressProof {
   readonly #engine: EngineContext;
-  readonly #otherClock: OtherClock;
-  /** By the monotonic clock. */
-  #askedMs: number | undefined;
-  #isProven = false;
-  /** Distance of the wall clock from the monotonic one at the last use. */
-  #offsetMs: number | undefined;
-  /** The exchange uses the proof in each round. This is real time, because a simulated clock skips those rounds. */
-  #usedMs: number | undefined;
-  /** How far the other site's clock was ahead at the last reading. */
-  #skewMs = 0;
-  #reading: { readonly atMs: number; readonly isDone: Promise<boolean> } | undefined;
+  readonly #callBack: CallBack;
+  readonly #startedMs: number;
+  /** Start of the last attempt that has succeeded. */
+  #proven: Moment | undefined;
+  #challenged: Moment | undefined;
+  /** When the other site last found no store at this site's address. */
+  #cutOff: Moment | undefined;
+  #attempt: Promise<boolean> | undefined;
 
-  constructor(engine: EngineContext, otherClock: OtherClock) {
+  constructor(engine: EngineContext, callBack: CallBack) {
     this.#engine = engine;
-    this.#otherClock = otherClock;
+    this.#callBack = callBack;
+    this.#startedMs = engine.clock();
   }
 
-  /** Spares a process the proof, if it has seen the store unpaired or has paired it. A pairing checks both addresses. */
-  assume(): void {
-    this.#forgetAfterStep();
-    this.#isProven = true;
+  /**
+   * Returns whether a change that the caller has already read was made at the real site. False also if the other site doesn't
+   * answer. Concurrent callers share their attempts.
+   * @param changedMs time of the change
+   */
+  async covers(changedMs: number): Promise<boolean> {
+    if (this.#isProven(changedMs)) return true;
+    // A running attempt began before this call, so only the time of the change can tell whether it counts.
+    if (this.#attempt !== undefined && (await this.#attempt) && this.#isProven(changedMs)) return true;
+    return (this.#attempt ??= this.#prove().finally(() => (this.#attempt = undefined)));
   }
 
-  /** Stores the challenge, unless this process has a proof or waits for one. */
-  async begin(): Promise<void> {
-    this.#forgetAfterStep();
-    if (this.#isProven || this.#askedMs !== undefined) return;
-    const { state, clock, monotonicMs } = this.#engine;
-    // An earlier challenge serves as well, and keeps its age.
-    const to = { sinceMs: Math.floor(clock()) };
-    await challengeRow.replace(state, { from: undefined, to, conditions: [essential] });
-    this.#askedMs ??= monotonicMs();
+  /** Stores a challenge once a minute, so that `health` warns at a clone that has nothing to send. */
+  async watch(): Promise<void> {
+    if (this.#ageMs(this.#challenged) > overdueMs && !(await this.#hasWaiver())) await this.#challenge();
   }
 
-  /** Returns false also if the other site doesn't answer. */
-  async holds(): Promise<boolean> {
-    const atMs = this.#engine.monotonicMs();
-    if (this.#reading === undefined || atMs - this.#reading.atMs > readingMs)
-      this.#reading = { atMs, isDone: this.#readOtherClock() };
-    if (!(await this.#reading.isDone)) return false;
-    await this.begin();
-    const askedMs = this.#askedMs;
-    if (this.#isProven || askedMs === undefined) return this.#isProven;
-    const { state, monotonicMs } = this.#engine;
-    if (await state.exists('state', challengeRow.key))
-      return monotonicMs() - askedMs > upgradeMs && !(await hasFormat(this.#engine, 14));
-    return (this.#isProven ||= this.#askedMs === askedMs);
+  /** Records that the other site has called. */
+  async answer(): Promise<void> {
+    const { state } = this.#engine;
+    const rows = [challengeRow, waiverRow];
+    if ((await Promise.all(rows.map(({ key }) => state.exists('state', key)))).includes(true))
+      await state.batch({ conditions: [essential], operations: rows.map((row) => row.delete()) });
   }
 
-  #forgetAfterStep(): void {
-    const [nowMs, offsetMs] = [performance.now(), this.#engine.clock() - this.#engine.monotonicMs()];
-    const hasStepped = Math.abs(offsetMs - (this.#offsetMs ?? offsetMs)) > stepMs;
-    if (hasStepped || nowMs - (this.#usedMs ?? nowMs) > overdueMs) this.#forget();
-    [this.#offsetMs, this.#usedMs] = [offsetMs, nowMs];
+  /** Lets the running processes send without a proof, as long as the other site finds no store at this site's address. */
+  async waive(): Promise<void> {
+    const { state, clock } = this.#engine;
+    const operations = [challengeRow.delete(), waiverRow.put({ sinceMs: Math.floor(clock()) })];
+    await state.batch({ conditions: [essential], operations });
   }
 
-  async #readOtherClock(): Promise<boolean> {
+  #isProven(changedMs: number): boolean {
+    const [proven, now] = [this.#proven, this.#now()];
+    if (proven === undefined || this.#ageMs(proven) > proofMs) return false;
+    // A clock that was set back gives new changes early times.
+    return changedMs < Math.floor(Math.min(proven.wallMs, now.wallMs - now.monotonicMs + proven.monotonicMs));
+  }
+
+  async #prove(): Promise<boolean> {
+    const began = this.#now();
     try {
-      const otherMs = await this.#otherClock();
-      const skewMs = otherMs === undefined ? this.#skewMs : otherMs - this.#engine.clock();
-      if (Math.abs(skewMs - this.#skewMs) > stepMs) this.#forget();
-      this.#skewMs = skewMs;
-      return true;
+      if (!(await this.#isWaived()) && !(await this.#isCalled())) return false;
     } catch (error) {
-      if (!(error instanceof RemoteError)) throw error;
-      this.#reading = undefined;
+      if (error instanceof RemoteError) return false;
+      throw error;
+    }
+    this.#proven = began;
+    return true;
+  }
+
+  async #isWaived(): Promise<boolean> {
+    if (!(await this.#hasWaiver())) return false;
+    // A call back may take until its timeout.
+    if (this.#ageMs(this.#cutOff) < overdueMs) return true;
+    if ((await this.#callBack()) === true) {
+      await this.#engine.state.batch({ conditions: [essential], operations: [waiverRow.delete()] });
       return false;
+    }
+    this.#cutOff = this.#now();
+    return true;
+  }
+
+  /** A process that has started since may run on a clone of the disks. */
+  async #hasWaiver(): Promise<boolean> {
+    const { state, clock } = this.#engine;
+    const { sinceMs = 0 } = (await waiverRow.read(state)) ?? {};
+    return sinceMs > this.#startedMs && Math.abs(clock() - sinceMs) < waiverMs;
+  }
+
+  async #isCalled(): Promise<boolean> {
+    const { state, clock, sleep } = this.#engine;
+    const sinceMs = await this.#challenge();
+    if (clock() - sinceMs > upgradeMs && !(await hasFormat(this.#engine, 14))) return true;
+    const isReached = await this.#callBack();
+    for (let poll = 0; ; poll++) {
+      // Another process may have stored the next challenge already.
+      if ((await challengeRow.read(state))?.sinceMs !== sinceMs) return true;
+      if (isReached === false || poll === polls.count) return false;
+      await sleep(polls.pauseMs);
     }
   }
 
-  #forget(): void {
-    this.#isProven = false;
-    this.#askedMs = undefined;
+  /** Returns the time of the stored challenge. An earlier one serves as well as a new one, and keeps its age. */
+  async #challenge(): Promise<number> {
+    const { state, clock } = this.#engine;
+    this.#challenged = this.#now();
+    let sinceMs = 0;
+    const isStored = await challengeRow.update(state, {
+      change: (row) => {
+        sinceMs = row?.sinceMs ?? Math.floor(clock());
+        return row === undefined ? { sinceMs } : undefined;
+      },
+      attempts: 5,
+      conditions: [essential],
+    });
+    if (!isStored) throw new Error('other gateways keep replacing the challenge for the paired site');
+    return sinceMs;
   }
 
-  /** Records that the other site has called, or that an operator vouches for this store. */
-  async answer(): Promise<void> {
-    const { state } = this.#engine;
-    if (await state.exists('state', challengeRow.key))
-      await state.batch({ conditions: [essential], operations: [challengeRow.delete()] });
+  #now(): Moment {
+    return { wallMs: this.#engine.clock(), monotonicMs: this.#engine.monotonicMs() };
+  }
+
+  /** Either clock may have missed the time since a snapshot. */
+  #ageMs(moment: Moment | undefined): number {
+    if (moment === undefined) return Infinity;
+    const now = this.#now();
+    return Math.max(Math.abs(now.wallMs - moment.wallMs), now.monotonicMs - moment.monotonicMs);
   }
 }
 

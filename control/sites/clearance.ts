@@ -71,8 +71,6 @@ export class Clearance {
   /** Returns undefined if the other site may not get a version now, or doesn't answer. */
   async admits(shipment: Shipment): Promise<Admission | undefined> {
     const { bucket, queuedMs } = shipment;
-    // The other site would never send the writes of a clone back to the original.
-    if (!(await this.#site.address.holds())) return undefined;
     try {
       const found = (await this.#clearIdentities(queuedMs)) ? await this.#clearBucket(bucket) : undefined;
       if (found === undefined) return undefined;

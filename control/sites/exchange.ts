@@ -10,7 +10,7 @@ import { tryBatch } from '../../backend/state/state_rows.ts';
 import { Job } from '../../base/async/job.ts';
 import { messageOf } from '../../base/text/error_causes.ts';
 import { essential } from '../../s3db/database.ts';
-import { challengeRow } from './address_proof.ts';
+import { challengeRow, waiverRow } from './address_proof.ts';
 import { bucketOf } from './buckets.ts';
 import { asValues } from './entries.ts';
 import { waitOfGrant, waitOfRights } from './late_grants.ts';
@@ -95,13 +95,8 @@ export class Exchange {
   async round(signal: AbortSignal, keepLease = () => Promise.resolve(true)): Promise<void> {
     const { state, clock, logger } = this.#site.engine;
     const pair = await pairRow.read(state);
-    if (pair === undefined) {
-      this.#site.address.assume();
-      return;
-    }
+    if (pair === undefined) return;
     await this.#markPlace(true);
-    // A gateway without the lease may also need its proof, for `unpair`.
-    if (pair.isEnding !== true) await this.#site.address.begin();
     if (!(await keepLease())) return;
     if (pair.isEnding === true) return this.#end(pair);
     const run = { progress: await readProgress(state, pair) };
@@ -162,6 +157,7 @@ export class Exchange {
     const meeting = await site.meet(known, { wantsQueue, signal });
     const { pair, ours, theirs } = meeting;
     if (pair.order.id !== known.order.id) await obey(pair);
+    await site.address.watch();
     // This comes before the policies, whose meaning depends on it.
     const problems = await followDialect(site.engine, meeting);
     this.#outcomes.set('dialect', { state: '', atMs: clock(), problems });
@@ -313,7 +309,14 @@ export class Exchange {
     if (problem !== undefined) throw new Error(problem);
     for (const what of await this.#site.shared.identities.waiting())
       engine.logger.warn({ what }, `this has only a part of the other site's last change; ${partAdvice}`);
-    const rows = [pairRow, progressRow, challengeRow, remoteRows.at(pair.remote), sharerRows.at(pair.remote)];
+    const rows = [
+      pairRow,
+      progressRow,
+      challengeRow,
+      waiverRow,
+      remoteRows.at(pair.remote),
+      sharerRows.at(pair.remote),
+    ];
     const operations = rows.map((row) => row.delete());
     await tryBatch(engine.state, { conditions: [pairRow.unchanged(stored), essential], operations });
     this.#outcomes.clear();

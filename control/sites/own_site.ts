@@ -82,7 +82,8 @@ export class OwnSite {
     this.keys = options.siteKeys;
     this.address = new AddressProof(engine, async () => {
       const pair = await pairRow.read(engine.state);
-      return pair && (await this.other(pair, new AbortController().signal).call('ping', {})).nowMs;
+      const other = pair && this.other(pair, new AbortController().signal);
+      return other !== undefined && (await other.call('ping', { callsBack: true })).isReached;
     });
     this.buckets = new Buckets(options);
     const bucketPolicies = async (): Promise<string[]> =>

@@ -151,8 +151,14 @@ export const calls = {
     body: z.object({ buckets: z.array(text).max(1000) }),
     answer: z.object({ ofOwners: z.array(text) }),
   },
-  /** The time is absent before release 0.20.2. */
-  ping: { body: z.object({}), answer: z.object({ nowMs: z.number().optional() }) },
+  /**
+   * With `callsBack`, the callee pings the caller's address before it answers, and says whether a store is there. Releases before
+   * 0.20.3 don't. Only release 0.20.2 reads the time.
+   */
+  ping: {
+    body: z.object({ callsBack: z.boolean().optional() }),
+    answer: z.object({ nowMs: z.number().optional(), isReached: z.boolean().optional() }),
+  },
   hello: {
     body: z.object({
       orderId: text,

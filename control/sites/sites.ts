@@ -41,6 +41,8 @@ const maxFailoverLagMs = 60_000;
 const maxListed = 5;
 /** The calls that an administrator of this site signs. */
 const beforePairing: readonly CallName[] = ['past', 'expiry', 'join'];
+/** It must end before the `ping` that has asked for it. */
+const callBackMs = 3000;
 const maxAnswerBytes = 4 * 1024 ** 2;
 
 interface Steering {
@@ -68,7 +70,7 @@ export class Sites {
     this.#pairing = new Pairing(this.own, options);
     this.#clearance = new Clearance(this.own);
     options.engine.pair.admits = (shipment) => this.#clearance.admits(shipment);
-    options.engine.pair.isReal = () => this.own.address.holds();
+    options.engine.pair.isReal = (changedMs) => this.own.address.covers(changedMs);
   }
 
   async pair(request: PairRequest, signal: AbortSignal): Promise<Paired> {
@@ -77,7 +79,6 @@ export class Sites {
     if ((await place.isMarked()) || (await state.exists('state', pairRow.key))) await this.#refuseIfHeld();
     await this.#beginProgress({ mayOtherHaveData: true });
     const paired = await this.#pairing.pair(request, signal);
-    this.own.address.assume();
     await place.mark();
     this.exchange.wake();
     return paired;
@@ -88,7 +89,7 @@ export class Sites {
     const { engine } = this.own;
     if (!(await engine.place.isMarked())) await requirePair(engine);
     const wasUnreached = (await unreachedWarning(engine)) !== undefined;
-    await this.own.address.answer();
+    await this.own.address.waive();
     if ((await engine.place.hold()) === undefined) return wasUnreached;
     if (!(await engine.place.confirm(Buffer.from(engine.randomBytes(8)).toString('hex'))))
       throw refusal("the disks can't be recorded now; see 's3d admin health', and try again");
@@ -142,12 +143,12 @@ export class Sites {
     const hold = await this.own.engine.place.hold();
     if (hold !== undefined && !force)
       throw refusal(`${holdTexts[hold]}; in a drill, -force unpairs it without telling the other site`);
-    const isReal = pair.isEnding !== true && hold === undefined && (await this.own.address.holds());
+    const isReal = pair.isEnding !== true && hold === undefined && (await this.own.address.covers(Infinity));
     if (!force && pair.isEnding !== true) {
       const { theirs } = await this.#meet(pair, signal, '-force unpairs this site alone');
       if (!isReal)
         throw refusal(
-          `the other site hasn't reached this store since its start; try again in a minute. If that doesn't help, ${unreachedAdvice}, and -force unpairs it alone`,
+          `the other site doesn't reach this store; try again in a minute. If that doesn't help, ${unreachedAdvice}, and -force unpairs it alone`,
         );
       const ours = await this.own.report(pair, { withQueue: true });
       const isSent =
@@ -200,7 +201,6 @@ export class Sites {
       if (hold !== undefined) throw refusal(holdTexts[hold]);
       await this.#beginProgress({ mayOtherHaveData: body.buckets.some(({ isBlank }) => !isBlank) });
       const dialect = await this.#pairing.join(body, AbortSignal.timeout(30_000));
-      this.own.address.assume();
       await place.mark();
       const subject = { site: body.caller.name, endpoint: body.caller.endpoint };
       this.own.engine.logger.info({ audit: 'action', client, ...auditedAs(credential), subject }, 'paired');
@@ -223,7 +223,11 @@ export class Sites {
     debts: async (asked) => readDebts(this.own, await requirePair(this.own.engine), asked),
     expiry: (body) => reviewExpiry(this.own, body),
     versioning: (body) => ownersVersioning(this.own, body),
-    ping: () => Promise.resolve({ nowMs: this.own.engine.clock() }),
+    ping: async ({ callsBack }) => {
+      await this.own.address.answer();
+      const isReached = callsBack === true ? await this.#callBack() : undefined;
+      return { nowMs: this.own.engine.clock(), isReached };
+    },
     hello: async ({ orderId, wantsQueue, sendableWithout }) => {
       const pair = await requirePair(this.own.engine);
       await this.own.address.answer();
@@ -256,6 +260,18 @@ export class Sites {
       return {};
     },
   };
+
+  /** Returns whether a store answers at the other site's address. */
+  async #callBack(): Promise<boolean> {
+    const other = this.own.other(await requirePair(this.own.engine), AbortSignal.timeout(callBackMs));
+    try {
+      await other.call('ping', {});
+      return true;
+    } catch (error) {
+      if (error instanceof RemoteError) return false;
+      throw error;
+    }
+  }
 
   /** A store with objects keeps its clients when it is paired. An empty one gets none until it is filled. */
   async #beginProgress({ mayOtherHaveData }: { mayOtherHaveData: boolean }): Promise<void> {

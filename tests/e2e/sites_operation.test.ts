@@ -13,6 +13,7 @@ import { askAdmin } from '../harness/cluster_status.ts';
 import { Disk } from '../harness/disks.ts';
 import type { Endpoint } from '../harness/endpoint.ts';
 import { remoteFlags } from '../harness/remote_flags.ts';
+import { Link } from '../harness/replication/link.ts';
 import { Site } from '../harness/replication/site.ts';
 import { runS3d, s3dOutput } from '../harness/run_s3d.ts';
 import { writeTestConfig } from '../harness/test_config.ts';
@@ -109,6 +110,39 @@ test("a drill on the snapshot of a site's disk sends nothing, and the original n
   await east.admin('site', 'status', '-wait');
   expect(await keysAt(west)).toEqual(['first', 'of the original']);
 });
+
+// To a running process, the loss of its address is the same as being resumed as a clone.
+test.each([
+  { name: 'filesystem', store: filesystem },
+  { name: 'cluster with threads', store: { ...cluster, top: 'gateways = 2' } },
+  { name: 'postgres', store: { ...cluster, databases: 'postgres' } },
+] as const)(
+  'a running site that has lost its address sends nothing until it is confirmed: $name',
+  async ({ store }) => {
+    await using east = await Site.open(store);
+    await using west = await Site.open(filesystem);
+    await using address = await Link.open(east.endpoint.url);
+    await east.s3.send(new aws.CreateBucketCommand({ Bucket }));
+    await east.pair('east west', { there: west, ownUrl: address.url });
+    await put(east, 'first');
+    await east.admin('site', 'status', '-wait');
+
+    address.set('stalled');
+    const lostMs = Date.now();
+    await east.s3.send(new aws.DeleteObjectCommand({ Bucket, Key: 'first' }));
+    await put(east, 'second');
+    const isHeld = async () => {
+      const { last_error, last_error_at } = await east.route(Bucket);
+      return Date.parse(last_error_at ?? '') > lostMs && last_error?.includes('reached this store');
+    };
+    await expect.poll(isHeld, { timeout: 30_000 }).toBe(true);
+    expect(await keysAt(west)).toEqual(['first']);
+    expect((await pairAt(east)).there.lacks).toMatchObject({ versions: 2 });
+
+    await east.admin('site', 'confirm');
+    await expect.poll(() => keysAt(west), { timeout: 30_000 }).toEqual(['second']);
+  },
+);
 
 test('a store that was moved to other disks gets what it has missed, once it is confirmed', async () => {
   await using east = await Site.open({ ...cluster, top: 'gateways = 2' });

@@ -29,6 +29,17 @@ export function hasSameChanges(a: VersionRow, b: VersionRow): boolean {
   return isDeepStrictEqual(ofA, ofB);
 }
 
+/** Returns a time that is no earlier than the last replicated change to a version, or 0 if it had none. */
+export function lastChangeMs({
+  changedMs = {},
+  aclWrites = [],
+  uncoveredMs = 0,
+  revivedMs = 0,
+}: VersionRow): number {
+  const times = [...names.map((name) => changedMs[name] ?? 0), ...aclWrites.map((write) => write.atMs)];
+  return Math.max(uncoveredMs, revivedMs, ...times);
+}
+
 /** Returns the newer value of each attribute. The order in which a store learns of changes doesn't matter. */
 export function mergeAttributes(ours: Attributes, theirs: Attributes): Attributes {
   const newer = (name: Name): Attributes => {

@@ -1,13 +1,12 @@
 /** Copies, restores and planned failovers of a pair. */
-import { expect, it, onTestFinished, vi } from 'vitest';
+import { expect, it } from 'vitest';
 import { recheckRow } from '../../../backend/engine/rows/replication_rows.ts';
-import { BackendError } from '../../../backend/errors.ts';
 import { auditHaltedKey } from '../../../backend/state/lineage.ts';
 import { calls } from '../../../control/sites/protocol.ts';
-import { pairReadiness, pairWarnings } from '../../../control/sites/status.ts';
+import { pairReadiness } from '../../../control/sites/status.ts';
 import { changeIdentity } from './clients.ts';
 import type { PairedSite } from './site.ts';
-import { has, key, settle, signal, statusAt, twoSites, twoStores } from './two_sites.ts';
+import { has, key, signal, statusAt, twoSites, twoStores } from './two_sites.ts';
 
 const halt = (site: PairedSite) => site.machine.state.set('state', auditHaltedKey, Buffer.from('restored'));
 
@@ -54,82 +53,6 @@ it.each(['restored', 'copied'])('takes no bucket, version or order from a site t
   expect((await statusAt(west)).here.writes).toBe('open');
   // The original would never get a version that a copy has taken.
   expect(await has(east, '/fixed/of-west')).toBe(kind === 'restored');
-});
-
-it.each(['runs', 'is stopped'])(
-  "holds a disk's clone back, and warns, while the original %s",
-  async (original) => {
-    const { world, east, west } = await twoSites();
-    await using clone = await east.copy({ isClone: true });
-    east.isReachable = original === 'runs';
-    await clone.send('PUT /fixed/k', { key });
-    for (let round = 0; round < 15; round++) {
-      for (const site of [clone, ...(east.isReachable ? [east] : []), west]) {
-        world.nowMs += 5000;
-        await site.sites.exchange.round(signal);
-      }
-      await clone.replicator.runNow();
-    }
-    expect(await has(west, '/fixed/k')).toBe(false);
-    expect(await pairWarnings(clone.sites.own.engine)).toContainEqual(expect.stringContaining('clone'));
-    if (east.isReachable) expect(await pairWarnings(east.sites.own.engine)).toEqual([]);
-    await expect(clone.sites.unpair({ force: false, signal })).rejects.toThrow('clone');
-    await clone.sites.unpair({ force: true, signal });
-    expect((await statusAt(west)).is_ending).toBe(false);
-  },
-);
-
-it('sends again after a restart, as soon as the other site has reached it', async () => {
-  const { east, west, exchange } = await twoSites();
-  await east.restart();
-  await east.send('PUT /fixed/k', { key });
-  await exchange();
-  await east.replicator.runNow();
-  expect(await has(west, '/fixed/k')).toBe(true);
-});
-
-it('lets an operator vouch for a site that the other one cannot reach', async () => {
-  const { world, east, west, exchange } = await twoSites();
-  await east.restart();
-  east.isReachable = false;
-  await east.send('PUT /fixed/k', { key });
-  await exchange();
-  world.nowMs += 61_000;
-  await exchange();
-  expect((await statusAt(east)).here.problems).toEqual([expect.stringContaining("hasn't reached")]);
-  expect(await east.sites.confirm()).toBe(true);
-  await east.replicator.runNow();
-  expect(await has(west, '/fixed/k')).toBe(true);
-  expect(await pairWarnings(east.sites.own.engine)).toEqual([]);
-});
-
-it("doesn't wait long for a call that a gateway of an earlier release may have got", async () => {
-  const { world, east, west, exchange } = await twoSites();
-  await east.restart();
-  east.isReachable = false;
-  Object.assign(east.sites.own.engine, {
-    requireFormat: (version: number) =>
-      version < 14 ? Promise.resolve() : Promise.reject(new BackendError('ServiceUnavailable', 'Upgrade.')),
-  });
-  await east.send('PUT /fixed/k', { key });
-  await exchange();
-  world.nowMs += 61_000;
-  await exchange();
-  await east.replicator.runNow();
-  expect(await has(west, '/fixed/k')).toBe(true);
-  expect(await pairWarnings(east.sites.own.engine)).toEqual([]);
-});
-
-it('lets any gateway unpair once the other site has reached the store', async () => {
-  const { world, east, west, exchange } = await twoSites();
-  await east.restart();
-  const idle = east.newGateway();
-  await idle.exchange.round(signal);
-  await exchange();
-  world.nowMs += 11_000;
-  await east.sites.exchange.round(signal);
-  await idle.unpair({ force: true, signal });
-  expect((await statusAt(west)).is_ending).toBe(true);
 });
 
 it('fences a copy, because it may be the real site after a move', async () => {
@@ -328,62 +251,4 @@ it('sends clients away from a moved site until it has the writes that it has mis
   west.sites.own.engine.pair.admits = admits;
   await sync();
   expect([await has(east, '/fixed/missed'), ...(await probe(east))]).toEqual([true, true]);
-});
-
-it('sends nothing after a step of its clock until it is called, because it may be a resumed snapshot', async () => {
-  const { east, west, sync } = await twoSites();
-  east.steppedMs += 3_600_000;
-  await east.send('PUT /fixed/k', { key });
-  await east.replicator.runNow();
-  expect(await has(west, '/fixed/k')).toBe(false);
-  await sync();
-  expect(await has(west, '/fixed/k')).toBe(true);
-});
-
-it.each(['have stood still', 'have run on'])(
-  'sends nothing after a pause until it is called, if its clocks %s',
-  async (clocks) => {
-    const { world, east, west, sync } = await twoSites();
-    await east.send('PUT /fixed/before', { key });
-    await sync();
-    // The clone runs for a moment, and the other site calls the original.
-    world.nowMs += 120_000 + 1500;
-    if (clocks === 'have stood still') east.missedMs = 120_000;
-    else {
-      const spy = vi.spyOn(performance, 'now').mockReturnValue(performance.now() + 120_000);
-      onTestFinished(() => spy.mockRestore());
-    }
-    await east.send('PUT /fixed/k', { key });
-    await east.replicator.runNow();
-    await east.sites.exchange.round(signal);
-    world.nowMs += 2000;
-    await east.replicator.runNow();
-    expect(await has(west, '/fixed/k')).toBe(false);
-    await sync();
-    expect(await has(west, '/fixed/k')).toBe(true);
-  },
-);
-
-it('warns at a clone whose clock was set back', async () => {
-  const { world, east } = await twoSites();
-  await using clone = await east.copy({ isClone: true });
-  await clone.sites.exchange.round(signal);
-  world.nowMs -= 7_200_000;
-  expect(await pairWarnings(clone.sites.own.engine)).toContainEqual(expect.stringContaining('clone'));
-});
-
-it('tells the other site of a forced unpair at an idle gateway, long after a step of its clock', async () => {
-  const sites = await twoSites();
-  const { east, west } = sites;
-  const { pair } = east.sites.own.engine;
-  const { admits } = pair;
-  const idle = east.newGateway();
-  pair.admits = admits;
-  await idle.exchange.round(signal);
-  await sites.sync();
-  east.steppedMs += 20_000;
-  await idle.exchange.round(signal, () => Promise.resolve(false));
-  await settle(sites);
-  await idle.unpair({ force: true, signal });
-  expect((await statusAt(west)).is_ending).toBe(true);
 });

@@ -158,6 +158,11 @@ describe('what clients see', () => {
     keepsAllPromises(...pair, { at, do: 'copy', acts: [act], isClone: true }),
   );
 
+  it.each(['put', 'unpair'] as const)(
+    "keeps the %s of a running machine's clone from the other site",
+    (act) => keepsAllPromises(...pair, { at, do: 'copy', acts: [act], isResumed: true }),
+  );
+
   it.each<Step>([publish, { at, do: 'lifecycle', bucket, prefixes: ['a'] }])(
     "keeps a bucket's $do from the objects of one that the other site has made",
     (setting) => keepsAllPromises(...pair, make, inWest(make), inWest(put), setting, sync, ...expire),

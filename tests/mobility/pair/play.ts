@@ -239,10 +239,10 @@ class Game {
     await this.#work({ at, do: 'exchange' });
   }
 
-  async #runCopy({ at, acts, isClone }: Step<'copy'>): Promise<void> {
+  async #runCopy({ at, acts, isClone, isResumed = false }: Step<'copy'>): Promise<void> {
     const { world, sites, judge } = this.#parts;
     const before = await this.#pairs();
-    await using copy = await sites[at].copy({ isClone });
+    await using copy = await (isResumed ? sites[at].resumeClone() : sites[at].copy({ isClone }));
     const refused = (error: unknown): void => {
       if (!(error instanceof ControlRefusedError)) throw error;
     };

@@ -61,7 +61,11 @@ interface Arguments {
   /** Ends the halt after a restore. */
   resume: object;
   /** Starts a copy of the store, which runs its jobs after each of these, and is thrown away. */
-  copy: { acts: readonly ('put' | 'delete' | 'failover' | 'unpair')[]; isClone?: boolean };
+  copy: {
+    acts: readonly ('put' | 'delete' | 'failover' | 'unpair')[];
+    isClone?: boolean;
+    isResumed?: boolean;
+  };
   /** Replaces the site by a new store with the same config. */
   destroy: object;
   pair: object;
@@ -255,7 +259,7 @@ function features(random: Random): Record<Feature, Draw[]> {
         (at) => ({
           ...{ at, do: 'copy' },
           acts: (['put', 'delete', 'failover', 'unpair'] as const).filter(() => random.chance(0.5)),
-          isClone: random.chance(0.5),
+          ...random.pick([{ isResumed: true }, { isClone: true }, {}, {}]),
         }),
       ],
     ],

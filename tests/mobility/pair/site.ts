@@ -39,8 +39,6 @@ export class PairedSite implements AsyncDisposable {
   disk = 'first';
   /** How far its wall clock has been set ahead. The monotonic clock didn't follow. */
   steppedMs = 0;
-  /** How long its clocks have stood still. */
-  missedMs = 0;
   machine!: Machine;
   engine!: Engine;
   replicator!: Replicator;
@@ -83,6 +81,19 @@ export class PairedSite implements AsyncDisposable {
     copy.#clusterSecret = this.#clusterSecret;
     await copy.#start(new Machine(this.#world, this.machine.state.rows, this.machine.contents));
     return copy;
+  }
+
+  /**
+   * Clones the running machine with its memory. The clone gets the running process, and this site starts another one, which
+   * is the same to all but the clone.
+   */
+  async resumeClone(): Promise<PairedSite> {
+    const clone = new PairedSite(this.#world, this.#region);
+    const { machine, engine, replicator, sites, iam } = this;
+    Object.assign(clone, { machine, engine, replicator, sites, iam });
+    clone.#s3 = this.#s3;
+    await this.#start(new Machine(this.#world, machine.state.rows, machine.contents));
+    return clone;
   }
 
   /** `s3d admin db restore`, which takes a minute and halts deletion. */
@@ -169,8 +180,7 @@ export class PairedSite implements AsyncDisposable {
     });
     this.engine = await openEngine({
       ...{ type: 'filesystem', state, data, region, logger },
-      clock: () => clock() - this.missedMs,
-      monotonicClock: () => clock() - this.missedMs - this.steppedMs,
+      ...{ clock, monotonicClock: () => clock() - this.steppedMs },
       ...{ randomBytes, runsBackgroundJobs: false },
       remotes: () => stored,
       place: () => Promise.resolve({ disk: this.disk }),
