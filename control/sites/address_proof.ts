@@ -3,10 +3,11 @@ import { hasFormat, type EngineContext } from '../../backend/engine/context.ts';
 import { RemoteError } from '../../backend/remotes/remote.ts';
 import { integer } from '../../backend/state/fields.ts';
 import { defineRow } from '../../backend/state/row.ts';
+import { tryBatch } from '../../backend/state/state_rows.ts';
 import { readableDuration } from '../../base/text/durations.ts';
 import { essential } from '../../s3db/database.ts';
 
-/** Stored by a process that needs a proof, and deleted by the other site's next call. */
+/** Stored by a process that needs a proof. Its absence is the proof, so nothing but a call of the other site may delete it. */
 export const challengeRow = defineRow({
   key: 'site:challenge',
   kind: 'challenge for the other site',
@@ -26,11 +27,13 @@ export const waiverRow = defineRow({
 const overdueMs = 60_000;
 /** Lifetime of a proof. An old snapshot's queue has changes that the real site has taken back long ago. */
 const proofMs = 10_000;
+/** Allows for the clocks of other gateways. Younger changes each wait for an attempt that begins after them. */
+const skewMs = 250;
 /** How long a process waits while the calls may be reaching a gateway that doesn't know the challenge. */
 const upgradeMs = 15_000;
 /** A snapshot keeps the waiver, so it must not last for ever. */
 const waiverMs = 86_400_000;
-/** Before release 0.20.3, a gateway neither calls back nor counts a call back. The proof then waits for the next exchange. */
+/** If a call back fails, or a gateway has a release before 0.20.3, the proof waits for the other site's next exchange. */
 const polls = { count: 30, pauseMs: 100 };
 
 /**
@@ -85,9 +88,14 @@ export class AddressProof {
     return (this.#attempt ??= this.#prove().finally(() => (this.#attempt = undefined)));
   }
 
-  /** Stores a challenge once a minute, so that `health` warns at a clone that has nothing to send. */
+  /**
+   * Asks for a call once a minute, so that `health` warns at a clone that has nothing to send.
+   * @throws RemoteError
+   */
   async watch(): Promise<void> {
-    if (this.#ageMs(this.#challenged) > overdueMs && !(await this.#hasWaiver())) await this.#challenge();
+    if (this.#ageMs(this.#challenged) <= overdueMs) return;
+    await this.#challenge();
+    if (!(await this.#isWaived())) await this.#callBack();
   }
 
   /** Records that the other site has called. */
@@ -101,7 +109,7 @@ export class AddressProof {
   /** Lets the running processes send without a proof, as long as the other site finds no store at this site's address. */
   async waive(): Promise<void> {
     const { state, clock } = this.#engine;
-    const operations = [challengeRow.delete(), waiverRow.put({ sinceMs: Math.floor(clock()) })];
+    const operations = [waiverRow.put({ sinceMs: Math.floor(clock()) })];
     await state.batch({ conditions: [essential], operations });
   }
 
@@ -109,7 +117,7 @@ export class AddressProof {
     const [proven, now] = [this.#proven, this.#now()];
     if (proven === undefined || this.#ageMs(proven) > proofMs) return false;
     // A clock that was set back gives new changes early times.
-    return changedMs < Math.floor(Math.min(proven.wallMs, now.wallMs - now.monotonicMs + proven.monotonicMs));
+    return changedMs + skewMs < Math.min(proven.wallMs, now.wallMs - now.monotonicMs + proven.monotonicMs);
   }
 
   async #prove(): Promise<boolean> {
@@ -124,34 +132,39 @@ export class AddressProof {
     return true;
   }
 
+  /** Deletes a waiver that no longer holds, so that `health` warns again. */
   async #isWaived(): Promise<boolean> {
-    if (!(await this.#hasWaiver())) return false;
-    // A call back may take until its timeout.
-    if (this.#ageMs(this.#cutOff) < overdueMs) return true;
-    if ((await this.#callBack()) === true) {
-      await this.#engine.state.batch({ conditions: [essential], operations: [waiverRow.delete()] });
-      return false;
-    }
-    this.#cutOff = this.#now();
-    return true;
+    const { state, clock } = this.#engine;
+    const waiver = await waiverRow.find(state);
+    if (waiver === undefined) return false;
+    const { sinceMs } = waiver.row;
+    // A process that has started since may run on a clone of the disks.
+    const isValid = sinceMs > this.#startedMs && Math.abs(clock() - sinceMs) < waiverMs;
+    if (isValid && (await this.#isCutOff())) return true;
+    await tryBatch(state, {
+      conditions: [waiverRow.unchanged(waiver), essential],
+      operations: [waiverRow.delete()],
+    });
+    return false;
   }
 
-  /** A process that has started since may run on a clone of the disks. */
-  async #hasWaiver(): Promise<boolean> {
-    const { state, clock } = this.#engine;
-    const { sinceMs = 0 } = (await waiverRow.read(state)) ?? {};
-    return sinceMs > this.#startedMs && Math.abs(clock() - sinceMs) < waiverMs;
+  /** The answer is reused, because a call back may take until its timeout. */
+  async #isCutOff(): Promise<boolean> {
+    if (this.#ageMs(this.#cutOff) < overdueMs) return true;
+    if ((await this.#callBack()) === true) return false;
+    this.#cutOff = this.#now();
+    return true;
   }
 
   async #isCalled(): Promise<boolean> {
     const { state, clock, sleep } = this.#engine;
     const sinceMs = await this.#challenge();
     if (clock() - sinceMs > upgradeMs && !(await hasFormat(this.#engine, 14))) return true;
-    const isReached = await this.#callBack();
+    await this.#callBack();
     for (let poll = 0; ; poll++) {
       // Another process may have stored the next challenge already.
       if ((await challengeRow.read(state))?.sinceMs !== sinceMs) return true;
-      if (isReached === false || poll === polls.count) return false;
+      if (poll === polls.count) return false;
       await sleep(polls.pauseMs);
     }
   }
@@ -188,8 +201,9 @@ export class AddressProof {
 /** Returns a warning if the other site should have called by now. */
 export async function unreachedWarning(engine: EngineContext): Promise<string | undefined> {
   const challenge = await challengeRow.read(engine.state);
+  if (challenge === undefined || (await engine.state.exists('state', waiverRow.key))) return undefined;
   // A clock that was set back must not hide the warning.
-  const ageMs = challenge === undefined ? 0 : Math.abs(engine.clock() - challenge.sinceMs);
+  const ageMs = Math.abs(engine.clock() - challenge.sinceMs);
   if (ageMs <= overdueMs || !(await hasFormat(engine, 14))) return undefined;
   return `the paired site hasn't reached this store for ${readableDuration(ageMs / 1000)}, so versions wait: ${unreachedAdvice}`;
 }

@@ -10,7 +10,7 @@ import { tryBatch } from '../../backend/state/state_rows.ts';
 import { Job } from '../../base/async/job.ts';
 import { messageOf } from '../../base/text/error_causes.ts';
 import { essential } from '../../s3db/database.ts';
-import { challengeRow, waiverRow } from './address_proof.ts';
+import { waiverRow } from './address_proof.ts';
 import { bucketOf } from './buckets.ts';
 import { asValues } from './entries.ts';
 import { waitOfGrant, waitOfRights } from './late_grants.ts';
@@ -157,7 +157,6 @@ export class Exchange {
     const meeting = await site.meet(known, { wantsQueue, signal });
     const { pair, ours, theirs } = meeting;
     if (pair.order.id !== known.order.id) await obey(pair);
-    await site.address.watch();
     // This comes before the policies, whose meaning depends on it.
     const problems = await followDialect(site.engine, meeting);
     this.#outcomes.set('dialect', { state: '', atMs: clock(), problems });
@@ -194,6 +193,7 @@ export class Exchange {
       await note({ isFilled: true, isRefilling: false });
     const side = waiting.find((one) => hasArrived[one]);
     if (side !== undefined) await obey(await follow(site.engine, opened(site.engine, order, side)));
+    await site.address.watch();
   }
 
   async #noteDeleted({ ours }: Meeting, { deletedIds = [] }: Progress): Promise<Partial<Progress>> {
@@ -309,14 +309,7 @@ export class Exchange {
     if (problem !== undefined) throw new Error(problem);
     for (const what of await this.#site.shared.identities.waiting())
       engine.logger.warn({ what }, `this has only a part of the other site's last change; ${partAdvice}`);
-    const rows = [
-      pairRow,
-      progressRow,
-      challengeRow,
-      waiverRow,
-      remoteRows.at(pair.remote),
-      sharerRows.at(pair.remote),
-    ];
+    const rows = [pairRow, progressRow, waiverRow, remoteRows.at(pair.remote), sharerRows.at(pair.remote)];
     const operations = rows.map((row) => row.delete());
     await tryBatch(engine.state, { conditions: [pairRow.unchanged(stored), essential], operations });
     this.#outcomes.clear();

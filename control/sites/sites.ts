@@ -201,6 +201,7 @@ export class Sites {
       if (hold !== undefined) throw refusal(holdTexts[hold]);
       await this.#beginProgress({ mayOtherHaveData: body.buckets.some(({ isBlank }) => !isBlank) });
       const dialect = await this.#pairing.join(body, AbortSignal.timeout(30_000));
+      await this.own.address.answer();
       await place.mark();
       const subject = { site: body.caller.name, endpoint: body.caller.endpoint };
       this.own.engine.logger.info({ audit: 'action', client, ...auditedAs(credential), subject }, 'paired');

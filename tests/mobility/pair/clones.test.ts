@@ -1,6 +1,8 @@
 /** Tests that the clone of a site's disks or running machine sends nothing, and that the real site does. */
 import { describe, expect, it, vi } from 'vitest';
 import { BackendError } from '../../../backend/errors.ts';
+import { unreachedWarning } from '../../../control/sites/address_proof.ts';
+import { changePair } from '../../../control/sites/orders.ts';
 import { pairWarnings } from '../../../control/sites/status.ts';
 import type { PairedSite } from './site.ts';
 import { has, key, settle, signal, statusAt, twoSites, type TwoSites } from './two_sites.ts';
@@ -64,7 +66,7 @@ describe.each(['runs', 'is stopped'])('a clone that resumes at once, while the o
     const sites = await withProof();
     const { east, west, world } = sites;
     await east.send('PUT /fixed/queued', { key });
-    world.nowMs += 10;
+    world.nowMs += 1000;
     expect(await east.sites.own.engine.pair.isReal?.(Infinity)).toBe(true);
     await using clone = await resume(sites);
     expect((await clone.send(`PUT /fixed/queued?${part}=`, { key, body })).status).toBe(200);
@@ -121,10 +123,39 @@ describe.each(['runs', 'is stopped'])('a clone that resumes at once, while the o
   });
 });
 
+it.each<[string, (clone: PairedSite) => Promise<unknown>]>([
+  ['is confirmed', (clone) => clone.sites.confirm()],
+  [
+    'is unpaired',
+    async (clone) => {
+      await changePair(clone.sites.own.engine, (pair) => ({ ...pair, isEnding: true }));
+      await clone.sites.exchange.round(signal);
+    },
+  ],
+])('takes it for no call if a clone %s while it waits for one', async (_, act) => {
+  const { east, west } = await withProof();
+  await using clone = await east.resumeClone();
+  const answer = west.sites.answer.bind(west.sites);
+  vi.spyOn(west.sites, 'answer').mockImplementationOnce(async (call) => {
+    await act(clone);
+    return answer(call);
+  });
+  expect(await clone.sites.own.engine.pair.isReal?.(Infinity)).toBe(false);
+});
+
+it("doesn't warn at a real site whose other site pauses its exchanges", async () => {
+  const { world, east } = await twoSites();
+  for (let round = 0; round < 13; round++) {
+    world.nowMs += 11_000;
+    await east.sites.exchange.round(signal);
+  }
+  expect(await pairWarnings(east.sites.own.engine)).toEqual([]);
+});
+
 it("doesn't send the queue of an old snapshot", async () => {
   const { world, east, west } = await withProof();
   await east.send('PUT /fixed/queued', { key });
-  world.nowMs += 10;
+  world.nowMs += 1000;
   await east.sites.own.engine.pair.isReal?.(Infinity);
   await using clone = await east.resumeClone();
   world.nowMs += 11_000;
@@ -135,25 +166,28 @@ it("doesn't send the queue of an old snapshot", async () => {
 it('proves its address once for all versions in the queue', async () => {
   const { world, east, west } = await twoSites();
   for (let count = 0; count < 50; count++) await east.send(`PUT /fixed/${count}`, { key });
-  world.nowMs += 10;
+  world.nowMs += 1000;
   const answer = vi.spyOn(west.sites, 'answer');
   await east.replicator.runNow();
   expect(await has(west, '/fixed/49')).toBe(true);
   expect(answer.mock.calls.filter(([call]) => call.name === 'ping')).toHaveLength(1);
 });
 
-it("sends to a site that doesn't call back, as soon as that begins its next exchange", async () => {
-  const { east, west } = await twoSites();
-  withoutCallBack(west);
-  await east.send('PUT /fixed/k', { key });
-  const answer = west.sites.answer.bind(west.sites);
-  west.sites.answer = async (call) => {
-    if (call.name === 'ping') setImmediate(() => void west.sites.exchange.round(signal));
-    return answer(call);
-  };
-  await east.replicator.runNow();
-  expect(await has(west, '/fixed/k')).toBe(true);
-});
+it.each([{}, { isReached: false }])(
+  "sends with the other site's next exchange if its ping answers %j",
+  async (said) => {
+    const { east, west } = await twoSites();
+    await east.send('PUT /fixed/k', { key });
+    const answer = west.sites.answer.bind(west.sites);
+    west.sites.answer = async (call) => {
+      if (call.name !== 'ping') return answer(call);
+      setImmediate(() => void west.sites.exchange.round(signal));
+      return { json: JSON.stringify(said) };
+    };
+    await east.replicator.runNow();
+    expect(await has(west, '/fixed/k')).toBe(true);
+  },
+);
 
 describe("an operator's confirmation of a site that can't be reached", () => {
   async function confirmed() {
@@ -175,7 +209,8 @@ describe("an operator's confirmation of a site that can't be reached", () => {
   it("doesn't pass to a clone of the disks", async () => {
     const { east, sends } = await confirmed();
     await using clone = await east.copy({ isClone: true });
-    expect(await sends(clone)).toBe(false);
+    expect([await sends(clone), await sends(clone)]).toEqual([false, false]);
+    expect(await unreachedWarning(clone.sites.own.engine)).toContain('clone');
   });
 
   it('ends at a resumed clone once the original can be reached', async () => {
