@@ -106,11 +106,24 @@ export class AddressProof {
       await state.batch({ conditions: [essential], operations: rows.map((row) => row.delete()) });
   }
 
-  /** Lets the running processes send without a proof, as long as the other site finds no store at this site's address. */
-  async waive(): Promise<void> {
+  /**
+   * Takes an operator's word that this is the real site. If the other site finds no store at this site's address, the running
+   * processes may then send without a proof.
+   * @returns `taken` if another store answers at the address, and `unneeded` also if the other site doesn't answer
+   */
+  async waive(): Promise<'waived' | 'unneeded' | 'taken'> {
     const { state, clock } = this.#engine;
+    try {
+      const isReached = await this.#callBack();
+      if (isReached !== false && (await this.#isCalled())) return 'unneeded';
+      if (isReached === true) return 'taken';
+    } catch (error) {
+      if (error instanceof RemoteError) return 'unneeded';
+      throw error;
+    }
     const operations = [waiverRow.put({ sinceMs: Math.floor(clock()) })];
     await state.batch({ conditions: [essential], operations });
+    return 'waived';
   }
 
   #isProven(changedMs: number): boolean {
@@ -132,7 +145,7 @@ export class AddressProof {
     return true;
   }
 
-  /** Deletes a waiver that no longer holds, so that `health` warns again. */
+  /** Deletes a waiver that no longer holds, so that the warning says that versions wait. */
   async #isWaived(): Promise<boolean> {
     const { state, clock } = this.#engine;
     const waiver = await waiverRow.find(state);
@@ -200,10 +213,11 @@ export class AddressProof {
 
 /** Returns a warning if the other site should have called by now. */
 export async function unreachedWarning(engine: EngineContext): Promise<string | undefined> {
+  if (await engine.state.exists('state', waiverRow.key))
+    return "the paired site can't reach this store, so changes of users and buckets wait, revocations too; since 's3d admin site confirm', versions from before such changes are sent";
   const challenge = await challengeRow.read(engine.state);
-  if (challenge === undefined || (await engine.state.exists('state', waiverRow.key))) return undefined;
   // A clock that was set back must not hide the warning.
-  const ageMs = Math.abs(engine.clock() - challenge.sinceMs);
+  const ageMs = challenge === undefined ? 0 : Math.abs(engine.clock() - challenge.sinceMs);
   if (ageMs <= overdueMs || !(await hasFormat(engine, 14))) return undefined;
-  return `the paired site hasn't reached this store for ${readableDuration(ageMs / 1000)}, so versions wait: ${unreachedAdvice}`;
+  return `the paired site hasn't reached this store for ${readableDuration(ageMs / 1000)}, so all changes wait, revocations too: ${unreachedAdvice}`;
 }

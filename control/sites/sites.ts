@@ -11,7 +11,7 @@ import { checkShape } from '../../base/parsing/check_shape.ts';
 import { answerOf } from '../error_answers.ts';
 import { ControlRefusedError } from '../refused_error.ts';
 import type { PairRequest } from './shapes.ts';
-import { unreachedAdvice, unreachedWarning } from './address_proof.ts';
+import { unreachedAdvice } from './address_proof.ts';
 import { Clearance } from './clearance.ts';
 import { readDebt, readDebts } from './late_grants.ts';
 import { readPast } from './earlier_pair.ts';
@@ -84,13 +84,17 @@ export class Sites {
     return paired;
   }
 
-  /** Declares a copied, moved or restored store to be the real site. Returns false if nothing held it back. */
+  /** Declares a copied, moved, restored or unreachable store to be the real site. Returns false if nothing held it back. */
   async confirm(): Promise<boolean> {
     const { engine } = this.own;
     if (!(await engine.place.isMarked())) await requirePair(engine);
-    const wasUnreached = (await unreachedWarning(engine)) !== undefined;
-    await this.own.address.waive();
-    if ((await engine.place.hold()) === undefined) return wasUnreached;
+    const isPaired = await engine.state.exists('state', pairRow.key);
+    const waiver = isPaired ? await this.own.address.waive() : 'unneeded';
+    if (waiver === 'taken')
+      throw refusal(
+        "another store answers at this site's address, so this one is a copy or a clone; to replace that store, stop it first",
+      );
+    if ((await engine.place.hold()) === undefined) return waiver === 'waived';
     if (!(await engine.place.confirm(Buffer.from(engine.randomBytes(8)).toString('hex'))))
       throw refusal("the disks can't be recorded now; see 's3d admin health', and try again");
     this.exchange.wake();

@@ -124,7 +124,7 @@ describe.each(['runs', 'is stopped'])('a clone that resumes at once, while the o
 });
 
 it.each<[string, (clone: PairedSite) => Promise<unknown>]>([
-  ['is confirmed', (clone) => clone.sites.confirm()],
+  ['is confirmed', (clone) => expect(clone.sites.confirm()).rejects.toThrow('another store answers')],
   [
     'is unpaired',
     async (clone) => {
@@ -194,7 +194,7 @@ describe("an operator's confirmation of a site that can't be reached", () => {
     const sites = await withProof();
     const { world, east, west } = sites;
     east.isReachable = false;
-    await east.sites.confirm();
+    expect(await east.sites.confirm()).toBe(true);
     const sends = async (site: PairedSite): Promise<boolean> => {
       world.nowMs += 61_000;
       const path = `/fixed/${world.nowMs}`;
@@ -281,7 +281,11 @@ it('lets an operator vouch for a site that the other one cannot reach', async ()
   expect(await east.sites.confirm()).toBe(true);
   await east.replicator.runNow();
   expect(await has(west, '/fixed/k')).toBe(true);
+  expect(await pairWarnings(east.sites.own.engine)).toEqual([expect.stringContaining('revocations too')]);
+  east.isReachable = true;
+  await exchange();
   expect(await pairWarnings(east.sites.own.engine)).toEqual([]);
+  expect(await east.sites.confirm()).toBe(false);
 });
 
 it("doesn't wait long for a call that a gateway of an earlier release may have got", async () => {
