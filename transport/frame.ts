@@ -32,6 +32,7 @@
  * ```
  */
 import { Buffer } from 'node:buffer';
+import { DataGatherer } from './data_gatherer.ts';
 import { TransportError } from './errors.ts';
 import {
   maxDataBytes,
@@ -131,14 +132,14 @@ interface FrameEvents {
   onLastFrame?(id: number): void;
   /** Called for each complete frame except DATA. `payload` may be a view of a larger buffer. */
   onFrame(type: number, flags: number, id: number, payload: Buffer): void;
-  /** Called for each part of a DATA frame as soon as it arrives. `last` is true at the end of the body. */
+  /** Called for each part of a DATA frame as soon as it arrives, unless it is gathered. `last` is true at the end of the body. */
   onData(id: number, part: Buffer, last: boolean): void;
 }
 
 const empty = Buffer.alloc(0);
 
 /**
- * Splits a byte stream into frames. Buffers at most one frame, and never DATA. Checks type and length before it buffers
+ * Splits a byte stream into frames. Buffers at most one frame. Checks type and length before it buffers
  * anything, so that a false length costs no memory.
  *
  * `push` throws a TransportError `protocol` at the first invalid byte. The parser must not be used after that.
@@ -146,6 +147,7 @@ const empty = Buffer.alloc(0);
 export class FrameParser {
   readonly #events: FrameEvents;
   #kind: LaneKind | undefined;
+  #gatherer: DataGatherer | undefined;
   #stopped = false;
   /** The bytes of an incomplete frame header. */
   readonly #head = Buffer.alloc(frameHeaderBytes);
@@ -168,9 +170,11 @@ export class FrameParser {
 
   /**
    * Called when the handshake is complete: from the next frame on, only the frames of this kind of lane are allowed.
+   * @param options.gathers whether large DATA frames are passed on in one piece
    */
-  authenticated(kind: LaneKind): void {
+  authenticated(kind: LaneKind, { gathers = false } = {}): void {
     this.#kind = kind;
+    if (gathers) this.#gatherer = new DataGatherer();
   }
 
   /** Stops all events, even for data that was already pushed. */
@@ -226,8 +230,9 @@ export class FrameParser {
       const done = this.#left === 0;
       const part = taken === 0 ? empty : chunk.subarray(offset, end);
       const last = done && (this.#flags & flagEnd) !== 0;
+      const ready = this.#gatherer === undefined ? part : this.#gatherer.add(part, this.#left);
       if (done) this.#left = -1;
-      this.#events.onData(this.#id, part, last);
+      if (ready !== undefined) this.#events.onData(this.#id, ready, last);
       return end;
     }
     let payload = taken === 0 ? empty : chunk.subarray(offset, end);

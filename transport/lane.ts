@@ -288,8 +288,8 @@ export class Lane {
   }
 
   #authenticated(kind: LaneKind): void {
-    this.#parser.authenticated(kind);
     this.#lendsChunks = kind === 'bulk' && this.#stream.givesChunks === true;
+    this.#parser.authenticated(kind, { gathers: kind === 'bulk' && !this.#lendsChunks });
     this.writer.maxDataBytes = kind === 'bulk' ? maxDataBytes : maxSmallDataBytes;
   }
 
