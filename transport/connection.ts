@@ -77,7 +77,7 @@ export class PeerConnection {
       onStalled: () => options.onStalled(),
       onBeat: () => {
         // Where large packets vanish, all connections then fall silent at once, and not each when it is needed.
-        if (/http[23]$/.test(connection.via)) self.lane('small').lane.pad();
+        if (/(?:http[23]|tls)$/.test(connection.via)) self.lane('small').lane.pad();
       },
       onDown: () => self.#lose(new TransportError('unreachable', `silent for ${downAfterMs} ms`)),
     });
@@ -85,7 +85,7 @@ export class PeerConnection {
     return self;
   }
 
-  /** Name of the driver that the connection uses. `auto` chooses `http3` or `http2`. */
+  /** Name of the driver that the connection uses. `auto` chooses `http3`, `tls` or `http2`. */
   get via(): string {
     return this.#connection.via;
   }

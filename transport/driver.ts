@@ -104,7 +104,7 @@ export interface Listener {
 
 export interface Connection {
   /**
-   * Name of the driver that the connection uses. `auto` chooses `http3` or `http2`. WebTransport sessions are
+   * Name of the driver that the connection uses. `auto` chooses `http3`, `tls` or `http2`. WebTransport sessions are
    * `webtransport/http3` or `webtransport/http2`.
    */
   readonly via: string;

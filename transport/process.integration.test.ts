@@ -13,7 +13,7 @@ import { Rig, certificate, clusterId, secret } from './testing/rig.ts';
 
 const script = join(import.meta.dirname, 'testing', 'child_process.ts');
 
-describe.each(['http2', 'http3', 'webtransport'] as const)('processes over %s', (driver) => {
+describe.each(['http2', 'tls', 'http3', 'webtransport'] as const)('processes over %s', (driver) => {
   const rig = new Rig({ driver: () => selectDriver(driver), secure: true });
   let directory: string;
 

@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import type { ByteStream } from './driver.ts';
-import { http2Driver } from './drivers/http2.ts';
+import { http2Driver, tlsDriver } from './drivers/http2.ts';
 import { http3Driver } from './drivers/http3.ts';
 import { certificateName } from './peer_name.ts';
 import { authority, certificate, clusterId, echo, Rig } from './testing/rig.ts';
@@ -15,6 +15,8 @@ describe.each([
   { listener: http2Driver, onward: http2Driver },
   { listener: http3Driver, onward: http2Driver },
   { listener: http3Driver, onward: http3Driver },
+  { listener: tlsDriver, onward: tlsDriver },
+  { listener: http3Driver, onward: tlsDriver },
 ])('a listener of $listener.name', ({ listener, onward }) => {
   const rig = new Rig({ driver: () => listener, secure: true });
   afterEach(() => rig.close());
@@ -41,7 +43,9 @@ describe.each([
     rig.onClose(() => toServer.close());
     rig.onClose(() => relay.close());
     const call = (to: number) =>
-      rig.dial(to, { driver: http2Driver }).call('echo', {}, { deadlineMs: 60_000 });
+      rig
+        .dial(to, { driver: onward === tlsDriver ? onward : http2Driver })
+        .call('echo', {}, { deadlineMs: 60_000 });
 
     await expect(call(relay.port)).rejects.toThrow('another TLS session');
     await expect(call(port)).resolves.toBeDefined();

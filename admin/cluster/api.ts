@@ -24,6 +24,11 @@ export const shardNode = named('ShardNode', {
   set: z.int().optional(),
   zone: text.optional(),
   rack: text.optional(),
+  protocol: text
+    .optional()
+    .describe(
+      "Protocol of the answering gateway's connection to the node: `http3`, `tls`, `http2`, `webtransport/http3` or `webtransport/http2`.",
+    ),
 });
 export type ShardNode = Json<typeof shardNode>;
 

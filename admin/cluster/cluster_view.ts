@@ -110,7 +110,10 @@ export interface DirectoryView {
  */
 export type FailedDiskView = FailedDisk;
 
-export interface NodeView extends Pick<ShardNode, 'id' | 'host' | 'port' | 'weight' | 'zone' | 'rack'> {
+export interface NodeView extends Pick<
+  ShardNode,
+  'id' | 'host' | 'port' | 'weight' | 'zone' | 'rack' | 'protocol'
+> {
   /** Whether the node answers. A node that was removed for good is not expected to. */
   readonly state: 'up' | 'suspect' | 'down' | 'removed';
   /** Erasure set of the node. Absent on the free ring. */

@@ -62,6 +62,7 @@ export function describeNode(node: NodeView): ShardNode {
     set: node.set,
     zone: node.zone,
     rack: node.rack,
+    protocol: node.protocol,
   };
 }
 

@@ -27,6 +27,8 @@ export interface ShardNode {
   /** The node's shards, in this process or behind the network transport. */
   readonly storage: ShardStorage;
   state(): NodeState;
+  /** Returns the protocol of this process's connection to the node, if it has one. */
+  readonly protocol?: () => string | undefined;
   /** Returns the reader of the node's blocks in the page cache, if the node is in this process and is up. */
   readonly cachedBlocks?: () => CachedBlocks | undefined;
 }

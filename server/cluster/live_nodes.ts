@@ -122,7 +122,7 @@ export class LiveNodes {
       };
     }
     const { peer, storage } = this.#connections.get(id) ?? this.#dial(member);
-    return { ...shown, storage, state: () => peer.state };
+    return { ...shown, storage, state: () => peer.state, protocol: () => peer.via };
   }
 
   #dial(member: Member): Connection {

@@ -52,7 +52,7 @@ const tableNotes: Readonly<Record<string, string>> = {
   discovery:
     '[Seeds](../deploy/topology.md#seeds), from which a host learns the database replicas. A config with seeds never founds a cluster.',
   cluster: '`s3d certs` makes [the secret](../deploy/security.md#certificates-and-secrets).',
-  transport: '[Transports](../deploy/network.md#transports). `auto` is HTTP/3 with HTTP/2 as the fallback.',
+  transport: '[Transports](../deploy/network.md#transports). `auto` is HTTP/3 with `tls` as the fallback.',
   encryption:
     "[Encryption](../deploy/security.md#encryption). Give `key_file` or `key_command`. With `at_rest = false`, the keys serve only clients that ask for encryption. Set `customer_keys_over_http` only behind a proxy that speaks TLS and isn't in `[proxy] trusted`.",
   compression:

@@ -276,7 +276,7 @@ export const configSchema = z.strictObject({
   transport: z
     .strictObject({
       driver: z
-        .enum(['auto', 'http3', 'http2', 'webtransport'])
+        .enum(['auto', 'http3', 'http2', 'tls', 'webtransport'])
         .default('auto')
         .describe('Protocol between processes'),
     })

@@ -6,14 +6,15 @@ import { seriesOf } from './testing/series.ts';
 import { TrafficMeters } from './traffic.ts';
 
 test.each([
-  { driver: 'auto', fallbacks: 1 },
-  { driver: 'http2', fallbacks: 0 },
-] as const)('counts $driver to a peer that has only HTTP/2', async ({ driver, fallbacks }) => {
+  { driver: 'auto', protocol: 'tls', fallbacks: 1 },
+  { driver: 'tls', protocol: 'tls', fallbacks: 0 },
+  { driver: 'http2', protocol: 'http2', fallbacks: 0 },
+] as const)('counts $driver to a peer that has only TCP', async ({ driver, protocol, fallbacks }) => {
   const rig = new Rig({ driver: () => http2Driver, secure: true });
   onTestFinished(() => rig.close());
   const registry = new Registry();
   const value = async (name: string, more = ''): Promise<number | undefined> =>
-    seriesOf(await registry.metrics())[`s3d_transport_${name}{peer="node-1",protocol="http2"${more}}`];
+    seriesOf(await registry.metrics())[`s3d_transport_${name}{peer="node-1",protocol="${protocol}"${more}}`];
   const server = await rig.serve({ echo });
   const peer = rig.dial(server.port, { driver: new TrafficMeters(registry).metered(driver) });
   await peer.call('echo', { header: Buffer.alloc(5000) }, { deadlineMs: 60_000 });

@@ -43,7 +43,7 @@ export class TrafficMeters {
     });
     readGauge(registry, {
       name: 's3d_transport_fallback_connections',
-      help: 'Open connections that do not use the preferred protocol, such as HTTP/2 to a shard node while UDP is blocked',
+      help: 'Open connections that do not use the preferred protocol, such as TLS to a shard node while UDP is blocked',
       labelNames,
       read: () => each('openFallbacks'),
     });

@@ -9,7 +9,7 @@ export function transportDriver(config: Config): DriverName {
 }
 
 /**
- * Returns the driver for connections to the database. `auto` prefers HTTP/2 here: Raft's messages are small, each waits
+ * Returns the driver for connections to the database. `auto` prefers TCP here: Raft's messages are small, each waits
  * for the previous one, and a message over TCP takes about half the CPU time of one over QUIC. The advantages of QUIC
  * (no head-of-line blocking, loss recovery) matter for the large transfers between gateways and shard nodes.
  */

@@ -112,7 +112,18 @@ async function viewNodes(sources: ViewSources): Promise<readonly NodeView[]> {
       const node = nodes.get(id);
       const absent = { state: state === 'removed' ? 'removed' : 'down' } as const;
       const seen = node === undefined ? absent : await viewNode(node);
-      return { id, host, port, weight, set, zone, rack, membership: state, ...seen };
+      return {
+        id,
+        host,
+        port,
+        weight,
+        set,
+        zone,
+        rack,
+        membership: state,
+        protocol: node?.protocol?.(),
+        ...seen,
+      };
     }),
   );
 }

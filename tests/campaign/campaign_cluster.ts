@@ -16,6 +16,8 @@ export interface CampaignOptions {
   /** Directory for config, certificates and data. */
   readonly directory: string;
   readonly logDirectory: string;
+  /** Value of `[transport] driver`. Default: `auto`. */
+  readonly transport?: string;
 }
 
 /** Replica of s3db. `host` is the number of its host in the network. */
@@ -38,6 +40,10 @@ export abstract class CampaignCluster extends BaseCluster {
 
   get cluster(): { readonly id: string; readonly secret: Uint8Array } {
     return this.#identity;
+  }
+
+  get transport(): string {
+    return this.options.transport ?? 'auto';
   }
 
   /** Returns the clock of a process. It stays the same after a restart. */

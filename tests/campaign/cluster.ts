@@ -6,6 +6,7 @@
  * `--engine patroni` by three under Patroni. With `--layout 1x4`, `3x4` or `zones`, each host has one process and
  * several real disks instead (`cluster/layouts.ts`). Clients write and read known content through all gateways, while a
  * nemesis injects one fault after another. Without `--layout`, lifecycle rules move some objects to another erasure code.
+ * `--transport` chooses another driver than `auto`, and `--loss 1` loses 1% of all packets between the hosts.
  * A second store with outages of its own is the tier and the replication destination of a versioned bucket.
  *
  * At the end, every object must be correct through every gateway, every shard must be intact, and there must be no
@@ -21,6 +22,7 @@ import { finished } from 'node:stream/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { z } from 'zod';
+import { installDebian } from '../e2e/programs.ts';
 import { canMountDisks } from '../harness/disks.ts';
 import { Random } from '../sim/random.ts';
 import { FarStore } from './cluster/far_store.ts';
@@ -35,6 +37,7 @@ import { Wholeness, type Findings } from './cluster/wholeness.ts';
 import { bucket, minimums, Workload } from './cluster/workload.ts';
 import { describeFaults, type FaultPlan } from './fault_plan.ts';
 import { openNetwork } from './network.ts';
+import { NamespaceNetwork } from './network/namespace_network.ts';
 import type { TestNetwork } from './network/test_network.ts';
 import { isOverloaded, OperationCounts } from './operation_counts.ts';
 import { commandToRepeat, readSeed } from './seed.ts';
@@ -51,6 +54,8 @@ const { values, tokens } = parseArgs({
     engine: { type: 'string', default: 's3db' },
     layout: { type: 'string' },
     only: { type: 'string' },
+    transport: { type: 'string', default: 'auto' },
+    loss: { type: 'string', default: '0' },
     artifacts: { type: 'string', default: 'artifacts/campaign' },
   },
 });
@@ -59,6 +64,8 @@ const engine = z.enum(['s3db', 'postgres', 'patroni']).parse(values.engine);
 const layout =
   values.layout === undefined ? undefined : layouts[z.enum(['1x4', '3x4', 'zones']).parse(values.layout)];
 if (layout !== undefined && engine !== 's3db') throw new RangeError('--layout needs the engine s3db');
+const transport = z.enum(['auto', 'tls', 'http2', 'webtransport']).parse(values.transport);
+const lossPercent = z.int().min(0).max(100).parse(Number(values.loss));
 const minutes = Number(values.minutes);
 const interrupted = new AbortController();
 for (const signal of ['SIGINT', 'SIGTERM'] as const) {
@@ -130,7 +137,12 @@ process.exit(violations.length === 0 ? 0 : 1);
 
 async function campaign(on: TestNetwork): Promise<object> {
   const random = new Random(seed);
-  const options = { network: on, directory, logDirectory: join(artifacts, 'logs') };
+  const options = { network: on, directory, logDirectory: join(artifacts, 'logs'), transport };
+  if (lossPercent > 0) {
+    if (!(on instanceof NamespaceNetwork)) throw new Error('--loss needs network namespaces');
+    await installDebian(['nftables']);
+    await on.losePackets(lossPercent);
+  }
   const far = await FarStore.start(options);
   const fleet = await (layout === undefined
     ? NodeFleet.start(options, engine)

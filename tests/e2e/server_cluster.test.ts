@@ -97,6 +97,12 @@ test('they form one cluster, although the founder is killed', async () => {
   expect((await hosts.run(2, ['env'])).stdout).toContain('AWS_ENDPOINT_URL=http://host2:9000');
 });
 
+test('a new cluster sends its shards over bare TLS', async () => {
+  const { stdout } = await hosts.run(2, ['admin', 'node', 'status', '-json']);
+  const { nodes } = JSON.parse(stdout) as { nodes: { protocol?: string }[] };
+  expect(new Set(nodes.map(({ protocol }) => protocol))).toEqual(new Set(['tls', undefined]));
+});
+
 test('the console has plain HTTP, and reaches the other hosts through a port with TLS', async () => {
   const origin = `http://${hosts.address(1)}:10000`;
   const { accessKeyId, secretAccessKey } = keys();

@@ -99,12 +99,12 @@ describe('auto', () => {
     expect(peers.map((peer) => peer.via)).toEqual(['http3', 'http3', 'http2']);
   });
 
-  it('falls back to HTTP/2 where nobody answers on UDP, without a warning at first', async () => {
+  it('falls back to TCP where nobody answers on UDP, without a warning at first', async () => {
     const server = await rig.serve({ echo }, { driver: http2Driver });
     const logger = new RecordingLogger();
     const peer = rig.dial(server.port, { logger });
     await peer.call('echo', {}, { deadlineMs: 60_000 });
-    expect(peer.via).toBe('http2');
+    expect(peer.via).toBe('tls');
     expect(logger.warnings).toEqual([]);
   });
 
@@ -239,13 +239,13 @@ describe('auto', () => {
     expect([peer.via, peer.state]).toEqual(['http2', 'up']);
   });
 
-  it('uses HTTP/3 for the lanes of databases where TCP is blocked, and HTTP/2 elsewhere', async () => {
+  it('uses HTTP/3 for the lanes of databases where TCP is blocked, and bare TLS elsewhere', async () => {
     useEndlessHeadStart();
     const server = await rig.serve({ echo });
     const open = rig.dial(server.port, { driver: tcpFirstDriver });
     const blocked = rig.dial(await relayOnlyUdp(server.port), { driver: tcpFirstDriver });
     for (const peer of [open, blocked]) await peer.call('echo', {}, { deadlineMs: 60_000 });
-    expect([open.via, blocked.via]).toEqual(['http2', 'http3']);
+    expect([open.via, blocked.via]).toEqual(['tls', 'http3']);
   });
 
   it('returns the blocks that it has sent over HTTP/2 to the pool', async () => {
@@ -274,7 +274,7 @@ describe('auto', () => {
     expect(states).toEqual(['up']);
   });
 
-  it('prefers HTTP/2 without native socket options, and still uses HTTP/3 where TCP is blocked', async () => {
+  it('prefers TCP without native socket options, and still uses HTTP/3 where TCP is blocked', async () => {
     vi.resetModules();
     // The buffer pool of this process already has shared memory, which needs the real calls.
     await import('../../base/bytes/buffer_pool.ts');
@@ -284,11 +284,11 @@ describe('auto', () => {
     const { port } = await rig.serve({ echo }, { driver });
     const peers = [rig.dial(port, { driver }), rig.dial(await relayOnlyUdp(port), { driver })];
     for (const peer of peers) await peer.call('echo', {}, { deadlineMs: 60_000 });
-    expect(peers.map((peer) => peer.via)).toEqual(['http2', 'http3']);
-    expect(driver.better?.('http2')).toBeUndefined();
+    expect(peers.map((peer) => peer.via)).toEqual(['tls', 'http3']);
+    expect(['tls', 'http2'].map((via) => driver.better?.(via))).toEqual([undefined, undefined]);
   });
 
-  it('listens and dials over HTTP/2 where the library can’t be loaded', async () => {
+  it('listens and dials over TCP where the library can’t be loaded', async () => {
     vi.resetModules();
     vi.doMock('@currentspace/http3', () => {
       throw new Error('no binary for this platform');
@@ -299,6 +299,6 @@ describe('auto', () => {
     expect(logger.warnings).toEqual(['listening for HTTP/2 only']);
     const peer = rig.dial(server.port, { driver: withoutHttp3 });
     await peer.call('echo', {}, { deadlineMs: 60_000 });
-    expect(peer.via).toBe('http2');
+    expect(peer.via).toBe('tls');
   });
 });

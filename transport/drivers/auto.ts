@@ -4,30 +4,28 @@ import { native } from '../../base/runtime/native.ts';
 import type { Connection, Driver, DriverConnectOptions, Listener } from '../driver.ts';
 import { TransportError, messageOf } from '../errors.ts';
 import { headStartMs, rescueHeadStartMs } from '../limits.ts';
-import { http2Driver } from './http2.ts';
+import { tlsDriver } from './http2.ts';
 import { http3Driver, loadHttp3 } from './http3.ts';
 
 /**
- * Uses HTTP/3 if possible, otherwise HTTP/2. A listener accepts both on the same port number, or only HTTP/2 if the
- * HTTP/3 library cannot be loaded. If a connection falls back to HTTP/2, a peer tries HTTP/3 again from time to time.
- * Without native socket options it prefers HTTP/2, because HTTP/3 would then send fragments, which some paths drop.
+ * Uses HTTP/3 if possible, otherwise TCP as the driver `tls` does. A listener accepts both on the same port number, or only TCP if the
+ * HTTP/3 library cannot be loaded. If a connection falls back to TCP, a peer tries HTTP/3 again from time to time.
+ * Without native socket options it prefers TCP, because HTTP/3 would then send fragments, which some paths drop.
  */
 export const autoDriver: Driver =
-  native === undefined
-    ? eitherOf(http2Driver, http3Driver, 'auto')
-    : eitherOf(http3Driver, http2Driver, 'auto');
+  native === undefined ? eitherOf(tlsDriver, http3Driver, 'auto') : eitherOf(http3Driver, tlsDriver, 'auto');
 
-/** Like `auto`, but prefers HTTP/2. Uses HTTP/3 only where TCP is blocked. */
-export const tcpFirstDriver: Driver = eitherOf(http2Driver, http3Driver, 'auto over TCP');
+/** Like `auto`, but prefers TCP. Uses HTTP/3 only where that is blocked. */
+export const tcpFirstDriver: Driver = eitherOf(tlsDriver, http3Driver, 'auto over TCP');
 
 /**
  * Replaces a silent HTTP/3 connection. If large packets vanish, TCP doesn't get through either. But a new QUIC connection
  * does: the library finds out the path's MTU when it connects, and never again.
  */
 const afterSilentQuic: Driver = {
-  ...http2Driver,
+  ...tlsDriver,
   connect: (options) =>
-    connectEither({ preferred: http2Driver, other: http3Driver, headStartMs: rescueHeadStartMs }, options),
+    connectEither({ preferred: tlsDriver, other: http3Driver, headStartMs: rescueHeadStartMs }, options),
 };
 
 function eitherOf(preferred: Driver, other: Driver, name: string): Driver {
@@ -36,7 +34,7 @@ function eitherOf(preferred: Driver, other: Driver, name: string): Driver {
     ...given({ receiveBudget: preferred.receiveBudget }),
     listen,
     connect: (options) => connectEither({ preferred, other, headStartMs }, options),
-    better: (via) => (via === preferred.name ? undefined : preferred),
+    better: (via) => (driverOf(via) === preferred ? undefined : preferred),
     other: (via) => (via === http3Driver.name ? afterSilentQuic : http3Driver),
   };
 }
@@ -46,7 +44,7 @@ async function listen(...[options, accept]: Parameters<Driver['listen']>): Promi
     await loadHttp3();
   } catch (error) {
     options.logger?.warn({ reason: messageOf(error) }, 'listening for HTTP/2 only');
-    return http2Driver.listen(options, accept);
+    return tlsDriver.listen(options, accept);
   }
   return http3Driver.listen(options, accept);
 }
@@ -72,7 +70,7 @@ async function connectEither(
       // The preferred driver's error is about the peer, the other one's may only be about a missing library.
       return first.connection;
     }
-    const isFirst = quicker.via === preferred.name;
+    const isFirst = driverOf(quicker.via) === preferred;
     (isFirst ? second : first).abandon();
     if (!isFirst) {
       const reason = early?.message ?? `no answer in ${headStartMs} ms`;
@@ -117,6 +115,10 @@ function attempt(driver: Driver, options: DriverConnectOptions): Attempt {
   };
 }
 
+function driverOf(via: string): Driver {
+  return via === http3Driver.name ? http3Driver : tlsDriver;
+}
+
 function titleOf(driver: Driver): string {
-  return driver === http3Driver ? 'HTTP/3' : 'HTTP/2';
+  return driver === http3Driver ? 'HTTP/3' : 'TCP';
 }

@@ -38,9 +38,7 @@ export class DuplexByteStream implements ByteStream {
     this.#duplex.on('data', (chunk: Buffer) => {
       if (!this.#closed) events.onData(chunk);
     });
-    this.#duplex.on('drain', () => {
-      if (!this.#closed) events.onDrain();
-    });
+    this.#duplex.on('drain', () => this.drained());
     this.#duplex.on('end', () => this.destroy());
     this.#duplex.resume();
   }
@@ -54,10 +52,18 @@ export class DuplexByteStream implements ByteStream {
     return this.#duplex.write(chunk);
   }
 
+  protected drained(): void {
+    if (!this.#closed) this.#events?.onDrain();
+  }
+
   end(): void {
     if (this.#closed || this.#linger !== undefined) return;
     this.#linger = setTimeout(() => this.destroy(), lingerMs);
     this.#linger.unref();
+    this.endDuplex();
+  }
+
+  protected endDuplex(): void {
     this.#duplex.end();
   }
 

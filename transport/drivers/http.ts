@@ -17,7 +17,7 @@ export const lanePath = '/s3d/lane/1';
  */
 export const http2StreamWindowBytes = 16 * mib;
 export const http2ConnectionWindowBytes = 64 * mib;
-/** Maximum number of connections of one server. */
+/** Maximum number of connections of one server. Over bare TLS, each has three sockets. */
 export const maxConnections = 1024;
 /** Maximum number of open streams per connection; a peer needs three. */
 export const maxStreamsPerConnection = 16;
@@ -31,7 +31,21 @@ export function isLaneRequest(method: unknown, path: unknown): boolean {
 /** Returns the `tls-exporter` channel binding of the stream's TLS session (RFC 9266), unless the session has ended. */
 export function bindingOf({ session }: Http2Stream): Uint8Array | undefined {
   if (session === undefined || session.destroyed) return undefined;
-  return (session.socket as TLSSocket).exportKeyingMaterial(32, 'EXPORTER-Channel-Binding', Buffer.alloc(0));
+  return bindingOfSocket(session.socket as TLSSocket);
+}
+
+export function bindingOfSocket(socket: TLSSocket): Uint8Array {
+  return socket.exportKeyingMaterial(32, 'EXPORTER-Channel-Binding', Buffer.alloc(0));
+}
+
+/** Returns `refused` if the server's certificate is not valid, and otherwise `unreachable`. */
+export function connectError(error: unknown, protocol: string): TransportError {
+  const code = error instanceof Error && 'code' in error ? String(error.code) : '';
+  // Error codes of OpenSSL: CERT_HAS_EXPIRED, UNABLE_TO_VERIFY_LEAF_SIGNATURE, SELF_SIGNED_CERT_IN_CHAIN, ...
+  const certificate = /^ERR_TLS|CERT|VERIFY|SELF_SIGNED/.test(code);
+  return new TransportError(certificate ? 'refused' : 'unreachable', `${protocol}: ${messageOf(error)}`, {
+    cause: error,
+  });
 }
 
 export function requireServerTls(tls: ServerTls | undefined, driver: string): ServerTls {

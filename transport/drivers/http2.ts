@@ -24,7 +24,8 @@ import type {
   DriverListenOptions,
   Listener,
 } from '../driver.ts';
-import { TransportError, messageOf } from '../errors.ts';
+import { TransportError } from '../errors.ts';
+import { laneKinds } from '../frame.ts';
 import { handshakeMs } from '../limits.ts';
 import { listenAny } from '../listen_any.ts';
 import { destroyAfterGrace, limitClosing, socketOf } from './closing.ts';
@@ -32,6 +33,7 @@ import { DuplexByteStream } from './duplex.ts';
 import {
   bindingOf,
   checkServerTls,
+  connectError,
   http2ConnectionWindowBytes,
   http2StreamWindowBytes,
   idleMs,
@@ -42,13 +44,32 @@ import {
   requireClientTls,
   requireServerTls,
 } from './http.ts';
+import { acceptTlsLanes, connectBare } from './tls.ts';
 
 /** HTTP/2 over TLS 1.3 and TCP. Works everywhere, even if UDP is blocked. */
 export const http2Driver: Driver = {
   name: 'http2',
   listen,
-  connect: (options) => connectAny(options, async (one) => new Http2Connection(await openHttp2Session(one))),
+  connect: (options) => connectAny(options, connect),
 };
+
+/** Bare TLS, which takes less CPU time, or HTTP/2 if the server doesn't have that. Both share one listener. */
+export const tlsDriver: Driver = {
+  name: 'tls',
+  listen,
+  connect: (options) =>
+    connectAny(options, async (one) => {
+      const startMs = performance.now();
+      const bare = await connectBare(one);
+      return (
+        bare ?? connect({ ...one, timeoutMs: Math.max(1, one.timeoutMs - (performance.now() - startMs)) })
+      );
+    }),
+};
+
+async function connect(options: DriverConnectOptions): Promise<Connection> {
+  return new Http2Connection(await openHttp2Session(options));
+}
 
 async function listen(options: DriverListenOptions, accept: AcceptStream): Promise<Listener> {
   const tls = requireServerTls(options.tls, 'http2');
@@ -93,7 +114,8 @@ export async function listenHttp2(
       enablePush: false,
     },
   });
-  server.maxConnections = maxConnections;
+  server.maxConnections = laneKinds.length * maxConnections;
+  const closeLanes = acceptTlsLanes(server, accept);
   const beginClosing = limitClosing(server);
   server.on('session', (session) => {
     sessions.add(session);
@@ -132,6 +154,7 @@ export async function listenHttp2(
   const close = (): Promise<void> =>
     new Promise((resolve, reject) => {
       beginClosing();
+      closeLanes();
       server.close((error) => (error === undefined ? resolve() : reject(error)));
       for (const session of sessions) session.destroy();
     });
@@ -172,7 +195,7 @@ export async function openHttp2Session(options: DriverConnectOptions): Promise<C
     await connected(session, options);
   } catch (error) {
     session.destroy();
-    throw connectError(error);
+    throw connectError(error, 'HTTP/2');
   }
   session.setLocalWindowSize(http2ConnectionWindowBytes);
   return session;
@@ -194,15 +217,6 @@ function connected(session: ClientHttp2Session, options: DriverConnectOptions): 
     session.once('connect', () => settle(undefined));
     // Keep this listener: a session that is destroyed while it connects reports an error afterwards.
     session.on('error', settle);
-  });
-}
-
-function connectError(error: unknown): TransportError {
-  const code = error instanceof Error && 'code' in error ? String(error.code) : '';
-  // Error codes of OpenSSL: CERT_HAS_EXPIRED, UNABLE_TO_VERIFY_LEAF_SIGNATURE, SELF_SIGNED_CERT_IN_CHAIN, ...
-  const certificate = /^ERR_TLS|CERT|VERIFY|SELF_SIGNED/.test(code);
-  return new TransportError(certificate ? 'refused' : 'unreachable', `HTTP/2: ${messageOf(error)}`, {
-    cause: error,
   });
 }
 

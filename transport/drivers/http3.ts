@@ -37,10 +37,11 @@ import {
 import { Http2ByteStream } from './http2.ts';
 import { fields } from './http3_fields.ts';
 import { QuicByteStream } from './quic_stream.ts';
+import { acceptTlsLanes } from './tls.ts';
 
 /**
  * HTTP/3 over QUIC (Cloudflare's quiche). The library is loaded on first use, because it has no binary for some
- * platforms. Its server always accepts HTTP/2 over TCP on the same port too; those lanes work like any other.
+ * platforms. Its server always accepts HTTP/2 and bare TLS on the same port of TCP too; those lanes work like any other.
  */
 export const http3Driver: Driver = {
   name: 'http3',
@@ -150,7 +151,9 @@ class Http3Listener implements Listener {
       this.#options.logger?.warn({ error: error.message }, 'the HTTP/3 listener reports an error');
     });
     this.#server = server;
-    this.#beginClosing = limitClosing(fields.http2Server(server));
+    const tcp = fields.http2Server(server);
+    const closers = [limitClosing(tcp), acceptTlsLanes(tcp, this.#accept)];
+    this.#beginClosing = () => closers.forEach((close) => close());
     this.#tls = tls;
     this.#port = server.address()?.port ?? port;
     await this.#guideProbes(sessions);

@@ -12,11 +12,11 @@ import { formatAddress } from '../../../base/http/address.ts';
 /** Returns a table of the nodes, and lines about missing or misplaced data with reasons and the estimated time. */
 export function nodeStatus(answer: NodeList): string[] {
   const { nodes, sets, repair, failed_disks: failedDisks = [], notes = [], summary } = answer;
-  const domains = (['zone', 'rack'] as const).filter((level) =>
-    nodes.some((node) => node[level] !== undefined),
+  const optional = (['zone', 'rack', 'protocol'] as const).filter((field) =>
+    nodes.some((node) => node[field] !== undefined),
   );
   const rows = [
-    ['node', 'address', 'state', 'membership', 'weight', 'shards', 'used', 'free', ...domains],
+    ['node', 'address', 'state', 'membership', 'weight', 'shards', 'used', 'free', ...optional],
     ...nodes.map((node) => [
       String(node.id),
       formatAddress(node),
@@ -26,7 +26,7 @@ export function nodeStatus(answer: NodeList): string[] {
       node.shards === null ? '-' : String(node.shards),
       sizeOf(node.used_bytes),
       sizeOf(node.free_bytes),
-      ...domains.map((level) => node[level] ?? '-'),
+      ...optional.map((field) => node[field] ?? '-'),
     ]),
   ];
   const table = [

@@ -22,6 +22,8 @@ const foundingSchema = z.object({
   besideMinio: z
     .object({ code: z.object({ data: z.int(), parity: z.int() }), lostHosts: z.array(z.string()).readonly() })
     .optional(),
+  /** The value of `[transport] driver`. Absent before release 0.21. */
+  driver: z.string().optional(),
 });
 
 export function foundingOf(files: SecretFiles): z.output<typeof foundingSchema> | undefined {
@@ -58,6 +60,8 @@ export async function foundingFiles(
     line: lineText(hosts),
     hadMounts: (await onSystemDisk(disks)) === undefined,
     besideMinio: minio && { code: minio.code, lostHosts: minio.lostHosts },
+    // MinIO needs no UDP, so the firewalls of its users let none through.
+    driver: 'tls',
   };
   return {
     ...(await makeSecretFiles()),

@@ -138,11 +138,13 @@ interface Known {
   readonly secrets: Secrets;
   /** The entries of its disks file for shard nodes. */
   readonly entries: readonly DiskEntry[];
+  /** The transport that the cluster chose when it was made. */
+  readonly driver?: string | undefined;
 }
 
 /** Returns the plan of the cluster as this host sees it, and the keys of the config that only this host has. */
 export function layoutOf(hostList: HostList, known: Known): Pick<PreparedStore, 'plan' | 'hostKeys'> {
-  const { own, settings, secrets } = known;
+  const { own, settings, secrets, driver } = known;
   const entries = hostList.hosts.filter((entry) => entry.host === own.host || hasJoined(entry));
   const placeOf = ({ host }: Pick<Host, 'host'>): { host: string; require_mark: true; bind?: string } => ({
     host,
@@ -185,6 +187,7 @@ export function layoutOf(hostList: HostList, known: Known): Pick<PreparedStore, 
     ...(['0.0.0.0', '::', own.bind].includes(listening ?? '') && { host: own.host, bind: listening }),
     node_host: own.host,
     admin: { relay_port: portsOf(own).relay },
+    ...(driver !== undefined && { transport: { driver } }),
     ...(!isAsFounded && { discovery: { seeds: seedsOf(entries), ...databaseKey(secrets.files) } }),
   };
   return { plan: { rs: hostList.code, nodes: [...nodes, ...released], db }, hostKeys };

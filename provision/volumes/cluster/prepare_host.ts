@@ -136,7 +136,12 @@ async function joinCluster(claim: HostClaim, start: Start): Promise<PreparedStor
   const entry = entryOf(hostList, own.host);
   return {
     ...store,
-    ...layoutOf(hostList, { ...start, ...store, entries: found.entries }),
+    ...layoutOf(hostList, {
+      ...start,
+      ...store,
+      entries: found.entries,
+      driver: foundingOf(store.secrets.files)?.driver,
+    }),
     count: hostList.count,
     line: own.disks,
     minioHostDisks: hostList.minioDisks,

@@ -1615,6 +1615,8 @@ ShardNode = TypedDict("ShardNode", {
     "set": NotRequired[int],
     "zone": NotRequired[str],
     "rack": NotRequired[str],
+    # Protocol of the answering gateway's connection to the node: `http3`, `tls`, `http2`, `webtransport/http3` or `webtransport/http2`.
+    "protocol": NotRequired[str],
 })
 
 ShardPlace = TypedDict("ShardPlace", {

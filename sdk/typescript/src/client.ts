@@ -1642,6 +1642,8 @@ export interface ShardNode {
   set?: number | undefined;
   zone?: string | undefined;
   rack?: string | undefined;
+  /** Protocol of the answering gateway's connection to the node: `http3`, `tls`, `http2`, `webtransport/http3` or `webtransport/http2`. */
+  protocol?: string | undefined;
 }
 
 export interface ShardPlace {

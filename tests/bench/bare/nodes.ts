@@ -6,7 +6,7 @@ import { listenTransport } from '../../../transport/server.ts';
 import type { Disk } from './disks.ts';
 
 export interface NodeOptions {
-  readonly driver: 'http3' | 'http2';
+  readonly driver: 'http3' | 'http2' | 'tls';
   /** Ports of all nodes on 127.0.0.1. */
   readonly ports: readonly number[];
   /** Position of this process in `ports`. */

@@ -149,7 +149,7 @@ async function measure(
 
 async function main(): Promise<void> {
   const wanted = process.argv.slice(2);
-  const chosen = wanted.length > 0 ? wanted : ['pipe', 'http2', 'http3', 'webtransport'];
+  const chosen = wanted.length > 0 ? wanted : ['pipe', 'tls', 'http2', 'http3', 'webtransport'];
   const directory = await mkdtemp(join(tmpdir(), 's3d-bench-'));
   const file = join(directory, 'bench.json');
   try {

@@ -29,6 +29,7 @@ export const modes = {
   },
   http3: { title: 'Eight processes over HTTP/3', initFlags: fiveHosts, layout: 'five processes' },
   http2: { title: 'Eight processes over HTTP/2', initFlags: fiveHosts, layout: 'five processes' },
+  tls: { title: 'Eight processes over bare TLS', initFlags: fiveHosts, layout: 'five processes' },
 } as const satisfies Record<string, Setup>;
 
 export type Mode = keyof typeof modes;

@@ -20,8 +20,8 @@ interface S3dOptions {
 /** Starts an empty store with the config that `s3d init` writes. */
 export async function startS3d(mode: Mode, options: S3dOptions = {}): Promise<RunningStore> {
   const { program = binary, settings = '', flags = modes[mode].initFlags } = options;
-  // With the default, shards travel over HTTP/3 and metadata over HTTP/2.
-  const transport = mode === 'http2' ? '[transport]\ndriver = "http2"' : '';
+  // With the default, shards travel over HTTP/3 and metadata over TCP.
+  const transport = mode === 'http2' || mode === 'tls' ? `[transport]\ndriver = "${mode}"` : '';
   const directory = await mkdtemp(join(tmpdir(), 's3d-bench-'));
   const start = modes[mode].layout === 'five processes' ? startCluster : startOneProcess;
   return withCleanup(

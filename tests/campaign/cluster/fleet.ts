@@ -145,6 +145,8 @@ region = "${region}"
 backend = "distributed"
 host = "${this.options.network.address(own.host)}"
 base_path = "${own.basePath}"
+[transport]
+driver = "${this.transport}"
 [rs]
 data = ${this.code.data}
 parity = ${this.code.parity}

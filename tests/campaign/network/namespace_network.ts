@@ -109,6 +109,16 @@ export class NamespaceNetwork implements TestNetwork {
     await ip([`link set ${innerName(host)} mtu ${bytes} gso_max_segs 1`], this.#namespace(host));
   }
 
+  /** Loses this share of the packets between the hosts from now on, at random. Packets of the campaign and its clients all arrive. */
+  async losePackets(percent: number): Promise<void> {
+    // Otherwise the router would see whole batches of packets.
+    for (const host of this.#hosts) await this.setMtu(host, 1500);
+    const hosts = `{ ${this.#hosts.map((host) => this.address(host)).join(', ')} }`;
+    const rule = `ip saddr ${hosts} ip daddr ${hosts} numgen random mod 100 < ${percent} counter drop`;
+    const table = `table ip loss {\n chain forward {\n type filter hook forward priority 0\n ${rule}\n }\n}`;
+    await run('ip', ['netns', 'exec', this.#router, 'nft', table]);
+  }
+
   async delay(delay: Delay | undefined): Promise<void> {
     await this.#next(async () => {
       await this.#endDelay();

@@ -18,8 +18,13 @@ export function networkFaults(scene: Scene<NodeFleet>): Fault[] {
     { name: 'two hosts that do not reach each other', run: () => separate(scene) },
     { name: 'a link that comes and goes', run: () => flap(scene) },
     { name: 'UDP is blocked', run: () => block(scene, 'udp') },
-    { name: 'TCP is blocked', run: () => block(scene, 'tcp') },
-    { name: 'a small MTU', run: () => block(scene, 'large') },
+    // The other drivers can't connect without TCP.
+    ...(fleet.transport === 'auto'
+      ? [
+          { name: 'TCP is blocked', run: () => block(scene, 'tcp') },
+          { name: 'a small MTU', run: () => block(scene, 'large') },
+        ]
+      : []),
   ];
   const delays = [
     { name: 'lost datagrams', run: () => loseDatagrams(scene) },

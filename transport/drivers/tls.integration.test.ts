@@ -1,0 +1,88 @@
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import type { AddressInfo, Socket } from 'node:net';
+import { createServer } from 'node:net';
+import { createServer as createTlsServer } from 'node:tls';
+import { afterEach, describe, expect, it, vi } from 'vitest';
+import { bufferPool } from '../../base/bytes/buffer_pool.ts';
+import { transportContract } from '../../tests/contract/transport.ts';
+import type { Driver } from '../driver.ts';
+import { mib } from '../limits.ts';
+import { list } from '../testing/bodies.ts';
+import { authority, certificate, echo, host, Rig, sink } from '../testing/rig.ts';
+import type { Handler } from '../transport.ts';
+import { listenHttp2, tlsDriver } from './http2.ts';
+
+transportContract('tls', { driver: () => tlsDriver, secure: true });
+
+describe('tls', () => {
+  const rig = new Rig({ driver: () => tlsDriver, secure: true });
+  afterEach(() => rig.close());
+
+  async function callVia(port: number): Promise<string | undefined> {
+    const peer = rig.dial(port);
+    await peer.call('echo', {}, { deadlineMs: 60_000 });
+    return peer.via;
+  }
+
+  it.each([
+    ['tls', 'tls'],
+    ['http2', 'tls'],
+    ['http3', 'tls'],
+    ['webtransport', 'http2'],
+  ] as const)('reaches a listener of %s over %s', async (driver, via) => {
+    expect(await callVia((await rig.serve({ echo }, { driver })).port)).toBe(via);
+  });
+
+  it('reaches a listener of an earlier release over HTTP/2', async () => {
+    const driver: Driver = {
+      ...tlsDriver,
+      listen: async (options, accept) => {
+        const { server, ...rest } = await listenHttp2({ ...options, serverOptions: certificate }, accept);
+        server.removeAllListeners('unknownProtocol');
+        return { ...rest, reload: () => Promise.resolve() };
+      },
+    };
+    expect(await callVia((await rig.serve({ echo }, { driver })).port)).toBe('http2');
+  });
+
+  it.each([
+    ['before TLS', () => createServer()],
+    ['after TLS', () => createTlsServer(certificate)],
+  ])('gives up on a server that is silent %s, without a second attempt', async (_, create) => {
+    const sockets: Socket[] = [];
+    const server = create().on('connection', (socket: Socket) => sockets.push(socket));
+    await once(server.listen(0, host), 'listening');
+    rig.onClose(async () => {
+      for (const socket of sockets) socket.destroy();
+      await server[Symbol.asyncDispose]();
+    });
+    const { port } = server.address() as AddressInfo;
+    const target = { host, port, servername: 'node-1.c-1.s3d', tls: { ca: authority.ca }, timeoutMs: 500 };
+    await expect(tlsDriver.connect(target)).rejects.toThrow('TLS: no connection in');
+    expect(sockets.length).toBeLessThan(2);
+  });
+
+  it('returns the blocks that it has sent to the pool', async () => {
+    const peer = await rig.pair({ sink });
+    const block = bufferPool.lend(bufferPool.take(mib).fill(1));
+    await peer.call('sink', { body: list([block]) }, { deadlineMs: 60_000, lane: 'bulk' });
+    await expect.poll(() => block.length).toBe(0);
+  });
+
+  it.each(['tls', 'http2'] as const)('passes a large body on in few chunks over %s', async (driver) => {
+    const chunks: Uint8Array[] = [];
+    const keep: Handler = async (call) => {
+      for await (const chunk of call.body) chunks.push(chunk);
+      return {};
+    };
+    const peer = rig.dial((await rig.serve({ keep })).port, { driver });
+    await peer.connected(60_000);
+    // On a busy machine, frames would count as slow.
+    using _ = vi.spyOn(performance, 'now').mockReturnValue(performance.now());
+    const bytes = randomBytes(4 * mib);
+    await peer.call('keep', { body: list([bytes]) }, { deadlineMs: 60_000, lane: 'bulk' });
+    expect(Buffer.concat(chunks).equals(bytes)).toBe(true);
+    expect(chunks.length).toBeLessThanOrEqual(12);
+  });
+});
