@@ -13,7 +13,7 @@ const permissive = [
 const forTools = ['MPL-2.0'];
 
 /** Development dependencies that `build.ts` copies or bundles into `dist/`. */
-export const builtIn: readonly string[] = ['@currentspace/http3', 'preact'];
+export const builtIn: readonly string[] = ['@currentspace/http3', 'preact', 'rwebtransport'];
 
 export interface Lockfile {
   readonly packages: Readonly<Record<string, { readonly license?: string; readonly dev?: boolean }>>;

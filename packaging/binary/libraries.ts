@@ -86,5 +86,12 @@ const addonsInside: Plugin = {
       assert(text.includes(search), `${path} has changed how it loads its add-on`);
       return { contents: text.replace(search, "require('../index.js')") };
     });
+    bundler.onLoad({ filter: /rwebtransport\/dist\/index\.mjs$/ }, ({ path }) => {
+      const [text, search] = [readFileSync(path, 'utf8'), 'if (cached) return cached;'];
+      assert(text.includes(search), `${path} has changed how it loads its add-on`);
+      return {
+        contents: text.replace(search, "return (cached ??= globalThis.s3dLoadAddon('webtransport'));"),
+      };
+    });
   },
 };

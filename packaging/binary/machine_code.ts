@@ -14,7 +14,7 @@ type PackageFile = readonly [name: string, path: string];
 
 interface Addon {
   readonly name: string;
-  /** The library's module whose exports are those of the add-on. */
+  /** The library's module that loads the add-on. */
   readonly loader: string;
   readonly file: (arch: Architecture) => PackageFile;
 }
@@ -32,6 +32,11 @@ export const addons: readonly Addon[] = [
     name: 'http3',
     loader: '@currentspace/http3/index.js',
     file: (arch) => ['@currentspace/http3', `http3.linux-${arch}-gnu.node`],
+  },
+  {
+    name: 'webtransport',
+    loader: 'rwebtransport/dist/index.mjs',
+    file: (arch) => ['rwebtransport', `prebuilds/linux-${arch}/rwebtransport.node`],
   },
   {
     name: 'crc32',

@@ -46,8 +46,10 @@ const ipv4 = { bind: '0.0.0.0', network: '10.5.0.', suffix: ['/24'] };
 test.each([
   { ...ipv6, driver: 'http3', via: 'http3' },
   { ...ipv6, driver: 'http2', via: 'http2' },
+  { ...ipv6, driver: 'tls', via: 'tls' },
+  { ...ipv6, driver: 'webtransport', via: 'webtransport/http3' },
   // QUIC answers from the host's first address, which the peer didn't call.
-  { ...ipv4, driver: 'auto', via: 'http2', otherAddresses: [10] },
+  { ...ipv4, driver: 'auto', via: 'tls', otherAddresses: [10] },
 ])('hosts that bind $bind store and read objects with the driver $driver', async (setup) => {
   const { driver, via, bind, network, suffix, otherAddresses } = setup;
   const extra = `[transport]\ndriver = "${driver}"`;

@@ -72,10 +72,11 @@ describe('the packed tarball in an empty folder', () => {
     await storesAndReturns(join(project, 'node_modules/.bin/s3d'), backend, { PATH: systemPath });
   });
 
-  test('has the library of the webtransport driver', async () => {
+  test('has the libraries of the webtransport driver, with HTTP/3', async () => {
     const parts = globSync(join(project, 'node_modules/s3d/dist/program/driver-*.js'));
     const driver = parts.find((part) => readFileSync(part, 'utf8').includes('loadWebTransportDriver'))!;
-    const script = `console.log((await (await import(process.argv[1])).loadWebTransportDriver()).name)`;
+    const script = `const driver = await (await import(process.argv[1])).loadWebTransportDriver();
+      console.log(driver.better('webtransport/http2').name)`;
     const said = await runCommand(process.execPath, {
       args: ['--input-type=module', '--eval', script, driver],
       env: { PATH: systemPath },

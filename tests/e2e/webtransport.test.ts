@@ -5,6 +5,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { makeCertificates } from '../../cmd/commands/setup/certs.ts';
 import { parseFlags } from '../../server/config/flags.ts';
 import { Cluster } from '../harness/cluster.ts';
+import { s3dOutput } from '../harness/run_s3d.ts';
 import { testKeys, writeTestConfig } from '../harness/test_config.ts';
 import { attemptsUnderFaults, awsSdk } from '../harness/aws_sdk.ts';
 import { putRandom, sha256OfObject } from './clients/objects.ts';
@@ -44,6 +45,8 @@ test('a cluster over WebTransport stores and returns objects, also after restart
 
   await gateway(0).send(new CreateBucketCommand({ Bucket: bucket }));
   await storeAndReadAll('first');
+  const status = () => s3dOutput(['admin', 'node', 'status', '-config', config.file]);
+  await expect.poll(async () => (await status()).match(/webtransport\/http3/g), patiently).toHaveLength(2);
 
   await Promise.all([cluster.nodes.get(2)!.kill('SIGKILL'), cluster.databases.get(1)!.kill('SIGKILL')]);
   await Promise.all([cluster.startNode(2), cluster.startDatabase(1)]);

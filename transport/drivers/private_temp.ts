@@ -8,7 +8,7 @@ import { tempFolder, withTempFolder } from '../../base/files/temp_folder.ts';
  * listener's private key through a temporary file that everybody may read, and whose name can be predicted.
  */
 export function withPrivateTemp<T>(use: () => T): T {
-  const folder = makeFolder();
+  const folder = makePrivateFolder();
   try {
     return withTempFolder(folder, use);
   } finally {
@@ -16,8 +16,8 @@ export function withPrivateTemp<T>(use: () => T): T {
   }
 }
 
-/** Prefers memory: `TMPDIR` may be on a disk, which could be full, and would keep traces of the key. */
-function makeFolder(): string {
+/** Returns a new folder for a private key. It prefers memory: `TMPDIR` may be on a disk, which could be full, and would keep traces of the key. */
+export function makePrivateFolder(): string {
   try {
     return mkdtempSync('/dev/shm/s3d-key-');
   } catch (error) {

@@ -113,6 +113,7 @@ test('every library in it loads, and has its notice', async () => {
   expect(names).toEqual(
     expect.arrayContaining([
       '@currentspace/http3',
+      'rwebtransport',
       'lz4-napi',
       'snappy',
       'pg',

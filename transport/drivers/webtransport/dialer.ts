@@ -14,6 +14,8 @@ import { type Session, maxStreamsPerSession } from './session.ts';
 
 interface DialOptions extends DriverConnectOptions {
   readonly library: Library;
+  /** The version of HTTP to use without a fallback. */
+  readonly only?: Dialed['protocol'] | undefined;
 }
 
 interface Dialed {
@@ -31,7 +33,8 @@ export async function connect(options: DialOptions): Promise<Connection> {
   return withinTimeout(options, async (limited) => {
     const dialed = await dial(limited);
     if (dialed !== undefined) return new RenewingConnection(dialed, options);
-    const { host, port, logger } = options;
+    const { host, port, logger, only } = options;
+    if (only === 'http3') throw new Error('the peer has another driver');
     logger?.warn({ host, port }, 'the peer does not offer WebTransport, connecting over plain HTTP/2');
     return http2Driver.connect(limited);
   });
@@ -42,7 +45,9 @@ async function dial(options: DialOptions): Promise<Dialed | undefined> {
   const offer = await fetchOffer(options);
   if (offer === undefined) return undefined;
   const { hash } = offer;
-  const { host, port, library, logger, signal, timeoutMs } = options;
+  const { host, port, library, logger, signal, timeoutMs, only } = options;
+  if (only === 'http3' && !offer.http3) throw new Error("the peer doesn't offer HTTP/3");
+  if (only !== undefined) return openSession(options, { protocol: only, hash });
   if (offer.http3 && library.http3Problem === undefined) {
     try {
       // Where UDP is dropped, enough time must be left for HTTP/2.
@@ -51,7 +56,8 @@ async function dial(options: DialOptions): Promise<Dialed | undefined> {
       );
     } catch (error) {
       signal?.throwIfAborted();
-      logger?.warn(
+      // A peer that is busy causes this too. A warning follows if a later attempt fails as well.
+      logger?.info(
         { host, port, reason: messageOf(error) },
         'WebTransport over HTTP/3 failed, trying HTTP/2',
       );
@@ -64,15 +70,19 @@ async function openSession(
   options: DialOptions,
   { protocol, hash }: { readonly protocol: Dialed['protocol']; readonly hash: Buffer },
 ): Promise<Dialed> {
-  const client = new options.library.WebTransport(`https://${formatAddress(options)}${webTransportPath}`, {
+  const settings = {
     ...windows,
     ...pinning(hash),
     // The native package can't resolve an IPv6 address in the brackets of a URL.
     ...(protocol === 'http3' ? { requireUnreliable: true, host: options.host } : { forceReliable: true }),
     quicConnectTimeout: options.timeoutMs,
     webTransportConnectTimeout: options.timeoutMs,
-  });
-  const session = protocol === 'http3' ? http3Session(client, hash) : http2ClientSession(client, hash);
+  };
+  const url = `https://${formatAddress(options)}${webTransportPath}`;
+  const session =
+    protocol === 'http3'
+      ? http3Session(new options.library.Http3Client(url, settings), hash)
+      : http2ClientSession(new options.library.WebTransport(url, settings), hash);
   try {
     await abortable(options.signal, () => session.connected());
     return { session, protocol };

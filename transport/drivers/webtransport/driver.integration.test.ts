@@ -265,7 +265,7 @@ describe('with a substitute for HTTP/3', () => {
     }
     return loadWebTransportDriver({
       clock,
-      library: { ...library, Http3Server, WebTransport, http3Problem: undefined },
+      library: { ...library, Http3Server, Http3Client: WebTransport, http3Problem: undefined },
     });
   }
 

@@ -154,5 +154,5 @@ it('prints to stdout if its native package is missing', async () => {
     '--eval',
     "import('@fails-components/webtransport')",
   ]);
-  expect(stdout.includes('http3 loader:')).toBe(library.http3Problem !== undefined);
+  expect(stdout.includes('http3 loader:')).toBe(library.Http3Client !== library.WebTransport);
 });

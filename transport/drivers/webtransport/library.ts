@@ -3,6 +3,7 @@ import type { Buffer } from 'node:buffer';
 import { registerHooks } from 'node:module';
 import { messageOf } from '../../errors.ts';
 import { mib } from '../../limits.ts';
+import { loadRwebtransport } from './rwebtransport.ts';
 
 export interface LibraryStream {
   readonly readable: ReadableStream<Uint8Array>;
@@ -27,14 +28,37 @@ export interface LibraryServer {
   startServer(): void;
   stopServer(): void;
   address(): { readonly port: number };
+  sessionStream(path: string): AsyncIterable<LibrarySession, void>;
+}
+
+interface Http2Server extends LibraryServer {
   sessionStream(path: string): ReadableStream<LibrarySession>;
 }
 
-export interface Library {
-  readonly Http2Server: new (options: object) => LibraryServer;
-  readonly Http3Server: new (options: object) => LibraryServer;
+/** The options that both engines for HTTP/3 read. */
+export interface Http3ServerOptions {
+  /** IP address. */
+  readonly host: string;
+  readonly port: number;
+  /** Certificate and key in PEM format. */
+  readonly cert: string;
+  readonly privKey: string;
+}
+
+export interface Http3ClientOptions extends ReturnType<typeof pinning> {
+  /** In milliseconds. */
+  readonly quicConnectTimeout: number;
+}
+
+export interface Http3Classes {
+  readonly Http3Server: new (options: Http3ServerOptions) => LibraryServer;
+  readonly Http3Client: new (url: string, options: Http3ClientOptions) => LibrarySession;
+}
+
+export interface Library extends Http3Classes {
+  readonly Http2Server: new (options: object) => Http2Server;
   readonly WebTransport: new (url: string, options: object) => LibrarySession;
-  /** Reason why the native package for HTTP/3 could not be loaded; undefined if it was. */
+  /** Reason why no engine for HTTP/3 could be loaded; undefined if one was. */
   readonly http3Problem: string | undefined;
 }
 
@@ -50,7 +74,7 @@ export const windows = {
 } as const;
 
 /** Returns the client's option that pins the certificate with this SHA-256 hash. */
-export function pinning(hash: Buffer): object {
+export function pinning(hash: Buffer): { serverCertificateHashes: { algorithm: string; value: Buffer }[] } {
   return { serverCertificateHashes: [{ algorithm: 'sha-256', value: hash }] };
 }
 
@@ -58,16 +82,29 @@ const nativePackage = '@fails-components/webtransport-transport-http3-quiche';
 
 let loading: Promise<Library> | undefined;
 
-/** Loads the library once, with its native package if that is installed and works. */
+/** Loads the library once. HTTP/3 comes from its native package if an operator has installed that, or else from `rwebtransport`. */
 export function loadLibrary(): Promise<Library> {
   return (loading ??= load());
 }
 
 async function load(): Promise<Library> {
-  const http3Problem = await import(nativePackage).then(() => undefined, messageOf);
+  const hasNative = await import(nativePackage).then(
+    () => true,
+    () => false,
+  );
+  const library = await importLibrary(hasNative);
+  const own = { ...library, Http3Client: library.WebTransport, http3Problem: undefined };
+  try {
+    return hasNative ? own : { ...own, ...(await loadRwebtransport()) };
+  } catch (error) {
+    return { ...own, http3Problem: messageOf(error) };
+  }
+}
+
+async function importLibrary(hasNative: boolean): Promise<Library> {
   // If the library can't import its native package, it prints stack traces to stdout, where commands print their
   // results. So it gets an empty module instead.
-  const url = http3Problem === undefined ? import.meta.resolve(nativePackage) : 'data:text/javascript,';
+  const url = hasNative ? import.meta.resolve(nativePackage) : 'data:text/javascript,';
   const hooks = registerHooks({
     resolve: (specifier, context, next) =>
       specifier === nativePackage ? { url, shortCircuit: true } : next(specifier, context),
@@ -75,7 +112,7 @@ async function load(): Promise<Library> {
   try {
     const library = await import('@fails-components/webtransport');
     await library.quicheLoaded;
-    return { ...(library as unknown as Library), http3Problem };
+    return library as unknown as Library;
   } finally {
     hooks.deregister();
   }

@@ -1,4 +1,4 @@
-/** WebTransport sessions over HTTP/3, which need the library's native package. */
+/** WebTransport sessions over HTTP/3, by either engine. */
 import type { Buffer } from 'node:buffer';
 import { randomBytes } from 'node:crypto';
 import { withTimeout } from '../../../base/async/waiting.ts';
@@ -29,7 +29,7 @@ export function http3Session(session: LibrarySession, hash: Buffer): Session {
   });
 }
 
-/** UDP listener with one certificate. The native package can't change it. */
+/** UDP listener with one certificate. Neither engine can change it. */
 export class Http3Listener {
   readonly #server: LibraryServer;
   readonly #sessions = new Set<Session>();
@@ -39,7 +39,7 @@ export class Http3Listener {
   }
 
   static async open(library: Library, options: Http3ListenOptions): Promise<Http3Listener> {
-    const server = new library.Http3Server({
+    const settings = {
       ...windows,
       host: options.address,
       port: options.port,
@@ -48,7 +48,8 @@ export class Http3Listener {
       secret: randomBytes(32).toString('hex'),
       // By default, the library would share a port that another process has bound.
       quicheNodeSocketOptions: { reuseAddr: false },
-    });
+    };
+    const server = new library.Http3Server(settings);
     const listener = new Http3Listener(server);
     listener.#acceptSessions(options).catch((error: unknown) => options.onError(error));
     server.startServer();

@@ -11,7 +11,7 @@ const maxAgeMs = 5 * dayMs;
 const name = 'webtransport.s3d';
 
 /**
- * Short-lived, self-signed certificate of one listener, which clients pin by its hash. Its key never leaves the process,
+ * Short-lived, self-signed certificate of one listener, which clients pin by its hash. Its key never leaves this host,
  * so a client that has pinned this hash has a TLS session with this very listener.
  */
 export class PinnedCertificate {
