@@ -1,7 +1,8 @@
 import { Registry } from 'prom-client';
 import { expect, onTestFinished, test } from 'vitest';
 import { http2Driver } from '../../transport/drivers/http2.ts';
-import { echo, Rig } from '../../transport/testing/rig.ts';
+import { http3Driver } from '../../transport/drivers/http3.ts';
+import { authority, echo, host, Rig } from '../../transport/testing/rig.ts';
 import { seriesOf } from './testing/series.ts';
 import { TrafficMeters } from './traffic.ts';
 
@@ -24,4 +25,14 @@ test.each([
   await server.close();
   await expect.poll(() => value('connections'), { timeout: 60_000 }).toBe(0);
   expect([await value('fallback_connections'), await value('fallbacks_total')]).toEqual([0, fallbacks]);
+});
+
+test('lets a lane free the chunks that HTTP/3 has received', async () => {
+  const rig = new Rig({ driver: () => http3Driver, secure: true });
+  onTestFinished(() => rig.close());
+  const { port } = await rig.serve({ echo });
+  const target = { host, port, servername: 'node-1.c-1.s3d', tls: { ca: authority.ca }, timeoutMs: 60_000 };
+  const connection = await new TrafficMeters(new Registry()).metered('http3').connect(target);
+  rig.onClose(() => connection.close());
+  expect((await connection.openStream()).givesChunks).toBe(true);
 });

@@ -125,6 +125,7 @@ function meteredStream(stream: ByteStream, link: Link): ByteStream {
     get binding() {
       return stream.binding;
     },
+    givesChunks: stream.givesChunks === true,
     start: (events) =>
       stream.start({
         onData: (chunk) => {
