@@ -1,6 +1,6 @@
 /**
  * Compares the transport drivers with TLS over TCP in the same run, because absolute numbers mean little on a shared
- * machine: `node tests/bench/micro/transport.ts [pipe] [http2] [http3]`
+ * machine: `node tests/bench/micro/transport.ts [pipe] [tls] [http2] [http3]`
  *
  * - Bulk: MB/s in one direction, up and down, with 1 and 8 parallel requests.
  * - Small: round trips per second with 1, 16 and 64 parallel requests.
@@ -61,7 +61,7 @@ async function startServer(driver: string, file: string): Promise<Remote> {
 
 /** Returns MB/s of a plain socket, the basis of all comparisons. */
 async function plain(kind: 'tls' | 'tcp', file: string): Promise<number> {
-  const server = await startServer(kind, file);
+  const server = await startServer(`plain ${kind}`, file);
   const socket =
     kind === 'tls'
       ? connectTls({ port: server.port, host: '127.0.0.1', ca: tls.ca, servername: 'node-1.bench.s3d' })

@@ -17,7 +17,7 @@ const { tls, secret } = JSON.parse(readFileSync(file, 'utf8')) as {
 };
 
 async function main(): Promise<void> {
-  if (driver === 'tls' || driver === 'tcp') {
+  if (driver.startsWith('plain ')) {
     const onSocket = (socket: NodeJS.ReadWriteStream): void => {
       socket.on('error', () => undefined);
       socket.on('data', () => undefined);
@@ -25,7 +25,7 @@ async function main(): Promise<void> {
     };
     const options = { allowHalfOpen: true };
     const server =
-      driver === 'tls'
+      driver === 'plain tls'
         ? createTlsServer({ ...tls, minVersion: 'TLSv1.3', ...options }, onSocket)
         : createTcpServer(options, onSocket);
     server.listen(0, '127.0.0.1', () => report((server.address() as AddressInfo).port));
