@@ -38,11 +38,14 @@ export function bindingOfSocket(socket: TLSSocket): Uint8Array {
   return socket.exportKeyingMaterial(32, 'EXPORTER-Channel-Binding', Buffer.alloc(0));
 }
 
+export function codeOf(error: unknown): string {
+  return error instanceof Error && 'code' in error ? String(error.code) : '';
+}
+
 /** Returns `refused` if the server's certificate is not valid, and otherwise `unreachable`. */
 export function connectError(error: unknown, protocol: string): TransportError {
-  const code = error instanceof Error && 'code' in error ? String(error.code) : '';
   // Error codes of OpenSSL: CERT_HAS_EXPIRED, UNABLE_TO_VERIFY_LEAF_SIGNATURE, SELF_SIGNED_CERT_IN_CHAIN, ...
-  const certificate = /^ERR_TLS|CERT|VERIFY|SELF_SIGNED/.test(code);
+  const certificate = /^ERR_TLS|CERT|VERIFY|SELF_SIGNED/.test(codeOf(error));
   return new TransportError(certificate ? 'refused' : 'unreachable', `${protocol}: ${messageOf(error)}`, {
     cause: error,
   });

@@ -19,6 +19,11 @@ describe('tls', () => {
   const rig = new Rig({ driver: () => tlsDriver, secure: true });
   afterEach(() => rig.close());
 
+  function target(server: { address(): unknown }) {
+    const { port } = server.address() as AddressInfo;
+    return { host, port, servername: 'node-1.c-1.s3d', tls: { ca: authority.ca }, timeoutMs: 60_000 };
+  }
+
   async function callVia(port: number): Promise<string | undefined> {
     const peer = rig.dial(port);
     await peer.call('echo', {}, { deadlineMs: 60_000 });
@@ -57,10 +62,33 @@ describe('tls', () => {
       for (const socket of sockets) socket.destroy();
       await server[Symbol.asyncDispose]();
     });
-    const { port } = server.address() as AddressInfo;
-    const target = { host, port, servername: 'node-1.c-1.s3d', tls: { ca: authority.ca }, timeoutMs: 500 };
-    await expect(tlsDriver.connect(target)).rejects.toThrow('TLS: no connection in');
+    await expect(tlsDriver.connect({ ...target(server), timeoutMs: 500 })).rejects.toThrow(
+      'TLS: no connection in',
+    );
     expect(sockets.length).toBeLessThan(2);
+  });
+
+  it("doesn't take a reset for the sign of an earlier release", async () => {
+    const server = createServer((socket) => socket.once('data', () => socket.resetAndDestroy()));
+    await once(server.listen(0, host), 'listening');
+    rig.onClose(() => server[Symbol.asyncDispose]());
+    await expect(tlsDriver.connect(target(server))).rejects.toThrow(/^TLS: /);
+  });
+
+  it('asks for more only when it has sent what it had', async () => {
+    const listener = await tlsDriver.listen({ host, port: 0, tls: certificate }, (stream) =>
+      stream.start({ onData: () => undefined, onDrain: () => undefined, onClose: () => undefined }),
+    );
+    rig.onClose(() => listener.close());
+    const connection = await tlsDriver.connect(target({ address: () => listener }));
+    rig.onClose(() => connection.close());
+    const stream = await connection.openStream();
+    const written = vi.spyOn(Reflect.get(stream, 'socket') as Socket, 'write');
+    const slices = await new Promise((resolve, reject) => {
+      stream.start({ onData: reject, onDrain: () => resolve(written.mock.calls.length), onClose: reject });
+      expect(stream.write(Buffer.alloc(4 * mib))).toBe(false);
+    });
+    expect(slices).toBe(16);
   });
 
   it('returns the blocks that it has sent to the pool', async () => {

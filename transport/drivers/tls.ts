@@ -8,7 +8,7 @@ import type { AcceptStream, ByteStream, Connection, DriverConnectOptions } from 
 import { TransportError } from '../errors.ts';
 import { kib } from '../limits.ts';
 import { DuplexByteStream } from './duplex.ts';
-import { bindingOfSocket, connectError, requireClientTls } from './http.ts';
+import { bindingOfSocket, codeOf, connectError, requireClientTls } from './http.ts';
 
 /** The server's first bytes. The number is the version of the frame format. */
 const greeting = Buffer.from('s3d/lane/1\n');
@@ -56,25 +56,19 @@ async function openSocket(
   const { host, port, servername, timeoutMs } = options;
   const rejectUnauthorized = options.tls?.insecureSkipVerify !== true;
   const socket = connectTls({ host, port, servername, secureContext, rejectUnauthorized });
+  const giveUp = (reason: string): void => void socket.destroy(new Error(reason));
   const timer = setTimeout(() => giveUp(`no connection in ${Math.round(timeoutMs)} ms`), timeoutMs);
   const onAbort = (): void => giveUp('given up');
   // Keep this listener: the waits below report the error, but only while one of them runs.
   socket.on('error', () => socket.destroy());
-  let mayLackLanes = false;
-  socket.once('connect', () => (mayLackLanes = true));
-  function giveUp(reason: string): void {
-    mayLackLanes = false;
-    socket.destroy(new Error(reason));
-  }
   options.signal?.addEventListener('abort', onAbort);
   if (options.signal?.aborted === true) onAbort();
   try {
     await once(socket, 'secureConnect');
     if (await isGreeted(socket)) return new TlsByteStream(socket);
-  } catch (cause) {
-    // The listener of WebTransport ends the handshake if it names no protocol.
-    const error = connectError(cause, 'TLS');
-    if (error.code === 'refused' || !(mayLackLanes as boolean)) throw error;
+  } catch (error) {
+    // The listener of WebTransport has no certificate for a client that names no protocol, and sends an alert.
+    if (!/^ERR_SSL_.*ALERT/.test(codeOf(error))) throw connectError(error, 'TLS');
   } finally {
     clearTimeout(timer);
     options.signal?.removeEventListener('abort', onAbort);
@@ -93,7 +87,7 @@ function isGreeted(socket: TLSSocket): Promise<boolean> {
       resolve(bytes.equals(greeting));
     };
     socket.on('readable', read).once('error', reject);
-    socket.once('close', () => resolve(false));
+    socket.once('close', () => reject(new Error('the server closed the connection')));
   });
 }
 
@@ -114,7 +108,7 @@ class TlsConnection implements Connection {
     this.#unused = undefined;
     const stream = unused ?? (await this.#open(this.#closing.signal));
     if (stream === undefined)
-      throw new TransportError('unreachable', 'TLS: the server closed the connection');
+      throw new TransportError('unreachable', 'TLS: the server no longer takes lanes');
     if (this.#closing.signal.aborted) stream.destroy();
     return stream === unused ? stream : this.#track(stream);
   }
@@ -159,6 +153,13 @@ class TlsByteStream extends DuplexByteStream {
     return !this.#owesDrain;
   }
 
+  /** The socket has room after each slice, however much still waits here. */
+  protected override drained(): void {
+    if (!this.#owesDrain || this.#waitingBytes >= sliceBytes) return;
+    this.#owesDrain = false;
+    super.drained();
+  }
+
   protected override endDuplex(): void {
     this.#isEnding = true;
     if (!this.#isSending) this.socket.end();
@@ -179,10 +180,7 @@ class TlsByteStream extends DuplexByteStream {
       if (error) return;
       // TLS has made its own copy.
       for (const part of [...parts, last]) bufferPool.sent(part);
-      if (this.#owesDrain && this.#waitingBytes < sliceBytes) {
-        this.#owesDrain = false;
-        this.drained();
-      }
+      this.drained();
       this.#sendSlice();
     });
     socket.uncork();
