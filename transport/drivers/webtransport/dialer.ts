@@ -6,7 +6,8 @@ import type { ByteStream, Connection, DriverConnectOptions } from '../../driver.
 import { TransportError, messageOf } from '../../errors.ts';
 import { requireClientTls } from '../http.ts';
 import { http2Driver } from '../http2.ts';
-import { type Library, pinning, windows } from './library.ts';
+import { pinning, windows } from './library.ts';
+import type { Library } from './library_types.ts';
 import { fetchOffer, webTransportPath } from './offer.ts';
 import { http2ClientSession } from './over_http2.ts';
 import { http3Session } from './over_http3.ts';

@@ -13,7 +13,8 @@ import { capsule, capsuleType, rawConnection, rawSession } from '../../testing/c
 import { RecordingLogger, Rig, authority, certificate, echo, host } from '../../testing/rig.ts';
 import { listenHttp2 } from '../http2.ts';
 import { loadWebTransportDriver } from './driver.ts';
-import { type Library, loadLibrary } from './library.ts';
+import { loadLibrary } from './library.ts';
+import type { Library } from './library_types.ts';
 import { fetchOffer, sendOffer } from './offer.ts';
 import { PinnedCertificate } from './pinned_certificate.ts';
 import { maxStreamsPerSession } from './session.ts';

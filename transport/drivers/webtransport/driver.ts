@@ -2,7 +2,8 @@ import { type Clock, systemClock } from '../../../base/time/clock.ts';
 import { connectAny } from '../../connect_any.ts';
 import type { Driver } from '../../driver.ts';
 import { connect } from './dialer.ts';
-import { type Library, loadLibrary } from './library.ts';
+import { loadLibrary } from './library.ts';
+import type { Library } from './library_types.ts';
 import { listen } from './listener.ts';
 
 /**

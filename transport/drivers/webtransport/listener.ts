@@ -6,7 +6,7 @@ import type { AcceptStream, DriverListenOptions, Listener, ServerTls } from '../
 import { messageOf } from '../../errors.ts';
 import { checkServerTls, requireServerTls } from '../http.ts';
 import { listenHttp2 } from '../http2.ts';
-import type { Library } from './library.ts';
+import type { Library } from './library_types.ts';
 import { sendOffer, webTransportPath } from './offer.ts';
 import { Http2Acceptor } from './over_http2.ts';
 import { Http3Listener } from './over_http3.ts';

@@ -7,7 +7,12 @@ import { isIPv6 } from 'node:net';
 import { join } from 'node:path';
 import type * as Engine from 'rwebtransport';
 import { makePrivateFolder } from '../private_temp.ts';
-import type { Http3Classes, Http3ClientOptions, Http3ServerOptions, LibrarySession } from './library.ts';
+import type {
+  Http3Classes,
+  Http3ClientOptions,
+  Http3ServerOptions,
+  LibrarySession,
+} from './library_types.ts';
 
 interface ServerEvent {
   readonly type: string;

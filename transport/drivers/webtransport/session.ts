@@ -4,7 +4,7 @@ import type { AcceptStream, ByteStream } from '../../driver.ts';
 import { messageOf } from '../../errors.ts';
 import { handshakeMs, kib } from '../../limits.ts';
 import { DuplexByteStream } from '../duplex.ts';
-import type { LibrarySession, LibraryStream } from './library.ts';
+import type { LibrarySession, LibraryStream } from './library_types.ts';
 
 /** Maximum number of streams in the life of a session. Over HTTP/2, the library fails after 100, closed ones included. */
 export const maxStreamsPerSession = 16;
