@@ -49,6 +49,7 @@ export const minio: Peer = {
     one: fiveDisks,
     disks: fiveDisks,
     http3: { put4m: 0.65, get4m: 0.7, put256k: 1, get256k: 1.1, get16k: 1.1, memory: 0.9 },
+    tls: { put4m: 0.75, get4m: 0.8 },
   },
   version: async () => (await promisify(execFile)(program, ['--version'])).stdout.split('\n')[0] ?? '',
   start,
